@@ -259,6 +259,8 @@ class Normalise(wiring.Component):
             m.d.sync += leaving.eq(flags)
         for s in range(self.states):
             rho = result.states[s]
+            # In an ASIC, a register that is never written keeps its random first value.
+            m.d.sync += [rho[n][n].im.eq(0) for n in range(2)]
             with m.If(arriving.valid & (arriving.element == 3 * s)):
                 m.d.sync += [rho[0][0].re.eq(rounded), rho[1][1].re.eq((1 << f) - rounded)]
             with m.If(arriving.valid & (arriving.element == 3 * s + 1)):

@@ -325,7 +325,7 @@ class Engine(wiring.Component):
         groups = identity(self.config, self.digest)
         known = Array(Cat(Const(value, INTEGER) for value in group) for group in groups)
         state = data.View(answer.body.shape(), Signal(size, name="state", reset_less=True))
-        m.d.sync += [state[n].eq(parts.resident.r[n]) for n in range(3)]
+        m.d.sync += [state[n].eq(parts.resident.r[n] if n < 3 else 0) for n in range(4)]
         description, value = (
             Signal(size, name=name, reset_less=True) for name in ("description", "value")
         )

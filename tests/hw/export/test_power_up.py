@@ -1,0 +1,79 @@
+"""Registers of an ASIC start with any bits. One clock of reset must make a block usable."""
+
+import random
+import re
+import shutil
+import subprocess
+from pathlib import Path
+from typing import Any
+
+import pytest
+from tmesh_hw.export import verilog
+from tmesh_sim.payload_rows import fields, pack, ports
+from tmesh_sim.vectors import build, vectors
+
+pytestmark = pytest.mark.skipif(not shutil.which("iverilog"), reason="Icarus Verilog is missing")
+
+BENCH = Path(__file__).with_name("power_up_tb.v")
+
+#: Blocks with their lanes or CORDIC units. The other blocks are parts of these.
+BLOCKS = [
+    ("auditor", 1),
+    ("complex_multiply", 1),
+    ("cordic", 1),
+    ("engine", 1),
+    ("entropy", 1),
+    ("gossip", 1),
+    ("jacobi_2", 2),
+    ("jacobi_4", 1),
+    ("jacobi_4", 4),
+    ("kronecker", 1),
+    ("normalise", 1),
+    ("operator_mac", 1),
+    ("partial_trace_0", 1),
+    ("pauli_lane", 1),
+    ("quotient", 1),
+    ("square_root", 1),
+]
+
+
+def powered_up(text: str) -> str:
+    """Verilog with random bits in each register, and in each memory that starts with zeros."""
+    rng = random.Random(0)
+    text = re.sub(
+        r"(?m)^(  reg .* = (\d+)')h\w+;",
+        lambda found: f"{found[1]}h{rng.getrandbits(int(found[2])):x};",
+        text,
+    )
+    return re.sub(r"(\[n\] = )(\d+)'h0+;", r"\1{\2{$random}};", text)
+
+
+def answers_rightly(name: str, dut: Any, text: str, folder: Path) -> bool:
+    """Whether the Verilog of a block gives the replies of its integer model."""
+    into, out_of = (fields(layout) for layout in ports(dut))
+    sent, expected = vectors(name, dut, 8, seed=0)
+    (folder / "sent.hex").write_text("".join(f"{pack(row, into):x}\n" for row in sent))
+    (folder / "block.v").write_text(text)
+    sizes = {"SENT": len(sent), "REPLIES": len(expected)}
+    for side, layout in (("IN", into), ("OUT", out_of)):
+        sizes[side] = -(-sum(field.width for field in layout) // 8) * 8
+    options = [f"-P{BENCH.stem}.{key}={size}" for key, size in sizes.items()]
+    subprocess.run(["iverilog", "-g2005", *options, BENCH, "block.v"], cwd=folder, check=True)
+    said = subprocess.check_output(["vvp", "a.out"], cwd=folder, text=True, timeout=300)
+    return re.findall(r"reply 0*(\w+)", said) == [f"{pack(row, out_of):x}" for row in expected]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("name", "lanes"), BLOCKS)
+def test_a_reset_suffices_after_power_up(name: str, lanes: int, tmp_path: Path) -> None:
+    dut = build(name, 14, lanes)
+    assert answers_rightly(name, dut, powered_up(verilog(dut, "block")), tmp_path)
+
+
+def test_a_block_without_reset_fails_only_with_random_registers(tmp_path: Path) -> None:
+    dut = build("cordic", 14, 16)
+    text = verilog(dut, "block")
+    broken = text.replace("axi_reset <= 1'h1", "axi_reset <= 1'h0")
+    assert answers_rightly("cordic", dut, powered_up(text), tmp_path)
+    assert answers_rightly("cordic", dut, broken, tmp_path)
+    assert not answers_rightly("cordic", dut, powered_up(broken), tmp_path)
