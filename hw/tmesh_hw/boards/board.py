@@ -88,20 +88,17 @@ def _ulx3s(size: str) -> Callable[[], Any]:
     return platform
 
 
+_LOADER = "openFPGALoader -b ulx3s -f"
+_ULX3S_85F = Board("ulx3s-85f", "ULX3S 85F", "LFE5U-85F", _ulx3s("85F"), _LOADER, pins=(0, 72))
+
 #: By name.
 BOARDS = {
     board.name: board
     for board in (
         Board("icebreaker", "iCEBreaker", "iCE40UP5K", _icebreaker, "iceprog", depth=128),
-        Board("ulx3s-25f", "ULX3S 25F", "LFE5U-25F", _ulx3s("25F"), "openFPGALoader -b ulx3s -f"),
-        Board(
-            "ulx3s-85f",
-            "ULX3S 85F",
-            "LFE5U-85F",
-            _ulx3s("85F"),
-            "openFPGALoader -b ulx3s -f",
-            pins=(0, 72),
-        ),
+        Board("ulx3s-25f", "ULX3S 25F", "LFE5U-25F", _ulx3s("25F"), _LOADER),
+        _ULX3S_85F,
+        dataclasses.replace(_ULX3S_85F, name="ulx3s-85f-gossip", title="ULX3S 85F, three lanes"),
     )
 }
 

@@ -7,7 +7,10 @@ import typer
 
 
 def bitstream(
-    name: Annotated[str, typer.Argument(metavar="BOARD", help="icebreaker, ulx3s-25f, ulx3s-85f")],
+    name: Annotated[
+        str,
+        typer.Argument(metavar="BOARD", help="icebreaker, ulx3s-25f, ulx3s-85f, ulx3s-85f-gossip"),
+    ],
     root: Annotated[Path, typer.Option(help="Folder of all builds.")] = Path("build/boards"),
     seed: Annotated[int, typer.Option(min=1, help="Seed of the placement.")] = 1,
 ) -> None:
