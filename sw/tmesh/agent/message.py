@@ -4,6 +4,7 @@ Statements, votes and proofs carry their authors' signatures. `sender`, the addr
 has none. So a host tells `Agent.receive` where a message came from.
 """
 
+import contextlib
 import dataclasses
 import enum
 from functools import cached_property
@@ -164,12 +165,14 @@ def _exposure(sender: int, rest: list[object]) -> Exposure:
 
 
 def parts(data: bytes) -> dict[str, int]:
-    """The bytes of an agent's own message, by part."""
-    _, kind, _, *rest = loaded(data, LARGEST)
-    if kind == _Kind.REQUEST:
-        return {"requests": len(data)}
-    if kind == _Kind.EXPOSURE:
-        return {"proofs": len(data)}
-    *_, ballots = rest
-    votes = len(ballots) if ballots != NO_VOTES else 0
-    return {"statements": len(data) - votes, "votes": votes}
+    """The bytes of a message, by part. Bytes of another shape count as noise."""
+    with contextlib.suppress(InvalidInput):
+        match loaded(data, LARGEST):
+            case [_, _Kind.REQUEST, *_]:
+                return {"requests": len(data)}
+            case [_, _Kind.EXPOSURE, *_]:
+                return {"proofs": len(data)}
+            case [_, _Kind.BUNDLE, *_, bytes(ballots)]:
+                votes = len(ballots) if ballots != NO_VOTES else 0
+                return {"statements": len(data) - votes, "votes": votes}
+    return {"noise": len(data)}
