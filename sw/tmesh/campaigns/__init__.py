@@ -1,10 +1,12 @@
 """Many runs of one function: every cell with every seed, on all cores.
 
-A result is in a file as soon as its run ends. After Ctrl-C, a kill or a power failure the same
-campaign measures only what is missing.
+Workers hand in their results every few seconds, and a file keeps them. After Ctrl-C, a kill or a
+power failure the same campaign measures only the missing runs.
 """
 
-from tmesh.campaigns.campaign import Campaign, Run, sources_digest
+from tmesh.campaigns.campaign import Campaign, Effort, sources_digest
+from tmesh.campaigns.chunks import Run
+from tmesh.campaigns.seeds import spawn_seeds
 from tmesh.campaigns.store import Store
 
-__all__ = ["Campaign", "Run", "Store", "sources_digest"]
+__all__ = ["Campaign", "Effort", "Run", "Store", "sources_digest", "spawn_seeds"]

@@ -6,13 +6,12 @@ import dataclasses
 import functools
 import hashlib
 import inspect
-import itertools
-import json
 import marshal
 import multiprocessing
 import os
 import signal
 import threading
+import time
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from concurrent.futures import BrokenExecutor, Executor, Future, ProcessPoolExecutor
 from concurrent.futures.process import BrokenProcessPool
@@ -22,25 +21,30 @@ from pathlib import Path
 from typing import Any
 
 from tmesh import checks
+from tmesh.campaigns.chunks import Answer, Backlog, Measure, Run, as_json, work
 from tmesh.campaigns.store import Store
 from tmesh.errors import InvalidInput, SimulationError
 from tmesh.files import digest_sources
 
-#: A measurement: a cell and a seed in, a JSON value out. Worker processes import it, so it is a
-#: function of a module. Its result is kept, so it depends on cell and seed alone.
-Measure = Callable[[Mapping[str, Any], int], Any]
-
-#: Runs handed to an executor ahead of time, for each of its workers.
+#: Chunks handed to an executor ahead of time, for each of its workers.
 AHEAD = 2
 
 
 @dataclasses.dataclass(frozen=True)
-class Run:
-    """One run. `key` is a digest of function, cell, seed and code."""
+class Effort:
+    """The cost of measuring some runs."""
 
-    cell: Mapping[str, Any]
-    seed: int
-    key: str
+    runs: int
+    workers: int
+    #: The wall-clock time.
+    seconds: float
+    #: The time within runs, summed over all workers.
+    busy_seconds: float
+
+    @property
+    def overhead_seconds(self) -> float:
+        """The workers' idle time per run, which includes their start."""
+        return (self.workers * self.seconds - self.busy_seconds) / max(1, self.runs)
 
 
 class Campaign:
@@ -74,7 +78,7 @@ class Campaign:
         done: Callable[[Run], object] = lambda run: None,
         executor: Executor | None = None,
         workers: int | None = None,
-    ) -> None:
+    ) -> Effort:
         """Measure the missing runs; `done` is called with each run once its result is kept.
 
         executor: by default `workers` processes, one for each core. They end with this call, also
@@ -82,31 +86,34 @@ class Campaign:
         cell and seed. Raises `SimulationError` if a worker process ends.
         """
         cores = len(os.sched_getaffinity(0)) if workers is None else workers
-        most = checks.integer("workers", cores, least=1)
+        missing, start = self.missing, time.monotonic()
+        count = min(checks.integer("workers", cores, least=1), max(1, len(missing)))
+        backlog = Backlog(missing, AHEAD * count)
         try:
-            if executor is not None:
-                self._spread(executor, AHEAD * most, done)
-                return
-            with _processes(min(most, max(1, len(self.missing)))) as pool:
-                self._spread(pool, AHEAD * most, done)
+            with contextlib.nullcontext(executor) if executor else _processes(count) as pool:
+                self._spread(pool, backlog, done)
         except BrokenProcessPool:
             raise SimulationError(
                 "a worker process ended: it was killed, perhaps for its memory, or it cannot "
                 "import the main module; finished runs are kept"
             ) from None
+        return Effort(backlog.finished, count, time.monotonic() - start, backlog.busy)
+
+    def result(self, run: Run) -> Any:
+        """The result of a finished run."""
+        return self._results[run.key]
 
     def results(self, cell: Mapping[str, Any]) -> list[Any]:
         """The results of a cell in the order of the seeds, of those runs that have one."""
         keys = dict.fromkeys(self._key(cell, seed) for seed in self._seeds)
         return [self._results[key] for key in keys if key in self._results]
 
-    def _spread(self, executor: Executor, most: int, done: Callable[[Run], object]) -> None:
-        left = iter(self.missing)
-        pending: dict[Future[Any], Run] = {}
+    def _spread(self, executor: Executor, backlog: Backlog, done: Callable[[Run], object]) -> None:
+        pending: dict[Future[Answer], list[Run]] = {}
         while True:
-            for one in itertools.islice(left, most - len(pending)):
+            while len(pending) < backlog.slots and (chunk := backlog.take()):
                 with _no_interrupt():
-                    pending[self._submit(executor, one)] = one
+                    pending[self._submit(executor, chunk)] = chunk
             if not pending:
                 return
             ended, _ = concurrent.futures.wait(
@@ -114,30 +121,33 @@ class Campaign:
             )
             kept, failed = list[Run](), list[Exception]()
             for future in ended:
-                run = pending.pop(future)
+                chunk = pending.pop(future)
                 try:
-                    self._keep(run, future)
-                    kept.append(run)
+                    answer = future.result()
+                    backlog.settle(chunk, answer)
+                    for run, result in zip(chunk, answer.results, strict=False):
+                        self._keep(run, result)
+                        kept.append(run)
+                    if answer.error is not None:
+                        failed.append(answer.error)
                 except Exception as error:  # the others that ended are kept first
-                    error.add_note(f"in the run of cell {dict(run.cell)} with seed {run.seed}")
                     failed.append(error)
             if failed:
                 raise failed[0]
             for run in kept:
                 done(run)
 
-    def _submit(self, executor: Executor, run: Run) -> Future[Any]:
-        """The result of a run. A broken executor takes no more, but others may have ended before it
-        broke, and are kept."""
+    def _submit(self, executor: Executor, chunk: list[Run]) -> Future[Answer]:
+        """Hand a chunk to a worker. The error of a broken executor waits in the future, so that
+        chunks which ended before it are kept."""
         try:
-            return executor.submit(self._measure, run.cell, run.seed)
+            return executor.submit(work, self._measure, chunk)
         except BrokenExecutor as error:
-            failed = Future[Any]()
+            failed = Future[Answer]()
             failed.set_exception(error)
             return failed
 
-    def _keep(self, run: Run, future: Future[Any]) -> None:
-        result = json.loads(_json("result", future.result()))
+    def _keep(self, run: Run, result: object) -> None:
         if isinstance(self._results, Store):
             self._results.add(run.key, result, {"cell": dict(run.cell), "seed": run.seed})
         else:
@@ -147,15 +157,8 @@ class Campaign:
         if not isinstance(cell, Mapping):
             raise InvalidInput(f"cells: {type(cell).__name__} is no mapping")
         name = [self._measure.__module__, self._measure.__qualname__]
-        text = _json("cells", [*name, dict(cell), seed])
+        text = as_json("cells", [*name, dict(cell), seed])
         return hashlib.sha256(self._code + text.encode()).hexdigest()[:32]
-
-
-def _json(name: str, value: object) -> str:
-    try:
-        return json.dumps(value, sort_keys=True, allow_nan=False)
-    except (TypeError, ValueError, RecursionError) as error:
-        raise InvalidInput(f"{name}: no JSON value: {error}") from None
 
 
 def _code(measure: Measure) -> bytes:

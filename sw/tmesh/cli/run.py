@@ -3,6 +3,7 @@
 import contextlib
 import dataclasses
 import signal
+import time
 from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Annotated
@@ -46,7 +47,7 @@ def run(
     from tmesh.config import core_config
     from tmesh.devices import open_device
     from tmesh.report.table import summary
-    from tmesh.report.watch import watched
+    from tmesh.report.watch import run_note, watched
 
     check_outputs(json_path, picture_path, report)
     if baseline:
@@ -72,11 +73,10 @@ def run(
         watched("certificates", 1.0) as show,
         _stoppable() as stopped,
     ):
+        start = time.monotonic()
 
         def progress(row: dict[str, float]) -> bool:
-            settled = f"{100 * row['settled']:.0f} % settled"
-            note = f"{row['time']:.1f} s simulated, {settled}, {row['generation']:.0f} excluded"
-            show(row["decided"], note)
+            show(row["decided"], run_note(row, chosen.seconds, time.monotonic() - start))
             return stopped()
 
         result = swarm.run(chosen, opened, seed, progress)

@@ -9,14 +9,12 @@ from pathlib import Path
 from typing import Annotated, Any, Literal, Self
 
 import numpy as np
-from matplotlib.figure import Figure
 from pydantic import BeforeValidator, Field
-from scipy.stats import binomtest
 
-from tmesh.campaigns import Campaign, Store
+from tmesh.campaigns import Campaign, Effort, Run, Store, spawn_seeds
 from tmesh.errors import InvalidInput, LinkError, ToolError
 from tmesh.report.arena import cell_of, play_messages, play_rounds
-from tmesh.report.picture import check_suffix, write
+from tmesh.report.picture import check_suffix
 from tmesh.settings import Settings, read_toml, within
 from tmesh.swarm import Scenario
 
@@ -117,30 +115,43 @@ def _changed(scenario: Scenario, key: str, value: Any) -> Scenario:
 class Runs:
     """The runs of a study. Those with a result in `store` are not measured again."""
 
-    def __init__(self, study: Study, store: Store) -> None:
+    def __init__(self, study: Study, store: Store, seed: int = 0) -> None:
+        # All combinations share the seeds, so they are compared on the same meshes.
+        self._seeds = spawn_seeds(seed, study.seeds)
         self._cells = [(chosen, one, cell_of(one)) for chosen, one in study.combinations()]
         cells = [cell for *_, cell in self._cells]
         play = play_messages if study.model == "messages" else play_rounds
-        self._campaign = Campaign(play, cells, range(study.seeds), store)
+        self._campaign = Campaign(play, cells, self._seeds, store)
+        self._new = self._decided = 0
 
     @property
     def missing(self) -> int:
         """Runs without a result."""
         return len(self._campaign.missing)
 
-    def measure(self, done: Callable[[object], object], workers: str = "") -> None:
+    @property
+    def decided(self) -> float:
+        """The share of the newly measured runs that decided."""
+        return self._decided / max(1, self._new)
+
+    def measure(self, done: Callable[[object], object], workers: str = "") -> Effort:
         """Measure them. workers: the number of processes, by default one for each core; or the
         address of a Dask scheduler."""
+
+        def count(run: Run) -> None:
+            self._new += 1
+            self._decided += self._campaign.result(run)["decided"]
+            done(run)
+
         if workers.isdecimal() or not workers:
-            self._campaign.measure(done, workers=int(workers) if workers else None)
-            return
-        with _cluster(workers) as (executor, count):
-            self._campaign.measure(done, executor, count)
+            return self._campaign.measure(count, workers=int(workers) if workers else None)
+        with _cluster(workers) as (executor, threads):
+            return self._campaign.measure(count, executor, threads)
 
     def rows(self) -> Iterator[dict[str, Any]]:
-        """A row for each run that has a result."""
+        """A row for each run, once all are measured."""
         for chosen, _, cell in self._cells:
-            for seed, found in enumerate(self._campaign.results(cell)):
+            for seed, found in zip(self._seeds, self._campaign.results(cell), strict=True):
                 yield {**chosen, "seed": seed, **{key: found.get(key) for key in METRICS}}
 
     def table(self) -> Iterator[str]:
@@ -162,44 +173,12 @@ class Runs:
 
 
 def check_picture(study: Study, metric: str, path: Path) -> None:
-    """Refuse a picture that `draw` could not make, before the campaign."""
+    """Refuse a picture that cannot be drawn, before the campaign."""
     check_suffix(path)
     if metric not in METRICS:
         raise InvalidInput(f"metric: {metric!r} is none of {', '.join(METRICS)}")
     if study.model == "rounds" and metric in ONLY_MESSAGES:
         raise InvalidInput(f"metric: runs in rounds have no {metric}")
-
-
-def draw(rows: Sequence[Mapping[str, Any]], keys: Sequence[str], metric: str, path: Path) -> None:
-    """A metric against the first of the varied `keys`, in `_band`s. Each combination of the other
-    keys has a line."""
-    first, *others = keys
-    figure = Figure(figsize=(7, 4), layout="constrained")
-    axes = figure.subplots()
-    for line in dict.fromkeys(tuple(row[key] for key in others) for row in rows):
-        some = [row for row in rows if tuple(row[key] for key in others) == line]
-        values = list(dict.fromkeys(row[first] for row in some))
-        groups = [[row[metric] for row in some if row[first] == one] for one in values]
-        low, middle, high = np.transpose([_band(one) for one in groups])
-        numeric = all(isinstance(one, int | float) for one in values)
-        x = values if numeric else [str(one) for one in values]
-        name = ", ".join(f"{key} {one}" for key, one in zip(others, line, strict=True))
-        axes.plot(x, middle, "o-", label=name)
-        axes.fill_between(x, low, high, alpha=0.2)
-    axes.set(xlabel=first, ylabel=f"{metric}: {METRICS[metric]}")
-    if others:
-        axes.legend(frameon=False)
-    write(figure, path)
-
-
-def _band(values: Sequence[float]) -> tuple[float, float, float]:
-    """Median and the middle 90 % of the runs; or a share with its 95 % interval (Wilson)."""
-    if isinstance(values[0], bool):
-        found = sum(values)
-        low, high = binomtest(int(found), len(values)).proportion_ci(method="wilson")
-        return float(low), found / len(values), float(high)
-    low, middle, high = np.quantile(values, [0.05, 0.5, 0.95]).tolist()
-    return low, middle, high
 
 
 def _mean(values: Sequence[float]) -> str:

@@ -5,10 +5,13 @@ import importlib.util
 import io
 from collections.abc import Mapping, Sequence
 from pathlib import Path
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
-from tmesh.errors import ToolError
-from tmesh.files import check_writable, replacing, write_text
+from tmesh.errors import InvalidInput, ToolError
+from tmesh.files import check_writable, named, replacing, write_text
+
+if TYPE_CHECKING:
+    import pandas
 
 
 def check_runs(path: Path) -> None:
@@ -28,6 +31,23 @@ def write_runs(path: Path, rows: Sequence[Mapping[str, Any]]) -> None:
 
     with replacing(path) as new:
         pyarrow.parquet.write_table(pyarrow.Table.from_pylist(list(rows)), new)
+
+
+def load_runs(path: str | Path) -> "pandas.DataFrame":
+    """Read the runs of `tmesh campaign` or `tmesh protocols`, from CSV or Parquet.
+
+    Raises `FileError` if the file cannot be read, and `InvalidInput` if it holds no table.
+    """
+    import pandas
+
+    path = Path(path)
+    with named(path):
+        try:
+            if path.suffix == ".parquet":
+                return pandas.read_parquet(path)
+            return pandas.read_csv(path)
+        except ValueError as error:
+            raise InvalidInput(f"{path}: {error}") from None
 
 
 def as_csv(rows: Sequence[Mapping[str, Any]]) -> str:

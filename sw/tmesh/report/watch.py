@@ -5,7 +5,7 @@ import datetime
 import resource
 import sys
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Mapping
 from typing import Protocol
 
 from rich.console import Console
@@ -40,8 +40,8 @@ def watched(name: str, total: float) -> Iterator[Show]:
 
 
 @contextlib.contextmanager
-def counted(total: int) -> Iterator[Callable[[object], None]]:
-    """Show how many runs are done: call the result after each."""
+def counted(total: int, note: Callable[[], str] = str) -> Iterator[Callable[[object], None]]:
+    """Show how many runs are done: call the result after each. `note` ends each line."""
     start, done = time.monotonic(), 0
     with watched("runs", total) as show:
 
@@ -50,9 +50,24 @@ def counted(total: int) -> Iterator[Callable[[object], None]]:
             done += 1
             rate = done / max(time.monotonic() - start, 1e-3)
             left = datetime.timedelta(seconds=round((total - done) / rate))
-            show(done, f"{done:,} of {total:,}, {rate:.2g}/s, {left} left")
+            show(done, f"{done:,} of {total:,}, {rate:.2g}/s, {left} left{note()}")
 
         yield step
+
+
+def run_note(row: Mapping[str, float], limit: float, elapsed: float) -> str:
+    """The state of one run, from a row of its history, after `elapsed` real seconds.
+
+    The phase is that of most honest agents. A run ends after `limit` simulated seconds at the
+    latest, and usually long before.
+    """
+    if not row["time"]:
+        return "starting"
+    phase = "voting" if row["settled"] >= 0.5 else "averaging"
+    rate = row["time"] / max(elapsed, 1e-3)
+    left = max(0.0, limit - row["time"]) / rate
+    pace = f"{rate:.2g} × real time, limit in {left:,.0f} s"
+    return f"{phase}, {row['generation']:.0f} excluded, {pace}"
 
 
 def peak_memory() -> int:

@@ -11,11 +11,12 @@ from collections.abc import Callable, Mapping
 from concurrent.futures import Executor, Future, ThreadPoolExecutor
 from concurrent.futures.process import BrokenProcessPool
 from pathlib import Path
+from types import SimpleNamespace
 from typing import Any
 
 import numpy as np
 import pytest
-from tmesh.campaigns import Campaign, Store
+from tmesh.campaigns import Campaign, Effort, Store, chunks, spawn_seeds
 from tmesh.errors import FileError, InvalidInput, SimulationError
 
 PROGRAM = Path(__file__).with_name("program.py")
@@ -192,8 +193,13 @@ def test_a_run_that_fails_is_named_and_the_others_are_kept() -> None:
     failing = Campaign(fail, [{"a": 1}], [3, 5])
     with pytest.raises(ZeroDivisionError) as caught, ThreadPoolExecutor(1) as pool:
         failing.measure(executor=pool)
-    assert caught.value.__notes__ == ["in the run of cell {'a': 1} with seed 5"]
+    assert caught.value.__notes__[1:] == ["in the run of cell {'a': 1} with seed 5"]
     assert failing.results({"a": 1}) == [3]
+
+
+def test_a_result_that_is_no_json_names_its_run() -> None:
+    with pytest.raises(InvalidInput, match="with seed 7"), ThreadPoolExecutor(1) as pool:
+        Campaign(odd, [{}], [7]).measure(executor=pool)
 
 
 def test_runs_that_ended_with_one_that_failed_are_kept() -> None:
@@ -224,10 +230,10 @@ def test_a_run_that_ends_before_the_pool_breaks_is_kept() -> None:
 
         def submit(self, call: Any, *arguments: Any, **named: Any) -> "Future[Any]":
             if not self.left:
-                self.futures[1].set_result(2)
+                self.futures[1].set_result(chunks.Answer([2], 1.0))
                 raise BrokenProcessPool
             if len(self.left) == 2:
-                self.futures[0].set_result(1)
+                self.futures[0].set_result(chunks.Answer([1], 1.0))
             return self.left.pop(0)
 
     stopped = Campaign(fail, [{"a": 1}], [1, 2, 3])
@@ -306,3 +312,43 @@ def test_a_full_disk_ends_a_campaign_and_loses_no_other_result(tmp_path: Path) -
             assert "second" not in store
             store.add("second", 2)
         assert path.read_bytes() == full
+
+
+def test_chunks_last_seconds_also_when_runs_become_slower(monkeypatch: pytest.MonkeyPatch) -> None:
+    """In simulated time, 5,000 runs take 10 ms each, and the next 100 take 3 s."""
+    now = 0.0
+
+    def timed(cell: Mapping[str, Any], seed: int) -> int:
+        nonlocal now
+        now += 0.01 if seed < 5000 else 3
+        return seed
+
+    monkeypatch.setattr(chunks, "time", SimpleNamespace(monotonic=lambda: now))
+    backlog = chunks.Backlog([chunks.Run({}, seed, "") for seed in range(5100)], slots=2)
+    answers = list[chunks.Answer]()
+    while chunk := backlog.take():
+        answers.append(chunks.work(timed, chunk))
+        backlog.settle(chunk, answers[-1])
+    assert [seed for one in answers for seed in one.results] == list(range(5100))
+    assert max(one.seconds for one in answers) <= 5
+    assert sum(len(one.results) for one in answers if one.seconds >= 1) > 4500
+    assert backlog.busy == pytest.approx(350)
+
+
+def test_a_run_that_fails_within_a_chunk_loses_no_earlier_run() -> None:
+    failing = Campaign(fail, [{}], [*range(100, 600), 5, *range(600, 1100)])
+    with pytest.raises(ZeroDivisionError) as caught, ThreadPoolExecutor(1) as pool:
+        failing.measure(executor=pool, workers=1)
+    assert caught.value.__notes__[1:] == ["in the run of cell {} with seed 5"]
+    assert failing.results({})[:500] == list(range(100, 600))
+
+
+def test_spawned_seeds_differ_and_more_of_them_keep_the_first() -> None:
+    first, second = spawn_seeds(0, 1000), spawn_seeds(1, 1000)
+    assert len({*first, *second}) == 2000
+    assert spawn_seeds(0, 10) == first[:10]
+    assert max(first) < 10**15
+
+
+def test_the_overhead_is_the_idle_time_of_all_workers() -> None:
+    assert Effort(runs=10, workers=2, seconds=6, busy_seconds=7).overhead_seconds == 0.5

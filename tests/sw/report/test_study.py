@@ -2,18 +2,20 @@
 
 import contextlib
 import csv
+import json
 import subprocess
 import sys
 import time
 from pathlib import Path
 
 import pytest
-from tmesh.campaigns import Store
+from tmesh.campaigns import Store, spawn_seeds
 from tmesh.cli import app, main
 from tmesh.errors import LinkError
 from tmesh.network import GilbertElliott, ether
 from tmesh.report.study import Runs, Study
-from tmesh.report.tidy import as_csv
+from tmesh.report.tidy import as_csv, load_runs
+from tmesh.swarm.course import decide
 from typer.testing import CliRunner
 
 STUDY = """
@@ -59,6 +61,32 @@ def test_the_command_writes_a_line_for_each_run(file: Path) -> None:
     assert {row["rules.kappa"] for row in rows} == {"4", "8"}
     assert all(row["decided"] == "True" for row in rows)
     assert "<svg" in picture.read_text()
+
+
+def test_the_seed_of_a_line_repeats_its_run(file: Path) -> None:
+    (file.parent / "base.toml").write_text("agents = 24\n")
+    costs = file.with_suffix(".json")
+    assert main(["campaign", str(file), "--seed", "7", "--json", str(costs)]) == 0
+    assert json.loads(costs.read_text())["runs"] == 12
+    runs = load_runs(file.with_suffix(".csv"))
+    assert runs["seed"].tolist() == 4 * spawn_seeds(7, 3)
+    scenarios = [one for _, one in Study.load(file).combinations() for _ in range(3)]
+    again = [
+        decide(one, seed, 720).rounds for one, seed in zip(scenarios, runs["seed"], strict=True)
+    ]
+    assert len(set(again[-3:])) > 1  # the seed matters
+    assert again == runs["rounds"].tolist()
+
+
+def test_tmesh_run_repeats_a_line_with_messages(file: Path) -> None:
+    base, again = file.with_name("base.toml"), file.with_name("again.json")
+    base.write_text("agents = 4\ndevice = 'model'\nchannel = 'wifi'\ntopology.kind = 'complete'\n")
+    file.write_text("scenario = 'base.toml'\nseeds = 2\n[vary]\nagents = [4]\n")
+    assert main(["campaign", str(file), "--workers", "1"]) == 0
+    runs = load_runs(file.with_suffix(".csv"))
+    assert runs["seconds"].nunique() == 2
+    assert main(["run", str(base), "--seed", str(runs["seed"][1]), "--json", str(again)]) == 0
+    assert json.loads(again.read_text())["seconds"] == pytest.approx(runs["seconds"][1])
 
 
 def test_equal_steps_stand_for_a_list(file: Path) -> None:

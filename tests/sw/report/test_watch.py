@@ -35,3 +35,12 @@ def test_ctrl_c_ends_a_run_and_shows_what_is_there(
     assert "decided" in shown.out
     assert "interrupted: these are the results after 0.0 simulated seconds" in shown.err
     assert path.exists()
+
+
+def test_a_run_shows_its_phase_its_pace_and_the_time_until_its_limit() -> None:
+    note = watch.run_note({"time": 2, "settled": 0.5, "generation": 3}, limit=10, elapsed=8)
+    assert note == "voting, 3 excluded, 0.25 × real time, limit in 32 s"
+    assert watch.run_note({"time": 2, "settled": 0.1, "generation": 0}, 10, 8).startswith(
+        "averaging"
+    )
+    assert watch.run_note({"time": 0, "settled": 0, "generation": 0}, 10, 8) == "starting"

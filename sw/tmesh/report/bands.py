@@ -1,0 +1,55 @@
+"""A result of a campaign against a varied key, with confidence bands."""
+
+import numpy as np
+import pandas
+from matplotlib.figure import Figure
+from scipy.stats import binomtest, quantile_test
+
+from tmesh import checks
+from tmesh.errors import InvalidInput
+from tmesh.report.study import METRICS
+
+
+def plot(runs: pandas.DataFrame, metric: str, key: str = "") -> Figure:
+    """Plot the column `metric` against `key`, by default the first varied key.
+
+    `runs` has a row for each run, as `tmesh.report.tidy.load_runs` gives. The columns before `seed`
+    are the varied keys, and each combination of the other keys gets a line.
+
+    The line is a median or a share of the runs, and the band is its 95 % confidence interval. It
+    comes from order statistics, or from Wilson (1927). Below six runs, a median's band spans all
+    values, with less confidence.
+
+    Raises `InvalidInput` for an unknown or empty column.
+    """
+    columns = list(runs.columns)
+    if "seed" not in columns[1:]:
+        raise InvalidInput(f"runs must have varied keys and then a seed, not {columns}")
+    keys, metrics = columns[: columns.index("seed")], columns[columns.index("seed") + 1 :]
+    key = checks.choice("key", key or keys[0], keys)
+    runs = runs.dropna(subset=checks.choice("metric", metric, metrics))
+    if runs.empty:
+        raise InvalidInput(f"metric: no run has {metric}")
+    texts = list(runs[keys].select_dtypes(exclude="number"))
+    runs = runs.astype(dict.fromkeys(texts, str))
+    others = [one for one in keys if one != key and runs[one].nunique() > 1]
+    figure = Figure(figsize=(7, 4), layout="constrained")
+    axes = figure.subplots()
+    for values, line in runs.groupby(others, sort=False) if others else [((), runs)]:
+        bands = {x: _band(some) for x, some in line.groupby(key, sort=key not in texts)[metric]}
+        low, middle, high = np.transpose(list(bands.values()))
+        name = ", ".join(f"{other} {one}" for other, one in zip(others, values, strict=True))
+        axes.plot(list(bands), middle, "o-", label=name)
+        axes.fill_between(list(bands), low, high, alpha=0.2)
+    axes.set(xlabel=key, ylabel=metric, title=METRICS.get(metric, ""))
+    if others:
+        axes.legend(frameon=False)
+    return figure
+
+
+def _band(values: pandas.Series) -> list[float]:
+    if values.dtype == bool:
+        low, high = binomtest(int(values.sum()), len(values)).proportion_ci(method="wilson")
+        return [low, values.mean(), high]
+    low, high = quantile_test(values.to_numpy(float)).confidence_interval()
+    return [np.fmax(low, values.min()), values.median(), np.fmin(high, values.max())]
