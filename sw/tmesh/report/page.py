@@ -1,8 +1,10 @@
 """The page of a run: one HTML file that needs no network, with the swarm over time."""
 
 import html
+import json
 from collections.abc import Sequence
 from importlib.metadata import version
+from importlib.resources import files
 from pathlib import Path
 from string import Template
 
@@ -14,8 +16,7 @@ from plotly.subplots import make_subplots
 from tmesh.campaigns import sources_digest
 from tmesh.files import write_text
 from tmesh.numeric import FloatArray
-from tmesh.report import statements
-from tmesh.report.statements import INK, LINE
+from tmesh.report.statements import MOST, audits, charge
 from tmesh.report.table import lines
 from tmesh.settings import as_toml
 from tmesh.swarm import Result, Scenario
@@ -35,77 +36,17 @@ CURVES = {
 #: Transparent.
 CLEAR = "rgba(0, 0, 0, 0)"
 
-STYLE = """
-:root { color-scheme: light dark; }
-body { font: 16px/1.5 system-ui, sans-serif; margin: 0 auto; max-width: 68rem; padding: 0 1rem; }
-h1 { font-size: 1.6rem; } h2 { font-size: 1.2rem; margin-top: 2.5rem; }
-table { border-collapse: collapse; } td { padding: 0.15rem 1rem 0.15rem 0; vertical-align: top; }
-td:nth-child(2) { font-variant-numeric: tabular-nums; text-align: right; }
-pre, .scroll { overflow-x: auto; }
-.time { display: flex; gap: 1rem; } .time input { flex: 1; }
-"""
+#: Colours that are legible on light and on dark pages.
+INK, LINE = "#808890", "rgba(128, 136, 144, 0.35)"
 
-#: Moves the animation and chooses a statement, with elements of HTML: the keyboard reaches them.
-MOVE = """
-const swarm = document.getElementById("swarm"), time = document.getElementById("time");
-const play = document.getElementById("play"), times = time.dataset.times.split(" ");
-let timer = null;
-const show = () => {
-  document.getElementById("now").textContent = times[time.value];
-  Plotly.animate(swarm, [time.value], {frame: {duration: 0, redraw: false}, mode: "immediate"});
-};
-const ended = () => Number(time.value) === times.length - 1;
-const stop = () => { clearInterval(timer); timer = null; play.textContent = "Play"; };
-play.onclick = () => {
-  if (timer) return stop();
-  if (ended()) time.value = 0;
-  play.textContent = "Pause";
-  timer = setInterval(() => { time.value++; show(); if (ended()) stop(); }, 120);
-};
-time.oninput = show;
-const audits = document.getElementById("audits"), chosen = document.getElementById("statement");
-chosen.onchange = () => Plotly.restyle(audits, {
-  visible: audits.data.map((_, trace) => trace >> 1 === chosen.selectedIndex),
-});
-"""
-
-PAGE = Template("""<!doctype html>
-<html lang="en">
-<head>
-<meta charset="utf-8">
-<meta name="viewport" content="width=device-width, initial-scale=1">
-<title>$title</title>
-<style>$style</style>
-</head>
-<body>
-<h1>$title</h1>
-<p>Blue agents prefer outcome 0, red ones outcome 1. A square is a Byzantine agent, and a cross an
-excluded one. An agent with a certificate has an outline. Links that a partition cuts disappear.</p>
-$swarm
-<p class="time"><button id="play">Play</button>
-<input id="time" type="range" min="0" max="$last" value="0" data-times="$times"
-aria-label="simulated time">
-<span><output id="now">0.00</output> s</span></p>
-<h2>Over time</h2>
-$curves
-<p>Each line is an agent, and its colour is the z component of its Bloch vector.</p>
-$opinions
-<h2>Statements</h2>
-<p>A statement cites the opinions at the top: the square is its author's last one. Each agent that
-gets the statement computes it again. Another result than the stated one proves a lie.</p>
-<p><select id="statement" aria-label="statement">$statements</select></p>
-$audits
-<h2>Result</h2>
-$result
-<h2>Byzantine agents</h2>
-$suspects
-<h2>To run it again</h2>
-<p>$versions, <code>tmesh run FILE.toml --seed $seed</code>, with this file:</p>
-<pre>$settings</pre>
-<script>$move</script>
-</body>
-</html>
-""")
+#: Markers whose colour is an opinion.
+OPINION = {
+    "size": 14,
+    "cmin": -1,
+    "cmax": 1,
+    "colorscale": "RdBu",
+    "line": {"color": INK, "width": 1},
+}
 
 
 def save(result: Result, scenario: Scenario, path: Path) -> None:
@@ -116,30 +57,29 @@ def save(result: Result, scenario: Scenario, path: Path) -> None:
 def page(result: Result, scenario: Scenario) -> str:
     """The text of the page."""
     title = f"{len(result.byzantine)} agents on {result.device}, seed {result.seed}"
+    faults = {one.author: f"excluded: {charge(one, result)}" for one in result.proofs}
     suspects = [
-        (str(one.agent), one.kind, "excluded" if one.proven_by else "nothing to prove")
-        for one in result.suspects
+        (str(one.agent), one.kind, faults.get(one.agent, "no proof")) for one in result.suspects
     ]
-    audits, names = statements.figure(result)
-    audits.update_layout(_layout(height=420), showlegend=False)
     times = [f"{one.time:.2f}" for one in _moments(result)]
-    code = sources_digest().hex()[:12]
-    return PAGE.substitute(
+    run = {"times": times, "one": result.genesis.rules.one, "audits": audits(result)}
+    code, folder = sources_digest().hex()[:12], files("tmesh.report")
+    return Template((folder / "page.html").read_text("utf-8")).substitute(
         title=title,
         last=len(times) - 1,
-        times=" ".join(times),
-        style=STYLE,
         swarm=_div(_swarm(result, scenario), "swarm", script=True),
+        bloch=_div(_bloch(result), "bloch", script=False),
         curves=_div(_curves(result), "curves", script=False),
         opinions=_div(_opinions(result), "opinions", script=False),
-        statements="".join(f"<option>{html.escape(one)}</option>" for one in names),
-        audits=_div(audits, "audits", script=False),
+        most=f"{MOST:,}",
+        audit=_div(_audit(), "audit", script=False),
         result=_table(lines(result)),
         suspects=_table(suspects),
         versions=f"T-MESH {version('tmesh')} (sources {code}), NumPy {np.__version__}",
         seed=result.seed,
         settings=html.escape(as_toml(scenario)),
-        move=MOVE,
+        run=json.dumps(run, separators=(",", ":")),
+        script=(folder / "page.js").read_text("utf-8"),
     )
 
 
@@ -177,11 +117,8 @@ def _swarm(result: Result, scenario: Scenario) -> go.Figure:
             ],
             hoverinfo="text",
             marker={
-                "size": 14,
+                **OPINION,
                 "color": np.round(np.nan_to_num(one.opinions), 3),
-                "cmin": -1,
-                "cmax": 1,
-                "colorscale": "RdBu",
                 "symbol": [
                     "x" if out else "square" if liar else "circle"
                     for out, liar in zip(one.excluded, result.byzantine, strict=True)
@@ -197,6 +134,37 @@ def _swarm(result: Result, scenario: Scenario) -> go.Figure:
     figure.update_layout(_layout(height=560), showlegend=False)
     figure.update_xaxes(visible=False)
     figure.update_yaxes(visible=False, scaleanchor="x")
+    return figure
+
+
+def _bloch(result: Result) -> go.Figure:
+    """The honest opinions in the Bloch ball, with the frames of `_swarm`."""
+    frames = list[go.Frame]()
+    for one in _moments(result):
+        z = np.unique(one.opinions[result.members[0] & ~result.byzantine].round(2))
+        points = go.Scatter(x=0 * z, y=z, mode="markers", marker={**OPINION, "color": z})
+        frames.append(go.Frame(data=[points], name=str(len(frames))))
+    figure = go.Figure(frames[0].data, frames=frames)
+    for shape, x, y in (("circle", 1, 1), ("circle", 1, 0.25), ("line", 0, 1)):
+        figure.add_shape(type=shape, x0=-x, x1=x, y0=-y, y1=y, line_color=LINE, layer="below")
+    for outcome, y in enumerate((1.2, -1.2)):
+        figure.add_annotation(x=0, y=y, text=f"outcome {outcome}", showarrow=False)
+    figure.update_layout(_layout(height=320))
+    figure.update_xaxes(visible=False, range=[-1.1, 1.1])
+    figure.update_yaxes(visible=False, range=[-1.3, 1.3], scaleanchor="x")
+    return figure
+
+
+def _audit() -> go.Figure:
+    """Empty lines and points, which page.js fills with the chosen statement."""
+    links = go.Scatter(mode="lines", line={"color": LINE}, hoverinfo="skip")
+    hover = "opinion %{marker.color:+.5f}<extra></extra>"
+    figure = go.Figure(
+        [links, go.Scatter(mode="markers+text", marker=OPINION, hovertemplate=hover)]
+    )
+    figure.update_layout(_layout(height=380), showlegend=False, margin_l=10)
+    figure.update_xaxes(visible=False, range=[-1, 1], fixedrange=True)
+    figure.update_yaxes(visible=False, range=[-0.4, 3.4], fixedrange=True)
     return figure
 
 

@@ -1,90 +1,117 @@
-"""The picture of a statement: the opinions that it cites, their result, and the stated one."""
+"""The audit of the statements of a run, as data for its page."""
 
-from collections.abc import Iterator
+import itertools
+from collections import defaultdict
+from collections.abc import Iterable
+from typing import Any
 
-import numpy as np
-import plotly.graph_objects as go
-
-from tmesh.agent.opinion import evaluate
-from tmesh.agent.proof import Kind
-from tmesh.agent.statement import Statement
+from tmesh.agent.opinion import evaluate, updated
+from tmesh.agent.proof import Proof
+from tmesh.agent.statement import Place, Statement, digest
 from tmesh.agent.step import PlaceRules
-from tmesh.finality import Decision
 from tmesh.swarm import Result
 
-#: The most lies that are shown.
-MOST = 20
+#: Combinations of equivocators' statements that are tried for the citations of one statement.
+TRIES = 256
 
-#: Colours that are legible on light and on dark pages.
-INK, LINE = "#808890", "rgba(128, 136, 144, 0.35)"
-
-
-def figure(result: Result) -> tuple[go.Figure, list[str]]:
-    """Proven lies, and at last a true statement, with their names. Each has two traces, and those
-    of the first are visible."""
-    found, names = go.Figure(), list[str]()
-    for name, decision, statements in _chosen(result):
-        traces = list(_traces(result, decision, statements))
-        if traces:
-            names.append(name)
-            found.add_traces(traces)
-    for number, trace in enumerate(found.data):
-        trace.visible = number < 2
-    found.update_xaxes(visible=False)
-    found.update_yaxes(visible=False, range=[-0.15, 1.25])
-    return found, names
+#: The most statements on a page, besides those in proofs. They take about 2.5 MB.
+MOST = 20_000
 
 
-def _chosen(result: Result) -> Iterator[tuple[str, Decision, tuple[Statement, ...]]]:
-    steps = [one for one in result.proofs if one.kind == Kind.STEP]
-    for proof in steps[:MOST]:
-        first = proof.statements[0]
-        name = f"agent {first.author}, round {first.round}: a lie"
-        yield name, proof.decision, proof.statements
-    if result.example:
-        first = result.example[0]
-        name = f"agent {first.author}, round {first.round}: true"
-        yield name, result.decisions[0], result.example
+def audits(result: Result) -> list[dict[str, Any]]:
+    """One entry for each statement of the first decision, and for each statement in a proof.
+
+    A long decision is cut off after `MOST` statements. An entry has these keys:
+
+    - agent, place, round: the author, the epoch and generation in words, and the round.
+    - stated: its opinions in units of 2⁻ᶠ, one for each branching.
+    - cited: the numbers of the entries that it cites.
+    - recomputed: the opinions that follow from these; None without citations.
+    - fault: the rule that it breaks, or None.
+    """
+    decisions = {one.id: one for one in result.decisions}
+    first = [one for one in result.hypergraph if one.place.decision == result.decisions[0].id]
+    earliest = sorted(first, key=_order)[:MOST]
+    shown = itertools.chain(earliest, *(proof.statements for proof in result.proofs))
+    statements = sorted({one.id: one for one in shown}.values(), key=_order)
+    numbers = {one.id: number for number, one in enumerate(statements)}
+    proven = {one.statements[0].id: charge(one, result) for one in result.proofs if one.statements}
+    found = []
+    for place, group in itertools.groupby(statements, lambda one: one.place):
+        rules, some = PlaceRules(result.genesis, decisions[place.decision], place), list(group)
+        index = _Index(rules, some)
+        for one in some:
+            cited = index.cited(one)
+            found.append(
+                {
+                    "agent": one.author,
+                    "place": _name(place, list(decisions)),
+                    "round": one.round,
+                    "stated": one.opinions.z,
+                    "cited": [numbers[other.id] for other in cited],
+                    "recomputed": _recomputed(rules, one, cited),
+                    "fault": proven.get(one.id) or _fault(rules, one, cited) or index.conflict(one),
+                }
+            )
+    return found
 
 
-def _traces(
-    result: Result, decision: Decision, statements: tuple[Statement, ...]
-) -> Iterator[go.Scatter]:
-    """Lines and markers of a statement, for the first branching in which it is wrong; nothing if
-    all of its opinions were settled."""
-    claim, *cited = statements
-    rules = result.genesis.rules
-    works, claims = PlaceRules(result.genesis, decision, claim.place).claims(claim, cited)
-    if not works:
-        return
-    results = evaluate(works, rules.f)
-    place = next((n for n, one in enumerate(results) if one != claims[n]), 0)
-    work = works[place]
-    z = np.array([work.own, *work.heard, results[place], claims[place]]) / rules.one
-    count = len(cited)
-    x = np.append(np.linspace(-1, 1, count), [0, 0]).round(3)
-    y = np.append(np.ones(count), [0.5, 0])
-    ends = [end for one in range(count) for end in (one, count)] + [count + 1]
-    yield go.Scatter(x=x[ends], y=y[ends], mode="lines", line={"color": LINE}, hoverinfo="skip")
-    yield go.Scatter(
-        x=x,
-        y=y,
-        mode="markers+text",
-        text=[
-            *(f"{one:+.3f}" for one in z[:count]),
-            f" recomputed: {z[-2]:+.3f}",
-            f" stated: {z[-1]:+.3f}",
-        ],
-        textposition=[*["top center"] * count, "middle right", "middle right"],
-        hovertext=[*(f"agent {one.author}" for one in cited), "recomputed", "stated"],
-        hoverinfo="text",
-        marker={
-            "size": 16,
-            "color": z.round(3),
-            "cmin": -1,
-            "cmax": 1,
-            "colorscale": "RdBu",
-            "symbol": ["square", *["circle"] * (count - 1), "diamond", "circle"],
-            "line": {"color": INK, "width": 1},
-        },
-    )
+def charge(proof: Proof, result: Result) -> str:
+    """The fault that a proof shows, without the name of its author."""
+    return proof.verify(result.genesis).removeprefix(f"agent {proof.author}: ")
+
+
+class _Index:
+    """The statements of one place by author. A statement names its citations by one digest."""
+
+    def __init__(self, rules: PlaceRules, statements: Iterable[Statement]) -> None:
+        self._rules, self._by = rules, defaultdict[int, list[tuple[Statement, bool]]](list)
+        for one in statements:
+            self._by[one.author].append((one, rules.stands(one)))
+
+    def conflict(self, statement: Statement) -> str | None:
+        """The fault of a statement whose author signed another one for the same round."""
+        count = sum(one.round == statement.round for one, _ in self._by[statement.author])
+        return f"its author signed {count} statements for this round" if count > 1 else None
+
+    def cited(self, statement: Statement) -> tuple[Statement, ...]:
+        """The citations with the statement's digest; none if a citation is missing."""
+        before = statement.round - 1
+        candidates = [
+            [one for one, stands in self._by[author] if stands or one.round == before]
+            for author in (statement.author, *statement.heard(self._rules.draw))
+        ]
+        earlier = ([one for one in some if one.round <= before] for some in candidates)
+        for cited in itertools.islice(itertools.product(*earlier), TRIES):
+            if digest(one.id for one in cited) == statement.cites:
+                return cited
+        return ()
+
+
+def _recomputed(
+    rules: PlaceRules, statement: Statement, cited: tuple[Statement, ...]
+) -> list[int] | None:
+    if not cited or not all(map(rules.in_range, cited)):
+        return None
+    works, _ = rules.claims(statement, cited)
+    results = evaluate(works, rules.rules.f)
+    return list(updated(cited[0].opinions, results, statement.opinions.amplified, rules.rules).z)
+
+
+def _fault(rules: PlaceRules, statement: Statement, cited: tuple[Statement, ...]) -> str | None:
+    if not statement.round:
+        return rules.opening_fault(statement)
+    if not cited:
+        return None
+    return rules.step_fault(statement, cited) or rules.number_fault(statement, cited)
+
+
+def _order(one: Statement) -> tuple[bytes, int, int, int, int, int]:
+    decision, epoch, generation = one.place
+    return decision, epoch, generation.bit_count(), generation, one.round, one.author
+
+
+def _name(place: Place, decisions: list[bytes]) -> str:
+    name = f"epoch {place.epoch}, {place.generation.bit_count()} excluded"
+    number = decisions.index(place.decision)
+    return f"decision {number}, {name}" if number else name

@@ -69,8 +69,8 @@ class Result:
     wrongly_excluded: tuple[int, ...]
     #: One proof against each agent that an honest one excluded.
     proofs: tuple[Proof, ...]
-    #: A true statement in the first decision, and its citations. Runs without rounds have none.
-    example: tuple[Statement, ...]
+    #: The statements of all agents. Each is a hyperedge to the statements that it cites.
+    hypergraph: tuple[Statement, ...] = dataclasses.field(repr=False)
     #: The agents whose device computed wrong bits, with the reason.
     failed: dict[int, str]
     #: The members and rules of the swarm. Its keys verify the certificates.

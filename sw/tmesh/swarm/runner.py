@@ -2,6 +2,7 @@
 
 import contextlib
 import gc
+import itertools
 import random
 from collections.abc import Callable, Collection, Iterator
 
@@ -10,6 +11,7 @@ import numpy as np
 from tmesh import checks
 from tmesh.adversaries import Byzantine, Plot, kind
 from tmesh.agent import Agent, Memo
+from tmesh.agent.records import Record, RecordKind
 from tmesh.agent.statement import Statement
 from tmesh.config import core_config
 from tmesh.devices import Device, open_device
@@ -296,7 +298,7 @@ class World:
             suspects=tuple(self._suspect(agent) for agent in self.kinds),
             wrongly_excluded=tuple(sorted(excluded.keys() - self.kinds)),
             proofs=tuple(one for _, one in sorted(excluded.items())),
-            example=self._example(),
+            hypergraph=self._hypergraph(),
             failed=dict(self.simulation.failed),
             genesis=self.genesis,
             certificates=tuple(certificates.values()),
@@ -328,19 +330,12 @@ class World:
             snapshots=tuple(self.snapshots),
         )
 
-    def _example(self) -> tuple[Statement, ...]:
-        """The last statement of an honest agent whose citations it still has, and these."""
-        name = self.decisions[0].id
-        for agent in self._honest:
-            state = self.simulation.agents[agent].deliberations.get(name)
-            history = state.stage.history if state is not None and state.stage is not None else None
-            last = history.last(agent) if history is not None else None
-            if history is None or last is None or not last.statement.round:
-                continue
-            cited = history.cited(last.statement)
-            if cited is not None:
-                return last.statement, *cited
-        return ()
+    def _hypergraph(self) -> tuple[Statement, ...]:
+        records = map(Record.decode, itertools.chain(*self.simulation.journals))
+        own = (Statement.decode(one.body) for one in records if one.kind == RecordKind.STATEMENT)
+        # An equivocator's journal lacks its second statements, but its listeners checked them.
+        checked = (entry.statement for entry in self.memo.entries.values())
+        return tuple({one.id: one for one in (*own, *checked)}.values())
 
     def _openings(self, place: int, excluded: Collection[int]) -> FloatArray:
         """Mean probabilities of the outcomes in the opening statements without a proof."""

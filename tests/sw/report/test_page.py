@@ -4,75 +4,29 @@ import html
 import json
 import re
 import shutil
-import subprocess
+from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
 import tmesh
-from matplotlib.image import imread, imsave
+from playwright.sync_api import Page, expect, sync_playwright
 from tmesh.report import page
 
-SCENARIO = tmesh.Scenario(
-    agents=20,
-    device="model",
-    channel="wifi",
-    byzantine={"stubborn": 2, "mute": [3]},
-    partitions=[{"start": 0.05, "end": 0.2, "groups": [list(range(8))]}],
+SCENARIO = tmesh.Scenario.default().varied(device="model")
+
+#: The folder for pictures of the page, and for its size and time to load.
+BUILD = Path(__file__).parents[3] / "build"
+
+#: Counts the visible groups of links.
+LINKS = (
+    "[...document.querySelectorAll('#swarm .js-line')].filter(a => +a.style.strokeOpacity).length"
 )
 
-#: The folder for pictures of the page.
-PICTURES = Path(__file__).parents[3] / "build"
+#: Milliseconds that a step may take on a busy machine.
+PATIENCE = 120_000
 
-#: Chromium draws no frames in the virtual time of this test.
-DRAW = "<script>requestAnimationFrame = draw => setTimeout(() => draw(performance.now()))</script>"
-
-#: Uses the controls, and then reports what the page shows.
-PRESS = """<script>
-const wait = seconds => new Promise(done => setTimeout(done, 1000 * seconds));
-const shown = () => Number(document.getElementById("now").textContent);
-window.addEventListener("load", async () => {
-  await wait(0.5);
-  const found = {}, play = document.getElementById("play"), time = document.getElementById("time");
-  play.click();
-  await wait(1);
-  found.played = shown();
-  play.click();
-  const before = shown();
-  await wait(0.5);
-  found.paused = shown() === before;
-  time.value = 0;
-  time.dispatchEvent(new Event("input"));
-  found.moved = shown();
-  const times = time.dataset.times.split(" ").map(Number), lines = "#swarm .scatterlayer .js-line";
-  found.links = [];
-  for (const moment of [0, times.findIndex(one => one > 0.1), times.length - 1]) {
-    time.value = moment;
-    time.dispatchEvent(new Event("input"));
-    await wait(0.5);
-    const shown = [...document.querySelectorAll(lines)].filter(one => one.style.strokeOpacity > 0);
-    found.links.push(shown.length);
-  }
-  found.keys = ["play", "time", "statement"].map(name => {
-    const one = document.getElementById(name);
-    one.focus();
-    return document.activeElement === one;
-  });
-  const statement = document.getElementById("statement");
-  statement.selectedIndex = 1;
-  statement.dispatchEvent(new Event("change"));
-  await wait(0.5);
-  found.chosen = document.getElementById("audits").data.map(one => one.visible);
-  const page = document.documentElement;
-  found.wide = page.scrollWidth - page.clientWidth;
-  found.text = getComputedStyle(document.body).color;
-  parent.postMessage(JSON.stringify(found), "*");
-});
-</script>"""
-
-#: A frame as wide as the screen of a phone or a desktop: Chromium has no narrow windows.
-FRAME = """<title>nothing</title><style>body {{ margin: 0 }} iframe {{ border: 0 }}</style>
-<iframe src="run.html" width="{}" height="2400"></iframe>
-<script>window.onmessage = event => {{ document.title = event.data; }}</script>"""
+expect.set_options(timeout=PATIENCE)
+pytestmark = pytest.mark.slow
 
 
 @pytest.fixture(scope="module")
@@ -84,13 +38,12 @@ def file(tmp_path_factory: pytest.TempPathFactory) -> Path:
 
 def test_a_page_has_everything_in_one_file(file: Path) -> None:
     text = file.read_text(encoding="utf-8")
-    assert len(text) < 6_000_000
+    assert file.stat().st_size < 6_000_000
     assert not re.search(r"""<(?:script|link|img)\b[^>]*=["']http""", text)
     for part in (
         "<td>Byzantine agents</td>",
         "<td>stubborn</td>",
-        "a lie",
-        "agents = 20",
+        "excluded: it claims",
     ):
         assert part in text
 
@@ -103,42 +56,78 @@ def test_its_scenario_runs_again(file: Path, tmp_path: Path) -> None:
     assert tmesh.Scenario.load(again) == SCENARIO
 
 
-@pytest.mark.slow
-@pytest.mark.skipif(not shutil.which("chromium"), reason="chromium is missing")
-@pytest.mark.parametrize(("width", "dark"), [(390, True), (1440, False)])
-def test_mouse_and_keyboard_work_in_a_browser(
-    file: Path, tmp_path: Path, width: int, dark: bool
-) -> None:
-    """On a phone that prefers dark pages, and on a desktop that prefers light ones."""
-    text = file.read_text(encoding="utf-8")
-    text = text.replace("<head>", f"<head>{DRAW}", 1).replace("</body>", f"{PRESS}</body>")
-    (tmp_path / "run.html").write_text(text, encoding="utf-8")
-    (tmp_path / "frame.html").write_text(FRAME.format(width), encoding="utf-8")
-    command = ["chromium", "--headless", "--no-sandbox", "--disable-gpu", "--hide-scrollbars"]
-    command += [f"--blink-settings=preferredColorScheme={int(not dark)}"]
-    command += [f"--user-data-dir={tmp_path}/profile", "--virtual-time-budget=15000"]
-    url = (tmp_path / "frame.html").as_uri()
-    done = subprocess.run(
-        [*command, "--enable-logging=stderr", "--dump-dom", url],
-        capture_output=True,
-        text=True,
-        timeout=120,
-    )
-    assert "CONSOLE" not in done.stderr
-    title = re.search(r"<title>(.*?)</title>", done.stdout)
-    assert title is not None
-    found = json.loads(title[1])
-    assert found["played"] > 0
-    assert found["paused"]
-    assert found["moved"] == 0
-    before, parted, after = found["links"]
-    assert parted < before == after
-    assert found["keys"] == [True, True, True]  # elements of HTML that the keyboard moves
-    assert found["chosen"][:4] == [False, False, True, True]
-    assert found["wide"] == 0
-    assert found["text"] == ("rgb(255, 255, 255)" if dark else "rgb(0, 0, 0)")
-    PICTURES.mkdir(parents=True, exist_ok=True)  # docs/page.png and docs/page-phone.png
-    picture = PICTURES / f"page-{width}.png"
-    command += [f"--screenshot={picture}", f"--window-size={max(500, width)},2400", url]
-    subprocess.run(command, check=True, capture_output=True, timeout=120)
-    imsave(picture, imread(picture)[:, :width])
+@pytest.fixture
+def tab() -> Iterator[Page]:
+    """A tab of Chromium without a network. Any message of the page's scripts fails the test."""
+    chromium = shutil.which("chromium")
+    if chromium is None:
+        pytest.skip("chromium is missing")
+    with sync_playwright() as driver, driver.chromium.launch(executable_path=chromium) as browser:
+        opened, messages = browser.new_page(offline=True), list[object]()
+        opened.set_default_timeout(PATIENCE)
+        opened.on("console", lambda message: messages.append(message))
+        opened.on("pageerror", lambda error: messages.append(error))
+        yield opened
+    assert not messages
+
+
+def test_mouse_and_keyboard_move_the_time(file: Path, tab: Page) -> None:
+    tab.clock.install(time=0)
+    tab.goto(file.as_uri())
+    now, links = tab.locator("#now"), tab.wait_for_function(LINKS).json_value()
+    tab.clock.pause_at(3600)  # so that a busy machine plays the same frames
+    tab.click("#play")
+    tab.clock.run_for(400)
+    tab.keyboard.press("Space")
+    tab.clock.run_for(400)
+    expect(tab.locator("#time")).to_have_value("3")
+    tab.clock.resume()
+    for key in ("Tab", "Home", *["ArrowRight"] * 4):  # to a time within the partition
+        tab.keyboard.press(key)
+    tab.wait_for_function(f"{LINKS} < {links}")
+    tab.keyboard.press("End")
+    tab.wait_for_function(f"{LINKS} === {links}")
+    expect(tab.locator("#bloch .point")).to_have_count(1)  # all opinions are at one pole
+    end = float(now.inner_text())
+    tab.click("#time")
+    assert float(now.inner_text()) == pytest.approx(end / 2, rel=0.2)
+
+
+def test_mouse_and_keyboard_reach_any_statement(file: Path, tab: Page) -> None:
+    tab.goto(file.as_uri())
+    verdict, agent = tab.locator("#verdict"), tab.locator("#agent")
+    expect(verdict).to_contain_text("is a lie")
+    cited = tab.locator("#audit .textpoint").nth(1).text_content()
+    assert cited not in (None, agent.input_value())
+    tab.locator("#audit .point").nth(1).click(force=True, delay=100)
+    expect(agent).to_have_value(str(cited))
+    agent.press("End")
+    expect(agent).to_have_value("63")
+    tab.keyboard.press("Tab")
+    for key, text in (("Home", "cites nothing"), ("End", "has the stated bits")):
+        tab.keyboard.press(key)
+        expect(verdict).to_contain_text(text)
+    tab.keyboard.press("Tab")
+    tab.keyboard.press("Enter")
+    expect(verdict).to_contain_text("is a lie")
+
+
+@pytest.mark.parametrize(
+    ("name", "width", "dark"), [("page-phone", 390, True), ("page", 1440, False)]
+)
+def test_the_page_fits_the_screen(file: Path, tab: Page, name: str, width: int, dark: bool) -> None:
+    """The test also takes the pictures for the tutorial."""
+    tab.set_viewport_size({"width": width, "height": 900})
+    tab.goto(file.as_uri())
+    assert tab.evaluate("document.documentElement.scrollWidth") == width
+    for night in (not dark, dark):
+        tab.emulate_media(color_scheme="dark" if night else "light")
+        expect(tab.locator("h1")).to_have_css(
+            "color", "rgb(255, 255, 255)" if night else "rgb(0, 0, 0)"
+        )
+    height = tab.get_by_role("heading", name="Result").evaluate("one => one.offsetTop")
+    part = {"x": 0, "y": 0, "width": width, "height": height}
+    tab.screenshot(path=BUILD / f"{name}.png", full_page=True, clip=part)
+    seconds = tab.evaluate("performance.getEntriesByType('navigation')[0].duration / 1000")
+    figures = {"bytes": file.stat().st_size, "seconds_to_load": seconds}
+    (BUILD / f"{name}.json").write_text(json.dumps(figures), encoding="utf-8")
