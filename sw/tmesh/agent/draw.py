@@ -6,8 +6,9 @@ no agent chooses its neighbours. The function is SHAKE-256 (FIPS 202), one call 
 
 import dataclasses
 import hashlib
+import operator
 from collections import deque
-from functools import cached_property, lru_cache
+from functools import cached_property, lru_cache, reduce
 
 import cbor2
 import numpy as np
@@ -161,7 +162,7 @@ def _attempt(seed: bytes, allowed: list[int], k: int) -> list[int]:
 def _order(seed: bytes, agent: int, near: int, agents: int) -> list[int]:
     """Neighbours in the order of their part of the agent's pseudo-random bytes."""
     data = hashlib.shake_256(seed + agent.to_bytes(4)).digest(_BYTES * agents)
-    others = np.fromiter(bits(near), dtype=np.int64)
+    others = np.flatnonzero(np.unpackbits(np.frombuffer(packed(near), np.uint8), bitorder="little"))
     keys = np.frombuffer(data, dtype=">u8")[others]
     found: list[int] = others[np.argsort(keys, kind="stable")].tolist()
     return found
@@ -184,11 +185,12 @@ def _components(neighbours: list[int]) -> set[int]:
 
 
 def _narrow(neighbours: list[int], links: int) -> bool:
-    """Whether so many links lead from each agent to every other one that any number leads to."""
-    near = np.eye(len(neighbours), dtype=np.float32)
-    for agent, some in enumerate(neighbours):
-        near[agent, list(bits(some))] = 1
-    reached = near
-    for _ in range(links - 1):
-        reached = np.minimum(reached @ near, 1)
-    return np.array_equal(reached, np.minimum(reached @ near, 1))
+    """Whether all connected agents are at most `links` apart."""
+    lists = [(agent, *bits(near)) for agent, near in enumerate(neighbours)]
+    reached = [1 << agent for agent in range(len(lists))]
+    for _ in range(links + 1):
+        further = [reduce(operator.or_, map(reached.__getitem__, some)) for some in lists]
+        if further == reached:
+            return True
+        reached = further
+    return False

@@ -1,6 +1,6 @@
 """Protocols over a channel: each agent works at its own pace, and messages are late or lost."""
 
-from collections import Counter
+import math
 from typing import NamedTuple
 
 import numpy as np
@@ -48,7 +48,7 @@ class _Desk:
         self.depth = 0  # messages on the longest causal chain up to now
         self.peers: IntArray = np.zeros(0, dtype=np.int64)
         self.answers: FloatArray = np.zeros(0)
-        self.missing = Counter[int]()  # places of each peer that has not answered
+        self.missing: dict[int, list[int]] = {}  # places of each peer that has not answered
         self.left = 0  # the number of these places
         self.early: dict[int, dict[int, float]] = {}  # words for later steps, by step and sender
         self.last: dict[int, float] = {}
@@ -59,8 +59,10 @@ class _Desk:
         """Begin a step with the answers that are known already."""
         self.tries, self.peers = 0, peers
         self.answers = np.array([known.get(peer, np.nan) for peer in peers.tolist()])
-        self.missing = Counter(peers[np.isnan(self.answers) & (peers != NONE)].tolist())
-        self.left = self.missing.total()
+        places = np.flatnonzero(np.isnan(self.answers) & (peers != NONE))
+        self.missing, self.left = {}, len(places)
+        for place, peer in zip(places.tolist(), peers[places].tolist(), strict=True):
+            self.missing.setdefault(peer, []).append(place)
 
     def take(self, answer: _Answer) -> bool:
         """Use an answer now or in a later step; whether it is new."""
@@ -74,8 +76,9 @@ class _Desk:
             return new
         if sender not in self.missing or not (answer.last or answer.step == self.step):
             return False
-        self.left -= self.missing.pop(sender)
-        self.answers[self.peers == sender] = word
+        for place in self.missing.pop(sender):
+            self.answers[place] = word
+            self.left -= 1
         return True
 
 
@@ -90,7 +93,7 @@ class _Run:
         self._run, self._game, self._network = run, run.game, network
         self._wait = WAIT * network.channel.mean
         self._desks = [_Desk() for _ in range(run.game.agents)]
-        self._audience: dict[int, list[IntArray]] = {}
+        self._audience: dict[int, list[list[int]]] = {}
         self._signed, self._checked = set[tuple[int, int, float]](), 0
         self._ended = False
 
@@ -128,10 +131,10 @@ class _Run:
             case _Question(sender, step, depth):
                 if not self._run.lockstep or stopped or step <= desk.step:
                     desk.depth = max(desk.depth, depth)
-                    self._tell(agent, np.array([sender]), step)
+                    self._tell(agent, [sender], step)
             case _Answer(sender, step) if stopped:
                 if self._run.lockstep and step > desk.step and not message.last:
-                    self._tell(agent, np.array([sender]), step)
+                    self._tell(agent, [sender], step)
             case _Answer(sender):
                 desk.depth = max(desk.depth, message.depth)
                 desk.silent.discard(sender)
@@ -194,7 +197,7 @@ class _Run:
         for peer in desk.missing:
             self._network.send(agent, peer, question, QUESTION)
 
-    def _tell(self, agent: int, others: IntArray, step: int) -> None:
+    def _tell(self, agent: int, others: list[int], step: int) -> None:
         """Send some agents the word of a step."""
         run, desk = self._run, self._desks[agent]
         relayed = int(run.relayed[agent])
@@ -203,19 +206,19 @@ class _Run:
         words = [word if last else desk.said.get(step, word)] * len(others)
         if self._game.byzantine[agent]:
             peers, truth = np.full((len(others), 1), agent), np.array(words)[:, None]
-            words = list(run.told(others, peers, truth, step)[:, 0])
-        for other, word in zip(others.tolist(), words, strict=True):
-            if not np.isnan(word):
+            words = run.told(np.array(others, dtype=np.int64), peers, truth, step)[:, 0].tolist()
+        for other, word in zip(others, words, strict=True):
+            if not math.isnan(word):
                 self._signed.add((agent, step, word))
                 answer = _Answer(agent, step, desk.depth + 1, word, relayed, last)
                 self._network.send(agent, other, answer, ANSWER + RELAYED * relayed)
 
-    def _listeners(self, agent: int, step: int) -> IntArray:
+    def _listeners(self, agent: int, step: int) -> list[int]:
         """The agents that need the word of an agent in a step."""
         if step not in self._audience:
             agents = np.arange(self._game.agents)
             asked = self._run.ask(agents, step)
             self._audience[step] = [
-                agents[np.any(asked == one, axis=1) & (agents != one)] for one in agents
+                agents[np.any(asked == one, axis=1) & (agents != one)].tolist() for one in agents
             ]
         return self._audience[step][agent]

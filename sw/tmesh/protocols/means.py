@@ -31,7 +31,7 @@ class LinearGossip(Protocol):
 
     def claims(self, lies: IntArray, truth: FloatArray, step: int) -> FloatArray:
         """The most extreme values."""
-        return 1 - 2 * super().claims(lies, truth, step)
+        return super().claims(1 - 2 * lies, truth, step)
 
     def ask(self, agents: IntArray, step: int) -> IntArray:
         """All neighbours."""

@@ -20,10 +20,12 @@ def play(kind: type[Protocol], game: Game) -> Ending:
         asked += 0 if run.lockstep else int(np.count_nonzero(others & (peers != NONE)))
         answered += int(given.sum())
         signed += int(np.count_nonzero(given[~game.byzantine]))  # one word for everybody
-        lies = sent & game.byzantine[peers]
-        liars, words = peers[lies], answers[lies]
-        for word in np.unique(words):  # they tell few different ones
-            signed += int(np.count_nonzero(np.bincount(liars[words == word])))
+        lies = np.flatnonzero(sent & game.byzantine[peers])
+        liars, words = peers.take(lies), answers.take(lies)
+        while len(words):  # Byzantine agents use few different words
+            same = words == words[0]
+            signed += int(np.count_nonzero(np.bincount(liars[same])))
+            liars, words = liars[~same], words[~same]
         relayed += int(given @ run.relayed)
         run.hear(Heard(agents, peers, answers, step))
         step += 1

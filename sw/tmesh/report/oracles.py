@@ -90,6 +90,18 @@ def _after(name: str, share: float, seed: int) -> FloatArray:
     return np.array([np.mean(run.opinions == outcome) for outcome in (0, 1, NONE)])
 
 
+def _polls(seed: int) -> float:
+    """The mean polls of an honest Snowball agent, if a tenth of its neighbours contradict it."""
+    game = Game.between(501, 1, liars=50, seed=seed)
+    run, polls = PROTOCOLS["snowball"](game), 0
+    while not run.ended:
+        agents = np.flatnonzero(~run.stopped & ~game.byzantine)
+        peers = run.ask(agents, 0)
+        run.hear(Heard(agents, peers, run.told(agents, peers, run.words[peers], 0), 0))
+        polls += len(agents)
+    return polls / int(np.sum(~game.byzantine))
+
+
 def _decay(seed: int) -> float:
     """The factor by which a step of gossip on a ring of 30 shrinks its slowest wave."""
     ring = Game.between(30, 0.5, seed=seed, mesh=Topology(kind="ring"))
@@ -164,6 +176,9 @@ ORACLES: Sequence[Oracle] = (
         24,
         lambda seed: _end("snowball", 0.6, 1000, seed).steps,
         0.5,
+    ),
+    Oracle(
+        "snowball", "polls, 10 % contradict", "(s⁻²⁰ − 1)/(1 − s), s = 0.9887", 22.6, _polls, 0.05
     ),
     Oracle(
         "FPC",

@@ -22,20 +22,21 @@ from tmesh.report.picture import write
 from tmesh.report.watch import counted
 from tmesh.swarm import Scenario, run
 from tmesh.swarm.course import decide
+from tmesh.swarm.traffic import Traffic
 
-#: T-MESH in synchronous rounds, for large swarms: each agent audits its drawn neighbours.
-LARGE = "T-MESH, sampled"
+#: The variants of T-MESH that the round model has. Agents audit all statements, or samples.
+CLOSURE, SAMPLED = "T-MESH, rounds", "T-MESH, sampled"
 
 #: The rules of each variant of T-MESH. The first has those of `tmesh node`.
 OURS: dict[str, dict[str, Any]] = {
     "T-MESH": RULES.model_dump(exclude={"f", "beat"}),
-    "T-MESH, rounds": {},
-    LARGE: {"level": "sampled", "k": 20, "kappa": 8, "averaging": 50, "cap": 0.8},
+    CLOSURE: {},
+    SAMPLED: {"level": "sampled", "k": 20, "kappa": 8, "averaging": 50, "cap": 0.8},
     "T-MESH, unchecked": {"level": "off"},
 }
 
 #: The variant of T-MESH that hears as many agents as a protocol; for the others, the first one.
-PEERS = {"snowflake": LARGE, "snowball": LARGE}
+PEERS = {"snowflake": SAMPLED, "snowball": SAMPLED}
 
 #: Messages behind the last round until a certificate: attestations and commits.
 VOTES = 2
@@ -58,7 +59,7 @@ MOST = 100
 
 #: Shares of runs, and figures of which the median counts.
 SHARES_OF_RUNS = ("decided", "split", "wrong", "right")
-FIGURES = ("steps", "depth", "seconds", "frames", "bytes", "airtime", "signed", "checked")
+FIGURES = ("steps", "depth", "seconds", "frames", "bytes", "airtime_seconds", "signed", "checked")
 
 
 @dataclasses.dataclass(frozen=True)
@@ -72,8 +73,8 @@ class Row:
     - right, wrong: all chose the outcome that most honest agents preferred, or all another one.
 
     `medians` has the fields of `Ending`. Frames, bytes and signatures are those of one agent.
-    `airtime` is the time of all frames at `BIT_RATE`, in seconds. A figure is None if the model
-    does not count it.
+    `airtime_seconds` is the time of all frames at `BIT_RATE`. A figure is None if the model does
+    not count it. If `estimated`, bytes and signatures come from `tmesh.swarm.traffic`.
     """
 
     protocol: str
@@ -82,6 +83,7 @@ class Row:
     seeds: int
     shares: dict[str, tuple[float, float, float]]
     medians: dict[str, float | None]
+    estimated: bool
 
 
 def play(cell: Mapping[str, Any], seed: int) -> dict[str, Any]:
@@ -121,9 +123,10 @@ def _figures(ended: Ending, byzantine: BoolArray, preferred: int) -> dict[str, A
         "seconds": ended.seconds or None,
         "frames": ended.messages / agents,
         "bytes": ended.bytes / agents,
-        "airtime": 8 * ended.bytes / BIT_RATE,
+        "airtime_seconds": 8 * ended.bytes / BIT_RATE,
         "signed": ended.signed / agents,
         "checked": ended.checked / agents,
+        "estimated": False,
     }
 
 
@@ -150,10 +153,19 @@ def _ours(scenario: Scenario, seed: int) -> dict[str, Any]:
 
 
 def _ours_in_rounds(scenario: Scenario, seed: int) -> dict[str, Any]:
-    end = decide(scenario, seed, MOST)
+    traffic = Traffic(seed)
+    end = decide(scenario, seed, MOST, watch=traffic.add)
     right = end.decided and end.outcome == end.preferred and not end.split
-    unknown = dict.fromkeys(FIGURES)
-    return {**unknown, **_shares(end.decided, end.split, right), "steps": end.rounds + VOTES}
+    return {
+        **_shares(end.decided, end.split, right),
+        **dict.fromkeys(FIGURES),
+        "steps": end.rounds + VOTES,
+        "bytes": traffic.bytes,
+        "airtime_seconds": 8 * scenario.agents * traffic.bytes / BIT_RATE,
+        "checked": traffic.checked,
+        "signed": traffic.signed,
+        "estimated": True,
+    }
 
 
 class Comparison:
@@ -171,7 +183,9 @@ class Comparison:
         only: str = "",
         adversary: str = "",
     ) -> None:
-        ours, kinds, shares = (OURS, KINDS, FIFTH) if channel else ((LARGE,), FEW_KINDS, SHARES)
+        ours, kinds, shares = (
+            (OURS, KINDS, FIFTH) if channel else ((CLOSURE, SAMPLED), FEW_KINDS, SHARES)
+        )
         dense = Topology.model_validate({"kind": topology}).kind == "complete"
         others = [name for name, one in PROTOCOLS.items() if dense or not one.complete]
         protocols = checks.matching("only", only, [*ours, *others])
@@ -224,6 +238,7 @@ def _row(cell: Mapping[str, Any], ends: list[dict[str, Any]]) -> Row:
         len(ends),
         {key: share(key) for key in SHARES_OF_RUNS},
         {key: median(key) for key in FIGURES},
+        ends[0]["estimated"],
     )
 
 
@@ -241,11 +256,13 @@ def tables(rows: Sequence[Row]) -> Iterator[str]:
     titles = "causal depth | airtime, ms | signatures made | signatures checked"
     yield f"\n| Byzantine agents | protocol | {titles} |"
     yield "|---|---|--:|--:|--:|--:|"
-    scales = {"depth": 1.0, "airtime": 1e3, "signed": 1.0, "checked": 1.0}
+    scales = {"depth": 1.0, "airtime_seconds": 1e3, "signed": 1.0, "checked": 1.0}
     for row in rows:
         work = (_text(row.medians[key], one) for key, one in scales.items())
         yield f"{_start(row)} | {' | '.join(work)} |"
     yield from _relations(rows, "time" if timed else "rounds", time)
+    if any(row.estimated for row in rows):
+        yield "\nT-MESH's bytes and signatures are estimates, without repeated messages."
 
 
 def _relations(rows: Sequence[Row], title: str, time: str) -> Iterator[str]:
@@ -253,15 +270,14 @@ def _relations(rows: Sequence[Row], title: str, time: str) -> Iterator[str]:
     ours = {(_who(row), row.protocol): row for row in rows if row.protocol in OURS}
     if not ours:
         return
+    _, first = next(iter(ours))
     titles = f"{title} | bytes | signatures checked | undecided, points | wrong, points"
     yield f"\n| Byzantine agents | protocol / T-MESH | {titles} |"
     yield "|---|---|--:|--:|--:|--:|--:|"
     for row in rows:
-        names = (PEERS.get(row.protocol, ""), *OURS)
-        known = [ours[_who(row), name] for name in names if (_who(row), name) in ours]
-        if row.protocol in OURS or not known:
+        if row.protocol in OURS:
             continue
-        base = known[0]
+        base = ours.get((_who(row), PEERS.get(row.protocol, first))) or ours[_who(row), first]
         keys = time, "bytes", "checked"
         cells = [_ratio(row.medians[key], base.medians[key]) for key in keys]
         cells.append(_points(base.shares["decided"], row.shares["decided"]))

@@ -1,7 +1,7 @@
 """Whole decisions in the round model: generations and epochs, one after another."""
 
 import dataclasses
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 
 import numpy as np
 
@@ -9,6 +9,7 @@ from tmesh import checks
 from tmesh.adversaries import kind
 from tmesh.agent.coin import Coin, side
 from tmesh.agent.statement import Place
+from tmesh.agent.step import PlaceRules
 from tmesh.errors import InvalidInput
 from tmesh.finality import Decision
 from tmesh.genesis import Genesis
@@ -18,6 +19,9 @@ from tmesh.numeric import BoolArray, IntArray
 from tmesh.swarm.outcomes import links_of, preferred, rival
 from tmesh.swarm.rounds import Adversary, Averaging, average
 from tmesh.swarm.scenario import Scenario
+
+#: A function that sees each generation at its end.
+Watch = Callable[[PlaceRules, Averaging], None]
 
 
 @dataclasses.dataclass(frozen=True)
@@ -75,6 +79,7 @@ def course(
     openings: IntArray,
     adversary: Adversary,
     most: int,
+    watch: Watch | None = None,
 ) -> Course:
     """All rounds of one decision, at most `most`.
 
@@ -84,6 +89,8 @@ def course(
     while True:
         generations += 1
         ended = average(genesis, decision, openings, adversary, place, most - total)
+        if watch is not None:
+            watch(PlaceRules(genesis, decision, place), ended)
         total += ended.rounds
         lied = sum(1 << agent for agent in np.nonzero(ended.lied)[0].tolist())
         proven = place.generation | lied
@@ -105,7 +112,9 @@ def falls(genesis: Genesis, coin: Coin, signers: Sequence[Signer]) -> int:
     return side(coin.sign(signers[coin.leader].within(genesis.id)), 0)
 
 
-def decide(scenario: Scenario, seed: int = 0, most: int = 100, f: int = 16) -> Ending:
+def decide(
+    scenario: Scenario, seed: int = 0, most: int = 100, f: int = 16, watch: Watch | None = None
+) -> Ending:
     """One decision of all agents in the round model, in at most this number of rounds.
 
     Byzantine agents that lied sign nothing that helps a certificate. Raises `InvalidInput` for a
@@ -139,7 +148,7 @@ def decide(scenario: Scenario, seed: int = 0, most: int = 100, f: int = 16) -> E
         favours = (0 if found > 0 else 1) == wanted
         return found if liar is None or liar.publishes(favours) else 0
 
-    whole = course(genesis, decision, openings, Adversary(kinds, wanted, fall), most)
+    whole = course(genesis, decision, openings, Adversary(kinds, wanted, fall), most, watch)
     settled, sides = whole.last.settled >= 0, whole.sides
     honest = np.bincount(sides[settled & ~byzantine], minlength=2)
     mean = float(openings[whole.legal].mean()) / rules.most

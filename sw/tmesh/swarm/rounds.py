@@ -34,7 +34,8 @@ class Averaging:
 
     z: opinions by round (rounds + 1, agents). amplified: from which round on each agent amplifies,
     `NEVER` for none. settled: in which round it settled. lied: agents that told a lie, in the last
-    round. diameter: of the drawn graph.
+    round. diameter: of the drawn graph. lists: the agents (agents, agents) that each agent cites,
+    by round. silent: the first round in which each agent sends nothing, `NEVER` for none.
     """
 
     z: IntArray
@@ -42,6 +43,8 @@ class Averaging:
     settled: IntArray
     lied: BoolArray
     diameter: int
+    lists: tuple[BoolArray, ...]
+    silent: IntArray
 
     @property
     def rounds(self) -> int:
@@ -108,6 +111,7 @@ class _Generation:
         for agent, others in enumerate(drawn.lists):
             self.near[agent, list(others)] = True
         self.diameter = _diameter(self.near)
+        self.lists, self.silent = [self.near], np.full(n, NEVER)
         self.z = [np.where(self.members, openings, 0)]
         self.amplified = np.full(n, NEVER)
         self.streak = np.zeros(n, dtype=np.int64)
@@ -141,6 +145,7 @@ class _Generation:
         """One round of all agents that have not settled."""
         self.count += 1
         self._shrink()
+        self.lists.append(self.near)
         own = self.z[-1]
         places, there = _padded(self.near)
         open_ = self.members & (self.settled < 0)
@@ -197,7 +202,10 @@ class _Generation:
 
     def ending(self) -> Averaging:
         """Everything until now."""
-        return Averaging(np.array(self.z), self.amplified, self.settled, self.lied, self.diameter)
+        z, lists = np.array(self.z), tuple(self.lists)
+        return Averaging(
+            z, self.amplified, self.settled, self.lied, self.diameter, lists, self.silent
+        )
 
     def _tosses(self, begun: BoolArray, known: IntArray) -> BoolArray:
         """The agents that toss the coin, among the agents that have just begun to amplify at the
@@ -266,6 +274,7 @@ class _Generation:
         near = before.copy()
         silent = self._silent()
         near[:, list(silent)] = False
+        self.silent[[one for one in silent if self.silent[one] == NEVER]] = self.count - 1
         if self.count == 1:
             for agent, one in self.kinds.items():
                 others = np.nonzero(near[agent])[0].tolist()

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 from tmesh.cli import app
-from tmesh.report.protocols import BIT_RATE, Comparison
+from tmesh.report.protocols import BIT_RATE, Comparison, play
 from typer.testing import CliRunner
 
 
@@ -28,7 +28,7 @@ def test_tables_runs_and_intervals_agree(tmp_path: Path, monkeypatch: pytest.Mon
         assert share == sum(one["right"] == "True" for one in some) / 2
         assert 0 <= low <= share <= high <= 1
         costs = row["medians"]
-        assert costs["airtime"] == pytest.approx(8 * 20 * costs["bytes"] / BIT_RATE)
+        assert costs["airtime_seconds"] == pytest.approx(8 * 20 * costs["bytes"] / BIT_RATE)
         assert costs["signed"] < costs["checked"]
     ours, _, pbft = rows[:3]
     bytes_, more = (pbft["medians"]["bytes"] / ours["medians"]["bytes"], pbft["shares"]["wrong"][0])
@@ -42,3 +42,12 @@ def test_a_partial_mesh_leaves_out_protocols_that_need_all_links() -> None:
     names = {one["protocol"] for one in Comparison(20, 1, "wifi", "geometric").cells}
     assert "flooded sum" in names
     assert not names & {"PBFT", "HotStuff-2", "Ben-Or"}
+
+
+def test_rounds_have_the_same_columns_and_mark_their_estimates() -> None:
+    ours, _, pbft = (
+        play(one, 0) for one in Comparison(20, 1, "", "complete", "T-MESH|PBFT", "none").cells
+    )
+    assert list(ours) == list(pbft)
+    assert (ours["estimated"], pbft["estimated"]) == (True, False)
+    assert ours["bytes"] > pbft["bytes"]
