@@ -42,7 +42,7 @@ def _rows(component: Any, count: int) -> IntArray:
         case TriangleJacobi():
             solver = component.solver
             x = spectra(rng, count, solver.n, solver.format.f)["density matrices"]
-            return rows(component.triangle(x), np.zeros((count, 2)))
+            return rows(component.triangle(x), np.zeros(count), np.full(count, solver.vectors))
         case Cordic():
             f, top = component.format.f, 1 << component.format.angle
             entries = states(rng, count, f)[:, 0, 1] << component.format.fraction - f

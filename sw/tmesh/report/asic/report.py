@@ -30,6 +30,7 @@ BLOCKS = (
     "datapath f=16 lanes=1",
     "eigensolver f=16 n=4 cordics=1 iterative=true",
     "eigensolver f=16 n=4 cordics=1",
+    "eigensolver f=16 n=4 cordics=1 vectors=true",
 )
 
 #: µm² of a NAND with two inputs, the unit of gate equivalents.
