@@ -32,7 +32,7 @@ def run(
     """Send `inputs` and collect `answers` replies (default: as many), holding back either side with
     chance `stall`; a stream that is always ready is not held back.
 
-    Raises ``TimeoutError`` after `limit` cycles.
+    Raises `SimulationError` after `limit` cycles, and if a stalled reply changes.
     """
     i_fields, o_fields = fields(dut.i.payload.shape()), fields(dut.o.payload.shape())
     replies: list[IntArray] = []
@@ -57,12 +57,15 @@ def run(
 
     async def collect(ctx: Any) -> None:
         nonlocal clock
-        rng = np.random.default_rng(seed + 1)
+        rng, waiting = np.random.default_rng(seed + 1), None
         while len(replies) < count:
             ready = steady or rng.random() >= stall
             if not steady:
                 ctx.set(dut.o.ready, ready)
             _, _, valid, payload = await ctx.tick().sample(dut.o.valid, dut.o.payload.as_value())
+            if waiting is not None and not (valid and payload == waiting):
+                raise SimulationError(f"cycle {clock}: a reply changed while it waited")
+            waiting = payload if valid and not ready else None
             if valid and ready:
                 replies.append(unpack(payload, o_fields))
                 received.append(clock)

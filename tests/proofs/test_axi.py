@@ -10,11 +10,11 @@ import pytest
 from amaranth import Cat, ClockSignal, Const, Elaboratable, Module, Mux, Signal, Value
 from amaranth.asserts import AnySeq
 from amaranth.hdl import Assert
-from amaranth.lib import stream, wiring
+from amaranth.lib import data, stream, wiring
 from amaranth.lib.wiring import In, Out
 from tmesh.config import CoreConfig
 from tmesh_hw.engine import Engine
-from tmesh_hw.export import AxiStreamTop
+from tmesh_hw.export import AxiStreamTop, Packets
 from tmesh_hw.ip import IpTop
 from tmesh_hw.layouts import word_layout
 from tmesh_sim.solver import proven
@@ -74,8 +74,8 @@ class StreamProof(Elaboratable):
     """The top of a block. spoiled: its VALID does not wait. hasty: "valid" or "ready" is high in a
     reset."""
 
-    def __init__(self, *, spoiled: bool = False, hasty: str = "") -> None:
-        self.top, self._spoiled = AxiStreamTop(Anything(2)), spoiled
+    def __init__(self, block: wiring.Component, *, spoiled: bool = False, hasty: str = "") -> None:
+        self.top, self._spoiled = AxiStreamTop(block), spoiled
         self._hasty = hasty
 
     def elaborate(self, platform: Any) -> Module:
@@ -148,11 +148,18 @@ class EngineProof(Elaboratable):
         return m
 
 
-def test_the_top_of_any_block_keeps_the_rules() -> None:
-    assert proven(StreamProof())
-    assert not proven(StreamProof(spoiled=True))
-    assert not proven(StreamProof(hasty="valid"))
-    assert not proven(StreamProof(hasty="ready"))
+@pytest.mark.parametrize("packets", [False, True])
+def test_the_top_of_any_block_keeps_the_rules(packets: bool) -> None:
+    """`tmesh verilog` exports packets. These have two beats, TLAST and TUSER."""
+
+    def block() -> wiring.Component:
+        inside = Anything(data.StructLayout({"first": 2, "second": 2, "flag": 1}))
+        return Packets(inside, 32) if packets else inside
+
+    assert proven(StreamProof(block()))
+    assert not proven(StreamProof(block(), spoiled=True))
+    assert not proven(StreamProof(block(), hasty="valid"))
+    assert not proven(StreamProof(block(), hasty="ready"))
 
 
 def test_the_top_of_any_engine_keeps_the_rules() -> None:

@@ -10,19 +10,21 @@ from amaranth.lib import wiring
 from tmesh_hw import yosys
 from tmesh_hw.export import to_rtlil
 from tmesh_hw.synthesis.area import counted
+from tmesh_hw.vendor import Ice40
 
 #: Yosys commands by family, for blocks without vendor macros.
 FAMILIES = {
+    "iCE40 UltraPlus": Ice40.synthesis[0],
     "Xilinx 7": "synth_xilinx -flatten -noiopad -noclkbuf",
     "Intel Cyclone V": "synth_intel_alm -noiopad -noclkbuf",
 }
 
-#: What a reader budgets for, each with types of cells and how many it is worth.
+#: Resources of an FPGA. Each has patterns for types of cells, with the amount that a cell takes.
 _WORTH: dict[str, Sequence[tuple[str, int]]] = {
-    "lut": ((r"LUT\d|SRL\w+|MISTRAL_ALUT\w+", 1), ("RAM32M|MISTRAL_MLAB", 4)),
-    "ff": (("FD[RSCP]E|MISTRAL_FF", 1),),
-    "dsp": ((r"DSP48E1|MISTRAL_MUL\w+", 1),),
-    "bram": ((r"RAMB18E1|MISTRAL_M10K", 1), ("RAMB36E1", 2)),
+    "lut": ((r"SB_LUT4|LUT\d|SRL\w+|MISTRAL_ALUT\w+", 1), ("RAM32M|MISTRAL_MLAB", 4)),
+    "ff": ((r"SB_DFF\w*|FD[RSCP]E|MISTRAL_FF", 1),),
+    "dsp": ((r"SB_MAC16|DSP48E1|MISTRAL_MUL\w+", 1),),
+    "bram": ((r"SB_RAM40_4K|RAMB18E1|MISTRAL_M10K", 1), ("RAMB36E1", 2)),
 }
 
 

@@ -26,9 +26,9 @@ MACROS = (
 #: tests/hw/eigen has. tests/sim/test_board.py simulates `board`, and
 #: tests/sw/devices/test_resident.py simulates configurations without matrices.
 MATRIX = ["default"]
-#: The configurations of both ULX3S boards, and three that differ most from them. `make area`
+#: The configurations of the ULX3S boards, and two that differ most from them. `make area`
 #: synthesises all.
-ECP5 = ["ulx3s-85f", "ulx3s-25f", "sim-gossip", "three-lanes", "narrow"]
+ECP5 = ["ulx3s-85f", "ulx3s-25f", "sim-gossip", "ulx3s-85f-gossip", "narrow"]
 
 
 @pytest.mark.parametrize("name", MATRIX)

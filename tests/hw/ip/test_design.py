@@ -6,12 +6,14 @@ import subprocess
 from pathlib import Path
 
 import pytest
+from systemrdl import RDLCompiler
 from tmesh.blocks import block, blocks
 from tmesh.genesis import SwarmRules
 from tmesh_hw.export import Packets
 from tmesh_hw.ip import block_design, package, write
 from tmesh_hw.ip.design import FILES, Design
 from tmesh_hw.ip.pace import OPINIONS, SQUARINGS
+from tmesh_hw.ip.registers import REGISTERS
 from tmesh_sim.exports import PACKED
 from tmesh_sim.toolchain import verilator_environment, verilator_program
 
@@ -75,6 +77,15 @@ def test_descriptions_are_read_by_their_tools(suffix: str, solver: Path, tmp_pat
     package.write("icebreaker", tmp_path)
     for folder, name in ((solver, "solver"), (tmp_path, "tmesh_icebreaker")):
         run(folder, tool, *options, f"{name}.{suffix}")
+
+
+def test_a_systemrdl_compiler_finds_the_registers(tmp_path: Path) -> None:
+    file, compiler = tmp_path / "some.rdl", RDLCompiler()
+    file.write_text(FILES["rdl"](Design("some", "an engine", "", [], 1e8, REGISTERS)), "utf-8")
+    compiler.compile_file(str(file))
+    found = {one.inst_name: one for one in compiler.elaborate().top.registers()}
+    assert [one.absolute_address for one in found.values()] == [one.address for one in REGISTERS]
+    assert [name for name, one in found.items() if one.has_sw_writable] == ["control"]
 
 
 @pytest.mark.parametrize("text", [*PACKED, "datapath f=16 lanes=1"])
