@@ -10,7 +10,7 @@ PYTEST := $(RUN) PYTHONWARNINGS=error $(BIN)/python -m pytest -n $(WORKERS)
 
 # Figures and checks that are commands of `tmesh`, too: `make growth ARGS="--seed 1"`, and
 # `.venv/bin/tmesh growth --help` for all options.
-REPORTS := accuracy area arena asic bench convergence doctor exclusions exports growth link live oracles outage protocols reality scale sim \
+REPORTS := accuracy area arena asic bench claims convergence doctor exclusions exports growth link live oracles outage protocols reality scale sim \
   start swarms ties vectors
 ARGS ?=
 
@@ -82,7 +82,7 @@ CONFIG ?= default
 verilog: setup
 	$(TMESH) verilog $(if $(BLOCK),"$(BLOCK)",--config $(CONFIG)) $(ARGS)
 
-# BOARD=icebreaker or ulx3s-25f: half a minute, a minute; ulx3s-85f: see docs/boards.md. SEED=2 places it
+# BOARD=icebreaker or ulx3s-25f: half a minute, a minute; docs/boards.md has the larger ones. SEED=2 places it
 # otherwise. Missed timing fails.
 SEED ?= 1
 bitstream: fpga

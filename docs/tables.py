@@ -59,6 +59,7 @@ CODE = {
         "sw/tmesh/report/asic",
     ),
     "bench": ("sw/tmesh/report/bench.py",),
+    "claims": (*MODELS, "sw/tmesh/sheaf", "sw/tmesh/report/claims.py"),
     "convergence": (*MODELS, "sim/tmesh_sim/convergence.py"),
     "growth": (*GATEWARE, "sw/tmesh/devices", "sw/tmesh/report/growth.py"),
     "link": ("sw/tmesh/transport", "hw/tmesh_hw/link", "sim/tmesh_sim/bad_wire.py"),
@@ -68,7 +69,11 @@ CODE = {
         "sw/tmesh/report/raft.py",
         "sw/tmesh/report/relays.py",
     ),
-    "protocols": ("sw/tmesh/protocols", "sw/tmesh/report/protocols.py"),
+    "protocols": (
+        "sw/tmesh/protocols",
+        "sw/tmesh/report/protocols.py",
+        "sw/tmesh/swarm/traffic.py",
+    ),
     "oracles": ("sw/tmesh/protocols", "sw/tmesh/report/oracles.py"),
     "outage": ("sw/tmesh/report/outage.py", "sw/tmesh/report/etcd.py"),
     "reality": ("sw/tmesh/report/reality.py",),
@@ -78,7 +83,7 @@ CODE = {
 
 #: Commands that simulate swarms. Their figures depend on what agents do, not on how it is written:
 #: on the results of a small swarm with every kind of message.
-SWARMS = ("arena", "exclusions", "protocols", "swarms", "ties")
+SWARMS = ("arena", "claims", "exclusions", "protocols", "swarms", "ties")
 SMALL = (
     "tmesh arena --agents 12 --topology complete --majority 0.8 --seeds 1 --events wifi "
     "--faulty 3 --adversary stubborn --adversary equivocate --adversary withhold"

@@ -13,6 +13,7 @@ from tmesh.cli.bitstream import bitstream
 from tmesh.cli.board import board
 from tmesh.cli.boards import boards
 from tmesh.cli.campaign import campaign
+from tmesh.cli.claims import claims
 from tmesh.cli.convergence import convergence
 from tmesh.cli.doctor import doctor
 from tmesh.cli.entry import BAD_INPUT, INTERRUPTED, guarded
@@ -48,7 +49,7 @@ COMMANDS: dict[str, tuple[Callable[..., object], ...]] = {
     "Core and boards": (board, bitstream, verilog, asic, doctor),
     "Figures of the core": (bench, growth, start, accuracy, convergence, area, timing, boards),
     "Figures of the swarm": (protocols, live, outage, reality, swarms, exclusions, ties, scale),
-    "Checks": (sim, exports, link, oracles, vectors),
+    "Checks": (sim, exports, link, oracles, claims, vectors),
 }
 
 app = typer.Typer(add_completion=False, no_args_is_help=True, pretty_exceptions_enable=False)

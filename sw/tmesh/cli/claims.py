@@ -1,0 +1,13 @@
+"""`tmesh claims`: experiments on superposition, collapse and cohomology."""
+
+from tmesh.cli.options import JsonPath, Seed, Seeds, check_outputs, write_json
+
+
+def claims(seeds: Seeds = 10, seed: Seed = 0, json_path: JsonPath = None) -> None:
+    """Test three promises of quantum-inspired consensus: see docs/claims.md."""
+    from tmesh.report.claims import cohomology, collapse, superposition
+
+    check_outputs(json_path)
+    tables = superposition(), collapse(range(seed, seed + seeds)), cohomology()
+    write_json(json_path, [one._asdict() for one in tables])
+    print("\n\n".join("\n".join(one.lines()) for one in tables))

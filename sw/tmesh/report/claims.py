@@ -1,0 +1,74 @@
+"""`tmesh claims`: three experiments on promises that are not true as they stand."""
+
+from collections.abc import Iterator, Sequence
+from typing import NamedTuple
+
+import numpy as np
+
+from tmesh.agent.opinion import tree
+from tmesh.devices import open_device
+from tmesh.network import Topology
+from tmesh.numeric.states import density
+from tmesh.sheaf import CellularSheaf
+from tmesh.swarm import Result, Scenario, run
+
+#: Agents of the swarms and meshes.
+AGENTS = 16
+
+
+class Table(NamedTuple):
+    """The result of an experiment: titles of the columns, and the figures of each named row."""
+
+    titles: tuple[str, ...]
+    rows: dict[str, tuple[float, ...]]
+
+    def lines(self) -> Iterator[str]:
+        """The table in Markdown."""
+        yield f"| {' | '.join(self.titles)} |"
+        yield "|---|" + "--:|" * (len(self.titles) - 1)
+        for name, figures in self.rows.items():
+            yield f"| {name} | {' | '.join(f'{round(one, 2):g}' for one in figures)} |"
+
+
+def superposition() -> Table:
+    """Purify two opinions with the same probabilities. Only the first has coherence."""
+    rows = dict[str, tuple[float, ...]]()
+    with open_device("model") as device:
+        for name, x in (("superposition", np.sqrt(1 - 0.2**2)), ("without coherence", 0.0)):
+            before = density([x, 0, 0.2])
+            after = device.purify(device.purify(before, 8), 8)
+            chances = (float(one[0, 0].real) for one in (before, after))
+            rows[name] = (float(device.entropy(before)), *chances)
+    return Table(("opinion", "entropy, nat", "P(outcome 0)", "P(outcome 0), purified"), rows)
+
+
+def collapse(seeds: Sequence[int]) -> Table:
+    """Count the runs on a ring that settle on both outcomes, and the runs that agree in the end.
+
+    The agents of the first row amplify before they know that all agree.
+    """
+    ring = Scenario(agents=AGENTS, topology=Topology(kind="ring"), device="model")
+    rows = dict[str, tuple[float, ...]]()
+    for name, rules in (("after 8 rounds", {"averaging": 8}), ("by the frontier test", {})):
+        results = [run(ring.varied(rules=rules, channel="lan"), seed=seed) for seed in seeds]
+        agreed = sum(one.decided == 1 and not one.disagreements for one in results)
+        rows[name] = len(results), sum(map(_split, results)), agreed
+    titles = "runs", "runs that settle on both outcomes", "runs that certify one outcome"
+    return Table(("agents amplify", *titles), rows)
+
+
+def _split(result: Result) -> bool:
+    first = (one.opinions for one in result.hypergraph if one.place.epoch == 1)
+    return {tree(2).outcome(one, result.genesis.rules) for one in first} >= {0, 1}
+
+
+def cohomology() -> Table:
+    """Put equal and opposite opinions on a line and on a ring."""
+    line = [(agent, agent + 1) for agent in range(AGENTS - 1)]
+    opinions = {"all agree": np.ones(AGENTS), "halves disagree": np.repeat([1, -1], AGENTS // 2)}
+    rows = dict[str, tuple[float, ...]]()
+    for mesh, links in (("line", line), ("ring", [*line, (0, AGENTS - 1)])):
+        sheaf = CellularSheaf.on_graph(AGENTS, links, dim=1)
+        for name, z in opinions.items():
+            rows[f"{mesh}, {name}"] = (sheaf.betti()[1], sheaf.consistency_radius(z))
+    return Table(("mesh and opinions", "dim H¹", "consistency radius"), rows)
