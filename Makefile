@@ -92,7 +92,7 @@ bitstream: fpga
 figures: fpga
 	PYTHONHASHSEED=0 $(TMESH) boards $(BOARD) $(ARGS)
 
-# Measures the tables of the pages that depend on circuits: ten minutes. ONLY=area for some of them.
+# Measures all tables of the pages again: hours. ONLY=area for some of them.
 tables: setup
 	$(RUN) $(BIN)/python docs/tables.py $(ONLY)
 

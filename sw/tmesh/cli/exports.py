@@ -7,7 +7,7 @@ import typer
 
 def exports(
     names: Annotated[
-        list[str] | None, typer.Argument(help="Parts of names; default: everything, an hour.")
+        list[str] | None, typer.Argument(help="Parts of names; default: everything, ten minutes.")
     ] = None,
 ) -> int:
     """Check exported Verilog with Icarus, Verilator and Yosys."""

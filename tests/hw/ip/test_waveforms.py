@@ -1,0 +1,65 @@
+"""The waveforms in docs/ip.md are those of simulated exports."""
+
+from pathlib import Path
+from typing import Any
+
+import numpy as np
+import pytest
+from amaranth.sim import Simulator
+from tmesh.blocks import block
+from tmesh_hw.export import Packets
+from tmesh_hw.export.tops import AxiStreamTop
+
+PAGE = (Path(__file__).parents[3] / "docs" / "ip.md").read_text(encoding="utf-8")
+SHOWN = "aresetn", "s_axis_tvalid", "s_axis_tready", "m_axis_tvalid", "m_axis_tready"
+
+
+def simulated(text: str, **inputs: str) -> dict[str, str]:
+    """The levels of the handshake, a letter for each clock. Each packet is one beat."""
+    top = AxiStreamTop(Packets(block(text)))
+    ports, levels = {port.name: port for port in top.ports}, dict.fromkeys(SHOWN, "")
+
+    async def drive(ctx: Any) -> None:
+        ctx.set(ports["s_axis_tlast"], 1)
+        for letters in zip(*inputs.values(), strict=True):
+            for name, letter in zip(inputs, letters, strict=True):
+                ctx.set(ports[name], letter == "‾")
+            for name in SHOWN:
+                levels[name] += "_‾"[ctx.get(ports[name])]
+            ctx.set(top.aclk, 1)
+            ctx.set(top.aclk, 0)
+
+    simulator = Simulator(top)
+    simulator.add_testbench(drive)
+    simulator.run()
+    return levels
+
+
+def drawn(rows: dict[str, str]) -> str:
+    return "".join(f"{name:15}{row}\n" for name, row in rows.items())
+
+
+@pytest.mark.parametrize(
+    ("reset", "valid", "ready"),
+    [
+        ("_" + "‾" * 59, "__" + "‾" * 58, "‾" * 20 + "_" * 20 + "‾" * 20),
+        ("_" + "‾" * 24 + "___" + "‾" * 32, "__" + "‾" * 23 + "____" + "‾" * 31, "‾" * 60),
+    ],
+    ids=["stall", "reset"],
+)
+def test_the_page_shows_the_handshake_of_a_multiplier(reset: str, valid: str, ready: str) -> None:
+    inputs = {"aresetn": reset, "s_axis_tvalid": valid, "m_axis_tready": ready}
+    picture = drawn(simulated("complex-multiplier width=18", **inputs))
+    assert picture in PAGE, picture
+
+
+@pytest.mark.slow
+def test_the_page_shows_the_bursts_of_a_solver() -> None:
+    high = "‾" * 1800
+    inputs = {"aresetn": high, "s_axis_tvalid": high, "m_axis_tready": high}
+    levels = simulated("eigensolver f=16 n=4 cordics=4", **inputs)
+    rows = dict[str, str]()
+    for name, port in (("matrices in", "s_axis_tready"), ("results out", "m_axis_tvalid")):
+        counts = (np.array(list(levels[port])) == "‾").reshape(-1, 18).sum(axis=1)
+        rows[name] = "".join(str(count or "_") for count in counts)
+    assert drawn(rows) in PAGE, drawn(rows)
