@@ -36,7 +36,8 @@ def run(
         Path | None, typer.Option("--picture", help="The mesh, and the run over time (.svg, .png).")
     ] = None,
     report: Annotated[
-        Path | None, typer.Option(help="A page with the swarm over time (.html).")
+        Path | None,
+        typer.Option(help="A page with the swarm over time (.html), or a folder for index.html."),
     ] = None,
     baseline: Annotated[
         bool, typer.Option("--linear", help="Run the linear five-agent baseline instead.")
@@ -49,6 +50,8 @@ def run(
     from tmesh.report.table import summary
     from tmesh.report.watch import run_note, watched
 
+    if report is not None and _is_folder(report):
+        report /= "index.html"
     check_outputs(json_path, picture_path, report)
     if baseline:
         _linear(seed, json_path)
@@ -95,6 +98,11 @@ def run(
             console.print(f"{name}: {path}")
     if stopped():
         raise Interrupted(f"these are the results after {result.seconds:.1f} simulated seconds")
+
+
+def _is_folder(path: Path) -> bool:
+    """Whether a path names a folder. A new path does so if it has no suffix."""
+    return path.is_dir() if path.exists() else not path.suffix
 
 
 @contextlib.contextmanager

@@ -11,6 +11,18 @@ from tmesh.swarm import Scenario
 from typer.testing import CliRunner
 
 
+@pytest.mark.parametrize(
+    ("given", "written"),
+    [("run.html", "run.html"), ("new", "new/index.html"), ("old.1", "old.1/index.html")],
+)
+def test_a_report_goes_to_a_file_or_a_folder(tmp_path: Path, given: str, written: str) -> None:
+    (tmp_path / "old.1").mkdir()
+    scenario = tmp_path / "swarm.toml"
+    scenario.write_text("agents = 4\ndevice = 'model'\ntopology.kind = 'complete'\n")
+    assert main(["run", str(scenario), "--report", str(tmp_path / given)]) == 0
+    assert 'id="play"' in (tmp_path / written).read_text(encoding="utf-8")
+
+
 def test_run_writes_table_json_and_picture(tmp_path: Path) -> None:
     result, picture = tmp_path / "out" / "run.json", tmp_path / "out" / "run.svg"
     scenario = tmp_path / "swarm.toml"
