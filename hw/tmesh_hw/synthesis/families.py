@@ -14,7 +14,7 @@ from tmesh_hw.vendor import Ice40
 
 #: Yosys commands by family, for blocks without vendor macros.
 FAMILIES = {
-    "iCE40 UltraPlus": Ice40.synthesis[0],
+    "iCE40 UltraPlus": "; ".join(Ice40.synthesis),
     "Xilinx 7": "synth_xilinx -flatten -noiopad -noclkbuf",
     "Intel Cyclone V": "synth_intel_alm -noiopad -noclkbuf",
 }
