@@ -36,6 +36,7 @@ _SOURCE = (
     "opt_clean",
     "opt_dff -nodffe -nosdff",
     "techmap",
+    "opt -fast -nodffe -nosdff",  # constants that pass several registers and multiplexers
 )
 
 #: Induction merges equal nets (van Eijk 2000), and `dprove` decides the rest. `-c` selects the
