@@ -33,9 +33,10 @@ GATEWARE = tuple(
 #: The part that only blocks for an ASIC depend on.
 ASIC = "hw/tmesh_hw/vendor/sg13g2.py"
 
-#: Files that do not count as a part of their folder. No figure depends on the model of packets, or
-#: on the descriptions beside exported Verilog. Only `asic` depends on the other two.
+#: Files that do not count as a part of their folder. No table depends on boards, on the model of
+#: packets, or on the descriptions beside exported Verilog. Only `asic` depends on the others.
 APART = {
+    *(ROOT / "hw/tmesh_hw/boards").glob("*.py"),
     ROOT / ASIC,
     ROOT / "sw/tmesh/golden/engine.py",
     ROOT / "hw/tmesh_hw/ip/design.py",
