@@ -82,11 +82,10 @@ CONFIG ?= default
 verilog: setup
 	$(TMESH) verilog $(if $(BLOCK),"$(BLOCK)",--config $(CONFIG)) $(ARGS)
 
-# BOARD=icebreaker or ulx3s-25f: half a minute, a minute; docs/boards.md has the larger ones. SEED=2 places it
+# BOARD=icebreaker or ulx3s-25f: half a minute, a minute; docs/boards.md has the larger ones. SEED=4 places it
 # otherwise. Missed timing fails.
-SEED ?= 1
 bitstream: fpga
-	PYTHONHASHSEED=0 $(TMESH) bitstream "$(BOARD)" --seed $(SEED)
+	PYTHONHASHSEED=0 $(TMESH) bitstream "$(BOARD)" $(if $(SEED),--seed $(SEED))
 
 # Figures of all boards, and what has changed; BOARD=icebreaker measures one first.
 figures: fpga
@@ -105,7 +104,7 @@ timing: fpga
 SAMPLE ?= 60
 FLOOR ?= 0
 mutants: $(VENV)/.mutants
-	$(RUN) $(BIN)/python tests/mutants/report.py $(SAMPLE) $(SEED) $(FLOOR) $(ONLY)
+	$(RUN) $(BIN)/python tests/mutants/report.py $(SAMPLE) $(or $(SEED),1) $(FLOOR) $(ONLY)
 
 # Every schedule of four and five agents with a liar, planted bugs, and 100,000 random schedules.
 finality: setup
@@ -131,7 +130,7 @@ exploration: setup
 # Every parser of bytes or files from outside, RUNS inputs of each: with 60,000 over a million in all.
 RUNS ?= 60000
 fuzz: setup
-	TMESH_FUZZ=$(RUNS) $(PYTEST) tests/fuzz --hypothesis-seed=$(SEED) -rP -q
+	TMESH_FUZZ=$(RUNS) $(PYTEST) tests/fuzz --hypothesis-seed=$(or $(SEED),1) -rP -q
 
 # Re-pins the locks from pyproject.toml (needs uv).
 COMPILE := uv pip compile --quiet --universal --python-version 3.11 --generate-hashes \

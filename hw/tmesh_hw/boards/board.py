@@ -22,7 +22,7 @@ class Board:
     title: its maker's name. platform: makes the Amaranth platform; amaranth-boards is installed
     only where bitstreams are made. flash: the command that takes a bitstream. pins: column and row
     near which a device that is filled has its pins, for the floorplan. depth: words that the link
-    keeps each way.
+    keeps each way. seed: of a placement that meets the clock.
     """
 
     name: str
@@ -33,6 +33,7 @@ class Board:
     pins: tuple[int, int] | None = None
     depth: int = 512
     baud: int = frames.BAUD
+    seed: int = 1
 
     @property
     def config(self) -> CoreConfig:
@@ -97,7 +98,7 @@ BOARDS = {
     for board in (
         Board("icebreaker", "iCEBreaker", "iCE40UP5K", _icebreaker, "iceprog", depth=128),
         Board("ulx3s-25f", "ULX3S 25F", "LFE5U-25F", _ulx3s("25F"), _LOADER),
-        _ULX3S_85F,
+        dataclasses.replace(_ULX3S_85F, seed=2),
         dataclasses.replace(_ULX3S_85F, name="ulx3s-85f-gossip", title="ULX3S 85F, three lanes"),
     )
 }

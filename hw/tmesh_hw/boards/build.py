@@ -20,9 +20,6 @@ from tmesh_hw.tools import tool, tool_version
 from tmesh_hw.vendor import Vendor, vendor_of
 from tmesh_hw.vendor.ecp5 import floorplan
 
-#: The seed of placement.
-SEED = 1
-
 #: Seconds that a tool may take: a router that does not come to an end does not say so.
 PATIENCE = 2 * 3600
 
@@ -52,28 +49,28 @@ class Bitstream:
     report: Report
 
 
-def plan(board: Board, seed: int = SEED) -> tuple[BuildPlan, int]:
+def plan(board: Board) -> tuple[BuildPlan, int]:
     """Everything that the tools are given, and the digest of the build: 128 bits of the circuit
     that has a zero instead. So a change that leaves the circuit leaves its placement."""
-    circuit = _plan(board, 0, seed).files["top.il"]
+    circuit = _plan(board, 0).files["top.il"]
     text = circuit.encode() if isinstance(circuit, str) else circuit
     digest = int.from_bytes(hashlib.sha256(text).digest()[:16], "little")
-    return _plan(board, digest, seed), digest
+    return _plan(board, digest), digest
 
 
-def _plan(board: Board, digest: int, seed: int) -> BuildPlan:
+def _plan(board: Board, digest: int) -> BuildPlan:
     # Timing that is missed is an error of nextpnr.
     platform = board.platform()
-    options = vendor_of(platform).build_options(seed)
+    options = vendor_of(platform).build_options(board.seed)
     return platform.prepare(BoardTop(board, digest), "top", emit_src=False, **options)
 
 
-def build(board: Board, root: Path, seed: int = SEED) -> Bitstream:
+def build(board: Board, root: Path) -> Bitstream:
     """The bitstream of `board`, from the cache below `root` or made now.
 
     Raises `ToolError` with a tool's last lines when it fails.
     """
-    made, digest = plan(board, seed)
+    made, digest = plan(board)
     commands: list[list[str]] = json.loads(made.files["build_top.json"])["commands"]
     key = hashlib.sha256(made.digest())
     for command in commands:

@@ -3,6 +3,7 @@
 The file has one record for a board and commit, the newest last.
 """
 
+import itertools
 import json
 import statistics
 import subprocess
@@ -19,7 +20,7 @@ from tmesh.golden.reference import partial_swap
 from tmesh.report.picture import write
 
 from tmesh_hw.boards.board import BOARDS, Board, board
-from tmesh_hw.boards.build import SEED, Bitstream, build, route
+from tmesh_hw.boards.build import Bitstream, build, route
 
 #: Meetings and matrices that cycles are counted over.
 MEETINGS, MATRICES = 2000, 20
@@ -58,9 +59,10 @@ def measure(made: Bitstream, seeds: int, source: str) -> dict[str, Any]:
     replaced, at most as often. source: the commit of the build.
     """
     clocks, unrouted = [made.report.reached], 0
+    others = (seed for seed in itertools.count(1) if seed != made.board.seed)
     while len(clocks) < seeds:
         try:
-            clocks.append(route(made, SEED + len(clocks) + unrouted).reached)
+            clocks.append(route(made, next(others)).reached)
         except ToolError:
             unrouted += 1
             if unrouted == seeds:

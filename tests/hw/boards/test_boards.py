@@ -99,7 +99,7 @@ def test_a_plan_has_its_pins_and_its_clock(name: str) -> None:
     assert constraints.count("uart") >= 2
     assert "timing-allow-fail" not in plan.files["build_top.sh"]
     assert plan.digest() == build.plan(board)[0].digest()
-    assert "--seed 7" in build.plan(board, 7)[0].files["build_top.sh"]
+    assert "--seed 7" in build.plan(dataclasses.replace(board, seed=7))[0].files["build_top.sh"]
 
 
 @needs_platforms
@@ -108,7 +108,7 @@ def test_a_digest_is_that_of_the_circuit() -> None:
     board = BOARDS["icebreaker"]
     plan, digest = build.plan(board)
     assert f"{digest:0128b}" in str_of(plan)
-    assert build.plan(board, 7)[1] == digest
+    assert build.plan(dataclasses.replace(board, seed=7))[1] == digest
     assert build.plan(dataclasses.replace(board, depth=board.depth // 2))[1] != digest
 
 
@@ -168,7 +168,7 @@ def test_a_build_is_kept_by_plan_and_tools(tmp_path: Path, monkeypatch: pytest.M
     def made(seed: int = 1, **other: Any) -> tuple[Path, int]:
         before = log.read_text("utf-8").count("run") if log.exists() else 0
         board = dataclasses.replace(BOARDS["icebreaker"], **other)
-        file = build.build(board, tmp_path / "boards", seed).file
+        file = build.build(dataclasses.replace(board, seed=seed), tmp_path / "boards").file
         return file, log.read_text("utf-8").count("run") - before
 
     first, tools = made()
@@ -217,6 +217,16 @@ def test_seeds_that_cannot_be_routed_are_counted(monkeypatch: pytest.MonkeyPatch
     assert (record["mhz_min"], record["mhz_median"]) == (26, 28)
     with pytest.raises(ToolError, match="it does not end"):
         figures.measure(made, 4, "abc")
+
+
+def test_figures_include_seeds_that_miss_the_clock(monkeypatch: pytest.MonkeyPatch) -> None:
+    counts, rates = dict.fromkeys(build.CELLS, 1), {1: 20.0, 3: 26.0}
+    board = dataclasses.replace(BOARDS["icebreaker"], seed=2)
+    made = build.Bitstream(board, Path(), Path(), 0, build.Report(counts, 30, 21))
+    monkeypatch.setattr(figures, "route", lambda _, seed: build.Report(counts, rates[seed], 21))
+    monkeypatch.setattr(figures, "cycles", lambda board: {"events": 100.0})
+    record = figures.measure(made, 3, "abc")
+    assert (record["mhz_min"], record["mhz_median"]) == (20, 26)
 
 
 def test_changes_are_told() -> None:
