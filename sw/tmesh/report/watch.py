@@ -50,7 +50,7 @@ def counted(total: int, note: Callable[[], str] = str) -> Iterator[Callable[[obj
             done += 1
             rate = done / max(time.monotonic() - start, 1e-3)
             left = datetime.timedelta(seconds=round((total - done) / rate))
-            show(done, f"{done:,} of {total:,}, {rate:.2g}/s, {left} left{note()}")
+            show(done, f"{done:,} of {total:,}, {rate:,.2f}/s, {left} left{note()}")
 
         yield step
 
