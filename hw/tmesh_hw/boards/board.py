@@ -17,22 +17,22 @@ from tmesh_hw.vendor import Vendor, vendor_of
 
 @dataclasses.dataclass(frozen=True)
 class Board:
-    """A board, its clock and its configuration, which has the same name.
-
-    title: its maker's name. platform: makes the Amaranth platform; amaranth-boards is installed
-    only where bitstreams are made. flash: the command that takes a bitstream. pins: column and row
-    near which a device that is filled has its pins, for the floorplan. depth: words that the link
-    keeps each way. seed: of a placement that meets the clock.
-    """
+    """A board, its clock and its configuration, which has the same name."""
 
     name: str
+    #: The name in tables and messages.
     title: str
     device: str
+    #: Makes the Amaranth platform. It imports amaranth-boards, which only bitstreams need.
     platform: Callable[[], Any]
+    #: The command that writes a bitstream to the board.
     flash: str
+    #: The column and row of the serial pins. Only designs with a floorplan need them.
     pins: tuple[int, int] | None = None
+    #: The number of words that the link buffers in each direction.
     depth: int = 512
     baud: int = frames.BAUD
+    #: A placement seed with which the design meets its clock.
     seed: int = 1
 
     @property

@@ -11,8 +11,8 @@ BITS = 48
 def spawn_seeds(seed: int, count: int) -> list[int]:
     """Derive `count` seeds from one, by the spawn keys of `numpy.random.SeedSequence`.
 
-    A larger count appends seeds and keeps the first ones. Campaigns with the seeds 0 and 1 share no
-    run. Raises `InvalidInput` for a negative seed or count.
+    A larger count appends seeds and keeps the first ones. Neighbouring values of `seed` give
+    unrelated lists. Raises `InvalidInput` for a negative seed or count.
     """
     root = np.random.SeedSequence(checks.seed("seed", seed))
     children = root.spawn(checks.integer("count", count, least=0))

@@ -21,13 +21,14 @@ MOST = 20_000
 def audits(result: Result) -> list[dict[str, Any]]:
     """One entry for each statement of the first decision, and for each statement in a proof.
 
-    A long decision is cut off after `MOST` statements. An entry has these keys:
+    A long decision is cut off after `MOST` statements.
 
-    - agent, place, round: the author, the epoch and generation in words, and the round.
-    - stated: its opinions in units of 2⁻ᶠ, one for each branching.
-    - cited: the numbers of the entries that it cites.
-    - recomputed: the opinions that follow from these; None without citations.
-    - fault: the rule that it breaks, or None.
+    The keys `agent`, `place` and `round` name a statement. Its place is the epoch and generation,
+    in words. The list `cited` holds the indices of the entries that it cites.
+
+    The author signed the opinions in `stated`, one for each branching, in units of 2⁻ᶠ. The
+    citations give those in `recomputed`, which is None without citations. If the statement breaks
+    a rule, `fault` names that rule.
     """
     decisions = {one.id: one for one in result.decisions}
     first = [one for one in result.hypergraph if one.place.decision == result.decisions[0].id]

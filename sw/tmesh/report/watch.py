@@ -40,7 +40,7 @@ def watched(name: str, total: float) -> Iterator[Show]:
 
 
 @contextlib.contextmanager
-def counted(total: int, note: Callable[[], str] = str) -> Iterator[Callable[[object], None]]:
+def counted(total: int, note: Callable[[], str] = lambda: "") -> Iterator[Callable[[object], None]]:
     """Show how many runs are done: call the result after each. `note` ends each line."""
     start, done = time.monotonic(), 0
     with watched("runs", total) as show:

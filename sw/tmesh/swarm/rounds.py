@@ -30,20 +30,21 @@ NEVER = -1
 
 @dataclasses.dataclass(frozen=True)
 class Averaging:
-    """One generation to its end.
+    """The rounds of one generation, from its openings to its end."""
 
-    z: opinions by round (rounds + 1, agents). amplified: from which round on each agent amplifies,
-    `NEVER` for none. settled: in which round it settled. lied: agents that told a lie, in the last
-    round. diameter: of the drawn graph. lists: the agents (agents, agents) that each agent cites,
-    by round. silent: the first round in which each agent sends nothing, `NEVER` for none.
-    """
-
+    #: The opinions in each round, (rounds + 1, agents).
     z: IntArray
+    #: The round in which each agent begins to amplify, or `NEVER`.
     amplified: IntArray
+    #: The round in which each agent settles, or `NEVER`.
     settled: IntArray
+    #: Whether each agent lied in the last round.
     lied: BoolArray
+    #: The diameter of the drawn graph, in links.
     diameter: int
+    #: One matrix (agents, agents) for each round. Row i marks the agents that agent i cites.
     lists: tuple[BoolArray, ...]
+    #: The first round in which each agent sends nothing, or `NEVER`.
     silent: IntArray
 
     @property

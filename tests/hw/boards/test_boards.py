@@ -167,8 +167,8 @@ def test_a_build_is_kept_by_plan_and_tools(tmp_path: Path, monkeypatch: pytest.M
 
     def made(seed: int = 1, **other: Any) -> tuple[Path, int]:
         before = log.read_text("utf-8").count("run") if log.exists() else 0
-        board = dataclasses.replace(BOARDS["icebreaker"], **other)
-        file = build.build(dataclasses.replace(board, seed=seed), tmp_path / "boards").file
+        board = dataclasses.replace(BOARDS["icebreaker"], seed=seed, **other)
+        file = build.build(board, tmp_path / "boards").file
         return file, log.read_text("utf-8").count("run") - before
 
     first, tools = made()

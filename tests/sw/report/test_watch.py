@@ -37,10 +37,14 @@ def test_ctrl_c_ends_a_run_and_shows_what_is_there(
     assert path.exists()
 
 
-def test_a_run_shows_its_phase_its_pace_and_the_time_until_its_limit() -> None:
-    note = watch.run_note({"time": 2, "settled": 0.5, "generation": 3}, limit=10, elapsed=8)
-    assert note == "voting, 3 excluded, 0.25 × real time, limit in 32 s"
-    assert watch.run_note({"time": 2, "settled": 0.1, "generation": 0}, 10, 8).startswith(
-        "averaging"
-    )
-    assert watch.run_note({"time": 0, "settled": 0, "generation": 0}, 10, 8) == "starting"
+@pytest.mark.parametrize(
+    ("time", "settled", "note"),
+    [
+        (0, 0, "starting"),
+        (1, 0.1, "averaging, 3 excluded, 0.1 × real time, limit in 90 s"),
+        (2, 0.5, "voting, 3 excluded, 0.2 × real time, limit in 40 s"),
+    ],
+)
+def test_a_run_shows_its_phase_and_its_pace(time: float, settled: float, note: str) -> None:
+    row = {"time": time, "settled": settled, "generation": 3}
+    assert watch.run_note(row, limit=10, elapsed=10) == note

@@ -8,7 +8,9 @@ from tmesh.swarm.traffic import Traffic
 
 @pytest.mark.parametrize("level", ["closure", "sampled"])
 @pytest.mark.parametrize("byzantine", [{}, {"stubborn": 6}, {"mute": 6}], ids=str)
-def test_the_estimate_lacks_only_repeated_messages(level: str, byzantine: dict[str, int]) -> None:
+def test_messages_take_a_bounded_multiple_of_the_estimate(
+    level: str, byzantine: dict[str, int]
+) -> None:
     scenario = tmesh.Scenario(
         agents=32,
         majority=0.8,
