@@ -91,7 +91,8 @@ bitstream: fpga
 figures: fpga
 	PYTHONHASHSEED=0 $(TMESH) boards $(BOARD) $(ARGS)
 
-# Measures all tables of the pages again: hours. ONLY=area for some of them.
+# Measures all tables of the pages again: hours. ONLY=area for those of `tmesh area`, and
+# ONLY="'--n 4'" for the commands that contain this text.
 tables: setup
 	$(RUN) $(BIN)/python docs/tables.py $(ONLY)
 

@@ -1,197 +1,128 @@
 """Measured tables of the pages: `make tables` measures them again.
 
 In a page, an indented command such as `tmesh area` stands directly before a table with rows that
-it prints. The page chooses the rows and the titles. All rows are in docs/tables.json, with a digest
-of the code behind them. `make check` fails while a page has other rows, and while the
-digest is another one.
+it prints. The page chooses the rows and the titles. docs/tables.json stores the rows of each
+command with the commit that was measured. A test fails while a page shows other rows.
+
+Each argument selects commands: `area` all tables of `tmesh area`, `"tmesh area"` exactly that
+command, and any other text the commands that contain it.
 """
 
-import functools
-import hashlib
 import json
 import re
 import shlex
 import subprocess
 import sys
-from collections.abc import Iterator
-from importlib.metadata import version
+from collections.abc import Collection, Iterator, Sequence
 from pathlib import Path
 
 from tmesh.cli.entry import guarded
-from tmesh.errors import InvalidInput
+from tmesh.errors import InvalidInput, ToolError
 from tmesh.files import write_text
-from tmesh_hw.digest import SOURCES, TOOLS
 
-ROOT = Path(__file__).parents[1]
-FILE = ROOT / "docs" / "tables.json"
-
-#: Code of the circuits.
-GATEWARE = tuple(
-    f"{'hw' if source.startswith('tmesh_hw') else 'sw'}/{source}" for source in SOURCES
-)
-
-#: The part that only blocks for an ASIC depend on.
-ASIC = "hw/tmesh_hw/vendor/sg13g2.py"
-
-#: Files that do not count as a part of their folder. No table depends on boards, on the model of
-#: packets, or on the descriptions beside exported Verilog. Only `asic` depends on the others.
-APART = {
-    *(ROOT / "hw/tmesh_hw/boards").glob("*.py"),
-    ROOT / ASIC,
-    ROOT / "sw/tmesh/golden/engine.py",
-    ROOT / "hw/tmesh_hw/ip/design.py",
-    ROOT / "hw/tmesh_hw/ip/pace.py",
-    ROOT / "hw/tmesh_hw/yosys.py",
-}
-
-#: Integer models of the arithmetic.
-MODELS = ("sw/tmesh/golden", "sw/tmesh/numeric")
-
-#: Code that the figures of a command depend on. Seconds are those of one machine at one time, so
-#: they depend on what is measured alone.
-CODE = {
-    "accuracy": (*MODELS, "sim/tmesh_sim/accuracy.py"),
-    "area": GATEWARE,
-    "asic": (
-        *GATEWARE,
-        ASIC,
-        "hw/tmesh_hw/yosys.py",
-        "hw/tmesh_hw/ip/pace.py",
-        "sw/tmesh/report/asic",
-    ),
-    "bench": ("sw/tmesh/report/bench.py",),
-    "claims": (*MODELS, "sw/tmesh/sheaf", "sw/tmesh/report/claims.py"),
-    "convergence": (*MODELS, "sim/tmesh_sim/convergence.py"),
-    "growth": (*GATEWARE, "sw/tmesh/devices", "sw/tmesh/report/growth.py"),
-    "link": ("sw/tmesh/transport", "hw/tmesh_hw/link", "sim/tmesh_sim/bad_wire.py"),
-    "live": (
-        "sw/tmesh/report/live.py",
-        "sw/tmesh/report/etcd.py",
-        "sw/tmesh/report/raft.py",
-        "sw/tmesh/report/relays.py",
-    ),
-    "protocols": (
-        "sw/tmesh/protocols",
-        "sw/tmesh/report/protocols.py",
-        "sw/tmesh/swarm/traffic.py",
-    ),
-    "oracles": ("sw/tmesh/protocols", "sw/tmesh/report/oracles.py"),
-    "outage": ("sw/tmesh/report/outage.py", "sw/tmesh/report/etcd.py"),
-    "reality": ("sw/tmesh/report/reality.py",),
-    "start": ("sw/tmesh/report/start.py",),
-    "timing": ("sw/tmesh/report/routed.json",),
-}
-
-#: Commands that simulate swarms. Their figures depend on what agents do, not on how it is written:
-#: on the results of a small swarm with every kind of message.
-SWARMS = ("arena", "claims", "exclusions", "protocols", "swarms", "ties")
-SMALL = (
-    "tmesh arena --agents 12 --topology complete --majority 0.8 --seeds 1 --events wifi "
-    "--faulty 3 --adversary stubborn --adversary equivocate --adversary withhold"
-)
+DOCS = Path(__file__).parent
+STORE = "tables.json"
 
 #: A table with its command, which may have several lines.
 TABLE = re.compile(
     r"^    (?P<command>tmesh (?:[^\\\n]|\\\n)+)\n\n(?P<table>(?:\|.*(?:\n|\Z))+)", re.MULTILINE
 )
 
-#: Text for readers, which changes no figure.
-COMMENTS = re.compile(r'""".*?"""|#[^\n]*', re.DOTALL)
 
-
-def digest(sources: tuple[str, ...]) -> str:
-    """A digest of Python files without comments, and of the tools that make circuits of them."""
-    found = hashlib.sha256(" ".join(map(version, TOOLS)).encode())
-    for source in sources:
-        path = ROOT / source
-        files = sorted(set(path.rglob("*.py")) - APART) if path.is_dir() else [path]
-        for file in files:
-            lines = COMMENTS.sub("", file.read_text(encoding="utf-8")).splitlines()
-            found.update("\n".join(filter(None, map(str.rstrip, lines))).encode())
-    return found.hexdigest()[:16]
-
-
-@functools.cache
-def output(command: str) -> str:
-    """The output of a command."""
+def run_command(command: str, folder: Path) -> str:
+    """Return the output of a command. `tmesh` is the one beside this interpreter."""
     name, *arguments = shlex.split(command)
-    tool = Path(sys.executable).with_name(name)
-    done = subprocess.run([tool, *arguments], cwd=ROOT, stdout=subprocess.PIPE, check=True)
-    return done.stdout.decode()
+    tool = Path(sys.executable).with_name(name) if name == "tmesh" else name
+    process = subprocess.run([tool, *arguments], cwd=folder, stdout=subprocess.PIPE)
+    if process.returncode:
+        raise ToolError(f"`{command}` failed with status {process.returncode}")
+    return process.stdout.decode()
 
 
-def depends(command: str) -> str:
-    """A digest of the code behind the figures of a command."""
-    name = command.split()[1]
-    if name not in (*SWARMS, *CODE):
-        raise InvalidInput(f"docs/tables.py does not say what `{command}` depends on")
-    other = digest(CODE[name]) if name in CODE else ""
-    if name not in SWARMS:
-        return other
-    return hashlib.sha256((output(SMALL) + other).encode()).hexdigest()[:16]
+def describe_commit(root: Path) -> str:
+    """Name the present commit, with a + if the measured code has uncommitted changes."""
+    commit = run_command("git rev-parse --short=10 HEAD", root).strip()
+    return commit + ("+" if run_command("git status --porcelain -- hw sim sw", root) else "")
 
 
-def label(row: str) -> str:
-    """A row without the figures at its end, but with their bars."""
-    return re.sub(r"(\| [\d,.–−]+ )+\|$", lambda found: "|" * found[0].count("|"), row)
+def strip_figures(row: str) -> str:
+    """Return the label of a row: the row without the figures at its end, but with their bars."""
+    return re.sub(r"(\| [\d,.–−]+ )+\|$", lambda figures: "|" * figures[0].count("|"), row)
 
 
-def pages() -> Iterator[Path]:
-    """All pages with measured tables."""
-    for page in sorted((ROOT / "docs").glob("*.md")):
+def list_pages(docs: Path) -> Iterator[Path]:
+    """Yield all pages with measured tables."""
+    for page in sorted(docs.glob("*.md")):
         if TABLE.search(page.read_text(encoding="utf-8")):
             yield page
 
 
-def named(found: re.Match[str]) -> str:
-    """The command of a table in one line."""
-    return " ".join(found["command"].replace("\\\n", " ").split())
+def join_command(table: re.Match[str]) -> str:
+    """Return the command of a table in one line."""
+    return " ".join(table["command"].replace("\\\n", " ").split())
 
 
-def shown() -> dict[str, set[str]]:
-    """Labels of the rows of each command that pages have."""
-    rows: dict[str, set[str]] = {}
-    for page in pages():
-        for found in TABLE.finditer(page.read_text(encoding="utf-8")):
-            some = rows.setdefault(named(found), set())
-            some.update(map(label, found["table"].splitlines()[2:]))
-    return rows
+def collect_labels(docs: Path) -> dict[str, set[str]]:
+    """Return the labels of the rows that the pages show, by command."""
+    labels: dict[str, set[str]] = {}
+    for page in list_pages(docs):
+        for table in TABLE.finditer(page.read_text(encoding="utf-8")):
+            rows = table["table"].splitlines()[2:]
+            labels.setdefault(join_command(table), set()).update(map(strip_figures, rows))
+    return labels
 
 
-def updated(text: str, rows: dict[str, list[str]]) -> str:
-    """A page with these `rows` of each command that has some. Raises ``KeyError`` for a row that is
-    not among them."""
-    known = {command: {label(row): row for row in some} for command, some in rows.items()}
+def replace_rows(text: str, rows: dict[str, list[str]]) -> str:
+    """Return a page with the figures of `rows`, which are given by command.
 
-    def table(found: re.Match[str]) -> str:
-        command, (titles, line, *old) = named(found), found["table"].splitlines()
+    Raises `InvalidInput` if the page shows a row that its command does not have.
+    """
+
+    def replace_table(table: re.Match[str]) -> str:
+        command, (titles, line, *old_rows) = join_command(table), table["table"].splitlines()
         if command not in rows:
-            return found[0]
-        new = (known[command][label(row)] for row in old)
-        return "\n".join([f"    {found['command']}\n", titles, line, *new, ""])
+            return table[0]
+        by_label = {strip_figures(row): row for row in rows[command]}
+        for row in old_rows:
+            if strip_figures(row) not in by_label:
+                raise InvalidInput(f"`{command}` has no row like {row}")
+        new_rows = (by_label[strip_figures(row)] for row in old_rows)
+        return "\n".join([f"    {table['command']}\n", titles, line, *new_rows, ""])
 
-    return TABLE.sub(table, text)
+    return TABLE.sub(replace_table, text)
 
 
-def main() -> None:
-    """Run the named commands, or all, and write their rows to the file and the pages."""
-    kept = json.loads(FILE.read_text(encoding="utf-8")) if FILE.exists() else {}
-    wanted, names = shown(), sys.argv[1:]
-    known = {command.split()[1] for command in wanted}
-    for name in names:
-        if name not in known:
-            raise InvalidInput(f"no page has a table of {name}, only of {', '.join(sorted(known))}")
-    chosen = [one for one in wanted if not names or one.split()[1] in names]
-    for command in chosen:
-        found = depends(command)
-        rows = [line for line in output(command).splitlines() if label(line) in wanted[command]]
-        kept[command] = {"depends": found, "rows": rows}
-        some = {one: kept[one] for one in wanted if one in kept}
-        write_text(FILE, json.dumps(some, indent=1, ensure_ascii=False) + "\n")
-    rows = {command: kept[command]["rows"] for command in chosen}
-    for page in pages():
-        write_text(page, updated(page.read_text(encoding="utf-8"), rows))
+def select_commands(commands: Collection[str], selectors: Sequence[str]) -> list[str]:
+    """Return the commands that any selector names, or all of them without a selector."""
+    selected = set[str]()
+    for selector in selectors:
+        # Whole names go first: `start` must not also measure a command with `--restart`.
+        matches = [command for command in commands if selector in (command, command.split()[1])]
+        matches = matches or [command for command in commands if selector in command]
+        if not matches:
+            names = ", ".join(sorted({command.split()[1] for command in commands}))
+            raise InvalidInput(f"no table's command contains {selector!r}; pages have {names}")
+        selected.update(matches)
+    return [command for command in commands if command in selected or not selectors]
+
+
+def measure_tables(docs: Path, selectors: Sequence[str]) -> None:
+    """Run the selected commands, and write the rows of each to the store and the pages."""
+    labels, store = collect_labels(docs), docs / STORE
+    for command in select_commands(labels, selectors):
+        commit = describe_commit(docs.parent)
+        lines = run_command(command, docs.parent).splitlines()
+        rows = [line for line in lines if strip_figures(line) in labels[command]]
+        # A command may run for an hour, while pages and other tables change. So read them now.
+        tables = json.loads(store.read_text(encoding="utf-8")) if store.exists() else {}
+        tables[command] = {"commit": commit, "rows": rows}
+        shown = {name: tables[name] for name in collect_labels(docs) if name in tables}
+        write_text(store, json.dumps(shown, indent=1, ensure_ascii=False) + "\n")
+        for page in list_pages(docs):
+            old_text = page.read_text(encoding="utf-8")
+            if (new_text := replace_rows(old_text, {command: rows})) != old_text:
+                write_text(page, new_text)
 
 
 if __name__ == "__main__":
-    sys.exit(guarded(main))
+    sys.exit(guarded(lambda: measure_tables(DOCS, sys.argv[1:])))

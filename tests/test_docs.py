@@ -9,6 +9,7 @@ from pathlib import Path
 import pytest
 from tmesh.adversaries import Byzantine
 from tmesh.cli import app
+from tmesh.errors import InvalidInput
 from tmesh.protocols import PROTOCOLS
 from typer.main import get_command
 from typer.testing import CliRunner
@@ -16,6 +17,7 @@ from typer.testing import CliRunner
 ROOT = Path(__file__).parents[1]
 PAGES = [*sorted(ROOT.glob("*.md")), *sorted((ROOT / "docs").rglob("*.md"))]
 TEXTS = {str(page.relative_to(ROOT)): page.read_text(encoding="utf-8") for page in PAGES}
+TABLES = runpy.run_path(str(ROOT / "docs/tables.py"))
 BLOCKS = [
     (name, block)
     for name, text in TEXTS.items()
@@ -83,18 +85,55 @@ def test_reference_pages_are_those_of_the_code() -> None:
         assert all(field.description for field in table.model_fields.values()), table
 
 
-def test_measured_tables_are_those_of_the_code() -> None:
-    """`make tables` measures all of them."""
-    tables = runpy.run_path(str(ROOT / "docs/tables.py"))
-    kept = json.loads(tables["FILE"].read_text(encoding="utf-8"))
-    assert kept.keys() == tables["shown"]().keys()
-    rows = {command: one["rows"] for command, one in kept.items()}
-    for page in tables["pages"]():
+def test_pages_show_the_stored_rows_of_measured_tables() -> None:
+    """`make tables` measures them."""
+    stored = json.loads((ROOT / "docs/tables.json").read_text(encoding="utf-8"))
+    assert stored.keys() == TABLES["collect_labels"](ROOT / "docs").keys()
+    rows = {command: table["rows"] for command, table in stored.items()}
+    for page in TABLES["list_pages"](ROOT / "docs"):
         text = page.read_text(encoding="utf-8")
-        assert text == tables["updated"](text, rows), page.name
-    for command, one in kept.items():
-        newer = tables["depends"](command) != one["depends"]
-        assert not newer, f"newer than its tables: run make tables ONLY={command.split()[1]}"
+        assert text == TABLES["replace_rows"](text, rows), page.name
+    for command, table in stored.items():
+        assert re.fullmatch(r"[0-9a-f]{10,}\+?", table["commit"]), command
+
+
+def test_a_name_or_a_part_of_a_command_selects_its_table() -> None:
+    commands = ["tmesh start", "tmesh start --cold", "tmesh run --restart 3"]
+    select_commands = TABLES["select_commands"]
+    assert select_commands(commands, []) == commands
+    assert select_commands(commands, ["start"]) == commands[:2]
+    assert select_commands(commands, ["tmesh start"]) == commands[:1]
+    assert select_commands(commands, ["restart 3", "--cold"]) == commands[1:]
+    with pytest.raises(InvalidInput, match="contains 'area'; pages have run, start"):
+        select_commands(commands, ["area"])
+
+
+def test_a_measurement_stores_its_rows_and_commit_and_spares_other_tables(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    outputs = {
+        "git rev-parse": "0123456789\n",
+        "git status": " M sw/a.py\n",
+        "tmesh new": "| shown | 7 |\n| hidden | 8 |\n",
+    }
+    measure_tables = TABLES["measure_tables"]
+    monkeypatch.setitem(
+        measure_tables.__globals__,
+        "run_command",
+        lambda command, _: outputs[" ".join(command.split()[:2])],
+    )
+    table = "    tmesh {}\n\n| row | count |\n|---|---|\n| shown | {} |\n\n".format
+    old = {"tmesh old": {"commit": "aaaaaaaaaa", "rows": ["| shown | 1 |"]}}
+    page, store = tmp_path / "page.md", tmp_path / "tables.json"
+    page.write_text(table("old", 1) + table("new", 0), encoding="utf-8")
+    store.write_text(json.dumps(old), encoding="utf-8")
+    measure_tables(tmp_path, ["new"])
+    assert page.read_text(encoding="utf-8") == table("old", 1) + table("new", 7)
+    new = {"tmesh new": {"commit": "0123456789+", "rows": ["| shown | 7 |"]}}
+    assert json.loads(store.read_text(encoding="utf-8")) == old | new
+    outputs["tmesh new"] = "| renamed | 7 |\n"
+    with pytest.raises(InvalidInput, match=r"`tmesh new` has no row like \| shown"):
+        measure_tables(tmp_path, ["new"])
 
 
 @pytest.mark.slow
@@ -104,19 +143,6 @@ def test_the_readme_shows_the_result_of_the_shipped_scenario() -> None:
     found = CliRunner().invoke(app, ["run", "--device", "model"]).output.splitlines()
     shown = [line[4:] for line in readme.partition("    64 agents on")[2].splitlines()[1:11]]
     assert [line.split() for line in shown] == [line.split() for line in found[1:11]]
-
-
-def test_comments_alone_change_no_digest(tmp_path: Path) -> None:
-    tables = runpy.run_path(str(ROOT / "docs/tables.py"))
-    file, digests = tmp_path / "one.py", []
-    for text in (
-        "a = 1  # one\nb = 2\n",
-        '"""Two."""\na = 1\n\n\nb = 2\n',
-        "a = 1  # one\nb = 3\n",
-    ):
-        file.write_text(text, encoding="utf-8")
-        digests.append(tables["digest"]((str(file),)))
-    assert digests[0] == digests[1] != digests[2]
 
 
 def test_the_table_of_mutants_has_the_results(monkeypatch: pytest.MonkeyPatch) -> None:

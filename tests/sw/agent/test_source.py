@@ -23,11 +23,3 @@ def test_the_agent_imports_no_device_network_or_clock() -> None:
                 top, _, rest = name.partition(".")
                 part = rest.partition(".")[0] if top == "tmesh" else top
                 assert part in (allowed if top == "tmesh" else outside), f"{path.name}: {name}"
-
-
-def test_no_class_of_the_agent_is_longer_than_300_lines() -> None:
-    for path in AGENT.glob("*.py"):
-        for node in ast.walk(ast.parse(path.read_text(encoding="utf-8"))):
-            if isinstance(node, ast.ClassDef):
-                assert node.end_lineno is not None
-                assert node.end_lineno - node.lineno < 300, f"{path.name}: {node.name}"
