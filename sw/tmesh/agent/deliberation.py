@@ -56,6 +56,8 @@ class Deliberation:
         statements = [one.body for one in some if one.kind == RecordKind.STATEMENT]
         self._own = [Statement.decode(one) for one in statements]
         self.stage: Stage | None = None
+        #: The drawn neighbours of the last stage. They outlast the stage, for reports.
+        self.neighbours: tuple[int, ...] = ()
         self._opinions = Opinions.opening(opening)
         self.starts = 0
         self._openings: dict[int, Statement] = {}
@@ -198,7 +200,7 @@ class Deliberation:
             return self.stage
         stage = self.stage = self._stage(place)
         self.starts += 1
-        self._context.drawn[self.decision.id] = stage.spread.neighbours
+        self.neighbours = self._context.drawn[self.decision.id] = stage.spread.neighbours
         stage.hear(self._early.sort(self._early.take(), place))
         if not stage.started and stage.takes_part:
             self._state(stage, self._first(place))

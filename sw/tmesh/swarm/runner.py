@@ -116,7 +116,7 @@ class World:
         for agent in rng.choice(honest, scenario.kills).tolist():
             self.simulation.kill(agent, KILLING * rng.random())
         self._left: list[list[Decision]] = []
-        self._links: list[tuple[int, int]] = []
+        self._drawn: dict[int, tuple[int, ...]] = {}
         self.history: list[dict[str, float]] = []
         self.snapshots: list[Snapshot] = []
         self.glued: list[dict[str, int]] = []
@@ -226,22 +226,24 @@ class World:
         }
 
     def _heard(self) -> tuple[list[tuple[int, int]], FloatArray]:
-        """Links that honest agents drew last in the first decision, and the opinion of the second
-        end as the first one heard it last."""
+        """Return the links that honest agents drew last in the first decision, and the opinion of
+        each link's second end as its first end heard it last.
+
+        If the first end has finished or heard nothing yet, the present opinion stands in.
+        """
         heard, name = dict[tuple[int, int], float](), self.decisions[0].id
-        one = self.genesis.rules.one
+        units = self._opinions(0)
         for agent in self._honest:
             state = self.simulation.agents[agent].deliberations.get(name)
-            if state is None or state.stage is None:
+            if state is None:
                 continue
-            for other in state.stage.spread.neighbours:
-                last = state.stage.history.last(other)
-                if agent < other and not self.byzantine[other] and last is not None:
-                    heard[agent, other] = last.statement.opinions.z[0] / one
-        if heard:
-            self._links = list(heard)
-        z = self._opinions(0) / one  # once it is final, each end has the other's certificate
-        return self._links, np.array([heard.get(link, z[link[1]]) for link in self._links])
+            if state.starts:  # an agent that restarts with its certificate draws no links
+                self._drawn[agent] = state.neighbours
+            for other in self._drawn.get(agent, ()):
+                if agent < other and not self.byzantine[other]:
+                    last = state.stage.history.last(other) if state.stage else None
+                    heard[agent, other] = last.statement.opinions.z[0] if last else units[other]
+        return list(heard), np.array(list(heard.values())) / self.genesis.rules.one
 
     def _merge(self, partition: Partition) -> dict[str, int]:
         """At the end of a partition: the decisions on which the sides' settled opinions agree,

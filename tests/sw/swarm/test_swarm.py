@@ -47,6 +47,24 @@ def test_the_shipped_swarm_decides_for_its_honest_majority(shipped: Result) -> N
     assert certificate.final
 
 
+def test_the_last_links_join_all_honest_agents_of_the_shipped_swarm(shipped: Result) -> None:
+    graph = nx.Graph(shipped.links)
+    assert set(graph) == set(np.flatnonzero(~shipped.byzantine))
+    assert nx.is_connected(graph)
+
+
+@pytest.mark.parametrize("kills", [0, 20])
+def test_links_and_consistency_radius_include_agents_that_finished_early(kills: int) -> None:
+    """Seven agents draw all pairs. Agent 6 is cut off until the others have long finished."""
+    cut = Partition(start=0.0, end=4.0, groups=((6,),))
+    result = run(agents=7, majority=1.0, channel="wifi", partitions=(cut,), kills=kills)
+    assert result.decided == 1
+    assert sorted(result.links) == sorted(nx.complete_graph(7).edges)
+    spread = np.ptp(result.opinions[0])
+    assert spread > 0
+    assert result.history[-1]["consistency_radius"] == pytest.approx(spread)
+
+
 def test_the_shipped_swarm_proves_what_can_be_proven(shipped: Result) -> None:
     assert shipped.wrongly_excluded == ()
     honest = int(np.sum(~shipped.byzantine))
