@@ -14,7 +14,7 @@ from tmesh.devices.interface import (
 )
 from tmesh.errors import NotSupported
 from tmesh.golden import fixed, fractions
-from tmesh.isa.opcodes import Opcode
+from tmesh.isa.opcodes import SPECTRAL, Opcode
 from tmesh.numeric import ComplexArray, FloatArray, IntArray
 
 
@@ -38,14 +38,22 @@ class CoreDevice(Device):
     def _execute(self, opcode: Opcode, u: IntArray, x: IntArray) -> fixed.Reply:
         """Run one command on a batch of (n, 4, 4, 2) operands."""
 
-    def _command(self, opcode: Opcode, u: IntArray | None, x: IntArray) -> fixed.Reply:
-        if not self.config.lanes:
-            raise NotSupported("this configuration has no matrices (lanes = 0)")
+    def has_command(self, opcode: Opcode) -> bool:
+        return opcode.available(self.config)
+
+    def run_command(self, opcode: Opcode, u: IntArray | None, x: IntArray) -> fixed.Reply:
+        if not self.has_command(opcode):
+            raise NotSupported(f"this configuration has no {self._name_missing_block(opcode)}")
         if u is None:
             u = np.zeros_like(x)
         reply = self._execute(opcode, u, x)
         self.saturations += int(np.count_nonzero(reply.saturated))
         return reply
+
+    def _name_missing_block(self, opcode: Opcode) -> str:
+        if opcode not in SPECTRAL:
+            return "matrices (lanes = 0)"
+        return "eigenvectors" if self.config.cordics else "eigensolver (cordics = 0)"
 
     def _grid(self, x: ComplexArray) -> IntArray:
         return operands.integers(x, self._q)
@@ -56,24 +64,24 @@ class CoreDevice(Device):
 
     def _kron(self, a: ComplexArray, b: ComplexArray) -> ComplexArray:
         x = fixed.block_diagonal(self._grid(a), self._grid(b))
-        return self._value(self._command(Opcode.KRON, None, x).y)
+        return self._value(self.run_command(Opcode.KRON, None, x).y)
 
     def _conjugate(self, u: ComplexArray, x: ComplexArray) -> ComplexArray:
-        return self._value(self._command(Opcode.CONJUGATE, self._grid(u), self._grid(x)).y)
+        return self._value(self.run_command(Opcode.CONJUGATE, self._grid(u), self._grid(x)).y)
 
     def _joint_state(self, u: ComplexArray, a: ComplexArray, b: ComplexArray) -> ComplexArray:
         x = fixed.block_diagonal(self._grid(a), self._grid(b))
-        return self._value(self._command(Opcode.JOINT, self._grid(u), x).y)
+        return self._value(self.run_command(Opcode.JOINT, self._grid(u), x).y)
 
     def _partial_trace(self, x: ComplexArray, keep: int) -> ComplexArray:
-        y = self._command(Opcode.PARTIAL_TRACE, None, self._grid(x)).y
+        y = self.run_command(Opcode.PARTIAL_TRACE, None, self._grid(x)).y
         return self._value(y[:, :2, :2] if keep == 0 else y[:, 2:, 2:])
 
     def _evolve(
         self, u: ComplexArray, a: ComplexArray, b: ComplexArray
     ) -> tuple[ComplexArray, ComplexArray, FloatArray]:
         x = fixed.block_diagonal(self._grid(a), self._grid(b))
-        reply = self._command(Opcode.EVOLVE, self._grid(u), x)
+        reply = self.run_command(Opcode.EVOLVE, self._grid(u), x)
         weight = self.config.q.value(reply.weight)
         check_weight(np.where(reply.vanished, 0.0, weight)[reply.vanished])
         return self._value(reply.y[:, :2, :2]), self._value(reply.y[:, 2:, 2:]), weight
@@ -82,26 +90,22 @@ class CoreDevice(Device):
         state = self._grid(a)
         while kappa > 1:
             x = fixed.block_diagonal(state, np.zeros_like(state))
-            state = self._command(Opcode.SQUARE, None, x).y[:, :2, :2]
+            state = self.run_command(Opcode.SQUARE, None, x).y[:, :2, :2]
             kappa //= 2
         return self._value(state)
 
     def _purity(self, a: ComplexArray) -> FloatArray:
         state = self._grid(a)
         x = fixed.block_diagonal(state, np.zeros_like(state))
-        return self.config.q.value(self._command(Opcode.SQUARE, None, x).weight)
+        return self.config.q.value(self.run_command(Opcode.SQUARE, None, x).weight)
 
     def _spectrum(self, x: ComplexArray, *, vectors: bool) -> fixed.Reply:
         """The reply of the eigensolver for (m, n, n) matrices, a 2×2 in the leading block."""
-        if not self.config.cordics:
-            raise NotSupported("this configuration has no eigensolver (cordics = 0)")
-        if vectors and not self.config.eigenvectors:
-            raise NotSupported("this configuration has no eigenvectors")
         n = x.shape[-1]
         operands = np.zeros((len(x), 4, 4, 2), dtype=np.int64)
         operands[:, :n, :n] = self._grid(x)
         kind = "EIGENVECTORS" if vectors else "EIGENVALUES"
-        return self._command(Opcode[f"{kind}_{n}"], None, operands)
+        return self.run_command(Opcode[f"{kind}_{n}"], None, operands)
 
     def _eigvalsh(self, x: ComplexArray) -> FloatArray:
         values = self._spectrum(x, vectors=False).values[:, : x.shape[-1]]

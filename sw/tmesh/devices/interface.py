@@ -11,8 +11,10 @@ from tmesh import checks
 from tmesh.config import CoreConfig, core_config
 from tmesh.devices import operands, results
 from tmesh.errors import InvalidInput, NotSupported
-from tmesh.golden import pauli
+from tmesh.golden import fixed, pauli
 from tmesh.golden.reference import SYMMETRIC
+from tmesh.golden.sweeps import ColouredLinks, build_exchanges, build_operators
+from tmesh.isa.opcodes import Opcode
 from tmesh.isa.packets import WEIGHT_BITS
 from tmesh.numeric import BoolArray, ComplexArray, FloatArray, IntArray
 from tmesh.numeric.states import density
@@ -185,6 +187,54 @@ class Device(abc.ABC):
             state = state * np.eye(state.shape[-1])
         (flat,), lead = _broadcast(state)
         return self._entropy(flat).reshape(lead)
+
+    def has_command(self, opcode: Opcode) -> bool:
+        """Tell whether `run_command` can run `opcode`. Only exact devices have commands."""
+        return False
+
+    def run_command(self, opcode: Opcode, u: IntArray | None, x: IntArray) -> fixed.Reply:
+        """Run one command of the core on each of a batch of integer operands.
+
+        U and X are (m, 4, 4, 2) in Q(2, f), as in `tmesh.golden.fixed`; U is None for a command
+        without an operator. No norm or trace is checked, so no floating point decides whether the
+        call succeeds. Raises `NotSupported` unless the device has the command.
+        """
+        raise NotSupported(f"the {self.name} device has no integer commands")
+
+    def run_sweeps(self, states: IntArray, links: ColouredLinks, couplings: IntArray) -> IntArray:
+        """Apply the gossip equation along all links, once for each row of `couplings`.
+
+        `states` (n, k, 2, 2, 2) holds k qubits for each agent, and `couplings` (sweeps, 2) holds
+        cos η and sin η, both in Q(2, f). `tmesh.golden.sweeps` defines a step. The caller vouches
+        for valid states and unit quaternions.
+
+        Returns the new states. Raises `NotSupported` unless the device has the command EVOLVE, and
+        `InvalidInput` for a wrong shape or an unknown agent.
+        """
+        if not self.has_command(Opcode.EVOLVE):
+            raise NotSupported(f"this {self.name} device lacks the command EVOLVE")
+        # Compiled code would write beyond its arrays.
+        if states.shape[2:] != (2, 2, 2):
+            raise InvalidInput(f"states must have shape (n, k, 2, 2, 2), not {states.shape}")
+        shape = (len(operands.pairs("links", links.pairs, len(states))), 4)
+        if links.rotations.shape != shape:
+            raise InvalidInput(f"rotations must have shape {shape}, not {links.rotations.shape}")
+        return self._run_sweeps(states, links, couplings)
+
+    def _run_sweeps(self, states: IntArray, links: ColouredLinks, couplings: IntArray) -> IntArray:
+        """Send one batch for each colour, whose links do not depend on each other."""
+        states, f = states.copy(), self.config.f
+        exchanges = build_exchanges(links.rotations, f)
+        batches = [np.flatnonzero(links.colours == colour) for colour in np.unique(links.colours)]
+        for cosine, sine in couplings.tolist():
+            operators = build_operators(exchanges, cosine, sine, f)
+            for batch in batches:
+                first, second = links.pairs[batch].T
+                u = np.repeat(operators[batch], states.shape[1], axis=0)
+                x = fixed.block_diagonal(states[first], states[second])
+                y = self.run_command(Opcode.EVOLVE, u, x.reshape(u.shape)).y.reshape(x.shape)
+                states[first], states[second] = y[:, :, :2, :2], y[:, :, 2:, 2:]
+        return states
 
     def load(self, r: npt.ArrayLike) -> None:
         """Make Bloch vectors (n, 3), `|r| ≤ 1`, the resident states of agents 0 to n − 1."""

@@ -7,7 +7,7 @@ import numpy as np
 from tmesh.config import CoreConfig
 from tmesh.devices.core import CoreDevice, device_info
 from tmesh.devices.interface import KAPPAS, DeviceInfo, Observation
-from tmesh.golden import fixed, fractions, pauli
+from tmesh.golden import fixed, fractions, pauli, sweeps
 from tmesh.golden.levels import in_levels
 from tmesh.isa.opcodes import Opcode
 from tmesh.numeric import BoolArray, FloatArray, IntArray
@@ -28,6 +28,13 @@ class ModelDevice(CoreDevice):
 
     def _execute(self, opcode: Opcode, u: IntArray, x: IntArray) -> fixed.Reply:
         return fixed.execute(opcode, u, x, self.config.f)
+
+    def _run_sweeps(
+        self, states: IntArray, links: sweeps.ColouredLinks, couplings: IntArray
+    ) -> IntArray:
+        states, saturations = sweeps.run_sweeps(states, links, couplings, self.config.f)
+        self.saturations += saturations
+        return states
 
     def _load(self, r: FloatArray) -> None:
         self._states = self.config.q.quantise(r)

@@ -1,0 +1,134 @@
+"""Sweeps of the gossip equation along links that carry a rotation.
+
+A link (i, j) has the unitary u that turns qubits of j's frame into i's. Its two ends meet under
+
+    U = cos η · I − i sin η · G,    G = F† SWAP F = (u ⊗ u†) SWAP,    F = I ⊗ u.
+
+G exchanges the two qubits and turns each into the frame of its new holder. One step is the command
+EVOLVE: Kronecker product, 4×4 MAC, partial trace and normalisation. `run_sweeps` gives the bits of
+`tmesh.golden.fixed.evolve` from one compiled loop, since a large mesh takes millions of steps.
+"""
+
+import dataclasses
+
+import numpy as np
+
+from tmesh.compiled import compiled
+from tmesh.golden import fixed
+from tmesh.golden.fixed import SLACK
+from tmesh.numeric import IntArray, round_shift
+
+
+@dataclasses.dataclass(frozen=True)
+class ColouredLinks:
+    """The links of a sweep, in the order in which their ends meet."""
+
+    pairs: IntArray  #: (m, 2): the agents i and j
+    rotations: IntArray  #: (m, 4): unit quaternions in Q(2, f), from j's frame into i's
+    colours: IntArray  #: (m,), ascending: links of one colour share no agent
+
+
+def build_exchanges(rotations: IntArray, f: int) -> IntArray:
+    """Return G, (m, 4, 4, 2), for unit quaternions (m, 4); both are in Q(2, f)."""
+    w, x, y, z = rotations.T
+    # u = w I − i (x σx + y σy + z σz)
+    u = np.stack([w, -z, -y, -x, y, -x, w, z], axis=-1).reshape(-1, 2, 2, 2)
+    product, _ = fixed.kron(u, fixed.dagger(u), f, fine=False)
+    return product[:, :, [0, 2, 1, 3]]
+
+
+def build_operators(exchanges: IntArray, cosine: int, sine: int, f: int) -> IntArray:
+    """Return U, (m, 4, 4, 2), from G of the same shape, cos η and sin η; all are in Q(2, f)."""
+    scaled = round_shift(sine * exchanges, f)
+    return np.stack([cosine * np.eye(4, dtype=np.int64) + scaled[..., 1], -scaled[..., 0]], axis=-1)
+
+
+def run_sweeps(
+    states: IntArray, links: ColouredLinks, couplings: IntArray, f: int
+) -> tuple[IntArray, int]:
+    """Compute `tmesh.Device.run_sweeps`. Return the states, and the steps that saturated."""
+    states, pairs = states.copy(), np.ascontiguousarray(links.pairs)
+    exchanges = build_exchanges(links.rotations, f)
+    # Allocating in the compiled function would lengthen its compilation.
+    scratch = np.zeros((3, 4, 4, 2), dtype=np.int64)
+    saturations = 0
+    for cosine, sine in couplings.tolist():
+        operators = np.ascontiguousarray(build_operators(exchanges, cosine, sine, f))
+        saturations += _run_sweep(states, pairs, operators, scratch, f)
+    return states, saturations
+
+
+@compiled
+def _run_sweep(states: IntArray, pairs: IntArray, u: IntArray, scratch: IntArray, f: int) -> int:
+    """Evolve the states of each pair in place, and count the steps that saturate.
+
+    K, T, Y and their formats are those of `tmesh.golden.fixed`. A unitary keeps the weight near 1,
+    so the cases of a vanished or overflowing weight cannot arise.
+    """
+    k, t, y = scratch[0], scratch[1], scratch[2]
+    limit = 1 << (f + 1)
+
+    def round_even(x: int, shift: int) -> int:
+        return (x + (1 << (shift - 1)) - 1 + ((x >> shift) & 1)) >> shift
+
+    def clip(x: int) -> int:
+        return min(max(x, -limit), limit - 1)
+
+    saturations = 0
+    for link in range(len(pairs)):
+        for qubit in range(states.shape[1]):
+            a, b = states[pairs[link, 0], qubit], states[pairs[link, 1], qubit]
+            peak = 0  # the largest of x and ~x over all numbers before clipping
+
+            # K = a ⊗ b
+            for row in range(4):
+                for column in range(4):
+                    a_re, a_im = a[row >> 1, column >> 1, 0], a[row >> 1, column >> 1, 1]
+                    b_re, b_im = b[row & 1, column & 1, 0], b[row & 1, column & 1, 1]
+                    re = round_even(a_re * b_re - a_im * b_im, f - 1)
+                    im = round_even(a_re * b_im + a_im * b_re, f - 1)
+                    k[row, column, 0], k[row, column, 1] = clip(re), clip(im)
+                    peak = max(peak, re, ~re, im, ~im)
+
+            # T = U K
+            for row in range(4):
+                for column in range(4):
+                    re = im = 0
+                    for term in range(4):
+                        u_re, u_im = u[link, row, term, 0], u[link, row, term, 1]
+                        re += u_re * k[term, column, 0] - u_im * k[term, column, 1]
+                        im += u_re * k[term, column, 1] + u_im * k[term, column, 0]
+                    re, im = round_even(re, f), round_even(im, f)
+                    t[row, column, 0], t[row, column, 1] = clip(re), clip(im)
+                    peak = max(peak, re, ~re, im, ~im)
+
+            # The upper triangle of Y = T U†
+            for row in range(4):
+                for column in range(row, 4):
+                    re = im = 0
+                    for term in range(4):
+                        u_re, u_im = u[link, column, term, 0], u[link, column, term, 1]
+                        re += t[row, term, 0] * u_re + t[row, term, 1] * u_im
+                        im += t[row, term, 1] * u_re - t[row, term, 0] * u_im
+                    y[row, column, 0], y[row, column, 1] = re, im
+
+            # The reciprocal of the weight Tr Y, after scaling that into [1, 2)
+            weight = y[0, 0, 0] + y[1, 1, 0] + y[2, 2, 0] + y[3, 3, 0]
+            shift = 1 - (weight >> (2 * f + 1))
+            gain = min((1 << (2 * f + 7)) // ((weight << shift) >> (f - 3)), 4 * limit - 1)
+
+            # Both partial traces. In an index of Y, the first qubit counts 2 and the second 1.
+            for end in range(2):
+                kept, traced = 2 - end, 1 + end
+                z = round_even((2 * (y[0, 0, 0] + y[traced, traced, 0]) - weight) << shift, f + 1)
+                re = round_even((y[0, kept, 0] + y[traced, 3, 0]) << shift, f)
+                im = round_even((y[0, kept, 1] + y[traced, 3, 1]) << shift, f)
+                peak = max(peak, z, ~z, re, ~re, im, ~im)
+                upper = round_even((1 << (2 * f + 3)) + clip(z) * gain, f + 4)
+                re, im = round_even(clip(re) * gain, f + 4), round_even(clip(im) * gain, f + 4)
+                state = states[pairs[link, end], qubit]
+                state[0, 0, 0], state[1, 1, 0] = upper, (1 << f) - upper
+                state[0, 1, 0], state[0, 1, 1] = re, im
+                state[1, 0, 0], state[1, 0, 1] = re, -im
+            saturations += peak >= limit + SLACK
+    return saturations
