@@ -10,6 +10,7 @@ if TYPE_CHECKING:
     from tmesh.config import CoreConfig
     from tmesh.devices import Device, DeviceInfo, open_device
     from tmesh.errors import InvalidInput, LinkError, NotSupported, TMeshError
+    from tmesh.fusion import Attitude, Choice, Direction, Evidence, Fused, Point, fuse
     from tmesh.node.client import Client
     from tmesh.node.node import Node
     from tmesh.numeric.states import bloch, density
@@ -17,25 +18,41 @@ if TYPE_CHECKING:
     from tmesh.swarm import run as run
 
 __all__ = [
+    "Attitude",
+    "Choice",
     "Client",
     "CoreConfig",
     "Device",
     "DeviceInfo",
+    "Direction",
+    "Evidence",
+    "Fused",
     "InvalidInput",
     "LinkError",
     "Node",
     "NotSupported",
+    "Point",
     "Result",
     "Scenario",
     "TMeshError",
     "bloch",
     "density",
+    "fuse",
     "open_device",
     "run",
 ]
 
 #: The modules that have the public names.
-_MODULES = ("errors", "config", "numeric.states", "devices", "swarm", "node.node", "node.client")
+_MODULES = (
+    "errors",
+    "config",
+    "numeric.states",
+    "devices",
+    "fusion",
+    "swarm",
+    "node.node",
+    "node.client",
+)
 
 
 def __getattr__(name: str) -> object:

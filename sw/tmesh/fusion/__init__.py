@@ -1,0 +1,41 @@
+"""Fusion: one answer from the measurements of many agents, of which some lie.
+
+::
+
+    evidence ──encode_evidence──▶ report ─┐
+    evidence ──encode_evidence──▶ report ─┼─collapse──▶ Value
+    evidence ──encode_evidence──▶ report ─┘
+
+`collapse` computes in integers on a device, so agents with the same reports get the same bits and
+can vote on their digest. `fuse` does both steps in one process. This package knows no key and no
+network. docs/fusion.md specifies it, and `tmesh.fusion.kind` is the place to start reading.
+"""
+
+from tmesh.fusion.attitude import Attitude
+from tmesh.fusion.choice import Choice
+from tmesh.fusion.direction import Direction
+from tmesh.fusion.kinds import KINDS, Evidence, check_device
+from tmesh.fusion.offline import fuse
+from tmesh.fusion.point import Point
+from tmesh.fusion.reports import MAX_REPORT_BYTES, check_report, encode_evidence
+from tmesh.fusion.section import ARITHMETIC, Fused, collapse, early_value
+from tmesh.fusion.value import Value
+
+__all__ = [
+    "ARITHMETIC",
+    "KINDS",
+    "MAX_REPORT_BYTES",
+    "Attitude",
+    "Choice",
+    "Direction",
+    "Evidence",
+    "Fused",
+    "Point",
+    "Value",
+    "check_device",
+    "check_report",
+    "collapse",
+    "early_value",
+    "encode_evidence",
+    "fuse",
+]

@@ -1,0 +1,77 @@
+"""The kind *attitude*: a rotation, whose unit quaternion q gives the pure 4×4 state q qᵀ."""
+
+import dataclasses
+from typing import TYPE_CHECKING
+
+import numpy as np
+
+from tmesh.fusion import rays, states
+from tmesh.fusion.interference import FramesValue, Mean, PureStateKind, check_frames
+from tmesh.golden import quaternions
+from tmesh.isa.opcodes import Opcode
+from tmesh.numeric import IntArray
+
+if TYPE_CHECKING:
+    from scipy.spatial.transform import Rotation
+
+
+@dataclasses.dataclass(frozen=True)
+class Attitude:
+    """Evidence for the attitude of an object that all agents observe.
+
+    Parameters
+    ----------
+    rotation
+        A single SciPy rotation. It turns vectors of the object's frame into the observer's.
+    tolerance_degrees
+        The angle by which honest reports may differ, from 0.01 to 180.
+    frames
+        The `Value` of a frames decision, if `rotation` leads into the author's own frame.
+
+    Raises
+    ------
+    InvalidInput
+        For anything but one finite rotation, and for a bad option.
+    """
+
+    rotation: "Rotation"
+    tolerance_degrees: float = rays.DEFAULT_TOLERANCE_DEGREES
+    frames: FramesValue | None = None
+
+    def __post_init__(self) -> None:
+        rays.check_rotation("rotation", self.rotation)
+        object.__setattr__(self, "tolerance_degrees", rays.check_tolerance(self.tolerance_degrees))
+        if self.frames is not None:
+            check_frames(self.frames)
+
+
+class AttitudeKind(PureStateKind[Attitude]):
+    """The dominant eigenvector of mixed attitudes is their mean in the chordal distance."""
+
+    name = "attitude"
+    code = 4
+    evidence_type = Attitude
+    opcodes = (Opcode.EIGENVECTORS_4,)
+    components = 4
+
+    def encode_report(self, evidence: Attitude, author: int) -> bytes:
+        ray = rays.quantise_rotation(evidence.rotation)
+        return self._encode_reading(ray, evidence.tolerance_degrees, evidence.frames, author)
+
+    def to_states(self, units: IntArray) -> IntArray:
+        return states.to_projectors(units, quaternions.BITS)
+
+    def to_units(self, kets: IntArray) -> IntArray:
+        return states.to_rotations(kets)
+
+    def measure_closeness(self, units: IntArray, centre: IntArray) -> IntArray:
+        return np.abs(quaternions.dot(units, centre))
+
+    def to_closeness(self, angle: int) -> int:
+        return quaternions.to_overlap(angle)
+
+    def turn_units(self, rotation: IntArray, units: IntArray) -> IntArray:
+        return quaternions.multiply(rotation, units)
+
+    def to_result(self, answer: Mean) -> "Rotation | None":
+        return None if answer.ray is None else rays.to_rotation(answer.ray)

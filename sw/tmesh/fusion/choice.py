@@ -1,0 +1,173 @@
+"""The kind *choice*: one of several labels.
+
+Each witness spreads the same total weight over labels, like the diagonal of a density matrix.
+Mixing diagonals is a sum, so a choice needs no accelerator.
+"""
+
+import dataclasses
+import math
+import reprlib
+import unicodedata
+from collections import Counter
+from collections.abc import Iterable, Mapping
+
+from tmesh import checks
+from tmesh.errors import InvalidInput
+from tmesh.fusion.core import CountingCore
+from tmesh.fusion.encoding import Reader, encode_varint
+from tmesh.fusion.kind import Diagnostics, Kind, Report, Testimony
+
+MAX_LABELS = 1024
+MAX_LABEL_BYTES = 64
+
+#: A report scales its greatest weight to this number. Rounding to a fixed sum instead would have
+#: to break ties: three equal weights cannot add up to a power of two.
+FULL_WEIGHT = 0xFFFF
+
+#: The receiver scales the weights of each report to this sum, rounding down.
+TOTAL_WEIGHT = 1 << 40
+
+
+@dataclasses.dataclass(frozen=True, init=False)
+class Choice:
+    """Evidence for one of several labels.
+
+    Parameters
+    ----------
+    weights
+        The weight of each label, with any positive sum; or one label, which gets all weight.
+        Labels are normalised to NFC and take 1 to 64 bytes of UTF-8.
+
+    Raises
+    ------
+    InvalidInput
+        For a bad label, over 1,024 labels, a negative or non-finite weight, or only zeros.
+    """
+
+    weights: Mapping[str, float]
+
+    def __init__(self, weights: Mapping[str, float] | str) -> None:
+        if isinstance(weights, str):
+            weights = {weights: 1.0}
+        if not isinstance(weights, Mapping):
+            raise InvalidInput(f"weights must map labels to numbers, not {reprlib.repr(weights)}")
+        checks.integer("the number of labels", len(weights), 1, MAX_LABELS)
+        checked: dict[str, float] = {}
+        for text, weight in weights.items():
+            label = _normalise_label(text)
+            if label in checked:
+                raise InvalidInput(f"the label {label!r} appears twice, in two Unicode forms")
+            checked[label] = checks.real(f"the weight of {label!r}", weight, least=0)
+        if not any(checked.values()):
+            raise InvalidInput(f"weights must have a positive sum, not {reprlib.repr(checked)}")
+        object.__setattr__(self, "weights", checked)
+
+
+@dataclasses.dataclass(frozen=True)
+class Preference:
+    """The reading of a choice."""
+
+    shares: Mapping[str, int]  #: of `TOTAL_WEIGHT`, by label
+    favourite: str | None  #: the label with a strict maximum
+
+
+def count_favourites(preferences: Iterable[Preference]) -> Counter[str]:
+    """Count the witnesses that have each label as their favourite."""
+    return Counter(preference.favourite for preference in preferences if preference.favourite)
+
+
+class ChoiceKind(Kind[Choice, Preference, str]):
+    """A favourite wins if at most f witnesses, a minority, dissent; otherwise the greatest sum."""
+
+    name = "choice"
+    code = 1
+    evidence_type = Choice
+
+    def encode_report(self, evidence: Choice, author: int) -> bytes:
+        greatest = max(evidence.weights.values())
+        entries = []
+        for label, weight in sorted(evidence.weights.items()):
+            # A close second must not round up to a tie with the favourite.
+            ceiling = FULL_WEIGHT if weight == greatest else FULL_WEIGHT - 1
+            if rounded := min(round(weight / greatest * FULL_WEIGHT), ceiling):
+                entries.append(_encode_label(label) + rounded.to_bytes(2))
+        return encode_varint(len(entries)) + b"".join(entries)
+
+    def read_report(self, reader: Reader) -> Report[Preference]:
+        weights: dict[str, int] = {}
+        previous = ""
+        for _ in range(reader.read_varint("the number of labels", 1, MAX_LABELS)):
+            label = _read_label(reader)
+            if label <= previous:
+                raise InvalidInput(f"labels must ascend, but {label!r} follows {previous!r}")
+            weights[label] = reader.read_unsigned("a weight", 2, 1, FULL_WEIGHT)
+            previous = label
+        leaders = [label for label, weight in weights.items() if weight == FULL_WEIGHT]
+        if not leaders:
+            greatest = max(weights.values())
+            raise InvalidInput(f"the greatest weight must be {FULL_WEIGHT}, not {greatest}")
+        total = sum(weights.values())
+        shares = {label: weight * TOTAL_WEIGHT // total for label, weight in weights.items()}
+        return Report(Preference(shares, leaders[0] if len(leaders) == 1 else None))
+
+    def collapse(
+        self, testimony: Testimony[Preference], core: CountingCore
+    ) -> tuple[str, Diagnostics]:
+        preferences = testimony.readings.values()
+        sums = Counter[str]()
+        for preference in preferences:
+            sums.update(preference.shares)
+        diagnostics = Diagnostics(entropy=_measure_entropy(sums))
+        for favourite, supporters in count_favourites(preferences).items():
+            dissenters = len(preferences) - supporters
+            if dissenters < supporters and dissenters <= testimony.faults:
+                return favourite, diagnostics
+        return min(sums, key=lambda label: (-sums[label], label)), diagnostics
+
+    def is_backed(self, answer: str, testimony: Testimony[Preference]) -> bool:
+        return count_favourites(testimony.readings.values())[answer] > testimony.faults
+
+    def encode_answer(self, answer: str) -> bytes:
+        return _encode_label(answer)
+
+    def read_answer(self, reader: Reader) -> str:
+        return _read_label(reader)
+
+    def to_result(self, answer: str) -> str:
+        return answer
+
+
+def _measure_entropy(sums: Counter[str]) -> float:
+    """Return the entropy of the mixture in nat. It decides nothing, so floats may compute it."""
+    total = sums.total()
+    return sum(weight / total * math.log(total / weight) for weight in sums.values())
+
+
+def _normalise_label(text: object) -> str:
+    if not isinstance(text, str):
+        raise InvalidInput(f"a label must be text, not {reprlib.repr(text)}")
+    try:
+        encoded = unicodedata.normalize("NFC", text).encode()
+    except UnicodeEncodeError:
+        raise InvalidInput(f"the label {reprlib.repr(text)} has no UTF-8 form") from None
+    if not 1 <= len(encoded) <= MAX_LABEL_BYTES:
+        raise InvalidInput(
+            f"the label {reprlib.repr(text)} must take 1 to {MAX_LABEL_BYTES} bytes, "
+            f"not {len(encoded)}"
+        )
+    return encoded.decode()
+
+
+def _encode_label(label: str) -> bytes:
+    encoded = label.encode()
+    return encode_varint(len(encoded)) + encoded
+
+
+def _read_label(reader: Reader) -> str:
+    size = reader.read_varint("the length of a label", 1, MAX_LABEL_BYTES)
+    encoded = reader.read_bytes("a label", size)
+    # NFC is not checked: receivers with different Unicode tables would disagree about a report.
+    try:
+        return encoded.decode()
+    except UnicodeDecodeError:
+        raise InvalidInput(f"the label {reprlib.repr(encoded)} is not UTF-8") from None

@@ -1,0 +1,85 @@
+"""The kind *direction*: a unit vector, which is the Bloch vector of a pure qubit."""
+
+import dataclasses
+
+import numpy as np
+import numpy.typing as npt
+
+from tmesh import checks
+from tmesh.errors import InvalidInput
+from tmesh.fusion import rays, states
+from tmesh.fusion.interference import FramesValue, Mean, PureStateKind, check_frames
+from tmesh.golden import quaternions, series
+from tmesh.isa.opcodes import Opcode
+from tmesh.numeric import FloatArray, IntArray
+
+
+@dataclasses.dataclass(frozen=True, init=False)
+class Direction:
+    """Evidence for a direction in space.
+
+    Parameters
+    ----------
+    vector
+        Three numbers, (3,). Their length does not count.
+    tolerance_degrees
+        The angle by which honest reports may differ, from 0.01 to 180.
+    frames
+        The `Value` of a frames decision, if `vector` is in the author's own frame.
+
+    Raises
+    ------
+    InvalidInput
+        For a vector that is zero, not finite or of another shape, and for a bad option.
+    """
+
+    vector: tuple[float, ...]
+    tolerance_degrees: float
+    frames: FramesValue | None
+
+    def __init__(
+        self,
+        vector: npt.ArrayLike,
+        tolerance_degrees: float = rays.DEFAULT_TOLERANCE_DEGREES,
+        frames: FramesValue | None = None,
+    ) -> None:
+        array = checks.reals("vector", vector)
+        if array.shape != (3,):
+            raise InvalidInput(f"vector must have shape (3,), not {array.shape}")
+        if not array.any():
+            raise InvalidInput(f"vector must have a length above zero, not {array.tolist()}")
+        object.__setattr__(self, "vector", tuple(array.tolist()))
+        object.__setattr__(self, "tolerance_degrees", rays.check_tolerance(tolerance_degrees))
+        object.__setattr__(self, "frames", None if frames is None else check_frames(frames))
+
+
+class DirectionKind(PureStateKind[Direction]):
+    """The dominant eigenvector of mixed qubits points along the sum of their Bloch vectors."""
+
+    name = "direction"
+    code = 3
+    evidence_type = Direction
+    opcodes = (Opcode.EIGENVECTORS_2,)
+    components = 3
+
+    def encode_report(self, evidence: Direction, author: int) -> bytes:
+        ray = rays.quantise_vector(evidence.vector)
+        return self._encode_reading(ray, evidence.tolerance_degrees, evidence.frames, author)
+
+    def to_states(self, units: IntArray) -> IntArray:
+        return states.to_qubits(units, quaternions.BITS)
+
+    def to_units(self, kets: IntArray) -> IntArray:
+        return states.to_directions(kets)
+
+    def measure_closeness(self, units: IntArray, centre: IntArray) -> IntArray:
+        return quaternions.dot(units, centre)
+
+    def to_closeness(self, angle: int) -> int:
+        return series.cos(series.to_radians(angle)) >> (series.BITS - 2 * quaternions.BITS)
+
+    def turn_units(self, rotation: IntArray, units: IntArray) -> IntArray:
+        return quaternions.rotate_vectors(rotation, units)
+
+    def to_result(self, answer: Mean) -> FloatArray | None:
+        return None if answer.ray is None else np.array(answer.ray) / np.linalg.norm(answer.ray)

@@ -1,0 +1,68 @@
+"""Fields of reports and values. Each field has one encoding, and the reader refuses any other."""
+
+from tmesh.errors import InvalidInput
+
+#: Agents are numbered below this.
+MAX_AGENTS = 1 << 16
+
+#: Bytes of a SHA-256 digest.
+DIGEST_BYTES = 32
+
+_VARINT_BYTES = 4
+
+
+def encode_varint(number: int) -> bytes:
+    """Encode a number below 2²⁸ as LEB128: seven bits a byte, the lowest first."""
+    encoded = bytearray()
+    while number >= 0x80:
+        encoded.append(number & 0x7F | 0x80)
+        number >>= 7
+    encoded.append(number)
+    return bytes(encoded)
+
+
+class Reader:
+    """Reads untrusted bytes field by field. Each method raises `InvalidInput` for a bad field."""
+
+    def __init__(self, data: bytes) -> None:
+        self._data = data
+        self._position = 0
+
+    def read_bytes(self, name: str, size: int) -> bytes:
+        """Read exactly `size` bytes."""
+        field = self._data[self._position : self._position + size]
+        if len(field) < size:
+            raise InvalidInput(f"{name} is cut short at byte {len(self._data)}")
+        self._position += size
+        return field
+
+    def read_unsigned(self, name: str, size: int, least: int, most: int) -> int:
+        """Read a big-endian number of `size` bytes, from `least` to `most`."""
+        return _check_range(name, int.from_bytes(self.read_bytes(name, size)), least, most)
+
+    def read_flag(self, name: str) -> bool:
+        """Read a byte that is 0 or 1."""
+        return bool(self.read_unsigned(name, 1, 0, 1))
+
+    def read_varint(self, name: str, least: int, most: int) -> int:
+        """Read a number from `least` to `most`, as `encode_varint` writes it."""
+        number = 0
+        for place in range(_VARINT_BYTES):
+            (byte,) = self.read_bytes(name, 1)
+            if place and not byte:
+                raise InvalidInput(f"{name} is padded with a zero byte")
+            number |= (byte & 0x7F) << (7 * place)
+            if byte < 0x80:
+                return _check_range(name, number, least, most)
+        raise InvalidInput(f"{name} is longer than {_VARINT_BYTES} bytes")
+
+    def check_end(self) -> None:
+        """Refuse bytes after the last field."""
+        if surplus := len(self._data) - self._position:
+            raise InvalidInput(f"{surplus} bytes follow the last field")
+
+
+def _check_range(name: str, number: int, least: int, most: int) -> int:
+    if not least <= number <= most:
+        raise InvalidInput(f"{name} must be from {least} to {most}, not {number}")
+    return number

@@ -1,0 +1,167 @@
+"""The collapse that directions and attitudes share: mix pure states, and prune until they agree.
+
+Reports that agree mix to an almost pure state, whose dominant eigenvector is their mean. Reports
+that disagree raise its entropy. Liars could drag the mean of all reports towards themselves, so
+pruning starts from the tightest majority instead.
+"""
+
+import abc
+import dataclasses
+from typing import ClassVar, Protocol, runtime_checkable
+
+import numpy as np
+
+from tmesh.errors import InvalidInput
+from tmesh.fusion import rays, states
+from tmesh.fusion.core import CountingCore
+from tmesh.fusion.encoding import DIGEST_BYTES, Reader
+from tmesh.fusion.kind import Diagnostics, EvidenceT, Kind, Report, Testimony
+from tmesh.fusion.rays import Ray
+from tmesh.golden import quaternions
+from tmesh.numeric import BoolArray, IntArray
+
+
+@runtime_checkable
+class FramesValue(Protocol):
+    """The part of `tmesh.fusion.Value` that evidence needs; that class depends on all kinds."""
+
+    @property
+    def kind(self) -> str: ...
+
+    @property
+    def digest(self) -> bytes: ...
+
+    def get_frame(self, agent: int) -> IntArray: ...
+
+
+def check_frames(frames: object) -> FramesValue:
+    """Return `frames` if it is the value of a frames decision, or raise `InvalidInput`."""
+    if not isinstance(frames, FramesValue):
+        raise InvalidInput(
+            f"frames must be a Value, such as Fused.verdict, not {type(frames).__name__}"
+        )
+    if frames.kind != "frames":
+        raise InvalidInput(f"frames must be a value of the kind frames, not {frames.kind!r}")
+    return frames
+
+
+@dataclasses.dataclass(frozen=True)
+class Mean:
+    """The answer for a direction or an attitude."""
+
+    ray: Ray | None  #: None if inconclusive
+    frames_digest: bytes  #: of the value that defines the common frame; empty if the users do
+
+
+class PureStateKind(Kind[EvidenceT, Ray, Mean]):
+    """A kind whose readings are unit vectors that stand for pure states.
+
+    Subclasses supply the geometry, on unit vectors (m, k) in `tmesh.golden.quaternions`' format.
+    """
+
+    components: ClassVar[int]  #: k
+
+    @abc.abstractmethod
+    def to_states(self, units: IntArray) -> IntArray:
+        """Return the density matrices of unit vectors, with as many fraction bits as those."""
+
+    @abc.abstractmethod
+    def to_units(self, kets: IntArray) -> IntArray:
+        """Return the unit vectors that the core's eigenvectors stand for."""
+
+    @abc.abstractmethod
+    def measure_closeness(self, units: IntArray, centre: IntArray) -> IntArray:
+        """Return numbers (m,) that fall as the angle from `centre` (k,) grows."""
+
+    @abc.abstractmethod
+    def to_closeness(self, angle: int) -> int:
+        """Return the closeness at an angle in hundredths of a degree."""
+
+    @abc.abstractmethod
+    def turn_units(self, rotation: IntArray, units: IntArray) -> IntArray:
+        """Express unit vectors in the frame that `rotation` (4,) leads into."""
+
+    def collapse(self, testimony: Testimony[Ray], core: CountingCore) -> tuple[Mean, Diagnostics]:
+        authors = np.array(list(testimony.readings))
+        units = rays.to_units(list(testimony.readings.values()))
+        pure_states = self.to_states(units)
+        limit = states.compute_entropy_limit(testimony.tolerance, pure_states.shape[1], core.f)
+        majority = len(units) // 2 + 1
+        kept = self._select_cluster(units, majority, testimony.tolerance)
+
+        trace = []
+        if testimony.traced and not kept.all():
+            _, entropy = self._mix_states(pure_states, core.open_model())
+            trace.append((0, entropy / 2**core.f))
+        while True:
+            members = np.flatnonzero(kept)
+            mean, entropy = self._mix_states(pure_states[members], core)
+            trace.append((len(units) - len(members), entropy / 2**core.f))
+            if entropy < limit or len(members) <= majority:
+                break
+            kept[members[np.argmin(self.measure_closeness(units[members], mean))]] = False
+
+        conclusive = entropy < limit and len(members) >= majority
+        answer = Mean(rays.to_rays(mean[None])[0] if conclusive else None, testimony.options)
+        return answer, Diagnostics(
+            pruned=tuple(authors[~kept].tolist()),
+            entropy=entropy / 2**core.f,
+            trace=tuple(trace) if testimony.traced else (),
+        )
+
+    def _select_cluster(self, units: IntArray, majority: int, tolerance: int) -> BoolArray:
+        """Mark the reports within the tolerance of the report whose nearest majority is closest."""
+        tightness = [
+            np.partition(self.measure_closeness(units, unit), -majority)[-majority]
+            for unit in units
+        ]
+        centre = units[np.argmax(tightness)]
+        return self.measure_closeness(units, centre) >= self.to_closeness(tolerance)
+
+    def _mix_states(self, pure_states: IntArray, core: CountingCore) -> tuple[IntArray, int]:
+        """Return the mean (k,) of the states, and the entropy of their mixture in Q(2, f)."""
+        total = pure_states.sum(axis=0, keepdims=True)
+        mixture = quaternions.divide_nearest(total, len(pure_states) << (quaternions.BITS - core.f))
+        kets, entropies = core.find_dominant(mixture)
+        return self.to_units(kets)[0], int(entropies[0])
+
+    def _encode_reading(
+        self, ray: Ray, tolerance_degrees: float, frames: FramesValue | None, author: int
+    ) -> bytes:
+        """Encode a report. With `frames`, turn the ray from the author's frame into the common."""
+        digest = b""
+        if frames is not None:
+            ray = self._turn_ray(quaternions.invert(frames.get_frame(author)), ray)
+            digest = frames.digest
+        question = _encode_digest(digest) + rays.encode_tolerance(tolerance_degrees)
+        return question + rays.encode_ray(ray)
+
+    def read_report(self, reader: Reader) -> Report[Ray]:
+        digest, tolerance = _read_digest(reader), rays.read_tolerance(reader)
+        return Report(rays.read_ray(reader, self.components), digest, tolerance)
+
+    def encode_answer(self, answer: Mean) -> bytes:
+        result = b"\0" if answer.ray is None else b"\1" + rays.encode_ray(answer.ray)
+        return _encode_digest(answer.frames_digest) + result
+
+    def read_answer(self, reader: Reader) -> Mean:
+        digest, conclusive = _read_digest(reader), reader.read_flag("conclusive")
+        return Mean(rays.read_ray(reader, self.components) if conclusive else None, digest)
+
+    def turn_answer(self, answer: Mean, frames_digest: bytes, frame: IntArray) -> Mean:
+        if answer.frames_digest != frames_digest:
+            raise InvalidInput(
+                f"this {self.name} was not decided in the frames {frames_digest.hex()[:16]}"
+            )
+        return Mean(None if answer.ray is None else self._turn_ray(frame, answer.ray), b"")
+
+    def _turn_ray(self, rotation: IntArray, ray: Ray) -> Ray:
+        return rays.to_rays(self.turn_units(rotation, rays.to_units([ray])))[0]
+
+
+def _encode_digest(digest: bytes) -> bytes:
+    return bytes([bool(digest)]) + digest
+
+
+def _read_digest(reader: Reader) -> bytes:
+    return reader.read_bytes("the digest", DIGEST_BYTES) if reader.read_flag("framed") else b""

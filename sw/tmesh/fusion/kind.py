@@ -1,0 +1,113 @@
+"""The interface of a kind of question.
+
+A kind defines three types, and the way from each to the next::
+
+    evidence ──encode_report, read_report──▶ reading ──collapse──▶ answer ──to_result──▶ result
+
+Evidence and results are the user's objects, in floating point. Readings and answers are exact, so
+all agents compute the same answer. A new kind needs its module, an entry in `tmesh.fusion.kinds`,
+and an export.
+"""
+
+import abc
+import dataclasses
+from collections.abc import Mapping
+from typing import Any, ClassVar, Generic, TypeVar
+
+from tmesh.errors import InvalidInput
+from tmesh.fusion.core import CountingCore
+from tmesh.fusion.encoding import Reader
+from tmesh.isa.opcodes import Opcode
+from tmesh.numeric import IntArray
+
+EvidenceT = TypeVar("EvidenceT")
+ReadingT = TypeVar("ReadingT")
+AnswerT = TypeVar("AnswerT")
+
+#: The two ends of a link, the lower agent first.
+Link = tuple[int, int]
+
+
+@dataclasses.dataclass(frozen=True)
+class Report(Generic[ReadingT]):
+    """One author's question and evidence, decoded."""
+
+    reading: ReadingT
+    options: bytes = b""  #: reports of a kind answer the same question only if these are equal
+    tolerance: int = 0  #: in hundredths of a degree, for kinds that have one
+
+
+@dataclasses.dataclass(frozen=True)
+class Testimony(Generic[ReadingT]):
+    """The input of a collapse: the readings of all witnesses of the winning question."""
+
+    readings: Mapping[int, ReadingT]  #: by author, in ascending order; never empty
+    options: bytes
+    tolerance: int  #: the lower median of the witnesses' tolerances
+    faults: int
+    traced: bool  #: whether the caller asked for the course of the entropy
+
+
+@dataclasses.dataclass(frozen=True, kw_only=True)
+class Diagnostics:
+    """Facts about a collapse that explain its value. Agents do not vote on them."""
+
+    pruned: tuple[Any, ...] = ()  #: the pruned authors, or for frames the pruned links (i, j)
+    entropy: float = 0.0  #: of the final mixture, in nat; for frames, the mean over the agents
+    links: tuple[Link, ...] = ()  #: the kept links of frames
+    unmatched: tuple[Link, ...] = ()  #: stated links that the other end omits or contradicts
+    trace: tuple[tuple[int, float], ...] = ()  #: the entropy in nat by sweep, or by pruned reports
+
+
+class Kind(abc.ABC, Generic[EvidenceT, ReadingT, AnswerT]):
+    """The formats and the arithmetic of one kind of question. Instances hold no state."""
+
+    name: ClassVar[str]
+    code: ClassVar[int]  #: the first byte of reports and values, from 1 on
+    evidence_type: ClassVar[type]
+    opcodes: ClassVar[tuple[Opcode, ...]] = ()  #: the commands that `collapse` needs of a device
+
+    @abc.abstractmethod
+    def encode_report(self, evidence: EvidenceT, author: int) -> bytes:
+        """Quantise the evidence, and return the bytes of its report after the code."""
+
+    @abc.abstractmethod
+    def read_report(self, reader: Reader) -> Report[ReadingT]:
+        """Read the output of `encode_report`. Raise `InvalidInput` for any other bytes."""
+
+    def check_reading(self, reading: ReadingT, author: int, agents: int) -> None:
+        """Raise `InvalidInput` if this author of a swarm of `agents` cannot have the reading."""
+
+    @abc.abstractmethod
+    def collapse(
+        self, testimony: Testimony[ReadingT], core: CountingCore
+    ) -> tuple[AnswerT, Diagnostics]:
+        """Fuse the readings in integers. No reading may make this raise."""
+
+    def is_backed(self, answer: AnswerT, testimony: Testimony[ReadingT]) -> bool:
+        """Tell whether the answer has enough witnesses for the promise of this kind."""
+        return len(testimony.readings) > 2 * testimony.faults
+
+    def is_contested(self, answer: AnswerT) -> bool:
+        """Tell whether the answer rests on a pick between links that contradict each other."""
+        return False
+
+    @abc.abstractmethod
+    def encode_answer(self, answer: AnswerT) -> bytes:
+        """Return the bytes of a value after its header."""
+
+    @abc.abstractmethod
+    def read_answer(self, reader: Reader) -> AnswerT:
+        """Read the output of `encode_answer`. Raise `InvalidInput` for any other bytes."""
+
+    @abc.abstractmethod
+    def to_result(self, answer: AnswerT) -> object:
+        """Convert an answer to the user's type, or to None if it is inconclusive."""
+
+    def get_frame(self, answer: AnswerT, agent: int) -> IntArray:
+        """Return the unit quaternion (4,) from the common frame into an agent's frame."""
+        raise InvalidInput(f"frames must be a value of the kind frames, not {self.name}")
+
+    def turn_answer(self, answer: AnswerT, frames_digest: bytes, frame: IntArray) -> AnswerT:
+        """Express an answer in `frame`, which `get_frame` took from the value with that digest."""
+        raise InvalidInput(f"a value of the kind {self.name} cannot be read in another frame")

@@ -1,0 +1,53 @@
+"""The table of all kinds."""
+
+from collections.abc import Mapping
+from typing import TYPE_CHECKING, Any, TypeAlias
+
+from tmesh import checks
+from tmesh.errors import InvalidInput, NotSupported
+from tmesh.fusion.attitude import Attitude, AttitudeKind
+from tmesh.fusion.choice import Choice, ChoiceKind
+from tmesh.fusion.direction import Direction, DirectionKind
+from tmesh.fusion.encoding import Reader
+from tmesh.fusion.kind import Kind
+from tmesh.fusion.point import Point, PointKind
+
+if TYPE_CHECKING:
+    from tmesh.devices import Device
+
+#: One agent's measurement. A plain mapping or label is a `Choice`.
+Evidence: TypeAlias = Choice | Point | Direction | Attitude | Mapping[str, float] | str
+
+AnyKind: TypeAlias = Kind[Any, Any, Any]
+
+#: The kinds by name.
+KINDS: dict[str, AnyKind] = {
+    kind.name: kind for kind in (ChoiceKind(), PointKind(), DirectionKind(), AttitudeKind())
+}
+
+
+def read_kind(reader: Reader) -> AnyKind:
+    """Read the first byte of a report or value. Raise `InvalidInput` for an unknown code."""
+    (code,) = reader.read_bytes("the kind", 1)
+    for kind in KINDS.values():
+        if kind.code == code:
+            return kind
+    raise InvalidInput(f"no kind has the code {code}")
+
+
+def check_device(kind: str, device: "Device") -> None:
+    """Check that `device` can collapse the kind with this name.
+
+    Raises
+    ------
+    NotSupported
+        If the kind needs a block that the device lacks, or exact bits from `reference`.
+    InvalidInput
+        If no kind has this name.
+    """
+    opcodes = KINDS[checks.choice("kind", kind, list(KINDS))].opcodes
+    if missing := [opcode.name for opcode in opcodes if not device.has_command(opcode)]:
+        raise NotSupported(
+            f"the kind {kind} needs an exact core with matrices and eigenvectors, such as the "
+            f"default model; this {device.name} device lacks {', '.join(missing)}"
+        )

@@ -1,0 +1,70 @@
+"""`tmesh.fuse`: the result that a swarm would certify, without keys or a network."""
+
+from collections.abc import Sequence
+from typing import TYPE_CHECKING
+
+from tmesh import checks
+from tmesh.errors import InvalidInput
+from tmesh.fusion.kinds import Evidence
+from tmesh.fusion.reports import check_report, encode_evidence
+from tmesh.fusion.section import Fused, collapse
+
+if TYPE_CHECKING:
+    from tmesh.devices import Device
+
+
+def fuse(
+    evidence: Sequence[Evidence | None],
+    faults: int | None = None,
+    device: "Device | str | None" = None,
+    *,
+    trace: bool = False,
+) -> Fused:
+    """Fuse the measurements of n agents, of which some may lie.
+
+    Parameters
+    ----------
+    evidence
+        One entry for each agent. None abstains.
+    faults
+        The number of liars to tolerate, below n; ⌊(n − 1)/3⌋ by default.
+    device
+        An open device, which stays open, or the name of one; ``model`` by default.
+    trace
+        Whether to record the course of the entropy in `Fused.trace`.
+
+    Raises
+    ------
+    InvalidInput
+        For a bad argument. For bad evidence, the message names the agent and the value.
+    NotSupported
+        If the device lacks a block that the kind needs.
+
+    Examples
+    --------
+    >>> fuse(["east", {"east": 0.7, "west": 0.3}, None, "west"]).value
+    'east'
+    """
+    from tmesh.devices import Device, open_device
+
+    reports = _encode_entries(checks.items("evidence", evidence))
+    agents = len(reports)
+    if faults is None:
+        faults = (agents - 1) // 3
+    if isinstance(device, Device):
+        return collapse(reports, agents, faults, device, trace=trace)
+    with open_device("model" if device is None else device) as opened:
+        return collapse(reports, agents, faults, opened, trace=trace)
+
+
+def _encode_entries(evidence: Sequence[Evidence | None]) -> dict[int, bytes]:
+    if not evidence:
+        raise InvalidInput("evidence must have one entry for each agent, but is empty")
+    reports = {}
+    for agent, entry in enumerate(evidence):
+        try:
+            reports[agent] = encode_evidence(entry, agent)
+            check_report(reports[agent], agent, len(evidence))
+        except InvalidInput as error:
+            raise InvalidInput(f"evidence of agent {agent}: {error}") from None
+    return reports

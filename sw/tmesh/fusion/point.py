@@ -1,0 +1,96 @@
+"""The kind *point*: the lower median of each coordinate.
+
+A median only compares numbers. Each coordinate therefore travels as its rank among all float64
+values, and the result keeps every bit of a latitude or a timestamp.
+"""
+
+import dataclasses
+import statistics
+import struct
+
+import numpy as np
+import numpy.typing as npt
+
+from tmesh import checks
+from tmesh.errors import InvalidInput
+from tmesh.fusion.core import CountingCore
+from tmesh.fusion.encoding import Reader
+from tmesh.fusion.kind import Diagnostics, Kind, Report, Testimony
+from tmesh.numeric import FloatArray
+
+MAX_DIMENSION = 8
+
+_ZERO_RANK = 1 << 63
+_LARGEST_FINITE = 0x7FEF_FFFF_FFFF_FFFF
+
+Ranks = tuple[int, ...]
+
+
+@dataclasses.dataclass(frozen=True, init=False)
+class Point:
+    """Evidence for a position, or for any other few numbers.
+
+    Parameters
+    ----------
+    coordinates
+        One to eight numbers, (k,), in units and from an origin that all agents share.
+
+    Raises
+    ------
+    InvalidInput
+        For another shape, or a number that is not finite.
+    """
+
+    coordinates: tuple[float, ...]
+
+    def __init__(self, coordinates: npt.ArrayLike) -> None:
+        array = checks.reals("coordinates", coordinates)
+        if array.ndim != 1 or not 1 <= len(array) <= MAX_DIMENSION:
+            raise InvalidInput(
+                f"coordinates must be a list of 1 to {MAX_DIMENSION} numbers, "
+                f"not of shape {array.shape}"
+            )
+        object.__setattr__(self, "coordinates", tuple(array.tolist()))
+
+
+class PointKind(Kind[Point, Ranks, Ranks]):
+    """With mostly honest witnesses, the result lies in the bounding box of the honest points."""
+
+    name = "point"
+    code = 2
+    evidence_type = Point
+
+    def encode_report(self, evidence: Point, author: int) -> bytes:
+        return self.encode_answer(tuple(map(_to_rank, evidence.coordinates)))
+
+    def read_report(self, reader: Reader) -> Report[Ranks]:
+        ranks = self.read_answer(reader)
+        return Report(ranks, options=bytes([len(ranks)]))
+
+    def collapse(
+        self, testimony: Testimony[Ranks], core: CountingCore
+    ) -> tuple[Ranks, Diagnostics]:
+        columns = zip(*testimony.readings.values(), strict=True)
+        return tuple(statistics.median_low(column) for column in columns), Diagnostics()
+
+    def encode_answer(self, answer: Ranks) -> bytes:
+        return struct.pack(f">B{len(answer)}Q", len(answer), *answer)
+
+    def read_answer(self, reader: Reader) -> Ranks:
+        dimension = reader.read_unsigned("the dimension", 1, 1, MAX_DIMENSION)
+        least, most = _ZERO_RANK - _LARGEST_FINITE, _ZERO_RANK + _LARGEST_FINITE
+        return tuple(reader.read_unsigned("a coordinate", 8, least, most) for _ in range(dimension))
+
+    def to_result(self, answer: Ranks) -> FloatArray:
+        return np.array([_to_number(rank) for rank in answer])
+
+
+def _to_rank(number: float) -> int:
+    # IEEE 754 orders positive numbers like their bit patterns. Both zeros get one rank.
+    magnitude = int.from_bytes(struct.pack(">d", abs(number)))
+    return _ZERO_RANK - magnitude if number < 0 else _ZERO_RANK + magnitude
+
+
+def _to_number(rank: int) -> float:
+    (magnitude,) = struct.unpack(">d", abs(rank - _ZERO_RANK).to_bytes(8))
+    return -magnitude if rank < _ZERO_RANK else magnitude

@@ -1,0 +1,109 @@
+"""Directions, rotations and tolerances between the user's types and the wire.
+
+A *ray* is a vector of 16-bit integers whose largest magnitude is `FULL_SCALE`. It resolves 0.003°,
+and unlike a rounded unit vector it has a canonical form that is exact to check. Three components
+are a direction. Four are a quaternion, whose first full-scale component is positive.
+"""
+
+import struct
+from collections.abc import Sequence
+from typing import TYPE_CHECKING
+
+import numpy as np
+
+from tmesh import checks
+from tmesh.errors import InvalidInput
+from tmesh.fusion.encoding import Reader
+from tmesh.golden import quaternions
+from tmesh.golden.series import DEGREE, HALF_TURN
+from tmesh.numeric import IntArray
+
+if TYPE_CHECKING:
+    from scipy.spatial.transform import Rotation
+
+Ray = tuple[int, ...]
+
+FULL_SCALE = 0x7FFF
+
+DEFAULT_TOLERANCE_DEGREES = 8.0
+
+
+def quantise_vector(vector: Sequence[float]) -> Ray:
+    """Return the ray along a finite vector other than zero."""
+    largest = max(map(abs, vector))
+    return _fix_sign(tuple(round(component / largest * FULL_SCALE) for component in vector))
+
+
+def quantise_rotation(rotation: "Rotation") -> Ray:
+    """Return the ray of a single rotation."""
+    x, y, z, w = rotation.as_quat().tolist()
+    return quantise_vector((w, x, y, z))
+
+
+def to_rays(units: IntArray) -> list[Ray]:
+    """Round integer unit vectors (m, 3) or unit quaternions (m, 4) to rays."""
+    return [_fix_sign(tuple(row)) for row in quaternions.scale_largest(units, FULL_SCALE).tolist()]
+
+
+def to_units(rays: Sequence[Ray]) -> IntArray:
+    """Return the integer unit vectors (m, k) along one or more rays."""
+    return quaternions.normalise(np.array(rays, dtype=np.int64))
+
+
+def to_rotation(ray: Ray) -> "Rotation":
+    """Convert the ray of a quaternion to SciPy's type."""
+    from scipy.spatial.transform import Rotation
+
+    return Rotation.from_quat(np.array(ray, dtype=np.float64), scalar_first=True)
+
+
+def encode_ray(ray: Ray) -> bytes:
+    """Encode each component in two bytes."""
+    return struct.pack(f">{len(ray)}h", *ray)
+
+
+def read_ray(reader: Reader, components: int) -> Ray:
+    """Read a ray. Raise `InvalidInput` unless it has the canonical scale and sign."""
+    ray = struct.unpack(f">{components}h", reader.read_bytes("a ray", 2 * components))
+    if max(map(abs, ray)) != FULL_SCALE or ray != _fix_sign(ray):
+        raise InvalidInput(f"the ray {ray} lacks the canonical scale or sign")
+    return ray
+
+
+def check_rotation(name: str, rotation: "Rotation") -> "Rotation":
+    """Return `rotation` if it is one finite SciPy rotation, or raise `InvalidInput`."""
+    from scipy.spatial.transform import Rotation
+
+    if not isinstance(rotation, Rotation):
+        raise InvalidInput(f"{name} must be a SciPy Rotation, not {type(rotation).__name__}")
+    if not rotation.single:
+        raise InvalidInput(f"{name} must be a single rotation, not a stack of {len(rotation)}")
+    quaternion = rotation.as_quat()
+    if not abs(quaternion @ quaternion - 1) < 1e-3:
+        raise InvalidInput(f"{name} must have a unit quaternion, not {quaternion.tolist()}")
+    return rotation
+
+
+def check_tolerance(degrees: float) -> float:
+    """Return a tolerance from 0.01° to 180° as a float, or raise `InvalidInput`."""
+    degrees = checks.real("tolerance_degrees", degrees)
+    if not 1 <= degrees * DEGREE <= HALF_TURN:
+        raise InvalidInput(f"tolerance_degrees must be from 0.01 to 180, not {degrees:g}")
+    return degrees
+
+
+def encode_tolerance(degrees: float) -> bytes:
+    """Encode a checked tolerance in hundredths of a degree."""
+    return round(degrees * DEGREE).to_bytes(2)
+
+
+def read_tolerance(reader: Reader) -> int:
+    """Read a tolerance in hundredths of a degree."""
+    return reader.read_unsigned("the tolerance", 2, 1, HALF_TURN)
+
+
+def _fix_sign(ray: Ray) -> Ray:
+    """Pick one of the quaternions q and −q. A direction keeps its sign."""
+    if len(ray) == 4 and max(ray, key=abs) < 0:
+        return tuple(-component for component in ray)
+    return ray

@@ -1,0 +1,78 @@
+"""Reports: the canonical bytes of one author's question and evidence."""
+
+import functools
+import reprlib
+from collections.abc import Mapping
+from typing import Any
+
+from tmesh import checks
+from tmesh.errors import InvalidInput
+from tmesh.fusion.choice import Choice
+from tmesh.fusion.encoding import MAX_AGENTS, Reader
+from tmesh.fusion.kind import Report
+from tmesh.fusion.kinds import KINDS, AnyKind, Evidence, read_kind
+
+#: The longest report. Only a choice among hundreds of long labels comes near it.
+MAX_REPORT_BYTES = 60_000
+
+# A report is checked on arrival and read again by each collapse. Long reports bypass the cache,
+# so that a Byzantine author cannot fill the memory.
+_CACHED_REPORTS, _MAX_CACHED_BYTES = 4096, 384
+
+
+def encode_evidence(evidence: Evidence | None, author: int) -> bytes:
+    """Return the report that `author` signs for its evidence. None abstains, and gives ``b""``.
+
+    Raises
+    ------
+    InvalidInput
+        For bad evidence, or evidence with ``frames=`` in which the author has no frame.
+    """
+    author = checks.integer("author", author, 0, MAX_AGENTS - 1)
+    if evidence is None:
+        return b""
+    if isinstance(evidence, str | Mapping):
+        evidence = Choice(evidence)
+    kind = _find_kind(evidence)
+    report = bytes([kind.code]) + kind.encode_report(evidence, author)
+    check_report(report, author, MAX_AGENTS)
+    return report
+
+
+def check_report(report: bytes, author: int, agents: int) -> None:
+    """Raise `InvalidInput` unless `report` abstains, or is well formed for `author` of `agents`."""
+    if report != b"":
+        decode_report(report, author, agents)
+
+
+def decode_report(encoded: bytes, author: int, agents: int) -> tuple[AnyKind, Report[Any]]:
+    """Decode a witness's report. Raise `InvalidInput` for bad bytes, and for an abstention."""
+    if not isinstance(encoded, bytes):
+        raise InvalidInput(f"a report must be bytes, not {type(encoded).__name__}")
+    checks.integer("author", author, 0, agents - 1)
+    parse = _parse_cached_report if len(encoded) <= _MAX_CACHED_BYTES else _parse_report
+    kind, report = parse(encoded)
+    kind.check_reading(report.reading, author, agents)
+    return kind, report
+
+
+def _find_kind(evidence: object) -> AnyKind:
+    for kind in KINDS.values():
+        if isinstance(evidence, kind.evidence_type):
+            return kind
+    types = ", ".join(kind.evidence_type.__name__ for kind in KINDS.values())
+    shown = " ".join(reprlib.repr(evidence).split())
+    raise InvalidInput(f"evidence must be a label, weights by label, {types} or None, not {shown}")
+
+
+def _parse_report(encoded: bytes) -> tuple[AnyKind, Report[Any]]:
+    if len(encoded) > MAX_REPORT_BYTES:
+        raise InvalidInput(f"a report takes at most {MAX_REPORT_BYTES} bytes, not {len(encoded)}")
+    reader = Reader(encoded)
+    kind = read_kind(reader)
+    report = kind.read_report(reader)
+    reader.check_end()
+    return kind, report
+
+
+_parse_cached_report = functools.lru_cache(maxsize=_CACHED_REPORTS)(_parse_report)

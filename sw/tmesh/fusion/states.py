@@ -1,0 +1,65 @@
+"""Directions and rotations as density matrices, and back.
+
+Vectors and quaternions have the format of `tmesh.golden.quaternions`. Matrices have that of
+`tmesh.golden.fixed`: integers with a last axis for the real and imaginary part.
+"""
+
+import functools
+
+import numpy as np
+
+from tmesh.golden import fixed, quaternions, series
+from tmesh.numeric import IntArray, round_shift
+
+#: The least entropy limit in steps of 2⁻ᶠ, which is 0.001 nat at f = 16. Rounding alone gives a
+#: pure state up to a third of this entropy.
+ENTROPY_FLOOR = 66
+
+
+def to_complex(real: IntArray) -> IntArray:
+    """Append a last axis with zero imaginary parts."""
+    return np.stack([real, np.zeros_like(real)], axis=-1)
+
+
+def to_qubits(vectors: IntArray, f: int) -> IntArray:
+    """Return (I + r · σ)/2, (..., 2, 2, 2) with f fraction bits, for Bloch vectors r (..., 3)."""
+    x, y, z = np.moveaxis(round_shift(vectors, quaternions.BITS + 1 - f), -1, 0)
+    half, zero = 1 << (f - 1), np.zeros_like(x)
+    entries = [half + z, zero, x, -y, x, y, half - z, zero]
+    return np.stack(entries, axis=-1).reshape(*x.shape, 2, 2, 2)
+
+
+def to_projectors(rotations: IntArray, f: int) -> IntArray:
+    """Return q qᵀ, (m, 4, 4, 2) with f fraction bits, for unit quaternions q (m, 4)."""
+    products = rotations[:, :, None] * rotations[:, None, :]
+    return to_complex(round_shift(products, 2 * quaternions.BITS - f))
+
+
+def to_directions(kets: IntArray) -> IntArray:
+    """Return the unit Bloch vectors (m, 3) of state vectors (m, 2, 2) in Q(2, f)."""
+    up, down = kets[:, 0], kets[:, 1]
+    x, y = fixed.complex_multiply(down, up, conjugate=True).T
+    z = round_shift(quaternions.dot(up, up) - quaternions.dot(down, down), 1)
+    return quaternions.normalise(np.stack([x, y, z], axis=-1))
+
+
+def to_rotations(kets: IntArray) -> IntArray:
+    """Return the unit quaternions (m, 4) of vectors (m, 4, 2) in Q(2, f), real but for a phase.
+
+    The eigensolver leaves the phase open. The largest component shows it most precisely.
+    """
+    largest = kets[np.arange(len(kets)), np.argmax(quaternions.dot(kets, kets), axis=1)]
+    return quaternions.normalise(round_shift(quaternions.dot(kets, largest[:, None]), 4))
+
+
+@functools.lru_cache(maxsize=256)
+def compute_entropy_limit(tolerance: int, size: int, f: int) -> int:
+    """Return ε in Q(2, f): the entropy of `size`×`size` states that scatter by half the tolerance.
+
+    A state at the angle τ/2 from the mean has the weight sin²(τ/4) outside the dominant
+    eigenvector. Even scatter shares that weight among the other eigenvectors.
+    """
+    outside = (series.ONE - series.cos(series.to_radians(tolerance) // 2)) // 2
+    inside = series.ONE - outside
+    entropy = -inside * series.log(inside) - outside * series.log(outside // (size - 1))
+    return max(entropy >> (2 * series.BITS - f), ENTROPY_FLOOR)
