@@ -1,0 +1,161 @@
+"""Evidence for a choice, in the three shapes of table that people keep it in."""
+
+import re
+from collections import Counter
+from collections.abc import Iterable, Sequence
+
+from tmesh.fusion.choice import MAX_LABEL_BYTES
+from tmesh.tables.ids import SPLIT_THE_ROWS, assign_rows, read_name
+from tmesh.tables.layouts import Form, Layout
+from tmesh.tables.messages import list_names, quote_cell
+from tmesh.tables.numbers import MISSING, check_decimal_marks, parse_number, read_number
+from tmesh.tables.table import Column, Row, Table, list_titles
+
+#: Each agent's weights by label, or None if it abstains.
+Choices = dict[str, dict[str, float] | None]
+
+#: The error of a probability that is rounded to two decimals, or to a whole percent.
+_ROUNDING = 0.005 + 1e-12
+
+#: However many labels a row has, its probabilities may miss their sum by at most this share.
+_MAX_SLACK = 0.1
+
+
+def read_choices(
+    table: Table, groups: Sequence[Table], layout: Layout, *, columns_chosen: bool
+) -> list[Choices]:
+    """Read the choices of each group of a table's rows. Raises `InvalidInput`.
+
+    `columns_chosen` says that the user named the columns, so that none of them is a stray.
+    """
+    if layout.form is Form.LABEL:
+        check_decimal_marks(table, layout.values[1:])
+        read_group = _read_label_column
+    elif layout.agent is None and len(groups) == len(table.rows):
+        # A question with a single row must have its agents side by side.
+        if not columns_chosen:
+            _check_agent_columns(table, layout.values)
+        table.add_note(f"each column is read as an agent's label: {list_titles(layout.values)}")
+        read_group = _read_agent_columns
+    else:
+        read_group = _read_probability_columns
+    questions = [read_group(group, layout) for group in groups]
+    reports = (weights for choices in questions for weights in choices.values() if weights)
+    _note_similar_labels(table, (label for weights in reports for label in weights))
+    return questions
+
+
+def _read_label_column(table: Table, layout: Layout) -> Choices:
+    """Read a column of labels. With a column of weights, an agent has a row for each label."""
+    if len(layout.values) == 1:
+        rows = assign_rows(table, layout.agent)
+        return {name: _read_answer(table, row, layout.values[0]) for name, row in rows.items()}
+    if layout.agent is None:
+        cause = "weights compare the labels of one agent, but no column names the agent"
+        raise table.blame_header(cause, "add a column 'agent', or --ignore the weights")
+    rows_by_agent: dict[str, list[Row]] = {}
+    for row in table.rows:
+        rows_by_agent.setdefault(read_name(table, row, layout.agent), []).append(row)
+    if len(rows_by_agent) == len(table.rows):
+        table.add_note("an agent with a single label gives it full weight")
+    return {name: _read_weights(table, rows, layout) for name, rows in rows_by_agent.items()}
+
+
+def _read_agent_columns(table: Table, layout: Layout) -> Choices:
+    """Read a single row in which each column holds an agent's label."""
+    [row] = table.rows
+    return {column.title: _read_answer(table, row, column) for column in layout.values}
+
+
+def _read_probability_columns(table: Table, layout: Layout) -> Choices:
+    """Read a row for each agent, in which each column holds a label's probability."""
+    rows = assign_rows(table, layout.agent)
+    return {name: _read_distribution(table, row, layout.values) for name, row in rows.items()}
+
+
+def _check_agent_columns(table: Table, columns: Sequence[Column]) -> None:
+    """Raise `InvalidInput` for a column such as ``truth`` beside ``o0``, ``o1`` and ``o2``."""
+    stems = {column: column.title.rstrip("0123456789") for column in columns}
+    [(stem, uses)] = Counter(stems.values()).most_common(1)
+    strays = [column for column in columns if stems[column] != stem]
+    if 0 < len(strays) < uses:
+        cause = f"each column would be an agent, also {list_titles(strays)}"
+        raise table.blame_header(cause, "use --ignore, or name the agents with --columns")
+
+
+def _note_similar_labels(table: Table, labels: Iterable[str]) -> None:
+    """Warn of labels that split a vote by their spelling alone."""
+    spellings: dict[str, list[str]] = {}
+    for label in sorted(set(labels)):
+        spellings.setdefault(re.sub(r"\s", "", label.casefold()), []).append(label)
+    similar = [label for group in spellings.values() if len(group) > 1 for label in group]
+    if similar:
+        table.add_note(f"similar labels count separately: {list_names(similar)}")
+
+
+def _read_label(table: Table, row: Row, column: Column) -> str:
+    label = read_name(table, row, column)
+    if len(label.encode()) > MAX_LABEL_BYTES:
+        cause = f"the label {quote_cell(label)} is over {MAX_LABEL_BYTES} bytes long"
+        raise table.blame_row(row, cause, "shorten it")
+    return label
+
+
+def _read_answer(table: Table, row: Row, column: Column) -> dict[str, float] | None:
+    cell = row.cells[column.position]
+    if cell not in MISSING:
+        return {_read_label(table, row, column): 1.0}
+    if cell:
+        table.add_note(f"{quote_cell(cell)} is read as an abstention, not as a label")
+    return None
+
+
+def _read_weights(table: Table, rows: Sequence[Row], layout: Layout) -> dict[str, float] | None:
+    label_column, weight_column = layout.values
+    weights: dict[str, float] = {}
+    for row in rows:
+        if all(row.cells[column.position] in MISSING for column in layout.values):
+            continue
+        label = _read_label(table, row, label_column)
+        if label in weights:
+            cause = f"this agent already has a weight for {quote_cell(label)}"
+            raise table.blame_row(row, cause, SPLIT_THE_ROWS)
+        weights[label] = _read_weight(table, row, weight_column)
+    if weights and not any(weights.values()):
+        fix = "to abstain, leave label and weight empty"
+        raise table.blame_row(rows[0], "all weights of this agent are 0", fix)
+    return weights or None
+
+
+def _read_weight(table: Table, row: Row, column: Column) -> float:
+    weight = read_number(table, row, column)
+    if weight < 0:
+        cause = f"the weight {weight:g} in column {quote_cell(column.title)} is negative"
+        raise table.blame_row(row, cause, "write 0 or more")
+    return weight
+
+
+def _read_distribution(
+    table: Table, row: Row, columns: Sequence[Column]
+) -> dict[str, float] | None:
+    """Read probabilities. Their sum is the only sign that each column really is a label."""
+    if all(row.cells[column.position] in MISSING for column in columns):
+        return None
+    fix = (
+        "correct it or --ignore a column; for coordinates give --kind point, "
+        "and for a question in each row --by COLUMN"
+    )
+    weights = {}
+    for column in columns:
+        cell = row.cells[column.position]
+        weight = parse_number(cell)
+        if weight is None or weight < 0:
+            cause = f"{quote_cell(cell)} in column {quote_cell(column.title)} is no probability"
+            raise table.blame_row(row, cause, fix)
+        weights[column.title] = weight
+    total = sum(weights.values())
+    slack = min(_ROUNDING * len(columns), _MAX_SLACK)
+    if not any(abs(total / whole - 1) <= slack for whole in (1, 100)):
+        cause = f"as probabilities, {list_titles(columns)} sum to {total:g}, not 1 or 100"
+        raise table.blame_row(row, cause, fix)
+    return {label: weight / total for label, weight in weights.items()}

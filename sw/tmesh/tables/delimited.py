@@ -1,0 +1,148 @@
+"""CSV and its relatives. The `csv` module splits the cells; this one finds separator and header.
+
+`csv.Sniffer` takes decimal commas for separators and knows no title rows. So each separator is
+tried on the start of the file, and the caller's column names help to tell the header.
+"""
+
+import contextlib
+import csv
+import io
+import re
+import statistics
+from collections.abc import Iterable, Iterator, Sequence, Set
+from itertools import islice, pairwise
+from pathlib import Path
+
+from tmesh.errors import InvalidInput
+from tmesh.tables.messages import blame_line, quote_cell
+from tmesh.tables.table import Column, Row, Table
+from tmesh.tables.text import clean_cell
+
+MAX_COLUMNS, MAX_CELLS, MAX_CELL_LETTERS = 4096, 4_000_000, 4096
+
+#: The earlier separator wins a tie, as the later ones also occur within cells.
+_SEPARATORS = "\t;|, "
+
+#: The start of a file, in which separator and header are sought.
+_SAMPLE_ROWS, _SAMPLE_LETTERS = 100, 1 << 20
+
+#: Titles that pandas and R give to a column of row numbers.
+_INDEX_TITLE = re.compile(r"|index|Unnamed: [\d.]+|\.\.\.1")
+
+_TOTALS = {"total", "totals", "grand total", "sum", "average"}
+
+
+def parse_delimited(path: Path, text: str, known_keys: Set[str]) -> Table:
+    """Parse a table with a header and at least one row. Raises `InvalidInput`.
+
+    `known_keys` are the keys of the columns that the caller can use. Title rows, empty rows and
+    index columns are left out.
+    """
+    samples = {separator: _sample_rows(path, text, separator) for separator in _SEPARATORS}
+    separator = max(samples, key=lambda mark: _score_separator(mark, samples[mark], known_keys))
+    rows = list(split_rows(path, text, separator))
+    if not rows:
+        raise blame_line(path, 1, "the file is empty", "write a header and at least one row")
+    header = _find_header(rows[:_SAMPLE_ROWS], known_keys)
+    body = [row for row in rows if row.line > header.line]
+    # NumPy writes its header as a comment, whose mark is no column.
+    titles = header.cells[1:] if separator == " " and header.cells[0] == "#" else header.cells
+    columns = [
+        Column.from_title(position, title)
+        for position, title in enumerate(titles)
+        if not _INDEX_TITLE.fullmatch(title)
+    ]
+    table = Table(path, header.line, columns, body, separator)
+    _check_rows(table, titles)
+    if header is not rows[0]:
+        table.add_note(f"line {header.line} is the header; the lines above it are skipped")
+    first_cells = zip(titles, body[0].cells, strict=False)
+    if any(cell and _INDEX_TITLE.fullmatch(title) for title, cell in first_cells):
+        table.add_note("index columns and columns without a name are skipped")
+    return table
+
+
+def split_rows(path: Path, text: str, separator: str) -> Iterator[Row]:
+    """Yield the rows that are not empty, with clean cells. Raises `InvalidInput`."""
+    reader = csv.reader(io.StringIO(text), delimiter=separator, skipinitialspace=True, strict=True)
+    line, cell_count = 1, 0
+    try:
+        for raw_cells in reader:
+            cell_count += len(raw_cells)
+            if limit := _find_broken_limit(raw_cells, cell_count):
+                raise blame_line(path, line, f"the limit is {limit}", "shorten the table")
+            cells = tuple(map(clean_cell, raw_cells))
+            if any(cells):
+                yield Row(line, cells)
+            line = reader.line_num + 1  # a quoted cell may span lines
+    except csv.Error as error:
+        cause = f"a cell does not end properly ({error})"
+        raise blame_line(path, line, cause, "check its quotation marks") from None
+
+
+def _find_broken_limit(cells: Sequence[str], cell_count: int) -> str | None:
+    if len(cells) > MAX_COLUMNS:
+        return f"{MAX_COLUMNS:,} columns"
+    if cell_count > MAX_CELLS:
+        return f"{MAX_CELLS:,} cells"
+    if max(map(len, cells), default=0) > MAX_CELL_LETTERS:
+        return f"{MAX_CELL_LETTERS:,} characters in a cell"
+    return None
+
+
+def _sample_rows(path: Path, text: str, separator: str) -> list[Row]:
+    """Split the start of a file, up to the first error: the separator may be the wrong one."""
+    rows = []
+    with contextlib.suppress(InvalidInput):
+        for row in islice(split_rows(path, text[:_SAMPLE_LETTERS], separator), _SAMPLE_ROWS):
+            rows.append(row)
+    return rows
+
+
+def _score_separator(separator: str, rows: Sequence[Row], known_keys: Set[str]) -> tuple[int, ...]:
+    """Rank a separator: it should split most rows, reveal known names, and give equal widths."""
+    if not rows:
+        return (False, 0, separator == ",")
+    header = _find_header(rows, known_keys)
+    widths = [len(row.cells) for row in rows if len(row.cells) > 1]
+    # Spaces split titles and labels too, so they are the last resort.
+    splits = separator != " " and len(header.cells) > 1 and 2 * len(widths) >= len(rows)
+    return (splits, _count_known(header.cells, known_keys), widths.count(len(header.cells)))
+
+
+def _find_header(rows: Sequence[Row], known_keys: Set[str]) -> Row:
+    """Choose the first row that is as full as a typical one, unless a rival has more known names.
+
+    Rivals are the rows above it, and those after an empty line. No other row can be the header,
+    even if its labels happen to be ``x`` and ``y``.
+    """
+    # The first cell does not count: it is empty above an index column.
+    filled = [sum(map(bool, row.cells[1:])) for row in rows]
+    typical = statistics.median_high(filled)
+    first_full = next(index for index, count in enumerate(filled) if count >= typical)
+    after_gaps = [row for above, row in pairwise(rows) if row.line > above.line + 1]
+    candidates = [rows[first_full], *rows[:first_full], *after_gaps]
+    return max(candidates, key=lambda row: _count_known(row.cells, known_keys))
+
+
+def _count_known(titles: Iterable[str], known_keys: Set[str]) -> int:
+    return len(known_keys & {Column.from_title(0, title).key for title in titles})
+
+
+def _check_rows(table: Table, titles: Sequence[str]) -> None:
+    """Refuse rows that would shift cells into other columns, or pass for data."""
+    if not table.rows:
+        raise table.blame_header("no rows follow the header", "write a header and at least one row")
+    width = max((position + 1 for position, title in enumerate(titles) if title), default=0)
+    for row in table.rows:
+        if len(row.cells) < width or any(row.cells[width:]):
+            cause = f"the header in line {table.header_line} has {width} cells"
+            fix = f"fill each column, and quote cells that hold {table.separator!r}"
+            raise table.blame_row(row, f"{cause}, but this row has {len(row.cells)}", fix)
+        # Under the header 0,1 of pandas, the row 0,1 is data.
+        if row.cells == titles and not titles[-1].isdecimal():
+            raise table.blame_row(row, "the header appears again", "remove this row")
+    last = table.rows[-1]
+    if last.cells[0].casefold() in _TOTALS and table.rows[0].cells[0].casefold() not in _TOTALS:
+        cause = f"{quote_cell(last.cells[0])} looks like a row of totals"
+        raise table.blame_row(last, cause, "remove it, or move it up if it is data")

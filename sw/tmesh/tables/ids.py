@@ -1,0 +1,56 @@
+"""Agents' ids: names, or numbers that count from anywhere."""
+
+import re
+from collections.abc import Iterable
+
+from tmesh.tables.messages import quote_cell
+from tmesh.tables.numbers import MISSING, parse_number
+from tmesh.tables.table import Column, Row, Table
+
+#: The fix for a table that holds several questions.
+SPLIT_THE_ROWS = "separate the questions with --by COLUMN, or pick one with --where COLUMN=CELL"
+
+#: pandas writes the id 3 as 3.0 beside a missing value, and NumPy writes 3.000e+00.
+_WRITTEN_AS_FLOAT = re.compile(r"\d{1,15}[.,]0+|\d([.,]\d+)?[eE]\+0\d")
+
+_SPREADSHEET_ERROR = re.compile(r"#(REF!|VALUE!|DIV/0!|NUM!|NULL!|NAME\?)")
+
+
+def read_name(table: Table, row: Row, column: Column) -> str:
+    """Read an id or a label, which must not be missing. Raises `InvalidInput`."""
+    cell = table.require_cell(row, column)
+    if cell in MISSING or _SPREADSHEET_ERROR.fullmatch(cell):
+        cause = f"{quote_cell(cell)} in column {quote_cell(column.title)} marks a missing value"
+        raise table.blame_row(row, cause, "fill it in, or remove the row")
+    if _WRITTEN_AS_FLOAT.fullmatch(cell):
+        number = parse_number(cell)
+        if number is not None and number.is_integer():
+            return str(int(number))
+    return cell
+
+
+def sort_ids(ids: Iterable[str]) -> list[str]:
+    """Sort distinct ids as people count: ``uav2`` before ``uav10``.
+
+    An agent's number is its place in this order. So the ids 0 to n − 1 keep their numbers, and the
+    order of a file's rows changes no result.
+    """
+    return sorted(set(ids), key=lambda name: (_split_digits(name), name))
+
+
+def _split_digits(name: str) -> list[str | int]:
+    """Split a name into text and numbers, which alternate."""
+    parts = re.split(r"(\d+)", name)
+    return [int(part) if index % 2 else part for index, part in enumerate(parts)]
+
+
+def assign_rows(table: Table, agent: Column | None) -> dict[str, Row]:
+    """Give each agent its single row. Without a column of ids, the rows count from 0."""
+    rows: dict[str, Row] = {}
+    for number, row in enumerate(table.rows):
+        name = read_name(table, row, agent) if agent else str(number)
+        if name in rows:
+            cause = f"agent {quote_cell(name)} already reported in line {rows[name].line}"
+            raise table.blame_row(row, cause, SPLIT_THE_ROWS)
+        rows[name] = row
+    return rows

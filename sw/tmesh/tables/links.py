@@ -1,0 +1,71 @@
+"""Evidence for frames: a row for each rotation that an agent measured to a neighbour."""
+
+import math
+
+from scipy.spatial.transform import Rotation
+
+from tmesh import fusion
+from tmesh.tables.ids import SPLIT_THE_ROWS, read_name, sort_ids
+from tmesh.tables.layouts import Layout
+from tmesh.tables.messages import quote_cell
+from tmesh.tables.rotations import read_rotation
+from tmesh.tables.table import Row, Table
+
+#: The rows that state one link from one end, each with its rotation.
+_Sightings = list[tuple[Row, Rotation]]
+
+
+def read_links(
+    table: Table, layout: Layout, tolerance_degrees: float, one_sided: bool
+) -> dict[str, fusion.Evidence]:
+    """Read each agent's links. Neighbours are numbered by `sort_ids`. Raises `InvalidInput`."""
+    first_rows, sightings = _collect_sightings(table, layout)
+    if not one_sided and not any((target, source) in sightings for source, target in sightings):
+        cause = "no link is stated by both of its ends"
+        raise table.blame_row(table.rows[0], cause, "give --one-sided to trust a single end")
+    numbers = {name: number for number, name in enumerate(sort_ids(first_rows))}
+    rotations: dict[str, dict[int, Rotation]] = {name: {} for name in numbers}
+    for (source, target), repeats in sightings.items():
+        rotations[source][numbers[target]] = _merge_repeats(table, repeats, tolerance_degrees)
+    frames: dict[str, fusion.Evidence] = {}
+    for name, row in first_rows.items():
+        with table.blaming(row, f"remove links of agent {quote_cell(name)}"):
+            frames[name] = fusion.Frames(rotations[name], tolerance_degrees, one_sided)
+    return frames
+
+
+def _collect_sightings(
+    table: Table, layout: Layout
+) -> tuple[dict[str, Row], dict[tuple[str, str], _Sightings]]:
+    """Return the row that first names each agent, and the sightings by source and target."""
+    first_rows: dict[str, Row] = {}
+    sightings: dict[tuple[str, str], _Sightings] = {}
+    assert layout.agent is not None and layout.neighbour is not None
+    for row in table.rows:
+        source = read_name(table, row, layout.agent)
+        target = read_name(table, row, layout.neighbour)
+        if source == target:
+            cause = f"agent {quote_cell(source)} is linked to itself"
+            raise table.blame_row(row, cause, "remove the row")
+        first_rows.setdefault(source, row)
+        first_rows.setdefault(target, row)
+        rotation = read_rotation(table, row, layout)
+        if rotation is None:
+            table.add_note("links without a rotation are skipped")
+        else:
+            sightings.setdefault((source, target), []).append((row, rotation))
+    return first_rows, sightings
+
+
+def _merge_repeats(table: Table, repeats: _Sightings, tolerance_degrees: float) -> Rotation:
+    """Average a link that was measured several times, as by odometry and by a scan match."""
+    (first_row, first_rotation), *others = repeats
+    if not others:
+        return first_rotation
+    for row, rotation in others:
+        degrees = math.degrees((first_rotation.inv() * rotation).magnitude())
+        if not degrees <= tolerance_degrees:
+            cause = f"this link differs by {degrees:.1f}° from the same in line {first_row.line}"
+            raise table.blame_row(row, cause, f"remove either, {SPLIT_THE_ROWS}")
+    table.add_note("repeated measurements of a link are averaged")
+    return Rotation.concatenate([rotation for _, rotation in repeats]).mean()

@@ -1,0 +1,38 @@
+"""Evidence for a point, a direction or an attitude: a row for each agent."""
+
+from collections.abc import Sequence
+
+from tmesh.fusion import Attitude, Direction, Evidence, Point
+from tmesh.tables.ids import assign_rows
+from tmesh.tables.layouts import Form, Layout
+from tmesh.tables.numbers import read_numbers
+from tmesh.tables.rotations import read_rotation
+from tmesh.tables.table import Row, Table
+
+
+def read_measurements(
+    table: Table, layout: Layout, tolerance_degrees: float
+) -> dict[str, Evidence | None]:
+    """Read each agent's measurement, or None if its cells are missing. Raises `InvalidInput`."""
+    rows = assign_rows(table, layout.agent)
+    return {name: _read_row(table, row, layout, tolerance_degrees) for name, row in rows.items()}
+
+
+def _read_row(table: Table, row: Row, layout: Layout, tolerance_degrees: float) -> Evidence | None:
+    if layout.kind == "attitude":
+        rotation = read_rotation(table, row, layout)
+        return None if rotation is None else Attitude(rotation, tolerance_degrees)
+    numbers = read_numbers(table, row, layout.values)
+    if numbers is None:
+        return None
+    if layout.form is Form.GEOGRAPHIC:
+        _check_on_earth(table, row, numbers)
+    with table.blaming(row, "correct the row, or choose other columns with --columns"):
+        return Point(numbers) if layout.kind == "point" else Direction(numbers, tolerance_degrees)
+
+
+def _check_on_earth(table: Table, row: Row, coordinates: Sequence[float]) -> None:
+    latitude, longitude = coordinates[:2]
+    if not (-90 <= latitude <= 90 and -180 <= longitude <= 360):
+        cause = f"no place has latitude {latitude:g} and longitude {longitude:g}"
+        raise table.blame_row(row, cause, "write degrees, and check the order of the columns")

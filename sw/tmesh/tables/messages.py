@@ -1,0 +1,36 @@
+"""Users' text in messages and on terminals, where it must not act as a command."""
+
+import re
+from collections.abc import Sequence
+from pathlib import Path
+
+from tmesh.errors import InvalidInput
+
+#: Control characters, line separators, overrides of the writing direction, and lone surrogates.
+_CONTROLS = re.compile(r"[\x00-\x1f\x7f-\x9f\u2028-\u202e\u2066-\u2069\ud800-\udfff]")
+
+#: A message shortens cells and lists, so that its fix still fits on the line.
+_MAX_LETTERS, _MAX_NAMES = 40, 6
+
+
+def escape_controls(text: str) -> str:
+    """Spell out the characters that could break a line or steer a terminal, as Python does."""
+    return _CONTROLS.sub(lambda match: ascii(match[0])[1:-1], text)
+
+
+def quote_cell(text: str) -> str:
+    """Quote a cell for a message, shortened if it is long."""
+    shortened = text if len(text) <= _MAX_LETTERS else f"{text[:_MAX_LETTERS]}…"
+    return f"'{escape_controls(shortened)}'"
+
+
+def list_names(names: Sequence[str]) -> str:
+    """Quote the first few names, and count the rest."""
+    listed = ", ".join(map(quote_cell, names[:_MAX_NAMES]))
+    rest = len(names) - _MAX_NAMES
+    return f"{listed} and {rest:,} more" if rest > 0 else listed
+
+
+def blame_line(path: Path, line: int, cause: str, fix: str) -> InvalidInput:
+    """Build the error for a line of a file. Lines count from 1, as in an editor."""
+    return InvalidInput(escape_controls(f"{path}: line {line}: {cause}; {fix}"))

@@ -1,0 +1,71 @@
+"""Numbers in cells, with a decimal point or a decimal comma."""
+
+import math
+import re
+from collections.abc import Sequence
+
+from tmesh.tables.messages import quote_cell
+from tmesh.tables.table import Column, Row, Table
+
+#: The ways in which spreadsheets, R, pandas and databases write a missing value.
+MISSING = frozenset({"", "NA", "N/A", "n/a", "#N/A", "NaN", "nan", "NULL", "null"})
+
+#: Stricter than `float`, which also takes ``inf`` and ``1_000``.
+_NUMBER = re.compile(r"[-+−]?(\d+([.,]\d*)?|[.,]\d+)([eE][-+−]?\d+)?")
+
+#: A number whose mark could also separate thousands.
+_THOUSANDS = re.compile(r"[-+−]?[1-9]\d{0,2}[.,]\d{3}")
+
+
+def parse_number(cell: str) -> float | None:
+    """Return the finite number in a cell, or None."""
+    if not _NUMBER.fullmatch(cell):
+        return None
+    number = float(cell.replace(",", ".").replace("−", "-"))
+    return number if math.isfinite(number) else None
+
+
+def read_number(table: Table, row: Row, column: Column) -> float:
+    """Read a cell that must be a number. Raises `InvalidInput`."""
+    cell = table.require_cell(row, column)
+    number = parse_number(cell)
+    if number is None:
+        cause = f"{quote_cell(cell)} in column {quote_cell(column.title)} is not a finite number"
+        raise table.blame_row(row, cause, "write it like -1234.5, or remove the row")
+    return number
+
+
+def read_numbers(table: Table, row: Row, columns: Sequence[Column]) -> list[float] | None:
+    """Read a number from each column, or None if all are missing. Raises `InvalidInput`."""
+    if all(row.cells[column.position] in MISSING for column in columns):
+        return None
+    return [read_number(table, row, column) for column in columns]
+
+
+def check_decimal_marks(table: Table, columns: Sequence[Column]) -> None:
+    """Raise `InvalidInput` if a point or comma in these columns might separate thousands.
+
+    All numbers must use the same mark. Files with semicolons usually have decimal commas, and all
+    others have points. The unusual mark needs a number that proves it decimal, such as 0,25.
+    """
+    usual_mark = "," if table.separator == ";" else "."
+    first_uses: dict[str, tuple[Row, str]] = {}
+    proven = False
+    for row in table.rows:
+        for column in columns:
+            cell = row.cells[column.position]
+            mark = "," if "," in cell else "."
+            if mark in cell and _NUMBER.fullmatch(cell):
+                first_uses.setdefault(mark, (row, cell))
+                proven = proven or mark == usual_mark or not _THOUSANDS.fullmatch(cell)
+    if len(first_uses) == 2:
+        (earlier_row, earlier_cell), (row, cell) = first_uses.values()
+        cause = (
+            f"{quote_cell(cell)} has another decimal mark than "
+            f"{quote_cell(earlier_cell)} in line {earlier_row.line}"
+        )
+        raise table.blame_row(row, cause, "use one mark, and none between thousands")
+    if first_uses and not proven:
+        [(mark, (row, cell))] = first_uses.items()
+        fix = f"write {cell.replace(mark, usual_mark)} or {cell.replace(mark, '')}"
+        raise table.blame_row(row, f"{quote_cell(cell)} may be a fraction or thousands", fix)

@@ -1,0 +1,75 @@
+"""Rotations in a row: a unit quaternion, or roll, pitch and yaw."""
+
+import math
+from dataclasses import replace
+
+from scipy.spatial.transform import Rotation
+
+from tmesh.tables.layouts import Form, Layout
+from tmesh.tables.messages import quote_cell
+from tmesh.tables.numbers import parse_number, read_numbers
+from tmesh.tables.table import Row, Table, list_titles
+
+ANGLE_UNITS = ("degrees", "radians")
+
+_UNIT_SPELLINGS = {
+    **dict.fromkeys(("deg", "degree", "degrees", "°"), "degrees"),
+    **dict.fromkeys(("rad", "radian", "radians"), "radians"),
+}
+
+_AXES = {"roll": 0, "pitch": 1, "yaw": 2, "theta": 2}
+
+#: A full turn in radians, with room for rounding.
+_FULL_TURN = 6.3
+
+#: Two decimals change a quaternion's length by up to 0.01. Much more points to a wrong column.
+_LENGTH_SLACK = 0.02
+
+
+def settle_angle_unit(table: Table, layout: Layout, given: str | None) -> Layout:
+    """Give all columns of angles one of `ANGLE_UNITS`. Raises `InvalidInput`.
+
+    If neither the user nor the header states it, the angles' size decides, and a note says so.
+    """
+    units = {given} if given else set()
+    for column in layout.values:
+        if column.unit in _UNIT_SPELLINGS:
+            units.add(_UNIT_SPELLINGS[column.unit])
+        elif column.unit:
+            cause = f"column {quote_cell(column.title)} has an unknown unit"
+            raise table.blame_header(cause, "use deg or rad")
+    if len(units) > 1:
+        cause = f"both degrees and radians are stated for {list_titles(layout.values)}"
+        raise table.blame_header(cause, "use one unit in the header and in --angles")
+    unit = units.pop() if units else _infer_angle_unit(table, layout)
+    return replace(layout, values=[column._replace(unit=unit) for column in layout.values])
+
+
+def _infer_angle_unit(table: Table, layout: Layout) -> str:
+    cells = (row.cells[column.position] for row in table.rows for column in layout.values)
+    largest = max(abs(parse_number(cell) or 0) for cell in cells)
+    unit, other = ("degrees", "radians") if largest > _FULL_TURN else ("radians", "degrees")
+    table.add_note(
+        f"angles are read as {unit}, as the largest is {largest:.4g}; if not, use --angles {other}"
+    )
+    return unit
+
+
+def read_rotation(table: Table, row: Row, layout: Layout) -> Rotation | None:
+    """Read a rotation, or None if all its cells are missing. Raises `InvalidInput`.
+
+    Angles mean Rz(yaw) Ry(pitch) Rx(roll), as in ROS. An angle without a column is 0.
+    """
+    numbers = read_numbers(table, row, layout.values)
+    if numbers is None:
+        return None
+    if layout.form is Form.ANGLES:
+        angles = [0.0, 0.0, 0.0]
+        for column, angle in zip(layout.values, numbers, strict=True):
+            angles[_AXES[column.key]] = math.radians(angle) if column.unit == "degrees" else angle
+        return Rotation.from_euler("xyz", angles)
+    length = math.hypot(*numbers)
+    if not abs(length - 1) <= _LENGTH_SLACK:
+        cause = f"the quaternion has length {length:.4g}, not 1"
+        raise table.blame_row(row, cause, "check its four numbers, or normalise them")
+    return Rotation.from_quat(numbers)

@@ -1,0 +1,147 @@
+"""A table of text cells, whose columns go by name and whose rows know their lines."""
+
+import contextlib
+import re
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from dataclasses import dataclass, field, replace
+from fnmatch import fnmatchcase
+from pathlib import Path
+from typing import NamedTuple, Self
+
+from tmesh.errors import InvalidInput
+from tmesh.tables.messages import blame_line, list_names, quote_cell
+from tmesh.tables.text import clean_cell
+
+#: The unit at the end of a title: any in brackets, or a common one after a space or underscore.
+_UNIT = re.compile(r"[(\[]([^()\[\]]*)[)\]]$|[ _](deg|degrees|rad|radians|m)$")
+
+
+class Column(NamedTuple):
+    """A column. The title ``Yaw (deg)`` has the key ``yaw`` and the unit ``deg``."""
+
+    position: int
+    title: str
+    key: str
+    unit: str
+
+    @classmethod
+    def from_title(cls, position: int, title: str) -> Self:
+        """Derive key and unit. A key has no capitals, spaces, underscores or comment marks."""
+        name, unit = title.casefold(), ""
+        if match := _UNIT.search(name):
+            name, unit = name[: match.start()], match[1] or match[2] or ""
+        return cls(position, title, re.sub(r"[\s_#]", "", name), unit.strip())
+
+
+class Row(NamedTuple):
+    """The cells of a row, and the line of the file on which it starts."""
+
+    line: int
+    cells: Sequence[str]
+
+
+@dataclass(frozen=True)
+class Table:
+    """A file's header and rows, or a selection of them. Methods raise `InvalidInput`."""
+
+    path: Path
+    header_line: int
+    columns: Sequence[Column]
+    rows: Sequence[Row]
+    separator: str
+    #: Assumptions and omissions to show to the user. All selections of a file share this list.
+    notes: list[str] = field(default_factory=list)
+
+    def blame_header(self, cause: str, fix: str) -> InvalidInput:
+        """Build the error for a header that does not fit."""
+        return blame_line(self.path, self.header_line, cause, fix)
+
+    def blame_row(self, row: Row, cause: str, fix: str) -> InvalidInput:
+        """Build the error for a bad row."""
+        return blame_line(self.path, row.line, cause, fix)
+
+    @contextlib.contextmanager
+    def blaming(self, row: Row, fix: str) -> Iterator[None]:
+        """Add the line and a fix to a refusal by code that knows no files."""
+        try:
+            yield
+        except InvalidInput as error:
+            raise self.blame_row(row, str(error), fix) from None
+
+    def add_note(self, note: str) -> None:
+        """Record an assumption, once."""
+        if note not in self.notes:
+            self.notes.append(note)
+
+    def find_column(self, keys: Iterable[str]) -> Column | None:
+        """Find the column of the first key that the header has."""
+        for key in keys:
+            if matches := [column for column in self.columns if column.key == key]:
+                return self._require_single(matches)
+        return None
+
+    def match_columns(self, pattern: str) -> list[Column]:
+        """Find the columns that a user means by a title, a key, or a pattern such as ``o*``."""
+        title = clean_cell(pattern)
+        key = Column.from_title(0, title).key
+        matches = [column for column in self.columns if column.title == title] or [
+            column for column in self.columns if fnmatchcase(column.key, key)
+        ]
+        if not matches:
+            cause = f"no column is named {quote_cell(pattern)}"
+            raise self.blame_header(cause, f"choose among {list_titles(self.columns)}")
+        return matches
+
+    def require_column(self, name: str) -> Column:
+        """Find the single column that a user means."""
+        return self._require_single(self.match_columns(name))
+
+    def _require_single(self, matches: Sequence[Column]) -> Column:
+        if len(matches) > 1:
+            cause = f"the columns {list_titles(matches)} go by the same name"
+            raise self.blame_header(cause, "rename all but one")
+        return matches[0]
+
+    def rename_columns(self, titles: Mapping[str, str]) -> Self:
+        """Replace titles, given as a mapping from old to new."""
+        renamed = {self.require_column(old): new for old, new in titles.items()}
+        columns = [
+            Column.from_title(column.position, renamed.get(column, column.title))
+            for column in self.columns
+        ]
+        return replace(self, columns=columns)
+
+    def drop_columns(self, columns: Iterable[Column]) -> Self:
+        """Hide columns from searches by name. The rows keep all their cells."""
+        dropped = set(columns)
+        return replace(self, columns=[column for column in self.columns if column not in dropped])
+
+    def keep_rows(self, column: Column, cell: str) -> Self:
+        """Keep the rows that have this text in a column. At least one must remain."""
+        wanted = clean_cell(cell)
+        rows = [row for row in self.rows if row.cells[column.position] == wanted]
+        if not rows:
+            present = list(dict.fromkeys(row.cells[column.position] for row in self.rows))
+            cause = f"no row has {quote_cell(cell)} in column {quote_cell(column.title)}"
+            raise self.blame_header(cause, f"choose among {list_names(present)}")
+        return replace(self, rows=rows)
+
+    def group_rows(self, columns: Sequence[Column]) -> dict[tuple[str, ...], Self]:
+        """Split the rows by their cells in `columns`, in order of first appearance."""
+        groups: dict[tuple[str, ...], list[Row]] = {}
+        for row in self.rows:
+            cells = tuple(self.require_cell(row, column) for column in columns)
+            groups.setdefault(cells, []).append(row)
+        return {cells: replace(self, rows=rows) for cells, rows in groups.items()}
+
+    def require_cell(self, row: Row, column: Column) -> str:
+        """Return a cell that must not be empty."""
+        if cell := row.cells[column.position]:
+            return cell
+        cause = f"column {quote_cell(column.title)} is empty"
+        raise self.blame_row(row, cause, "fill it in, or remove the row")
+
+
+def list_titles(columns: Iterable[Column]) -> str:
+    """Name columns in a message."""
+    return list_names([column.title for column in columns])
