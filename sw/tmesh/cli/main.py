@@ -19,6 +19,7 @@ from tmesh.cli.doctor import doctor
 from tmesh.cli.entry import BAD_INPUT, INTERRUPTED, guarded
 from tmesh.cli.exclusions import exclusions
 from tmesh.cli.exports import exports
+from tmesh.cli.fuse import fuse
 from tmesh.cli.genesis import genesis
 from tmesh.cli.growth import growth
 from tmesh.cli.journal import journal
@@ -45,6 +46,7 @@ from tmesh.errors import InvalidInput
 #: Commands by the heading that they have in `tmesh --help`.
 COMMANDS: dict[str, tuple[Callable[..., object], ...]] = {
     "Simulated swarm": (run, arena, campaign),
+    "Your measurements": (fuse,),
     "Real network": (genesis, testnet, verify),
     "Core and boards": (board, bitstream, verilog, asic, doctor),
     "Figures of the core": (bench, growth, start, accuracy, convergence, area, timing, boards),

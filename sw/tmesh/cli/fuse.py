@@ -1,0 +1,157 @@
+"""`tmesh fuse`: the result that a swarm would certify, from a table of measurements."""
+
+import os
+from collections.abc import Sequence
+from pathlib import Path
+from typing import TYPE_CHECKING, Annotated
+
+import typer
+
+from tmesh.cli.options import JsonPath, check_outputs, console, notes, write_json
+from tmesh.errors import InvalidInput
+from tmesh.files import write_text
+
+if TYPE_CHECKING:
+    from tmesh.report.fused_records import Record
+    from tmesh.tables import EvidenceTable
+
+#: The values of an option that may be given several times.
+Repeated = list[str] | None
+
+
+def fuse(
+    file: Annotated[Path, typer.Argument(help="A CSV table or a g2o graph, also gzipped.")],
+    kind: Annotated[
+        str | None,
+        typer.Option(help="choice, point, direction, attitude or frames; default: by the header."),
+    ] = None,
+    by: Annotated[
+        Repeated, typer.Option(metavar="COLUMNS", help="Give a result for each group of rows.")
+    ] = None,
+    where: Annotated[
+        Repeated, typer.Option(metavar="COLUMN=CELL", help="Read only the rows with this cell.")
+    ] = None,
+    columns: Annotated[
+        Repeated, typer.Option("--columns", metavar="COLUMNS", help="Read the evidence from these.")
+    ] = None,
+    ignore: Annotated[
+        Repeated, typer.Option(metavar="COLUMNS", help="Leave these columns out.")
+    ] = None,
+    rename: Annotated[
+        Repeated, typer.Option(metavar="OLD=NEW", help="Read a column under another name.")
+    ] = None,
+    angles: Annotated[
+        str | None, typer.Option(help="Unit of roll, pitch and yaw: degrees or radians.")
+    ] = None,
+    tolerance: Annotated[
+        float | None, typer.Option(help="Degrees by which honest reports may differ; default: 8.")
+    ] = None,
+    faults: Annotated[
+        int | None, typer.Option(min=0, help="Liars to tolerate; default: just under a third.")
+    ] = None,
+    one_sided: Annotated[
+        bool, typer.Option("--one-sided", help="Accept links that only one end states.")
+    ] = False,
+    device: Annotated[
+        str, typer.Option(help="model, verilator, netlist, netlist:ice40, or serial:PATH.")
+    ] = "model",
+    json_path: JsonPath = None,
+    output: Annotated[Path | None, typer.Option(help="Write all results as CSV.")] = None,
+) -> None:
+    """Fuse the labels, points, directions, attitudes or links in a file, without a swarm."""
+    from tmesh.report.fused_records import format_csv, name_components
+    from tmesh.report.fused_summary import format_summary
+    from tmesh.tables import ReadOptions, read_questions
+
+    _check_distinct_files({"the input": file, "--json": json_path, "--output": output})
+    options = ReadOptions(
+        kind=kind,
+        tolerance_degrees=ReadOptions.tolerance_degrees if tolerance is None else tolerance,
+        one_sided=one_sided,
+        angles=angles,
+        rename=_parse_pairs("--rename", _split_commas(rename)),
+        where=_parse_pairs("--where", where or []),
+        by=_split_commas(by),
+        columns=_split_commas(columns),
+        ignore=_split_commas(ignore),
+    )
+    questions = read_questions(file, options)
+    check_outputs(json_path, output)
+    kind, components = questions[0].kind, name_components(questions[0])
+    remarks = [*questions[0].notes, *_note_idle_options(kind, tolerance, one_sided)]
+    for remark in remarks:
+        notes.out(f"tmesh: note: {remark}", highlight=False)
+
+    records = _fuse_questions(file, questions, faults, device)
+    document = {"kind": kind, "components": components, "notes": remarks, "results": records}
+    write_json(json_path, document)
+    if output is not None:
+        write_text(output, format_csv(kind, components, records))
+    console.out(format_summary(kind, components, records), highlight=False)
+
+
+def _fuse_questions(
+    file: Path, questions: Sequence["EvidenceTable"], faults: int | None, device_name: str
+) -> list["Record"]:
+    from tmesh import fusion
+    from tmesh.devices import open_device
+    from tmesh.report.fused_records import build_record
+    from tmesh.report.watch import watched
+    from tmesh.tables.messages import blame_line
+
+    records = []
+    with open_device(device_name) as device, watched("questions", len(questions)) as show:
+        for question in questions:
+            try:
+                fused = fusion.fuse(question.evidence, faults, device)
+            except InvalidInput as error:
+                cause = f"in the question that starts here, {error}"
+                raise blame_line(file, question.line, cause, "change its rows or options") from None
+            records.append(build_record(question, fused))
+            show(len(records), f"{len(records):,} of {len(questions):,}")
+    return records
+
+
+def _split_commas(values: Repeated) -> list[str]:
+    return [name for value in values or [] for name in value.split(",")]
+
+
+def _parse_pairs(option: str, values: Sequence[str]) -> dict[str, str]:
+    pairs = {}
+    for value in values:
+        column, equals_sign, text = value.partition("=")
+        if not equals_sign:
+            raise InvalidInput(f"{option} takes COLUMN=TEXT, not {value!r}")
+        if column in pairs:
+            raise InvalidInput(f"{option} names the column {column!r} twice")
+        pairs[column] = text
+    return pairs
+
+
+def _note_idle_options(kind: str, tolerance: float | None, one_sided: bool) -> list[str]:
+    is_idle = {
+        "--tolerance": tolerance is not None and kind in ("choice", "point"),
+        "--one-sided": one_sided and kind != "frames",
+    }
+    return [f"{option} has no effect on the kind {kind}" for option in is_idle if is_idle[option]]
+
+
+def _check_distinct_files(paths: dict[str, Path | None]) -> None:
+    """Refuse an output that would replace the input or the other output, even through a link."""
+    roles: dict[object, str] = {}
+    for role, path in paths.items():
+        if path is None:
+            continue
+        first_role = roles.setdefault(_identify_file(path), role)
+        if first_role != role:
+            raise InvalidInput(f"{role} {str(path)!r} would replace {first_role}; use another name")
+
+
+def _identify_file(path: Path) -> object:
+    """Return the inode of a file, or the resolved path if it does not exist yet."""
+    resolved = Path(os.path.realpath(path))  # `Path.resolve` raises for a loop of links
+    try:
+        status = resolved.stat()
+    except OSError:
+        return resolved
+    return status.st_dev, status.st_ino

@@ -1,0 +1,106 @@
+"""The results of `tmesh fuse` for programs: records for JSON, and rows for CSV."""
+
+import csv
+import io
+from collections.abc import Iterable, Iterator, Sequence
+from typing import Any
+
+from scipy.spatial.transform import Rotation
+
+from tmesh.fusion import Fused
+from tmesh.tables import EvidenceTable
+from tmesh.tables.messages import escape_controls
+from tmesh.tables.numbers import parse_number
+
+#: One question's result in plain types, with agents under their ids. docs/files.md has the keys.
+Record = dict[str, Any]
+
+#: The keys of a record that follow the value in each row of a CSV file.
+_CSV_KEYS = ("backed", "contested", "witnesses", "pruned", "entropy", "digest")
+
+#: A spreadsheet runs a cell that starts with one of these as a formula.
+_FORMULA_MARKS = ("=", "+", "-", "@")
+
+
+def build_record(question: EvidenceTable, fused: Fused) -> Record:
+    """Describe a result in the terms of the user's file."""
+    names = question.names
+    record = {
+        "group": dict(question.group),
+        "value": _convert_value(question, fused.value),
+        "backed": fused.backed,
+        "contested": fused.contested,
+        "agents": len(names),
+        "witnesses": fused.witnesses,
+        "entropy": fused.entropy,
+        "digest": fused.verdict.digest.hex(),
+    }
+    if question.kind != "frames":
+        return record | {"pruned": [names[agent] for agent in fused.pruned]}
+    links = {"links": fused.links, "pruned": fused.pruned, "unmatched": fused.unmatched}
+    return record | {key: [[names[i], names[j]] for i, j in pairs] for key, pairs in links.items()}
+
+
+def _convert_value(question: EvidenceTable, value: Any) -> object:
+    if value is None or question.kind == "choice":
+        return value
+    if question.kind == "attitude":
+        return _convert_rotation(value)
+    if question.kind == "frames":
+        return {
+            name: _convert_rotation(value[agent]) if agent in value else None
+            for agent, name in enumerate(question.names)
+        }
+    return value.tolist()
+
+
+def _convert_rotation(rotation: Rotation) -> list[float]:
+    return rotation.as_quat(canonical=True, scalar_first=True).tolist()
+
+
+def name_components(question: EvidenceTable) -> Sequence[str]:
+    """Name the parts of a record's value; for frames, the parts of each agent's rotation."""
+    if question.kind in ("point", "direction"):
+        return question.titles
+    return ["label"] if question.kind == "choice" else ["qw", "qx", "qy", "qz"]
+
+
+def format_csv(kind: str, components: Sequence[str], records: Sequence[Record]) -> str:
+    """Write a row for each question or, for frames, for each agent of each question."""
+    value_titles = ["agent", *components] if kind == "frames" else components
+    rows: list[Sequence[object]] = [_make_unique([*records[0]["group"], *value_titles, *_CSV_KEYS])]
+    for record in records:
+        counted = record | {"pruned": len(record["pruned"])}
+        facts = [counted[key] for key in _CSV_KEYS]
+        for cells in _flatten_value(kind, record["value"]):
+            padding = [""] * (len(value_titles) - len(cells))
+            rows.append([*record["group"].values(), *cells, *padding, *facts])
+    text = io.StringIO()
+    csv.writer(text, lineterminator="\n").writerows(map(_protect_cell, row) for row in rows)
+    return text.getvalue()
+
+
+def _flatten_value(kind: str, value: Any) -> Iterator[list[object]]:
+    if value is None:
+        yield []
+    elif kind == "frames":
+        yield from ([name, *(quaternion or [])] for name, quaternion in value.items())
+    else:
+        yield [value] if kind == "choice" else value
+
+
+def _make_unique(titles: Iterable[str]) -> list[str]:
+    """Append underscores to a repeated title, so that no result hides a user's column."""
+    unique: list[str] = []
+    for title in titles:
+        while title in unique:
+            title += "_"
+        unique.append(title)
+    return unique
+
+
+def _protect_cell(cell: object) -> object:
+    if not isinstance(cell, str):
+        return cell
+    is_formula = cell.startswith(_FORMULA_MARKS) and parse_number(cell) is None
+    return escape_controls(f"'{cell}" if is_formula else cell)

@@ -1,0 +1,119 @@
+"""The results of `tmesh fuse` for people: a sentence, then a short table.
+
+The text is plain, as labels and ids come from the user's file: Rich would read markup into them.
+"""
+
+from collections.abc import Sequence
+from typing import Any
+
+from rich.cells import cell_len, set_cell_size
+from scipy.spatial.transform import Rotation
+
+from tmesh.report.fused_records import Record
+from tmesh.tables.messages import escape_controls
+
+#: The rows of a table, and the pruned agents or links, that the terminal shows.
+_MAX_ROWS, _MAX_LISTED = 10, 6
+
+
+def format_summary(kind: str, components: Sequence[str], records: Sequence[Record]) -> str:
+    """Describe a single result in full, or the results of groups in a row each."""
+    if records[0]["group"]:
+        lines = _summarise_groups(kind, components, records)
+    else:
+        lines = _summarise_question(kind, components, records[0])
+    return "\n".join(map(escape_controls, lines))
+
+
+def _summarise_question(kind: str, components: Sequence[str], record: Record) -> list[str]:
+    value = record["value"]
+    subject = "The frames are" if kind == "frames" else f"The {kind} is"
+    lines = [f"{subject} {_describe_value(kind, components, value)}.", ""]
+    lines += _align_rows(_list_facts(kind, record))
+    if kind == "frames" and value is not None:
+        rows = [
+            [name, _describe_rotation(quaternion) if quaternion else "no frame"]
+            for name, quaternion in list(value.items())[:_MAX_ROWS]
+        ]
+        header = ["agent", "rotation from the common frame into the agent's"]
+        lines += _format_excerpt(header, rows, len(value))
+    return lines
+
+
+def _summarise_groups(kind: str, components: Sequence[str], records: Sequence[Record]) -> list[str]:
+    conclusive = [record for record in records if record["value"] is not None]
+    backed = sum(record["backed"] for record in conclusive)
+    sentence = f"Groups with a result: {len(conclusive):,} of {len(records):,}, {backed:,} backed."
+    header = [*records[0]["group"], kind, "witnesses", "pruned", "backed"]
+    rows = [
+        [
+            *record["group"].values(),
+            _describe_value(kind, components, record["value"]),
+            f"{record['witnesses']:,}",
+            f"{len(record['pruned']):,}",
+            "yes" if record["backed"] else "no",
+        ]
+        for record in records[:_MAX_ROWS]
+    ]
+    return [sentence, *_format_excerpt(header, rows, len(records))]
+
+
+def _list_facts(kind: str, record: Record) -> list[tuple[str, str]]:
+    facts = [
+        ("witnesses", f"{record['witnesses']:,} of {record['agents']:,} agents"),
+        ("backed", "yes" if record["backed"] else "no"),
+    ]
+    if kind == "frames":
+        facts += [
+            ("contested", "yes" if record["contested"] else "no"),
+            ("kept links", f"{len(record['links']):,}"),
+            ("pruned links", _list_briefly(["–".join(link) for link in record["pruned"]])),
+            ("unmatched links", _list_briefly(["–".join(link) for link in record["unmatched"]])),
+        ]
+    if kind in ("direction", "attitude"):
+        facts.append(("pruned agents", _list_briefly(record["pruned"])))
+    if kind not in ("choice", "point"):
+        facts.append(("entropy", f"{record['entropy']:.4f} nat"))
+    return [*facts, ("digest", record["digest"])]
+
+
+def _describe_value(kind: str, components: Sequence[str], value: Any) -> str:
+    if value is None:
+        return "inconclusive"
+    if kind == "choice":
+        return f"'{value}'"
+    if kind == "attitude":
+        return _describe_rotation(value)
+    if kind == "frames":
+        placed = sum(quaternion is not None for quaternion in value.values())
+        return f"known for {placed:,} of {len(value):,} agents"
+    # A point keeps all its digits: the seventh decimal of a latitude is a centimetre.
+    numbers = [repr(number) if kind == "point" else f"{number:z.4f}" for number in value]
+    return ", ".join(f"{name} {number}" for name, number in zip(components, numbers, strict=True))
+
+
+def _describe_rotation(quaternion: Sequence[float]) -> str:
+    rotation = Rotation.from_quat(quaternion, scalar_first=True)
+    # At a pitch of 90° the angles are not unique, but any of them describe the rotation.
+    roll, pitch, yaw = rotation.as_euler("xyz", degrees=True, suppress_warnings=True)
+    return f"roll {roll:z.2f}°, pitch {pitch:z.2f}°, yaw {yaw:z.2f}°"
+
+
+def _list_briefly(names: Sequence[str]) -> str:
+    if not names:
+        return "0"
+    ellipsis = ", …" if len(names) > _MAX_LISTED else ""
+    return f"{len(names):,} ({', '.join(names[:_MAX_LISTED])}{ellipsis})"
+
+
+def _format_excerpt(header: Sequence[str], rows: Sequence[Sequence[str]], total: int) -> list[str]:
+    lines = ["", *_align_rows([header, *rows])]
+    if total > len(rows):
+        lines.append(f"… and {total - len(rows):,} more; --output and --json write them all")
+    return lines
+
+
+def _align_rows(rows: Sequence[Sequence[str]]) -> list[str]:
+    escaped = [[escape_controls(cell) for cell in row] for row in rows]
+    widths = [max(map(cell_len, column)) for column in zip(*escaped, strict=True)]
+    return ["  ".join(map(set_cell_size, row, widths)).rstrip() for row in escaped]
