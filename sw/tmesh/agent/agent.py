@@ -250,7 +250,7 @@ class Agent:
             self._begin(*kept, opener)
             return
         some = self._evidence(decision) if evidence is None else evidence
-        z = tree(len(decision.labels)).opening(some, self._context.genesis.rules)
+        z = tree(len(decision.labels)).opening(some, self.rules, decision.agents.bit_count())
         body = cbor2.dumps([decision.fields, list(z)], canonical=True)
         effects = self._context.effects
         before = len(effects)

@@ -5,7 +5,6 @@ holds m − 1 opinions, one for each branching of a binary tree over the outcome
 """
 
 import dataclasses
-import itertools
 from collections.abc import Sequence
 from functools import cached_property, lru_cache
 from typing import NamedTuple
@@ -14,6 +13,13 @@ import numpy as np
 
 from tmesh.errors import InvalidInput
 from tmesh.genesis import SwarmRules
+
+#: The least lead of an opening, in units of 2⁻ᶠ for each agent. One unit is too little: an agent
+#: with few drawn links weighs less than others, and each mean is rounded.
+UNITS_PER_AGENT = 4
+
+#: No lead is raised beyond this, so weak evidence stays weak in large swarms and narrow formats.
+LARGEST_RAISED_LEAD = 1 / 64
 
 
 class Work(NamedTuple):
@@ -74,11 +80,14 @@ class Tree:
                 left += [(middle, high), (low, middle)]
         return tuple(found)
 
-    def opening(self, evidence: Sequence[float], rules: SwarmRules) -> tuple[int, ...]:
-        """Opening opinions from the probabilities (outcomes,) that an agent gives to the outcomes:
-        at each branching the difference between its two sides, at most the evidence cap.
+    def opening(
+        self, evidence: Sequence[float], rules: SwarmRules, agents: int = 1
+    ) -> tuple[int, ...]:
+        """Turn an agent's probabilities (outcomes,) into its opening in a decision of `agents`.
 
-        So the mean opinion has the sign that the mean of all agents' probabilities has.
+        Each branching opens with the difference between the greatest probabilities of its sides.
+        So the signs lead to the agent's favourite, and an undecided agent opens with zeros. Sums
+        would favour the side with more outcomes.
         """
         if len(evidence) != self.outcomes:
             raise InvalidInput(f"evidence: {len(evidence)} numbers for {self.outcomes} outcomes")
@@ -86,11 +95,11 @@ class Tree:
         total = float(weights.sum())
         if not (np.all(weights >= 0) and np.all(weights <= 1) and abs(total - 1) <= 1e-6):
             raise InvalidInput(f"evidence: it sums to {total:.6g}, or is not from 0 to 1")
-        sums = [0.0, *itertools.accumulate(weights.tolist())]
-        wanted = [
-            2 * sums[middle] - sums[low] - sums[high] for low, middle, high in self.branchings
-        ]
-        return tuple(max(-rules.most, min(rules.most, round(z * rules.one))) for z in wanted)
+        chances = weights.tolist()
+        return tuple(
+            quantise_lead(max(chances[low:middle]) - max(chances[middle:high]), rules, agents)
+            for low, middle, high in self.branchings
+        )
 
     def certain(self, outcome: int, rules: SwarmRules) -> tuple[int, ...]:
         """Opinions of an agent that is certain of an outcome; zero off the path to it."""
@@ -116,6 +125,19 @@ class Tree:
                     return None
                 low, high = (low, middle) if z[place] > 0 else (middle, high)
         return low
+
+
+def quantise_lead(lead: float, rules: SwarmRules, agents: int) -> int:
+    """Turn a difference of probabilities into an opinion in units of 2⁻ᶠ, at most the cap.
+
+    A narrow lead is raised in proportion to the decision's `agents`. Otherwise its mean with
+    undecided agents would round to zero, and a coin would choose the outcome.
+    """
+    if lead == 0:
+        return 0
+    floor = min(UNITS_PER_AGENT * agents, int(LARGEST_RAISED_LEAD * rules.one))
+    units = min(max(round(abs(lead) * rules.one), floor), rules.most)
+    return units if lead > 0 else -units
 
 
 def updates(

@@ -8,6 +8,7 @@ import numpy as np
 from tmesh import checks
 from tmesh.adversaries import kind
 from tmesh.agent.coin import Coin, side
+from tmesh.agent.opinion import quantise_lead
 from tmesh.agent.statement import Place
 from tmesh.agent.step import PlaceRules
 from tmesh.errors import InvalidInput
@@ -138,8 +139,7 @@ def decide(
     wanted = rival(belief, ~byzantine)
     for agent, one in kinds.items():
         belief[agent] = one.believe(belief[agent].tolist(), wanted)
-    z = np.rint((belief[:, 0] - belief[:, 1]) * rules.one).astype(np.int64)
-    openings = np.clip(z, -rules.most, rules.most)
+    openings = np.array([quantise_lead(low - high, rules, n) for low, high in belief.tolist()])
 
     def fall(coin: Coin) -> int:
         assert coin.leader is not None

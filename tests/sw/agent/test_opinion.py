@@ -31,21 +31,20 @@ def test_an_open_opinion_on_the_path_leaves_the_outcome_open() -> None:
     assert tree.outcome(Opinions(z, (beta, beta, beta - 1), 0), RULES) is None
 
 
-@given(
-    st.integers(2, 9),
-    st.lists(st.lists(st.floats(0.01, 1), min_size=9, max_size=9), min_size=1, max_size=6),
-)
-def test_the_mean_opening_has_the_sign_of_the_mean_evidence(
-    outcomes: int, weights: list[list[float]]
+@pytest.mark.parametrize("outcomes", range(2, 18))
+def test_an_undecided_agent_opens_with_zeros(outcomes: int) -> None:
+    assert not any(Tree(outcomes).opening([1 / outcomes] * outcomes, RULES, agents=5))
+
+
+def test_a_branching_opens_with_the_difference_of_its_sides_maxima() -> None:
+    assert Tree(3).opening([5 / 16, 4 / 16, 7 / 16], SwarmRules(f=8)) == (-32, 16)
+
+
+@pytest.mark.parametrize(("f", "agents", "units"), [(16, 1, 4), (16, 64, 256), (8, 64, 4)])
+def test_a_narrow_lead_gets_four_units_for_each_agent_up_to_a_limit(
+    f: int, agents: int, units: int
 ) -> None:
-    rules, tree = SwarmRules(cap=0.999), Tree(outcomes)
-    chances = [np.array(some[:outcomes]) / sum(some[:outcomes]) for some in weights]
-    openings = [tree.opening(some.tolist(), rules) for some in chances]
-    for place, (low, middle, high) in enumerate(tree.branchings):
-        mean = np.mean([some[low:middle].sum() - some[middle:high].sum() for some in chances])
-        total = sum(some[place] for some in openings)
-        if abs(mean) > 1e-3:
-            assert np.sign(total) == np.sign(mean)
+    assert Tree(2).opening([0.5 - 1e-9, 0.5 + 1e-9], SwarmRules(f=f), agents) == (-units,)
 
 
 def test_an_opening_is_capped_and_checked() -> None:

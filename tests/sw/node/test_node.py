@@ -70,6 +70,23 @@ def test_evidence_counts_whoever_opens_the_decision(tmp_path: Path) -> None:
     asyncio.run(work())
 
 
+def test_five_nodes_certify_the_undisputed_favourite_of_three_outcomes(tmp_path: Path) -> None:
+    clear = {"east": 0.02, "north": 0.01, "west": 0.97}
+    narrow = {"east": 0.333333, "north": 0.333333, "west": 0.333334}
+    shared = {"east": 0.30, "north": 0.25, "west": 0.45}
+
+    async def work() -> None:
+        async with running(swarm(tmp_path, 5)) as nodes:
+            certificates = await asyncio.gather(
+                nodes[0].decide("clear", clear),
+                nodes[0].decide("narrow", narrow),
+                *(node.decide("shared", shared) for node in nodes),
+            )
+        assert [certificate.label for certificate in certificates] == ["west"] * 7
+
+    asyncio.run(work())
+
+
 def test_a_node_that_was_killed_continues_from_its_journal(tmp_path: Path) -> None:
     """It comes back with all that it signed, and decides with the others."""
 
