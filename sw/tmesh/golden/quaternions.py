@@ -13,6 +13,7 @@ from tmesh.numeric import BoolArray, IntArray, round_shift
 
 BITS = 30
 ONE = 1 << BITS
+IDENTITY = (ONE, 0, 0, 0)
 
 # Hamilton's product as a matrix: the component of the left factor in each entry, and its sign.
 _COMPONENTS = np.array([[0, 1, 2, 3], [1, 0, 3, 2], [2, 3, 0, 1], [3, 2, 1, 0]])
@@ -21,7 +22,8 @@ _SIGNS = np.array([[1, -1, -1, -1], [1, 1, -1, 1], [1, 1, 1, -1], [1, -1, 1, 1]]
 
 def divide_nearest(dividend: IntArray, divisor: IntArray | int) -> IntArray:
     """Divide by a positive divisor and round to the nearest integer, halves away from zero."""
-    return np.sign(dividend) * ((np.abs(dividend) + divisor // 2) // divisor)
+    magnitude = (np.abs(dividend) + divisor // 2) // divisor
+    return np.where(dividend < 0, -magnitude, magnitude)
 
 
 def scale_largest(vectors: IntArray, largest: int) -> IntArray:

@@ -1,0 +1,99 @@
+"""Links that carry rotations, and the check that both ends of a link agree.
+
+The link (i, j) carries the rotation qᵢⱼ from j's frame into i's, and qⱼᵢ is its inverse. All links
+together are a cocycle with values in SO(3). *Frames* give each agent a rotation Rᵢ from one common
+frame into the agent's. They *explain* a link if Rᵢ = qᵢⱼ Rⱼ, within a tolerance.
+
+Rotations are those of `tmesh.golden.quaternions`, and tolerances count hundredths of a degree.
+"""
+
+import dataclasses
+import functools
+from collections.abc import Callable, Sequence
+
+import numpy as np
+
+from tmesh.golden import quaternions
+from tmesh.numeric import BoolArray, IntArray
+from tmesh.sheaf.graph import Graph
+
+#: Multiplies two batches of rotations (m, 4), up to sign. A collapse passes the core's 4×4 MAC.
+Compose = Callable[[IntArray, IntArray], IntArray]
+
+
+@dataclasses.dataclass(frozen=True)
+class Cocycle:
+    """Links between agents, with a rotation on each."""
+
+    agents: IntArray  #: (n,), ascending: the agents' numbers in the swarm
+    pairs: IntArray  #: (m, 2), ascending: the ends i < j of each link, as indices into `agents`
+    rotations: IntArray  #: (m, 4): qᵢⱼ
+
+    @functools.cached_property
+    def graph(self) -> Graph:
+        """The links without their rotations."""
+        return Graph(len(self.agents), self.pairs)
+
+    def list_links(self) -> tuple[tuple[int, int], ...]:
+        """List the ends of each link by their numbers in the swarm."""
+        return tuple((low, high) for low, high in self.agents[self.pairs].tolist())
+
+    def select_links(self, selected: BoolArray) -> "Cocycle":
+        """Keep all agents, and the links that `selected` (m,) marks."""
+        return Cocycle(self.agents, self.pairs[selected], self.rotations[selected])
+
+    def select_agents(self, indices: list[int]) -> "Cocycle":
+        """Keep the agents at ascending `indices`, and the links between them."""
+        inside = np.isin(self.pairs, indices).all(axis=1)
+        pairs = np.searchsorted(indices, self.pairs[inside])
+        return Cocycle(self.agents[indices], pairs, self.rotations[inside])
+
+    def measure_fit(self, frames: IntArray, compose: Compose) -> IntArray:
+        """Return the overlap |Rᵢ · qᵢⱼ Rⱼ| of each link, (m,), under `frames` (n, 4)."""
+        low, high = self.pairs.T
+        return np.abs(quaternions.dot(frames[low], compose(self.rotations, frames[high])))
+
+    def mark_explained(self, frames: IntArray, tolerance: int, compose: Compose) -> BoolArray:
+        """Mark the links (m,) that `frames` (n, 4) explain within the tolerance."""
+        return self.measure_fit(frames, compose) >= quaternions.to_overlap(tolerance)
+
+
+def match_ends(
+    statements: Sequence[tuple[int, int]],
+    rotations: IntArray,
+    tolerance: int,
+    one_sided: bool,
+    compose: Compose,
+) -> tuple[Cocycle, BoolArray]:
+    """Merge the statements about each link, and check that its two ends agree.
+
+    Parameters
+    ----------
+    statements, rotations
+        One or more distinct pairs (author, neighbour), and the rotation (s, 4) that each states.
+    one_sided
+        Whether a link passes if only one end states it.
+
+    Returns
+    -------
+    All stated links, each with the mean of its statements, and a mask (m,) of those that pass.
+    """
+    # Both statements of a link in one direction: from the higher agent's frame into the lower's.
+    from_below = np.array([author < neighbour for author, neighbour in statements])
+    oriented = np.where(from_below[:, None], rotations, quaternions.invert(rotations))
+    rows: dict[tuple[int, int], list[int]] = {}
+    for row, ends in enumerate(statements):
+        rows.setdefault((min(ends), max(ends)), []).append(row)
+    links = sorted(rows)
+    first = oriented[[rows[link][0] for link in links]]
+    last = oriented[[rows[link][-1] for link in links]]
+    mutual = np.array([len(rows[link]) == 2 for link in links])
+
+    matched = np.full(len(links), one_sided)
+    round_trips = compose(first[mutual], quaternions.invert(last[mutual]))
+    matched[mutual] = quaternions.are_within(round_trips, np.array(quaternions.IDENTITY), tolerance)
+
+    signs = np.where(quaternions.dot(first, last) < 0, -1, 1)
+    means = quaternions.normalise(first + signs[:, None] * last)
+    agents = np.unique(links)
+    return Cocycle(agents, np.searchsorted(agents, links), means), matched

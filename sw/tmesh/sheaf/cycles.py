@@ -1,0 +1,100 @@
+"""The cycle check: prune the links that keep a cocycle from having frames.
+
+Frames that explain all links exist exactly if the rotations round each cycle compose to the
+identity: then the cocycle's class in H¹ is trivial. A cycle that stays open has a false link, but
+does not show which. The check therefore searches for the frames that put the fewest *agents* under
+suspicion. Counting links would favour colluders, who can invent links but not agents.
+"""
+
+import hashlib
+import itertools
+import math
+from collections import defaultdict
+from collections.abc import Iterator
+
+import numpy as np
+
+from tmesh.golden import quaternions
+from tmesh.numeric import BoolArray, IntArray
+from tmesh.sheaf.cocycle import Cocycle, Compose
+from tmesh.sheaf.search import FrameSearch
+
+#: Attempts of each of the two searches.
+ATTEMPTS = 4
+
+_DRAW_BITS = 32
+_TRIANGLES_PER_BATCH = 4096
+
+
+def check_cycles(cocycle: Cocycle, tolerance: int, compose: Compose) -> tuple[IntArray, BoolArray]:
+    """Return rough frames (n, 4) of a connected cocycle, and a mask (m,) of the links to keep.
+
+    The tolerance τ counts hundredths of a degree. Honest noise adds up along a loop, so a link
+    may be off by τ √(L/2). L is the length of its shortest cycle through explained links.
+    """
+    frames = _find_best_frames(cocycle, tolerance, compose)
+    fit = cocycle.measure_fit(frames, compose)
+    kept = fit >= quaternions.to_overlap(tolerance)
+    for link, length in _measure_cycles(cocycle, kept).items():
+        kept[link] = fit[link] >= quaternions.to_overlap(math.isqrt(tolerance**2 * length // 2))
+    return frames, kept
+
+
+def _find_best_frames(cocycle: Cocycle, tolerance: int, compose: Compose) -> IntArray:
+    """Return the first attempt with the fewest agents at the ends of unexplained links."""
+    by_suspects: dict[int, IntArray] = {}
+    for frames in _attempt_frames(cocycle, tolerance, compose):
+        explained = cocycle.mark_explained(frames, tolerance, quaternions.multiply)
+        if explained.all():
+            return frames
+        by_suspects.setdefault(len(np.unique(cocycle.pairs[~explained])), frames)
+    return by_suspects[min(by_suspects)]
+
+
+def _attempt_frames(cocycle: Cocycle, tolerance: int, compose: Compose) -> Iterator[IntArray]:
+    search = FrameSearch(cocycle, tolerance)
+    draws = _draw_numbers(cocycle)
+    for draw in draws[:, 0].tolist():
+        yield search.grow_frames(root=draw % len(cocycle.agents))
+    closed, total = _count_triangles(cocycle, tolerance, compose)
+    for fractions in draws[:, 1:]:
+        # Each link gets one more triangle, which closes by a drawn fraction. That varies the
+        # attempts most where real triangles are few.
+        shares = ((closed << _DRAW_BITS) + fractions) // (total + 1)
+        yield search.join_frames(np.argsort(-shares, kind="stable").tolist())
+
+
+def _draw_numbers(cocycle: Cocycle) -> IntArray:
+    """Derive numbers (`ATTEMPTS`, 1 + m) from the rotations, so that all agents draw the same."""
+    count = ATTEMPTS * (1 + len(cocycle.pairs))
+    stream = hashlib.shake_128(cocycle.rotations.astype(">i4").tobytes())
+    numbers = np.frombuffer(stream.digest(count * _DRAW_BITS // 8), dtype=">u4")
+    return numbers.astype(np.int64).reshape(ATTEMPTS, -1)
+
+
+def _count_triangles(
+    cocycle: Cocycle, tolerance: int, compose: Compose
+) -> tuple[IntArray, IntArray]:
+    """Count the triangles of each link that close within the tolerance, and all; both (m,)."""
+    closed, total = np.zeros((2, len(cocycle.pairs)), dtype=np.int64)
+    triangles = cocycle.graph.walk_triangles()
+    while batch := list(itertools.islice(triangles, _TRIANGLES_PER_BATCH)):
+        links = np.array(batch)
+        q_ij, q_jk, q_ik = cocycle.rotations[links.T]
+        closes = quaternions.are_within(compose(q_ij, q_jk), q_ik, tolerance)
+        np.add.at(closed, links[closes], 1)
+        np.add.at(total, links, 1)
+    return closed, total
+
+
+def _measure_cycles(cocycle: Cocycle, explained: BoolArray) -> dict[int, int]:
+    """Return the length of each unexplained link's shortest cycle through explained links."""
+    graph = cocycle.select_links(explained).graph
+    far_ends = defaultdict(set)
+    for low, high in cocycle.pairs[~explained].tolist():
+        far_ends[low].add(high)
+    return {
+        cocycle.graph.neighbours[low][high]: distance + 1
+        for low, targets in far_ends.items()
+        for high, distance in graph.measure_distances(low, targets).items()
+    }

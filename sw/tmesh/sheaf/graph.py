@@ -1,0 +1,77 @@
+"""Graph searches with a fixed rule for every tie.
+
+These results enter the bits that agents vote on. A library could break ties differently in its
+next release, so none is used.
+"""
+
+from collections.abc import Iterator
+
+import numpy as np
+
+from tmesh.numeric import IntArray
+
+
+class Graph:
+    """Agents 0 to `size` − 1, joined by the links `pairs` (m, 2), each with its lower end first."""
+
+    def __init__(self, size: int, pairs: IntArray) -> None:
+        self._pairs: list[list[int]] = pairs.tolist()
+        #: For each agent, the number of the link to each neighbour.
+        self.neighbours: list[dict[int, int]] = [{} for _ in range(size)]
+        for link, (low, high) in enumerate(self._pairs):
+            self.neighbours[low][high] = self.neighbours[high][low] = link
+
+    def walk_layers(self, start: int) -> Iterator[set[int]]:
+        """Yield the agents at 0, 1, 2, … links from `start`."""
+        seen, layer = {start}, {start}
+        while layer:
+            yield layer
+            layer = set().union(*(self.neighbours[agent] for agent in layer)) - seen
+            seen |= layer
+
+    def measure_distances(self, start: int, targets: set[int]) -> dict[int, int]:
+        """Return the number of links from `start` to each target that it can reach."""
+        distances: dict[int, int] = {}
+        for distance, layer in enumerate(self.walk_layers(start)):
+            distances |= dict.fromkeys(layer & targets, distance)
+            if len(distances) == len(targets):
+                break
+        return distances
+
+    def find_largest_part(self) -> list[int]:
+        """List the agents of the largest connected part. The lowest agent breaks a tie."""
+        seen, largest = set[int](), set[int]()
+        for start in range(len(self.neighbours)):
+            if start not in seen:
+                part = set().union(*self.walk_layers(start))
+                seen |= part
+                largest = max(largest, part, key=len)
+        return sorted(largest)
+
+    def estimate_diameter(self, start: int) -> int:
+        """Return the greatest distance from the lowest of the agents farthest from `start`.
+
+        This takes two searches instead of one for each agent. The result is at least half the
+        diameter of the part, and exact for trees and rings.
+        """
+        *_, farthest = self.walk_layers(start)
+        return len(list(self.walk_layers(min(farthest)))) - 1
+
+    def colour_links(self) -> IntArray:
+        """Give each link in turn the lowest colour that is free at both ends; return them, (m,)."""
+        bitmasks = [0] * len(self.neighbours)
+        colours = []
+        for low, high in self._pairs:
+            taken = bitmasks[low] | bitmasks[high]
+            lowest_free = ~taken & (taken + 1)
+            bitmasks[low] |= lowest_free
+            bitmasks[high] |= lowest_free
+            colours.append(lowest_free.bit_length() - 1)
+        return np.array(colours, dtype=np.int64)
+
+    def walk_triangles(self) -> Iterator[tuple[int, int, int]]:
+        """Yield the numbers of the links (i, j), (j, k) and (i, k) of each triangle i < j < k."""
+        for link, (i, j) in enumerate(self._pairs):
+            for k in sorted(self.neighbours[i].keys() & self.neighbours[j].keys()):
+                if k > j:
+                    yield link, self.neighbours[j][k], self.neighbours[i][k]
