@@ -10,7 +10,7 @@ if TYPE_CHECKING:
     from tmesh.config import CoreConfig
     from tmesh.devices import Device, DeviceInfo, open_device
     from tmesh.errors import InvalidInput, LinkError, NotSupported, TMeshError
-    from tmesh.fusion import Attitude, Choice, Direction, Evidence, Fused, Point, fuse
+    from tmesh.fusion import Attitude, Choice, Direction, Evidence, Frames, Fused, Point, fuse
     from tmesh.node.client import Client
     from tmesh.node.node import Node
     from tmesh.numeric.states import bloch, density
@@ -26,6 +26,7 @@ __all__ = [
     "DeviceInfo",
     "Direction",
     "Evidence",
+    "Frames",
     "Fused",
     "InvalidInput",
     "LinkError",

@@ -14,6 +14,7 @@ network. docs/fusion.md specifies it, and `tmesh.fusion.kind` is the place to st
 from tmesh.fusion.attitude import Attitude
 from tmesh.fusion.choice import Choice
 from tmesh.fusion.direction import Direction
+from tmesh.fusion.frames import Frames
 from tmesh.fusion.kinds import KINDS, Evidence, check_device
 from tmesh.fusion.offline import fuse
 from tmesh.fusion.point import Point
@@ -29,6 +30,7 @@ __all__ = [
     "Choice",
     "Direction",
     "Evidence",
+    "Frames",
     "Fused",
     "Point",
     "Value",

@@ -9,6 +9,7 @@ from tmesh.fusion.attitude import Attitude, AttitudeKind
 from tmesh.fusion.choice import Choice, ChoiceKind
 from tmesh.fusion.direction import Direction, DirectionKind
 from tmesh.fusion.encoding import Reader
+from tmesh.fusion.frames import Frames, FramesKind
 from tmesh.fusion.kind import Kind
 from tmesh.fusion.point import Point, PointKind
 
@@ -16,13 +17,14 @@ if TYPE_CHECKING:
     from tmesh.devices import Device
 
 #: One agent's measurement. A plain mapping or label is a `Choice`.
-Evidence: TypeAlias = Choice | Point | Direction | Attitude | Mapping[str, float] | str
+Evidence: TypeAlias = Choice | Point | Direction | Attitude | Frames | Mapping[str, float] | str
 
 AnyKind: TypeAlias = Kind[Any, Any, Any]
 
 #: The kinds by name.
 KINDS: dict[str, AnyKind] = {
-    kind.name: kind for kind in (ChoiceKind(), PointKind(), DirectionKind(), AttitudeKind())
+    kind.name: kind
+    for kind in (ChoiceKind(), PointKind(), DirectionKind(), AttitudeKind(), FramesKind())
 }
 
 

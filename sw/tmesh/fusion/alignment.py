@@ -1,0 +1,110 @@
+"""The collapse of frames: from stated links to each agent's rotation against a common frame.
+
+1. Restriction: keep the links whose two ends agree.
+2. Cohomology: find rough frames, and prune the links that leave a cycle open.
+3. Gossip: average the frames along the kept links.
+4. Projection: keep exactly the links that the new frames explain, and repeat 3 if they changed.
+5. Collapse: an agent gets its frame if its neighbours agree about it.
+"""
+
+import dataclasses
+from collections.abc import Mapping
+
+import numpy as np
+
+from tmesh.fusion import rays, states
+from tmesh.fusion.core import CountingCore
+from tmesh.fusion.gossip import Gossip, measure_disagreement
+from tmesh.fusion.kind import Diagnostics, Link, Testimony
+from tmesh.fusion.rays import Ray
+from tmesh.golden import quaternions
+from tmesh.numeric import IntArray
+from tmesh.sheaf.cocycle import Cocycle, match_ends
+from tmesh.sheaf.cycles import check_cycles
+
+MAX_PASSES = 4
+
+#: Rotations by agent, in ascending order.
+RotationTable = Mapping[int, Ray]
+
+
+@dataclasses.dataclass(frozen=True)
+class Alignment:
+    """The answer for frames."""
+
+    frames: RotationTable  #: from the common frame into each agent's; empty if inconclusive
+    pruned: tuple[Link, ...] = ()  #: in ascending order
+
+
+def align_frames(
+    testimony: Testimony[RotationTable], one_sided: bool, core: CountingCore
+) -> tuple[Alignment, Diagnostics]:
+    """Run the five steps on the links that the witnesses state."""
+    tolerance = testimony.tolerance
+    cocycle, unmatched = _restrict_links(testimony, one_sided, core)
+    if cocycle is None:
+        return Alignment({}), Diagnostics(unmatched=unmatched)
+
+    frames, kept = check_cycles(cocycle, tolerance, core.compose_rotations)
+
+    gossip = Gossip(core, testimony.traced)
+    for _ in range(MAX_PASSES):
+        frames = gossip.refine_frames(cocycle.select_links(kept), frames)
+        before, kept = kept, cocycle.mark_explained(frames, tolerance, core.compose_rotations)
+        if np.array_equal(before, kept):
+            break
+
+    consistent, pruned = cocycle.select_links(kept), cocycle.select_links(~kept).list_links()
+    granted, entropy = _grant_frames(consistent, frames, tolerance, core)
+    return Alignment(granted, pruned), Diagnostics(
+        pruned=pruned,
+        entropy=entropy,
+        links=consistent.list_links(),
+        unmatched=unmatched,
+        trace=tuple(gossip.trace),
+    )
+
+
+def _restrict_links(
+    testimony: Testimony[RotationTable], one_sided: bool, core: CountingCore
+) -> tuple[Cocycle | None, tuple[Link, ...]]:
+    """Return the largest connected part of the matched links, if any, and the unmatched links."""
+    statements = {
+        (author, neighbour): ray
+        for author, reading in testimony.readings.items()
+        for neighbour, ray in reading.items()
+    }
+    if not statements:
+        return None, ()
+    rotations = rays.to_units(list(statements.values()))
+    stated, matched = match_ends(
+        list(statements), rotations, testimony.tolerance, one_sided, core.compose_rotations
+    )
+    unmatched = stated.select_links(~matched).list_links()
+    if not matched.any():
+        return None, unmatched
+    cocycle = stated.select_links(matched)
+    return cocycle.select_agents(cocycle.graph.find_largest_part()), unmatched
+
+
+def _grant_frames(
+    cocycle: Cocycle, frames: IntArray, tolerance: int, core: CountingCore
+) -> tuple[RotationTable, float]:
+    """Return the frames of agents with an entropy below ε, and the mean entropy in nat.
+
+    This step prunes no link. Pruning by entropy would cascade from agent to agent.
+    """
+    if not len(cocycle.pairs):
+        return {}, 0.0
+    part = cocycle.graph.find_largest_part()
+    cocycle, frames = cocycle.select_agents(part), frames[part]
+    entropies = measure_disagreement(cocycle, frames, core)
+    granted = entropies < states.compute_entropy_limit(tolerance, 4, core.f)
+
+    # The lowest agent with a frame defines the common frame.
+    relative = quaternions.multiply(frames[granted], quaternions.invert(frames[granted][:1]))
+    # Qubits precess a little out of their plane. Links that all turn about z justify no tilt.
+    if not cocycle.rotations[:, 1:3].any():
+        relative[:, 1:3] = 0
+    table = dict(zip(cocycle.agents[granted].tolist(), rays.to_rays(relative), strict=True))
+    return table, float(entropies.mean()) / 2**core.f

@@ -1,0 +1,139 @@
+"""The kind *frames*: how each agent's body is turned against one common frame.
+
+This module has the evidence and the formats; `tmesh.fusion.alignment` has the collapse.
+"""
+
+import dataclasses
+from collections.abc import Mapping
+from typing import TYPE_CHECKING
+
+from tmesh import checks
+from tmesh.errors import InvalidInput
+from tmesh.fusion import rays
+from tmesh.fusion.alignment import Alignment, RotationTable, align_frames
+from tmesh.fusion.core import CountingCore
+from tmesh.fusion.encoding import MAX_AGENTS, Reader, encode_varint
+from tmesh.fusion.kind import Diagnostics, Kind, Link, Report, Testimony
+from tmesh.isa.opcodes import Opcode
+from tmesh.numeric import IntArray
+
+if TYPE_CHECKING:
+    from scipy.spatial.transform import Rotation
+
+MAX_NEIGHBOURS = 32
+
+
+@dataclasses.dataclass(frozen=True)
+class Frames:
+    """Evidence for a common frame: how the author sees its neighbours turned.
+
+    Parameters
+    ----------
+    links
+        For at most 32 neighbours, by agent number, the SciPy rotation that turns vectors of the
+        neighbour's frame into the author's. The author measures all for one agreed instant.
+    tolerance_degrees
+        The angle by which two honest measurements of a link may differ, from 0.01 to 180.
+    one_sided
+        Whether a link counts if only one end states it. One liar can then make a false link.
+
+    Raises
+    ------
+    InvalidInput
+        For too many links, a bad agent number, a bad rotation or a bad option.
+    """
+
+    links: Mapping[int, "Rotation"]
+    tolerance_degrees: float = rays.DEFAULT_TOLERANCE_DEGREES
+    one_sided: bool = False
+
+    def __post_init__(self) -> None:
+        if not isinstance(self.links, Mapping):
+            raise InvalidInput(
+                f"links must map neighbours to rotations, not be a {type(self.links).__name__}"
+            )
+        checks.integer("the number of neighbours", len(self.links), 0, MAX_NEIGHBOURS)
+        links = {}
+        for key, rotation in self.links.items():
+            neighbour = checks.integer("a neighbour", key, 0, MAX_AGENTS - 1)
+            links[neighbour] = rays.check_rotation(f"the link to agent {neighbour}", rotation)
+        object.__setattr__(self, "links", links)
+        object.__setattr__(self, "tolerance_degrees", rays.check_tolerance(self.tolerance_degrees))
+        object.__setattr__(self, "one_sided", checks.flag("one_sided", self.one_sided))
+
+
+class FramesKind(Kind[Frames, RotationTable, Alignment]):
+    """Agents that are joined by kept links between honest agents get frames that agree."""
+
+    name = "frames"
+    code = 5
+    evidence_type = Frames
+    opcodes = (
+        Opcode.CONJUGATE,
+        Opcode.EVOLVE,
+        Opcode.KRON,
+        Opcode.EIGENVECTORS_4,
+        Opcode.EIGENVALUES_4,
+    )
+
+    def encode_report(self, evidence: Frames, author: int) -> bytes:
+        question = bytes([evidence.one_sided]) + rays.encode_tolerance(evidence.tolerance_degrees)
+        links = {agent: rays.quantise_rotation(link) for agent, link in evidence.links.items()}
+        return question + _encode_table(links)
+
+    def read_report(self, reader: Reader) -> Report[RotationTable]:
+        one_sided, tolerance = reader.read_flag("one_sided"), rays.read_tolerance(reader)
+        return Report(_read_table(reader, MAX_NEIGHBOURS), bytes([one_sided]), tolerance)
+
+    def check_reading(self, reading: RotationTable, author: int, agents: int) -> None:
+        if author in reading:
+            raise InvalidInput(f"agent {author} cannot be its own neighbour")
+        checks.integer("a neighbour", max(reading, default=0), 0, agents - 1)
+
+    def collapse(
+        self, testimony: Testimony[RotationTable], core: CountingCore
+    ) -> tuple[Alignment, Diagnostics]:
+        (one_sided,) = testimony.options
+        return align_frames(testimony, bool(one_sided), core)
+
+    def is_contested(self, answer: Alignment) -> bool:
+        return bool(answer.pruned)
+
+    def encode_answer(self, answer: Alignment) -> bytes:
+        ends = b"".join(encode_varint(end) for link in answer.pruned for end in link)
+        return _encode_table(answer.frames) + encode_varint(len(answer.pruned)) + ends
+
+    def read_answer(self, reader: Reader) -> Alignment:
+        return Alignment(_read_table(reader, MAX_AGENTS), _read_links(reader))
+
+    def to_result(self, answer: Alignment) -> dict[int, "Rotation"] | None:
+        return {agent: rays.to_rotation(ray) for agent, ray in answer.frames.items()} or None
+
+    def get_frame(self, answer: Alignment, agent: int) -> IntArray:
+        if agent not in answer.frames:
+            raise InvalidInput(f"frames: agent {agent} has no frame")
+        return rays.to_units([answer.frames[agent]])[0]
+
+
+def _encode_table(table: RotationTable) -> bytes:
+    rows = (encode_varint(agent) + rays.encode_ray(ray) for agent, ray in sorted(table.items()))
+    return encode_varint(len(table)) + b"".join(rows)
+
+
+def _read_table(reader: Reader, max_rows: int) -> RotationTable:
+    table, agent = {}, -1
+    for _ in range(reader.read_varint("the number of rotations", 0, max_rows)):
+        agent = reader.read_varint("the next agent", agent + 1, MAX_AGENTS - 1)
+        table[agent] = rays.read_ray(reader, 4)
+    return table
+
+
+def _read_links(reader: Reader) -> tuple[Link, ...]:
+    links: list[Link] = []
+    for _ in range(reader.read_varint("the number of links", 0, MAX_AGENTS * MAX_NEIGHBOURS)):
+        low = reader.read_varint("the lower end", 0, MAX_AGENTS - 2)
+        link = low, reader.read_varint("the higher end", low + 1, MAX_AGENTS - 1)
+        if links and link <= links[-1]:
+            raise InvalidInput(f"links must ascend, but {link} follows {links[-1]}")
+        links.append(link)
+    return tuple(links)

@@ -1,0 +1,53 @@
+"""The schedule of the gossip: how many sweeps a mesh gets, and how strongly each one couples."""
+
+import math
+
+import numpy as np
+
+from tmesh.golden import quaternions, series
+from tmesh.numeric import IntArray, round_shift
+from tmesh.sheaf.graph import Graph
+
+#: One qubit for each axis of the common frame.
+AXES = 3
+
+#: Sweeps for each link of the diameter, before the division by the agents' degree.
+SWEEPS_PER_HOP = 32
+
+MIN_SWEEPS = 8
+
+#: The most gossip steps of a pass, unless `MIN_SWEEPS` alone take more.
+MAX_STEPS = 1 << 23
+
+#: tan² η of the last sweep, for η ≈ 0.15. A weaker coupling would vanish in the core's rounding.
+FINAL_COUPLING = series.ONE // 44
+
+
+def plan_couplings(graph: Graph, f: int) -> IntArray:
+    """Return cos η and sin η of each sweep, (sweeps, 2) in Q(2, f), for a graph with links.
+
+    A step moves each end by the share sin² η towards the other. Early sweeps almost exchange the
+    states, which carries an error across the mesh in linear time. Late sweeps couple weakly, so
+    that an agent weighs all its links equally. In between, tan² η falls geometrically.
+    """
+    part = graph.find_largest_part()
+    diameter = graph.estimate_diameter(part[0])
+    sweeps = _count_sweeps(graph, part, diameter)
+    tan_squared = diameter * series.ONE
+    decay = series.exp((series.log(tan_squared) - series.log(FINAL_COUPLING)) // (sweeps - 1))
+    unit_squared = quaternions.ONE**2
+    couplings = []
+    for _ in range(sweeps):
+        cos_squared = unit_squared * series.ONE // (series.ONE + tan_squared)
+        couplings.append((math.isqrt(cos_squared), math.isqrt(unit_squared - cos_squared)))
+        tan_squared = tan_squared * series.ONE // decay
+    return round_shift(np.array(couplings), quaternions.BITS - f)
+
+
+def _count_sweeps(graph: Graph, part: list[int], diameter: int) -> int:
+    # An agent meets all its neighbours in each sweep, so dense meshes need fewer sweeps. The
+    # harmonic mean of the degrees lets the sparse regions count most.
+    degrees = [len(neighbours) for neighbours in graph.neighbours]
+    wanted = sum(SWEEPS_PER_HOP * diameter // degrees[agent] for agent in part) // len(part)
+    affordable = MAX_STEPS // (AXES * sum(degrees) // 2)
+    return max(MIN_SWEEPS, min(wanted, affordable))
