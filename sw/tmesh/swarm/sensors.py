@@ -1,0 +1,78 @@
+"""Simulated sensors: noisy rotations between neighbours, and the error of the fused frames."""
+
+import math
+from collections.abc import Iterable, Mapping, Sequence
+
+import numpy as np
+from scipy.spatial.transform import Rotation
+
+from tmesh import checks
+from tmesh.fusion.frames import MAX_NEIGHBOURS
+from tmesh.numeric import FloatArray, IntArray
+
+
+def draw_noise(count: int, noise_degrees: float, rng: np.random.Generator) -> Rotation:
+    """Draw `count` stacked rotations, Gaussian in each axis, with this root mean square angle.
+
+    Raises `InvalidInput` for a noise that is negative or not finite.
+    """
+    per_axis = checks.real("noise_degrees", noise_degrees, least=0) / math.sqrt(3)
+    return Rotation.from_rotvec(rng.normal(0, per_axis, (count, 3)), degrees=True)
+
+
+def measure_links(
+    truth: Rotation, neighbours: Sequence[IntArray], noise_degrees: float, rng: np.random.Generator
+) -> list[dict[int, Rotation]]:
+    """Return each agent's links, as `tmesh.Frames` takes them.
+
+    Parameters
+    ----------
+    truth
+        n stacked rotations, from the common frame into each body.
+    neighbours
+        The agents in range of each agent. Where those exceed 32, links are drawn; either both
+        ends measure a link, or neither does.
+    noise_degrees
+        The root mean square error of a measurement. The two ends of a link err independently.
+    """
+    links: list[dict[int, Rotation]] = [{} for _ in neighbours]
+    if sightings := _choose_sightings(neighbours, rng):
+        authors, seen = np.array(sightings).T
+        noise = draw_noise(len(sightings), noise_degrees, rng)
+        measured = noise * truth[authors] * truth[seen].inv()
+        for (author, neighbour), rotation in zip(sightings, measured, strict=True):
+            links[author][neighbour] = rotation
+    return links
+
+
+def frame_errors(
+    frames: Mapping[int, Rotation], truth: Rotation, agents: Iterable[int]
+) -> FloatArray:
+    """Return the errors in degrees of those `agents` that have a frame, in the given order.
+
+    Any common frame is as good as another. So the errors are measured after the one rotation that
+    aligns these agents' frames best with `truth`, which stacks the rotations of all agents.
+    """
+    framed = [int(agent) for agent in agents if agent in frames]
+    if not framed:
+        return np.zeros(0)
+    offsets = truth[framed].inv() * Rotation.concatenate([frames[agent] for agent in framed])
+    return np.degrees((offsets * offsets.mean().inv()).magnitude())
+
+
+def _choose_sightings(
+    neighbours: Sequence[IntArray], rng: np.random.Generator
+) -> list[tuple[int, int]]:
+    """List the measured pairs (author, neighbour) in ascending order, each in both directions."""
+    pairs = [(i, int(j)) for i, in_range in enumerate(neighbours) for j in in_range if i < j]
+    # Serving the agents with few neighbours first keeps them attached to a crowded region.
+    scarcity = [min(len(neighbours[i]), len(neighbours[j]), MAX_NEIGHBOURS + 1) for i, j in pairs]
+    degrees = [0] * len(neighbours)
+    sightings = []
+    for index in np.argsort(rng.random(len(pairs)) + scarcity):
+        i, j = pairs[index]
+        if max(degrees[i], degrees[j]) < MAX_NEIGHBOURS:
+            degrees[i] += 1
+            degrees[j] += 1
+            sightings += [(i, j), (j, i)]
+    return sorted(sightings)
