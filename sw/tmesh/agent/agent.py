@@ -48,6 +48,9 @@ class Agent:
     - memo: a cache that the honest agents of a process share.
     - records: the journal of an agent that restarts.
     - archive: certificates of decisions. After `close` the agent has no other memory of them.
+    - subsets: whether a decision may name other agents or another fault bound than the genesis.
+      Any member can make up such a decision, and certify one of itself alone. So a host either
+      passes False, or checks the `decision` of each certificate.
     """
 
     def __init__(
@@ -60,11 +63,12 @@ class Agent:
         memo: Memo | None = None,
         records: Iterable[bytes] = (),
         archive: Mapping[bytes, Certificate] = _EMPTY,
+        subsets: bool = True,
     ) -> None:
         if genesis.signer(signer.author, signer.secret).swarm != signer.swarm:
             signer = signer.within(genesis.id)
         self._context = Context(genesis, signer, memo or Memo(), self_check)
-        self._evidence, self._archive = evidence, archive
+        self._evidence, self._archive, self._subsets = evidence, archive, subsets
         self._open: dict[bytes, Deliberation] = {}
         self._opener: dict[bytes, int] = {}
         self._records = defaultdict[bytes, list[Record]](list)
@@ -114,10 +118,10 @@ class Agent:
         }
 
     def start(self) -> list[Effect]:
-        """Open again all decisions of the records; nothing for a new agent."""
+        """Resume the decisions of the records, unless the agent refuses their deciders."""
         for decision in list(self._records):
             opening = self._kept_opening(decision)
-            if opening is not None and decision not in self._open:
+            if opening and decision not in self._open and self._admits_deciders(opening[0]):
                 self._begin(*opening, self.me)
         return self._done()
 
@@ -165,6 +169,7 @@ class Agent:
         """Take over what others have made final. Raises `InvalidInput` for a certificate that makes
         no decision of this swarm final."""
         decision, vote = certificate.decision, certificate.vote
+        self._check_deciders(decision)
         self._check_faults(decision)
         if not certificate.final:
             raise InvalidInput("certificate: it makes nothing final")
@@ -223,6 +228,14 @@ class Agent:
             raise InvalidInput(f"decision: agent {opener} opened {OPEN}")
         self._join(decision, None, opener)
 
+    def _admits_deciders(self, decision: Decision) -> bool:
+        genesis = self._context.genesis
+        return self._subsets or decision.is_of_all(len(genesis.keys), genesis.faults)
+
+    def _check_deciders(self, decision: Decision) -> None:
+        if not self._admits_deciders(decision):
+            raise InvalidInput("decision: it is not of all members with their fault bound")
+
     def _check_faults(self, decision: Decision) -> None:
         declared = self._context.genesis.faults
         if decision.faults < min(declared, tolerated(decision.agents.bit_count())):
@@ -239,6 +252,7 @@ class Agent:
         raise InvalidInput("decision: no agent signed anything in it")
 
     def _join(self, decision: Decision, evidence: Sequence[float] | None, opener: int) -> None:
+        self._check_deciders(decision)
         if len(decision.labels) < 2:
             raise InvalidInput("decision: it has no labels")
         if not decision.agents >> self.me & 1:

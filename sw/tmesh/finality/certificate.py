@@ -97,6 +97,10 @@ class Decision:
         """How many signatures make a certificate."""
         return quorum(self.agents.bit_count(), self.faults)
 
+    def is_of_all(self, agents: int, faults: int) -> bool:
+        """Tell whether agents 0 to `agents` − 1 decide, with exactly this fault bound."""
+        return (self.agents, self.faults) == ((1 << agents) - 1, faults)
+
     def body(self, vote: Vote) -> bytes:
         """The bytes that are signed: deterministic CBOR (RFC 8949, 4.2.1). Raises `InvalidInput`
         for a vote that no agent may sign."""

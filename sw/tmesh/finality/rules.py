@@ -27,6 +27,9 @@ from tmesh.ledger.encoding import NUMBERS, number
 #: are still of use, as clocks and losses leave the agents of a swarm some epochs apart.
 HORIZON = 16
 
+#: No vote can name a later epoch, so this one never ends.
+LAST_EPOCH = NUMBERS - 1
+
 
 class Act(enum.IntEnum):
     """The act that an agent signs."""
@@ -196,7 +199,7 @@ class Rules:
                     return state, ()
                 state = self._sign(state, Vote(Act.ATTEST, epoch, outcome), replies)
             case Expired(epoch):
-                if epoch != state.epoch:
+                if epoch != state.epoch or epoch == LAST_EPOCH:
                     return state, ()
                 state = self._enter(state, epoch + 1, replies)
         return self._trimmed(self._follow(state, replies)), tuple(replies)

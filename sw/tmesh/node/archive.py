@@ -5,9 +5,12 @@ import sqlite3
 from collections.abc import Iterator, Mapping
 from pathlib import Path
 
-from tmesh.errors import FileError
+from tmesh.errors import FileError, InvalidInput
 from tmesh.finality import Certificate
+from tmesh.finality.encoding import BYTES, packed
+from tmesh.genesis import Genesis
 from tmesh.ledger import Reconciler
+from tmesh.ledger.encoding import loaded
 
 
 class Archive(Mapping[bytes, Certificate]):
@@ -15,9 +18,12 @@ class Archive(Mapping[bytes, Certificate]):
 
     Memory holds the ids alone. New certificates are on disk after the next `write`; until then the
     agent's journal has them. All calls raise `FileError` if the file cannot be used.
+
+    With a `genesis`, the archive hides stored certificates of other deciders. An earlier version
+    accepted these from any member. They stay in the file.
     """
 
-    def __init__(self, path: Path) -> None:
+    def __init__(self, path: Path, genesis: Genesis | None = None) -> None:
         self._path, self._new = path, dict[bytes, Certificate]()
         with self._named():
             self._file = sqlite3.connect(path, isolation_level=None)
@@ -27,8 +33,12 @@ class Archive(Mapping[bytes, Certificate]):
             self._file.execute(
                 "CREATE TABLE IF NOT EXISTS certificates (decision BLOB UNIQUE, bytes BLOB)"
             )
-            rows = self._file.execute("SELECT decision FROM certificates ORDER BY rowid")
-            self._ids = dict.fromkeys(decision for (decision,) in rows)
+            rows = self._file.execute("SELECT decision, bytes FROM certificates ORDER BY rowid")
+            self._ids = dict.fromkeys(
+                decision
+                for decision, data in rows
+                if genesis is None or not _names_other_deciders(data, genesis)
+            )
         self._reconciler: Reconciler | None = None
 
     def add(self, certificate: Certificate) -> None:
@@ -93,3 +103,16 @@ class Archive(Mapping[bytes, Certificate]):
             yield
         except sqlite3.Error as error:
             raise FileError(f"{self._path}: {error}") from None
+
+
+def _names_other_deciders(certificate: bytes, genesis: Genesis) -> bool:
+    """Compare a stored certificate's agents and fault bound with the genesis.
+
+    Each start reads all certificates, so this skips the checks of `Certificate.decode`.
+    """
+    with contextlib.suppress(InvalidInput):
+        match loaded(certificate, BYTES):
+            case [_, [*_, agents, faults], *_]:
+                return (agents, faults) != (packed((1 << len(genesis.keys)) - 1), genesis.faults)
+    # A damaged certificate stays listed. Otherwise the agent would sign in its decision again.
+    return False

@@ -234,8 +234,7 @@ def _verify(certificate: Certificate, genesis: Genesis) -> None:
     decision = certificate.decision
     if not certificate.final:
         raise InvalidCertificate("it is a lock, which is not final")
-    everybody = (1 << len(genesis.keys)) - 1
-    if (decision.agents, decision.faults) != (everybody, genesis.faults):
+    if not decision.is_of_all(len(genesis.keys), genesis.faults):
         raise InvalidCertificate("its decision is not of all members with their fault bound")
     certificate.verify(genesis.keys)
 

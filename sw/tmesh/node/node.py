@@ -65,7 +65,7 @@ class Node:
         self._proposal = home.proposal
         async with contextlib.AsyncExitStack() as stack:
             journal = stack.enter_context(Journal(home.journal))
-            archive = stack.enter_context(contextlib.closing(Archive(home.archive)))
+            archive = stack.enter_context(contextlib.closing(Archive(home.archive, genesis)))
             self._results = Results(archive)
             records = Records(journal, archive)
             evaluator = self._evaluator(stack)
@@ -208,7 +208,9 @@ class Node:
         genesis, signer = self._home.swarm.genesis, self._home.signer
         kind = self._home.settings.byzantine
         if not kind:
-            return Agent(genesis, signer, self._believed, records=records, archive=archive)
+            return Agent(
+                genesis, signer, self._believed, records=records, archive=archive, subsets=False
+            )
         from tmesh import adversaries
 
         wanted = defaultdict[bytes, int](lambda: 1)

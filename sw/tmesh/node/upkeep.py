@@ -2,7 +2,6 @@
 gets what it missed."""
 
 import asyncio
-import contextlib
 import itertools
 
 from tmesh.errors import FileError, InvalidInput
@@ -72,5 +71,7 @@ class Upkeep:
                 self._transport.send(peer.number, self._catch_up.open())
 
     def _adopt(self, certificate: Certificate) -> None:
-        with contextlib.suppress(InvalidInput):
+        try:
             self._host.act(self._host.agent.settle(certificate))
+        except InvalidInput:  # the other certificates of its message may be valid
+            self._host.agent.refuse()
