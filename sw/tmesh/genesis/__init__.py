@@ -2,5 +2,6 @@
 
 from tmesh.genesis.genesis import Genesis
 from tmesh.genesis.rules import SwarmRules
+from tmesh.genesis.section_rules import Deciders, SectionRules, Team
 
-__all__ = ["Genesis", "SwarmRules"]
+__all__ = ["Deciders", "Genesis", "SectionRules", "SwarmRules", "Team"]

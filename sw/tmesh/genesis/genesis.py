@@ -10,12 +10,13 @@ import cbor2
 from tmesh.errors import InvalidInput
 from tmesh.finality import quorum
 from tmesh.genesis.rules import SwarmRules
+from tmesh.genesis.section_rules import Deciders, SectionRules
 from tmesh.ledger import KeySet, Signer
 from tmesh.ledger.encoding import array, loaded, number, octets, shown
 from tmesh.ledger.keys import SWARM_BYTES
 
-#: First in the bytes of a genesis.
-DOMAIN = "tmesh genesis 1"
+#: First in the bytes of a genesis: of the protocol *rounds*, and of *sections*.
+DOMAIN, SECTIONS_DOMAIN = "tmesh genesis 1", "tmesh genesis of sections 1"
 
 #: The most bytes of a genesis, and the most agents: to check a key takes about 2 ms.
 LARGEST, AGENTS = 1 << 26, 1 << 18
@@ -28,6 +29,7 @@ class Genesis:
     - faults: the Byzantine agents that the quorum tolerates, f < n/3.
     - links: pairs (i, j) of agents that may hear each other, i < j, ascending. None stands for all.
     - previous: the id of the genesis that this one replaces, if it does.
+    - sections: the rules of a swarm that runs *sections*. Any other runs *rounds*, by `rules`.
 
     `id`, the swarm id, is the SHA-256 of its bytes. All signatures begin with it, so a signature
     means nothing in another swarm. Raises `InvalidInput` for anything else.
@@ -40,6 +42,8 @@ class Genesis:
         links: Sequence[tuple[int, int]] | None = None,
         rules: SwarmRules | None = None,
         previous: bytes = b"",
+        *,
+        sections: SectionRules | None = None,
     ) -> None:
         rules = SwarmRules() if rules is None else rules
         if not isinstance(keys, KeySet) or not isinstance(rules, SwarmRules):
@@ -48,7 +52,12 @@ class Genesis:
         quorum(len(keys), self.faults)
         self.links = None if links is None else _links(links, len(keys))
         public = [keys[agent] for agent in range(len(keys))]
-        parts = [DOMAIN, public, self.faults, self.links, rules.model_dump()]
+        self.sections = sections
+        if sections is None:
+            parts = [DOMAIN, public, self.faults, self.links, rules.model_dump()]
+        else:
+            sections.check_members(len(keys))
+            parts = [SECTIONS_DOMAIN, public, self.faults, self.links, sections.model_dump()]
         self.previous = previous
         if previous:
             parts.append(octets("previous", previous, SWARM_BYTES))
@@ -62,13 +71,17 @@ class Genesis:
         parts = array("genesis", loaded(data, LARGEST))
         domain, keys, faults, links, rules = array("genesis", parts[:5], 5)
         (previous,) = array("genesis", parts[5:], 1) if parts[5:] else [b""]
-        if domain != DOMAIN:
+        if domain not in (DOMAIN, SECTIONS_DOMAIN):
             raise InvalidInput(f"genesis: it is of {shown(domain)}, not of {DOMAIN!r}")
         keys = array("keys", keys)
         number("keys", len(keys), least=1, below=AGENTS + 1)
         if not isinstance(rules, dict) or not all(isinstance(key, str) for key in rules):
             raise InvalidInput("rules: no table")
-        made = cls(KeySet(keys), faults, links, SwarmRules.model_validate(rules), previous)
+        if domain == DOMAIN:
+            made = cls(KeySet(keys), faults, links, SwarmRules.model_validate(rules), previous)
+        else:
+            sections = SectionRules.model_validate(rules)
+            made = cls(KeySet(keys), faults, links, None, previous, sections=sections)
         if made.encoded != data:
             raise InvalidInput("genesis: the encoding is not canonical")
         return made
@@ -79,6 +92,14 @@ class Genesis:
         if made.public != self.keys[author]:
             raise InvalidInput(f"secret: it is not that of agent {author}")
         return made
+
+    def find_deciders(self, resource: bytes) -> Deciders:
+        """Return the team with the longest prefix of a resource, or else the whole swarm."""
+        teams = self.sections.teams if self.sections else ()
+        owners = [team for team in teams if resource.startswith(team.prefix.encode())]
+        if not owners:
+            return Deciders((1 << len(self.keys)) - 1, self.faults)
+        return max(owners, key=lambda team: len(team.prefix)).deciders
 
     @cached_property
     def neighbours(self) -> tuple[int, ...]:

@@ -1,0 +1,90 @@
+"""The rules of a swarm that runs the protocol *sections*."""
+
+import unicodedata
+from functools import partial
+from typing import Annotated, NamedTuple, Self
+
+from pydantic import AfterValidator, Field, model_validator
+
+from tmesh.errors import InvalidInput
+from tmesh.finality import quorum, tolerated
+from tmesh.finality.encoding import AGENTS, bitmap
+from tmesh.settings import Settings
+
+Duration = Annotated[float, Field(gt=0, le=1e6, allow_inf_nan=False)]
+Member = Annotated[int, Field(ge=0, lt=AGENTS, strict=True)]
+
+
+class Deciders(NamedTuple):
+    """The agents that decide a slot, as a bitmask, and how many of them may be Byzantine."""
+
+    members: int
+    faults: int
+
+    @property
+    def size(self) -> int:
+        """The number of agents, n."""
+        return self.members.bit_count()
+
+    @property
+    def quorum(self) -> int:
+        """The number of signatures in a lock or certificate."""
+        return quorum(self.size, self.faults)
+
+
+class Team(Settings):
+    """Agents that decide some resources without the rest of the swarm."""
+
+    prefix: Annotated[
+        str, Field(min_length=1), AfterValidator(partial(unicodedata.normalize, "NFC"))
+    ]
+    """The team decides every resource whose name begins with this text."""
+    agents: Annotated[tuple[Member, ...], Field(min_length=1, strict=False)]
+    """Its agents, by number. The mesh must connect them without the others."""
+    faults: Annotated[int | None, Field(ge=0)] = None
+    """Byzantine agents that it tolerates; by default the largest number below a third."""
+
+    @model_validator(mode="after")
+    def _check_agents(self) -> Self:
+        if len(set(self.agents)) < len(self.agents):
+            raise InvalidInput(f"agents: team {self.prefix!r} names an agent twice")
+        quorum(len(self.agents), self.deciders.faults)
+        return self
+
+    @property
+    def deciders(self) -> Deciders:
+        """Its agents and fault bound."""
+        faults = tolerated(len(self.agents)) if self.faults is None else self.faults
+        return Deciders(bitmap(self.agents), faults)
+
+
+class SectionRules(Settings):
+    """Rules of all agents of a swarm that runs *sections*."""
+
+    window: Annotated[float, Field(ge=0, le=1e6, allow_inf_nan=False)] = 2.0
+    """Seconds that an agent waits for its own evidence before it abstains."""
+    witnesses: Annotated[int, Field(ge=1)] = 1
+    """Authors with evidence that start the window. With no more than the tolerated Byzantine
+    agents, these can use up a slot before honest agents have evidence."""
+    delta: Duration = 0.25
+    """Δ, the bound in seconds for a message across the whole mesh. A scenario derives it from the
+    mesh's diameter and the beat."""
+    beat: Duration = 0.05
+    """Seconds between an agent's checks for lost messages. In a scenario, the default is four mean
+    delays of the channel."""
+    teams: Annotated[tuple[Team, ...], Field(strict=False)] = ()
+    """Teams, which decide the resources with their prefix."""
+    f: Annotated[int, Field(ge=8, le=16)] = 16
+    """Fraction bits of the core. The device sets them, not a scenario file."""
+    arithmetic: Annotated[int, Field(ge=1)] = 1
+    """Version of the arithmetic of collapse."""
+
+    def check_members(self, agents: int) -> None:
+        """Raise `InvalidInput` unless the rules fit a swarm of this size."""
+        if self.witnesses > agents:
+            raise InvalidInput(f"witnesses: {self.witnesses} are more than the {agents} agents")
+        if len({team.prefix for team in self.teams}) < len(self.teams):
+            raise InvalidInput("teams: two have the same prefix")
+        for team in self.teams:
+            if max(team.agents) >= agents:
+                raise InvalidInput(f"teams: {team.prefix!r}: there is no agent {max(team.agents)}")
