@@ -1,0 +1,51 @@
+"""The voting rules of *sections*: those of `Rules`, with Tendermint's rule instead of *Keep*.
+
+Under *Keep*, an agent that has committed attests its highest lock as soon as an epoch begins. A
+Byzantine agent can complete locks in private and show them late, so honest agents never attest one
+value together. Here an agent attests only on `Collapsed`: its own value in epoch 1, and the
+proposal afterwards. An honest proposer therefore reunites them.
+
+The safety argument of `Rules` stands. An agent that committed v attests w ≠ v only with a lock of w
+after its commit, so it cannot help to make the first such lock.
+"""
+
+from tmesh.finality.rules import Act, Reply, Rules, State
+
+
+class ProposalRules(Rules):
+    """One agent's votes on one slot. An outcome is the digest of a value, read as an integer."""
+
+    def _may_attest(self, state: State, epoch: int, outcome: int) -> bool:
+        if epoch != state.epoch or self._signed(state, Act.ATTEST, epoch):
+            return False
+        return self._is_free_for(state, outcome)
+
+    def _is_free_for(self, state: State, outcome: int) -> bool:
+        """Tendermint's rule: the outcome is that of the last commit, or has a later lock."""
+        bound = state.bound
+        if bound is None or bound.outcome == outcome:
+            return True
+        return any(lock.outcome == outcome and lock.epoch > bound.epoch for lock in state.locks)
+
+    def _keep(self, state: State, replies: list[Reply]) -> State:
+        """Attest nothing unasked."""
+        return state
+
+    def _advance(self, state: State, replies: list[Reply]) -> State:
+        """Also leave epoch 1 as soon as no outcome can reach a quorum in it."""
+        if state.epoch == 1 and self._is_divided(state):
+            return self._enter(state, 2, replies)
+        return super()._advance(state, replies)
+
+    def _is_divided(self, state: State) -> bool:
+        silent, largest = self.agents, 0
+        for vote, signers in state.tallies:
+            if vote.act == Act.ATTEST and vote.epoch == 1:
+                silent &= ~signers
+                largest = max(largest, signers.bit_count())
+        return largest + silent.bit_count() < self.quorum
+
+    def _signed(self, state: State, act: Act, epoch: int) -> bool:
+        # All agents begin in epoch 1, so its entry needs no signature. Its clock then starts with
+        # n − f attestations, however long the collapse took.
+        return (act, epoch) == (Act.ENTER, 1) or super()._signed(state, act, epoch)
