@@ -5,22 +5,9 @@ import dataclasses
 from tmesh.agent.opinion import Work
 from tmesh.agent.proof import Proof
 from tmesh.finality import Certificate
+from tmesh.seam import Persist, Send, SetTimer
 
-
-@dataclasses.dataclass(frozen=True)
-class Send:
-    """Send bytes to another agent; they may be lost, late or doubled."""
-
-    to: int
-    message: bytes
-
-
-@dataclasses.dataclass(frozen=True)
-class SetTimer:
-    """Call `Agent.expire` with this timer after some seconds."""
-
-    seconds: float
-    timer: tuple[bytes, int]
+__all__ = ["Compute", "Decided", "Effect", "Exposed", "Failed", "Persist", "Send", "SetTimer"]
 
 
 @dataclasses.dataclass(frozen=True)
@@ -34,14 +21,6 @@ class Compute:
     token: bytes
     works: tuple[Work, ...]
     claimed: tuple[int, ...] | None = None
-
-
-@dataclasses.dataclass(frozen=True)
-class Persist:
-    """Write a record to the agent's journal before any later effect. If that fails, stop the
-    agent: `Agent(records=…)` and `start()` continue from the records that are on disk."""
-
-    record: bytes
 
 
 @dataclasses.dataclass(frozen=True)

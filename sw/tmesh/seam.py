@@ -1,0 +1,52 @@
+"""The seam between an agent of either protocol and its host, a node or the simulator.
+
+An agent has no clock, socket, disk or device. Each of its calls returns effects, and the host
+carries them out in order. The three effects here are common; each protocol adds its own.
+"""
+
+import dataclasses
+from collections.abc import Sequence
+from typing import Any, Protocol
+
+#: The id of a decision or slot, and a number that only the agent interprets.
+Timer = tuple[bytes, int]
+
+
+@dataclasses.dataclass(frozen=True)
+class Send:
+    """Send bytes to another agent; they may be lost, late or doubled."""
+
+    to: int
+    message: bytes
+
+
+@dataclasses.dataclass(frozen=True)
+class SetTimer:
+    """Call the agent's `expire` with this timer after some seconds. A restart drops all timers."""
+
+    seconds: float
+    timer: Timer
+
+
+@dataclasses.dataclass(frozen=True)
+class Persist:
+    """Write a record to the agent's journal before any later effect. If that fails, stop the
+    agent: a new agent with `records=…` and `start()` continues from the records on disk."""
+
+    record: bytes
+
+
+class Machine(Protocol):
+    """The calls by which a host drives an agent. Each returns effects."""
+
+    def start(self) -> Sequence[object]:
+        """Resume the open decisions of the journal."""
+
+    def receive(self, message: bytes, source: int) -> Sequence[object]:
+        """Handle a message from the neighbour `source`."""
+
+    def expire(self, timer: Timer) -> Sequence[object]:
+        """Handle a timer that has run out."""
+
+    def computed(self, token: bytes, result: Any, /) -> Sequence[object]:
+        """Handle the device's result for the effect with this token."""

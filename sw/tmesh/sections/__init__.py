@@ -1,0 +1,27 @@
+"""One agent of the protocol *sections*, as a state machine: docs/sections.md specifies it."""
+
+from tmesh.sections.agent import SectionAgent
+from tmesh.sections.certificate import SlotCertificate
+from tmesh.sections.effects import (
+    Asked,
+    Collapse,
+    Excluded,
+    Finalised,
+    Late,
+    Provisional,
+    SectionEffect,
+)
+from tmesh.sections.slot import Slot
+
+__all__ = [
+    "Asked",
+    "Collapse",
+    "Excluded",
+    "Finalised",
+    "Late",
+    "Provisional",
+    "SectionAgent",
+    "SectionEffect",
+    "Slot",
+    "SlotCertificate",
+]

@@ -1,0 +1,318 @@
+"""One agent of *sections*: calls, messages, timers and values in, effects out."""
+
+from collections.abc import Iterable, Mapping
+
+from tmesh.errors import InvalidInput, NotSupported
+from tmesh.finality.encoding import bits
+from tmesh.fusion import ARITHMETIC, Evidence, Value, check_report, encode_evidence
+from tmesh.genesis import Genesis
+from tmesh.ledger import Signer
+from tmesh.seam import Send, SetTimer, Timer
+from tmesh.sections.certificate import SlotCertificate
+from tmesh.sections.effects import Asked, Finalised, Late, SectionEffect
+from tmesh.sections.instance import Instance
+from tmesh.sections.items import DIGEST_BYTES, OPENINGS, Form, Topic
+from tmesh.sections.message import FINAL, Gossip
+from tmesh.sections.offers import OfferQueue, Quotas
+from tmesh.sections.records import Content, JournalEntry
+from tmesh.sections.scope import AgentScope
+from tmesh.sections.slot import Slot
+
+_ROTATION: Timer = (b"", 0)
+
+#: A turn of offers lasts the window and this many Δ: enough to establish a slot.
+TURN_DELTAS = 4
+
+
+class SectionAgent:
+    """The agent of `signer` in a swarm whose `genesis` has rules of *sections*.
+
+    It has no clock, socket, disk or device. Each call returns effects, which the host carries out
+    in order (`tmesh.seam`, `tmesh.sections.effects`).
+
+    Parameters
+    ----------
+    records
+        The journal of an agent that restarts. Call `start` first.
+    archive
+        The host's certificates by slot id, for the slots that it had the agent `forget`.
+
+    Attributes
+    ----------
+    certificates
+        The final certificates by slot id.
+    instances
+        The open slots that the agent holds, by slot id.
+    refused
+        The number of messages that broke a rule.
+    """
+
+    def __init__(
+        self,
+        genesis: Genesis,
+        signer: Signer,
+        *,
+        records: Iterable[bytes] = (),
+        archive: Mapping[bytes, SlotCertificate] | None = None,
+    ) -> None:
+        rules = genesis.sections
+        if rules is None:
+            raise InvalidInput("genesis: its swarm runs rounds, not sections")
+        if rules.arithmetic != ARITHMETIC:
+            raise NotSupported(f"genesis: this release lacks arithmetic {rules.arithmetic}")
+        self.genesis, self.me, self.refused = genesis, signer.author, 0
+        self.certificates: dict[bytes, SlotCertificate] = {}
+        self.instances: dict[bytes, Instance] = {}
+        signer = genesis.signer(self.me, signer.secret)
+        self._scope = AgentScope(genesis, rules, signer, genesis.neighbours[self.me])
+        self._archive = {} if archive is None else archive
+        self._beliefs: dict[Slot, bytes] = {}
+        self._quotas, self._queue = Quotas(), OfferQueue()
+        self._last_offer, self._is_rotating = 0, False
+        for entry in map(JournalEntry.decode, records):
+            self._restore(entry)
+
+    def start(self) -> list[SectionEffect]:
+        """Resume the open slots of the journal; a new agent has none."""
+        return self._take_effects()
+
+    def believe(self, slot: Slot, evidence: Evidence | None) -> list[SectionEffect]:
+        """Store evidence, and sign it once another agent opens the slot. None abstains.
+
+        Later evidence replaces it until then. Raises `InvalidInput` like `open`.
+        """
+        return self._state_evidence(slot, evidence, Content.BELIEF)
+
+    def open(self, slot: Slot, evidence: Evidence | None) -> list[SectionEffect]:
+        """Ask the swarm to decide a slot, with this agent's evidence. None abstains.
+
+        The effect `Late` says that the evidence came too late to be signed. Raises `InvalidInput`
+        for bad evidence, or if the slot belongs to a team without this agent.
+        """
+        return self._state_evidence(slot, evidence, Content.CALL)
+
+    def request_provisional(self, slot: Slot) -> list[SectionEffect]:
+        """Collapse the openings at hand into a `Provisional` effect, if the slot is open here."""
+        instance = self.instances.get(slot.id)
+        if instance is not None:
+            instance.request_provisional()
+        return self._take_effects()
+
+    def receive(self, message: bytes, source: int) -> list[SectionEffect]:
+        """Handle a message. The host vouches that it came from the member `source`."""
+        try:
+            self._hear(source, Gossip.decode(message, len(self.genesis.keys)))
+        except InvalidInput:
+            self.refused += 1
+        return self._take_effects()
+
+    def expire(self, timer: Timer) -> list[SectionEffect]:
+        """Handle a timer that has run out."""
+        slot_id, number = timer
+        instance = self.instances.get(slot_id)
+        if timer == _ROTATION:
+            self._rotate_offers()
+        elif instance is not None and number in instance.scope.timers:
+            instance.scope.timers.pop(number)()
+            self._advance(instance)
+        return self._take_effects()
+
+    def computed(self, token: bytes, value: Value) -> list[SectionEffect]:
+        """Handle the value of a `Collapse`."""
+        instance = self.instances.get(token[:DIGEST_BYTES])
+        if instance is not None:
+            instance.take_value(token, value)
+            self._advance(instance)
+        return self._take_effects()
+
+    def forget(self, slot: Slot) -> None:
+        """Drop a certificate from memory, if the archive has it."""
+        if slot.id in self._archive:
+            self.certificates.pop(slot.id, None)
+
+    def find_certificate(self, slot: Slot) -> SlotCertificate | None:
+        """Return the final certificate of a slot, from memory or the archive, or None."""
+        if slot.id in self.instances:
+            return None
+        return self.certificates.get(slot.id) or self._archive.get(slot.id)
+
+    # Evidence
+
+    def _restore(self, entry: JournalEntry) -> None:
+        slot = entry.slot
+        if entry.content == Content.CERTIFICATE:
+            self.certificates[slot.id] = SlotCertificate.decode(entry.body)
+        if self.find_certificate(slot) is not None:
+            self._clear_slot(slot)
+            return
+        self._scope.journal.setdefault(slot.id, []).append(entry)
+        if entry.content in (Content.BELIEF, Content.CALL):
+            self._beliefs[slot] = entry.body
+        if entry.content != Content.BELIEF:
+            self._queue.add(slot)
+        for item in entry.read_items():
+            if item.topic == OPENINGS:
+                self._beliefs.pop(slot, None)
+            elif item.topic.form == Form.OFFER:
+                self._last_offer = max(self._last_offer, item.topic.epoch)
+
+    def _state_evidence(
+        self, slot: Slot, evidence: Evidence | None, content: Content
+    ) -> list[SectionEffect]:
+        if not self.genesis.find_deciders(slot.resource).members >> self.me & 1:
+            raise InvalidInput(f"resource: {slot.name!r} belongs to a team without agent {self.me}")
+        report = encode_evidence(evidence, self.me)
+        check_report(report, self.me, len(self.genesis.keys))
+        is_final, signed = self.find_certificate(slot) is not None, self._find_signed_report(slot)
+        if not is_final and signed is None:
+            self._scope.persist(JournalEntry(content, slot, report))
+            self._beliefs[slot] = report
+        elif report and report != signed:
+            self._scope.effects.append(Late(slot))
+        if content == Content.CALL and not is_final:
+            self._queue.add(slot)
+        if slot.id in self.instances:
+            self._advance(self.instances[slot.id])
+        return self._take_effects()
+
+    def _find_signed_report(self, slot: Slot) -> bytes | None:
+        entries = self._scope.journal.get(slot.id, ())
+        items = (item for entry in entries for item in entry.read_items())
+        return next((item.body for item in items if item.topic == OPENINGS), None)
+
+    # Messages
+
+    def _hear(self, source: int, gossip: Gossip) -> None:
+        slot, members = gossip.slot, self.genesis.find_deciders(gossip.slot.resource).members
+        if source == self.me or not members >> source & members >> self.me & 1:
+            raise InvalidInput("message: it is not between two deciders of its slot")
+        self._scope.absent &= ~(1 << source)
+        final = self.find_certificate(slot)
+        if final is not None:
+            if gossip.rank != FINAL:
+                proof = final.encoded if gossip.asks else b""
+                self._reply(source, Gossip(slot, rank=FINAL, certificate=proof))
+            return
+        instance = self.instances.get(slot.id) or Instance(self._scope, slot)
+        try:
+            self._absorb(instance, source, gossip)
+        finally:  # the items before a bad one count
+            if slot.id in self.instances:
+                self._advance(instance)
+
+    def _absorb(self, instance: Instance, source: int, gossip: Gossip) -> None:
+        instance.gather(gossip.items)
+        if gossip.certificate:
+            certificate = SlotCertificate.decode(gossip.certificate)
+            if certificate.slot != gossip.slot:
+                raise InvalidInput("certificate: it is of another slot")
+            certificate.verify_quorum(self.genesis)
+            instance.ballot.adopt(certificate)
+        if self._admit(instance):
+            instance.hear_votes(gossip.items)
+            instance.relay.hear(source, gossip)
+        elif gossip.rank:
+            self._reply(source, Gossip(gossip.slot, asks=True))
+        elif gossip.inventory and not gossip.items:
+            # Only signed items can make the agent hold a slot, so it asks for them without state.
+            self._reply(source, Gossip(gossip.slot, subscribed=instance.scope.deciders.members))
+
+    def _reply(self, agent: int, gossip: Gossip) -> None:
+        self._scope.effects.append(Send(agent, gossip.encode()))
+
+    # Holding slots
+
+    def _admit(self, instance: Instance) -> bool:
+        """Charge a slot to the members that offer it. Return whether the agent holds it."""
+        slot = instance.scope.slot
+        for (form, number), members in instance.scope.pool.authors.items():
+            if form == Form.OFFER:
+                for member in bits(members):
+                    displaced = self._quotas.charge(member, slot, number)
+                    if displaced is not None and displaced != slot:
+                        self._drop_if_unwanted(displaced)
+        if slot.id in self.instances:
+            return True
+        for member in bits(instance.section.covered):
+            if not self._is_wanted(instance):
+                self._quotas.charge(member, slot, 0)
+        if not self._is_wanted(instance):
+            self._quotas.release(slot)
+            return False
+        self.instances[slot.id] = instance
+        if not (slot in self._beliefs or instance.section.has_opened or instance.ballot.best):
+            self._scope.effects.append(Asked(slot))
+        return True
+
+    def _is_wanted(self, instance: Instance) -> bool:
+        slot = instance.scope.slot
+        return slot in self._queue.offered or slot in self._quotas or instance.is_established
+
+    def _drop_if_unwanted(self, slot: Slot) -> None:
+        if slot.id in self.instances and not self._is_wanted(self.instances[slot.id]):
+            del self.instances[slot.id]
+            self._quotas.release(slot)
+
+    def _offer_slot(self, slot: Slot, *, signed: bool) -> None:
+        if slot.id not in self.instances:
+            self.instances[slot.id] = Instance(self._scope, slot)
+        instance = self.instances[slot.id]
+        if signed and not instance.is_established:
+            self._last_offer += 1
+            instance.scope.sign_item(Topic(Form.OFFER, self._last_offer))
+        self._advance(instance)
+
+    def _rotate_offers(self) -> None:
+        self._is_rotating = False
+        for slot in self._queue.rotate():
+            self._drop_if_unwanted(slot)
+        for slot, rotations in list(self._queue.offered.items()):
+            if rotations == 2:  # a whole turn has passed, so the opening may have met a full quota
+                self._offer_slot(slot, signed=True)
+
+    # Progress
+
+    def _advance(self, instance: Instance) -> None:
+        slot = instance.scope.slot
+        if instance.ballot.state.final is None:
+            if slot in self._beliefs:
+                report = self._beliefs.pop(slot)
+                instance.section.sign_opening(report)
+                if report:  # a witness keeps the slot alive when its first offerer is gone
+                    self._queue.add(slot)
+            instance.advance()
+        best = instance.ballot.best
+        if best is not None and best.final:
+            self._finalise(instance, best)
+        else:
+            instance.relay.spread()
+
+    def _finalise(self, instance: Instance, certificate: SlotCertificate) -> None:
+        slot, provisional = certificate.slot, instance.provisional
+        self._scope.persist(JournalEntry(Content.CERTIFICATE, slot, certificate.encoded))
+        if self._beliefs.get(slot):
+            self._scope.effects.append(Late(slot))
+        stood = None if provisional is None else provisional.answer == certificate.verdict.answer
+        self._scope.effects.append(Finalised(certificate, stood))
+        instance.relay.finish()
+        self.certificates[slot.id] = certificate
+        self._clear_slot(slot)
+
+    def _clear_slot(self, slot: Slot) -> None:
+        self.instances.pop(slot.id, None)
+        self._scope.journal.pop(slot.id, None)
+        self._beliefs.pop(slot, None)
+        self._quotas.release(slot)
+        self._queue.remove(slot)
+
+    def _take_effects(self) -> list[SectionEffect]:
+        """Offer waiting slots while there is room, and return the effects of this call."""
+        scope = self._scope
+        while (slot := self._queue.offer_next()) is not None:
+            self._offer_slot(slot, signed=bool(self._queue.withdrawn))
+        if self._queue.offered and not self._is_rotating:
+            self._is_rotating = True
+            turn = scope.rules.window + TURN_DELTAS * scope.rules.delta
+            scope.effects.append(SetTimer(turn, _ROTATION))
+        effects, scope.effects = scope.effects, []
+        return effects

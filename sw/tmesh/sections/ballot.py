@@ -1,0 +1,150 @@
+"""An agent's votes on one slot: `ProposalRules` with signatures, values and the journal."""
+
+from collections.abc import Iterable, Sequence
+
+from tmesh.finality.encoding import bitmap
+from tmesh.finality.proposal_rules import ProposalRules
+from tmesh.finality.rules import (
+    Act,
+    Begin,
+    Collapsed,
+    Expired,
+    Final,
+    Heard,
+    Message,
+    Reply,
+    Sign,
+    State,
+    Vote,
+)
+from tmesh.fusion import Value
+from tmesh.sections.certificate import SlotCertificate
+from tmesh.sections.items import DIGEST_BYTES, Form, Item, Topic
+from tmesh.sections.pool import NEAR_EPOCHS
+from tmesh.sections.records import Content, JournalEntry
+from tmesh.sections.scope import SlotScope
+
+VOTES = (Form.ENTER, Form.ATTEST, Form.COMMIT)
+
+
+class Ballot:
+    """Counts verified votes, and signs the agent's own.
+
+    `best` is the final certificate, or else the highest lock, or None.
+    """
+
+    def __init__(self, scope: SlotScope) -> None:
+        self._scope = scope
+        self._rules = ProposalRules(scope.me, *scope.deciders)
+        self._signatures: dict[Vote, dict[int, bytes]] = {}
+        self._values: dict[int, Value] = {}
+        self.state = State()
+        self.best: SlotCertificate | None = None
+
+    @property
+    def has_attested(self) -> bool:
+        """Whether the agent has attested in its present epoch."""
+        topic = Topic(Form.ATTEST, self.state.epoch)
+        return self._scope.pool.get(topic, self._scope.me) is not None
+
+    def resume(self, entries: Sequence[JournalEntry]) -> None:
+        """Restore the agent's votes, their values and its last lock from the journal."""
+        own = list[Vote]()
+        for entry in entries:
+            if entry.content == Content.VALUE:
+                self._store_value(Value.decode(entry.body))
+            elif entry.content == Content.LOCK:
+                self.best = SlotCertificate.decode(entry.body)
+                self._store_value(self.best.verdict)
+                self._store_votes(self.best.votes)
+            for item in entry.read_items():
+                if item.topic.form in VOTES:
+                    self._scope.pool.add(item)
+                    own += self._store_votes([item])
+        self._apply(*self._rules.resume(own))
+        if self.best is not None:  # the agent may have stopped between the lock and its commit
+            self.adopt(self.best)
+
+    def count_votes(self, items: Iterable[Item]) -> None:
+        """Count verified votes."""
+        self._tally(self._store_votes(items))
+
+    def adopt(self, lock: SlotCertificate) -> None:
+        """Count a verified lock with its value."""
+        self._store_value(lock.verdict)
+        self.count_votes(lock.votes)
+
+    def attest(self, epoch: int, value: Value) -> None:
+        """Attest a value if the rules allow it in this epoch."""
+        outcome = self._store_value(value)
+        self._step(Collapsed(epoch, outcome))
+        self._tally([vote for vote in self._signatures if vote.outcome == outcome])
+
+    def end_epoch(self, epoch: int) -> None:
+        """Handle the end of an epoch's timer."""
+        self._step(Expired(epoch))
+
+    def _store_value(self, value: Value) -> int:
+        outcome = int.from_bytes(value.digest)
+        self._values[outcome] = value
+        return outcome
+
+    def _store_votes(self, items: Iterable[Item]) -> list[Vote]:
+        votes = dict[Vote, None]()
+        for (form, epoch), author, digest, signature in items:
+            vote = Vote(Act(form), epoch, int.from_bytes(digest))
+            votes[vote] = None
+            if form != Form.ENTER:  # entries make no certificate
+                self._signatures.setdefault(vote, {})[author] = signature
+        return list(votes)
+
+    def _tally(self, votes: Iterable[Vote]) -> None:
+        for vote in votes:
+            if vote.act == Act.ENTER:
+                signers = self._scope.pool.authors.get(Topic(Form.ENTER, vote.epoch), 0)
+            else:
+                signers = bitmap(self._signatures.get(vote, ()))
+                if signers.bit_count() >= self._rules.quorum and vote.outcome not in self._values:
+                    continue  # a quorum counts only with its value, which a neighbour will send
+            self._step(Heard(vote, signers))
+
+    def _step(self, message: Message) -> None:
+        self._apply(*self._rules.step(self.state, message))
+
+    def _apply(self, state: State, replies: Sequence[Reply]) -> None:
+        self.state = state
+        for reply in replies:
+            if isinstance(reply, Sign):
+                self._sign_vote(reply.vote)
+            elif isinstance(reply, Final):
+                self.best = self._assemble(reply.vote)
+        if state.locks and state.final is None:
+            highest = max(state.locks)
+            if self.best is None or highest.epoch > self.best.epoch:
+                self.best = self._assemble(Vote(Act.ATTEST, *highest))
+        if any(isinstance(reply, Begin) for reply in replies):
+            self._forget_old_epochs()
+
+    def _sign_vote(self, vote: Vote) -> None:
+        scope, digest = self._scope, vote.outcome.to_bytes(DIGEST_BYTES)
+        if vote.act == Act.ATTEST:
+            value = self._values[vote.outcome]
+            scope.agent.persist(JournalEntry(Content.VALUE, scope.slot, value.encoded))
+        elif vote.act == Act.COMMIT:
+            lock = self._assemble(vote._replace(act=Act.ATTEST))
+            scope.agent.persist(JournalEntry(Content.LOCK, scope.slot, lock.encoded))
+        body = b"" if vote.act == Act.ENTER else digest
+        self._store_votes([scope.sign_item(Topic(Form(vote.act), vote.epoch), body)])
+
+    def _assemble(self, vote: Vote) -> SlotCertificate:
+        signed = dict(sorted(self._signatures[vote].items())[: self._rules.quorum])
+        topic = Topic(Form(vote.act), vote.epoch)
+        return SlotCertificate.assemble(self._scope.slot, topic, self._values[vote.outcome], signed)
+
+    def _forget_old_epochs(self) -> None:
+        self._scope.pool.enter_epoch(self.state.epoch)
+        for vote in list(self._signatures):
+            if vote.epoch < self.state.epoch - NEAR_EPOCHS:
+                del self._signatures[vote]
+        for outcome in self._values.keys() - {vote.outcome for vote in self._signatures}:
+            del self._values[outcome]

@@ -1,0 +1,110 @@
+"""A value with the signatures of a quorum: a lock, or a final certificate."""
+
+import dataclasses
+from collections.abc import Mapping
+from functools import cached_property
+from typing import Any, Self
+
+import cbor2
+
+from tmesh.errors import InvalidCertificate, InvalidInput
+from tmesh.finality.certificate import split
+from tmesh.finality.encoding import BYTES, bitmap, packed, unpacked
+from tmesh.fusion import Value
+from tmesh.genesis import Genesis
+from tmesh.ledger.encoding import array, loaded, octets, shown
+from tmesh.ledger.keys import SIGNATURE_BYTES
+from tmesh.sections.items import Form, Item, Topic, verify_item
+from tmesh.sections.slot import Slot
+
+DOMAIN = "tmesh slot certificate 1"
+
+
+@dataclasses.dataclass(frozen=True)
+class SlotCertificate:
+    """A quorum's votes for the `verdict` of a slot. Commits make it final, attestations a lock.
+
+    `signers` is a bitmask, and `signatures` has 64 bytes for each of them, in order. A certificate
+    names no deciders: `verify` takes them from the genesis.
+    """
+
+    slot: Slot
+    topic: Topic
+    verdict: Value
+    signers: int
+    signatures: bytes = dataclasses.field(repr=False)
+
+    @classmethod
+    def assemble(
+        cls, slot: Slot, topic: Topic, verdict: Value, signed: Mapping[int, bytes]
+    ) -> Self:
+        """Make a certificate from signatures by author."""
+        signatures = b"".join(signed[author] for author in sorted(signed))
+        return cls(slot, topic, verdict, bitmap(signed), signatures)
+
+    @property
+    def value(self) -> Any:
+        """The label, array, rotation or frames that the swarm agreed on; None if inconclusive."""
+        return self.verdict.result
+
+    @property
+    def final(self) -> bool:
+        """Whether the votes are commits."""
+        return self.topic.form == Form.COMMIT
+
+    @property
+    def epoch(self) -> int:
+        """The epoch of the votes."""
+        return self.topic.epoch
+
+    @property
+    def votes(self) -> list[Item]:
+        """The votes as single items."""
+        signed, digest = split(self.signers, self.signatures), self.verdict.digest
+        return [Item(self.topic, author, digest, signature) for author, signature in signed.items()]
+
+    @cached_property
+    def encoded(self) -> bytes:
+        """Its bytes: deterministic CBOR."""
+        subject = [self.slot.resource, self.slot.number, *map(int, self.topic)]
+        proof = [self.verdict.encoded, packed(self.signers), self.signatures]
+        return cbor2.dumps([DOMAIN, *subject, *proof])
+
+    @classmethod
+    def decode(cls, data: bytes) -> Self:
+        """Invert `encoded`; `verify` checks the signatures. Raises `InvalidCertificate`."""
+        try:
+            fields = array("certificate", loaded(data, BYTES), 8)
+            domain, resource, number, form, epoch, value, authors, signatures = fields
+            if domain != DOMAIN:
+                raise InvalidInput(f"it is of {shown(domain)}, not of {DOMAIN!r}")
+            topic, signers = Topic.read(form, epoch), unpacked("signers", authors)
+            if topic.form not in (Form.ATTEST, Form.COMMIT):
+                raise InvalidInput("it holds neither attestations nor commits")
+            octets("signatures", signatures, SIGNATURE_BYTES * signers.bit_count())
+            verdict = Value.decode(octets("value", value))
+            certificate = cls(Slot(resource, number), topic, verdict, signers, signatures)
+            if certificate.encoded != data:
+                raise InvalidInput("the encoding is not canonical")
+        except InvalidInput as error:
+            raise InvalidCertificate(f"no certificate: {error}") from None
+        return certificate
+
+    def verify(self, genesis: Genesis) -> None:
+        """Raise `InvalidCertificate` unless a quorum of the slot's deciders committed to it."""
+        if not self.final:
+            raise InvalidCertificate("certificate: it is a lock, which makes nothing final")
+        self.verify_quorum(genesis)
+
+    def verify_quorum(self, genesis: Genesis) -> None:
+        """Raise `InvalidCertificate` unless a quorum of the slot's deciders signed the votes."""
+        deciders, count = genesis.find_deciders(self.slot.resource), self.signers.bit_count()
+        if self.signers & ~deciders.members:
+            raise InvalidCertificate("certificate: a signer is none of the slot's deciders")
+        if count < deciders.quorum:
+            raise InvalidCertificate(f"certificate: {count} signatures, not {deciders.quorum}")
+        try:
+            for vote in self.votes:
+                verify_item(genesis.keys, self.slot, vote)
+        except InvalidInput as error:
+            raise InvalidCertificate(str(error)) from None

@@ -1,0 +1,65 @@
+"""The effects of a `SectionAgent`, beside those of `tmesh.seam`."""
+
+import dataclasses
+from collections.abc import Mapping
+
+from tmesh.fusion import Value
+from tmesh.seam import Persist, Send, SetTimer
+from tmesh.sections.certificate import SlotCertificate
+from tmesh.sections.items import Item
+from tmesh.sections.slot import Slot
+
+
+@dataclasses.dataclass(frozen=True)
+class Collapse:
+    """Run `tmesh.fusion.collapse` on these arguments and an exact device. Then call the agent's
+    `computed` with the token and the `verdict`. Equal tokens have equal results."""
+
+    token: bytes
+    reports: Mapping[int, bytes]
+    agents: int
+    faults: int
+
+
+@dataclasses.dataclass(frozen=True)
+class Asked:
+    """Another agent opened a slot, and this one has no evidence. A call of `open` answers it."""
+
+    slot: Slot
+
+
+@dataclasses.dataclass(frozen=True)
+class Late:
+    """The caller's evidence will not be signed: the slot is final, or the agent has opened it."""
+
+    slot: Slot
+
+
+@dataclasses.dataclass(frozen=True)
+class Provisional:
+    """The collapse of the openings at hand. No quorum signed it, and the final value may differ."""
+
+    slot: Slot
+    verdict: Value
+    witnesses: int
+
+
+@dataclasses.dataclass(frozen=True)
+class Finalised:
+    """A slot is final. `stood` says whether its last provisional result, if any, was the same."""
+
+    certificate: SlotCertificate
+    stood: bool | None = None
+
+
+@dataclasses.dataclass(frozen=True)
+class Excluded:
+    """The proof's author signed two openings of a slot. It counts as abstaining in that slot."""
+
+    slot: Slot
+    proof: Item
+
+
+SectionEffect = (
+    Send | SetTimer | Persist | Collapse | Asked | Late | Provisional | Finalised | Excluded
+)

@@ -1,0 +1,168 @@
+"""One agent's run of the protocol in one slot: from openings over collapse to a certificate."""
+
+from collections.abc import Callable, Iterable
+from functools import partial
+
+from tmesh.errors import InvalidInput
+from tmesh.finality.encoding import bitmap
+from tmesh.fusion import Value, early_value
+from tmesh.sections.ballot import VOTES, Ballot
+from tmesh.sections.certificate import SlotCertificate
+from tmesh.sections.effects import Collapse, Provisional
+from tmesh.sections.items import OPENINGS, PROOFS, Form, Item, Topic
+from tmesh.sections.proposal import decode_proposal, encode_proposal, find_proposer
+from tmesh.sections.relay import Relay
+from tmesh.sections.scope import AgentScope, SlotScope
+from tmesh.sections.section import Section, build_collapse
+from tmesh.sections.slot import Slot
+
+#: Epoch e lasts e times this many Δ. A third of epoch 2 is then the 2Δ that a proposer must wait.
+EPOCH_DELTAS = 3
+
+
+class Instance:
+    """The section, ballot and relay of one slot. It resumes from the agent's journal."""
+
+    def __init__(self, agent: AgentScope, slot: Slot) -> None:
+        self.scope = SlotScope(agent, slot)
+        self.section, self.ballot = Section(self.scope), Ballot(self.scope)
+        self.relay = Relay(self.scope, self.ballot)
+        self._timed_epoch = self._judged_epoch = self._early_witnesses = 0
+        self._collapsing: dict[bytes, list[Callable[[Value], None]]] = {}
+        self._last_collapse: dict[bytes, Value] = {}
+        #: The last provisional value that the caller got.
+        self.provisional: Value | None = None
+        entries = list(agent.journal.get(slot.id, ()))
+        self.gather(item for entry in entries for item in entry.read_items())
+        self.ballot.resume(entries)
+
+    @property
+    def is_established(self) -> bool:
+        """Whether the slot needs no offer, as Byzantine agents alone could not get it this far."""
+        section, faults = self.section, self.scope.deciders.faults
+        authors = section.covered if section.has_enough_witnesses else section.witnesses
+        return authors.bit_count() > faults or self.ballot.best is not None
+
+    def gather(self, items: Iterable[Item]) -> None:
+        """Pool the openings, proofs and offers among some items. Raises `InvalidInput`."""
+        for item in items:
+            if item.topic in (OPENINGS, PROOFS):
+                self.section.glue(item)
+            elif item.topic.form == Form.OFFER and self.scope.lacks_item(item):
+                self.scope.check_item(item)
+                self.scope.pool.add(item)
+
+    def hear_votes(self, items: Iterable[Item]) -> None:
+        """Pool the votes and proposals among some items. Raises `InvalidInput`."""
+        scope, votes = self.scope, list[Item]()
+        try:
+            for item in items:
+                if item.topic.form in VOTES and scope.lacks_item(item):
+                    scope.check_item(item)
+                    scope.pool.add(item)
+                    votes.append(item)
+                elif item.topic.form == Form.PROPOSAL and scope.lacks_item(item):
+                    self._check_proposal(item)
+                    scope.pool.add(item)
+        finally:  # a pooled vote never comes again, so a bad item must not keep it from the count
+            self.ballot.count_votes(votes)
+
+    def request_provisional(self) -> None:
+        """Collapse the openings at hand, and report the value as `Provisional`."""
+        collapse = build_collapse(self.scope, self.section.items)
+
+        def report(value: Value) -> None:
+            self.provisional = value
+            effect = Provisional(self.scope.slot, value, len(collapse.reports))
+            self.scope.agent.effects.append(effect)
+
+        self._collapse(collapse, report)
+
+    def take_value(self, token: bytes, value: Value) -> None:
+        """Handle the result of a `Collapse`."""
+        self._last_collapse = {token: value}
+        for callback in self._collapsing.pop(token, ()):
+            callback(value)
+
+    def advance(self) -> None:
+        """Take every step that the present section and votes allow."""
+        section, ballot = self.section, self.ballot
+        is_voting = ballot.state.epoch > 1 or ballot.best is not None
+        if not section.window_started and (section.has_enough_witnesses or is_voting):
+            section.start_window()
+        has_just_closed = section.try_closing()
+        if ballot.state.epoch == 1 and not ballot.has_attested:
+            if has_just_closed:
+                self._collapse(build_collapse(self.scope, section.items), partial(ballot.attest, 1))
+            elif not section.closed_with:
+                self._attest_early()
+        if ballot.state.epoch > 1:
+            self._judge_proposal(ballot.state.epoch)
+        if section.closed_with and ballot.state.timed and self._timed_epoch < ballot.state.epoch:
+            self._start_epoch_timers(ballot.state.epoch)
+
+    def _collapse(self, collapse: Collapse, callback: Callable[[Value], None]) -> None:
+        if collapse.token in self._last_collapse:
+            callback(self._last_collapse[collapse.token])
+            return
+        if collapse.token not in self._collapsing:
+            self.scope.agent.effects.append(collapse)
+        self._collapsing.setdefault(collapse.token, []).append(callback)
+
+    def _attest_early(self) -> None:
+        """Attest a choice that n − f witnesses favour: no further opening can change it."""
+        deciders, witnesses = self.scope.deciders, self.section.witnesses.bit_count()
+        if witnesses >= deciders.size - deciders.faults and witnesses > self._early_witnesses:
+            self._early_witnesses = witnesses
+            # A choice names no agents, so the authors of a team can be numbered from 0.
+            reports = dict(enumerate(item.body for item in self.scope.pool.select(OPENINGS)))
+            value = early_value(reports, deciders.size, deciders.faults)
+            if value is not None:
+                self.ballot.attest(1, value)
+
+    def _start_epoch_timers(self, epoch: int) -> None:
+        scope, self._timed_epoch = self.scope, epoch
+        seconds = EPOCH_DELTAS * epoch * scope.agent.rules.delta
+        scope.call_later(seconds, partial(self.ballot.end_epoch, epoch))
+        if find_proposer(scope.slot, scope.deciders.members, epoch) == scope.me:
+            # The wait lets every honest agent's lock and openings reach the proposer.
+            scope.call_later(seconds / 3, partial(self._propose, epoch))
+
+    def _propose(self, epoch: int) -> None:
+        topic = Topic(Form.PROPOSAL, epoch)
+        if epoch == self.ballot.state.epoch and topic not in self.scope.pool.authors:
+            # A second proposal after a restart can only waste this epoch, so none is journalled.
+            body = encode_proposal(self.ballot.best or self.section.items)
+            self.scope.sign_item(topic, body, durable=False)
+
+    def _check_proposal(self, item: Item) -> None:
+        scope, epoch = self.scope, item.topic.epoch
+        if item.author != find_proposer(scope.slot, scope.deciders.members, epoch):
+            raise InvalidInput(f"proposal: agent {item.author} is not the proposer of its epoch")
+        scope.check_item(item)
+        proposal = decode_proposal(item.body)
+        if isinstance(proposal, SlotCertificate):
+            if proposal.slot != scope.slot or proposal.epoch > epoch:
+                raise InvalidInput("proposal: its lock is of another slot or a later epoch")
+            proposal.verify_quorum(scope.agent.genesis)
+        else:
+            for entry in proposal:
+                if entry != scope.pool.get(entry.topic, entry.author):
+                    scope.check_item(entry)
+            self.gather(proposal)
+
+    def _judge_proposal(self, epoch: int) -> None:
+        """Attest a proposed lock, or a proposed section that covers the agent's closed one."""
+        items = self.scope.pool.select(Topic(Form.PROPOSAL, epoch))
+        if not items or self._judged_epoch == epoch:
+            return
+        proposal, closed_with = decode_proposal(items[0].body), self.section.closed_with
+        if isinstance(proposal, SlotCertificate):
+            self._judged_epoch = epoch
+            self.ballot.adopt(proposal)
+            self.ballot.attest(epoch, proposal.verdict)
+        elif closed_with:
+            self._judged_epoch = epoch
+            if not closed_with & ~bitmap(entry.author for entry in proposal):
+                collapse = build_collapse(self.scope, proposal)
+                self._collapse(collapse, partial(self.ballot.attest, epoch))

@@ -1,0 +1,136 @@
+"""Items: the signed units that agents relay, such as openings and votes."""
+
+import enum
+import hashlib
+from collections import defaultdict
+from collections.abc import Iterable
+from typing import Any, NamedTuple
+
+from tmesh.errors import InvalidInput
+from tmesh.finality import Act
+from tmesh.finality.certificate import split
+from tmesh.finality.encoding import bitmap, packed, unpacked
+from tmesh.ledger import KeySet, Signer
+from tmesh.ledger.encoding import array, number, octets
+from tmesh.ledger.keys import SIGNATURE_BYTES
+from tmesh.sections.slot import Slot
+
+DIGEST_BYTES = 32
+
+
+class Form(enum.IntEnum):
+    """The type of an item, with the content of its body."""
+
+    ENTER = Act.ENTER.value  # nothing
+    ATTEST = Act.ATTEST.value  # the digest of a value
+    COMMIT = Act.COMMIT.value  # the digest of a value
+    OPENING = 3  # a report of `tmesh.fusion`; an empty one abstains
+    PROOF = 4  # the digests of two reports, and the signature of the second opening
+    PROPOSAL = 5  # a lock, or the items of a section
+    OFFER = 6  # nothing
+
+
+_FORMS = tuple(Form)
+_BODY_BYTES = {
+    Form.ENTER: 0,
+    Form.ATTEST: DIGEST_BYTES,
+    Form.COMMIT: DIGEST_BYTES,
+    Form.PROOF: 2 * DIGEST_BYTES + SIGNATURE_BYTES,
+    Form.OFFER: 0,
+}
+
+
+class Topic(NamedTuple):
+    """A set of items with at most one of each author, so that a bitmask describes it.
+
+    `epoch` is 0 for openings and proofs. An offer has its author's running number there.
+    """
+
+    form: Form
+    epoch: int = 0
+
+    @classmethod
+    def read(cls, form: object, epoch: object) -> "Topic":
+        """Check two fields of a message. Raises `InvalidInput`."""
+        known = _FORMS[number("form", form, below=len(_FORMS))]
+        if known in (Form.OPENING, Form.PROOF):
+            return cls(known, number("epoch", epoch, below=1))
+        return cls(known, number("epoch", epoch, least=1))
+
+
+OPENINGS, PROOFS = Topic(Form.OPENING), Topic(Form.PROOF)
+
+
+class Item(NamedTuple):
+    """One author's signed body in a topic of a slot."""
+
+    topic: Topic
+    author: int
+    body: bytes
+    signature: bytes
+
+
+def hash_body(body: bytes) -> bytes:
+    """Return the SHA-256 of a body. Signatures cover it, so a proof needs no whole report."""
+    return hashlib.sha256(body).digest()
+
+
+def build_signed_bytes(slot: Slot, topic: Topic, body_hash: bytes) -> bytes:
+    """Return the bytes that an author signs, after the id of its swarm."""
+    return b"tmesh item 1" + slot.id + bytes([topic.form]) + topic.epoch.to_bytes(4) + body_hash
+
+
+def sign_item(signer: Signer, slot: Slot, topic: Topic, body: bytes = b"") -> Item:
+    """Sign a body as the signer's item in a topic."""
+    signature = signer.sign(build_signed_bytes(slot, topic, hash_body(body)))
+    return Item(topic, signer.author, body, signature)
+
+
+def prove_fraud(first: Item, second: Item) -> Item:
+    """Make the proof of two different openings of one author."""
+    body = hash_body(first.body) + hash_body(second.body) + second.signature
+    return Item(PROOFS, first.author, body, first.signature)
+
+
+def verify_item(keys: KeySet, slot: Slot, item: Item) -> None:
+    """Raise `InvalidInput` unless the author signed the item, or both openings of a proof."""
+    if item.topic == PROOFS:
+        first, second = item.body[:DIGEST_BYTES], item.body[DIGEST_BYTES:-SIGNATURE_BYTES]
+        if first == second:
+            raise InvalidInput("proof: its two openings are the same")
+        topic, signed = OPENINGS, {first: item.signature, second: item.body[-SIGNATURE_BYTES:]}
+    else:
+        topic, signed = item.topic, {hash_body(item.body): item.signature}
+    for body_hash, signature in signed.items():
+        if not keys.verify(item.author, build_signed_bytes(slot, topic, body_hash), signature):
+            raise InvalidInput(f"{topic.form.name.lower()}: agent {item.author} did not sign it")
+
+
+def pack_items(items: Iterable[Item]) -> list[Any]:
+    """Return items as CBOR fields. Authors of one topic and body share a batch."""
+    batches = defaultdict[tuple[Topic, bytes], dict[int, bytes]](dict)
+    for item in items:
+        batches[item.topic, item.body][item.author] = item.signature
+    return [
+        [
+            int(form),
+            epoch,
+            body,
+            packed(bitmap(signed)),
+            b"".join(signed[a] for a in sorted(signed)),
+        ]
+        for ((form, epoch), body), signed in batches.items()
+    ]
+
+
+def unpack_items(fields: object) -> tuple[Item, ...]:
+    """Invert `pack_items`, without checking signatures. Raises `InvalidInput`."""
+    items = list[Item]()
+    for batch in array("items", fields):
+        form, epoch, body, authors, signatures = array("batch", batch, 5)
+        topic, signers = Topic.read(form, epoch), unpacked("authors", authors)
+        octets("body", body, _BODY_BYTES.get(topic.form))
+        octets("signatures", signatures, SIGNATURE_BYTES * signers.bit_count())
+        signed = split(signers, signatures)
+        items += [Item(topic, author, body, signature) for author, signature in signed.items()]
+    return tuple(items)

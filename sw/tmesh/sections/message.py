@@ -1,0 +1,81 @@
+"""The one message of *sections*: the sender's inventory of a slot, and items for the receiver."""
+
+from collections.abc import Mapping
+from typing import NamedTuple
+
+import cbor2
+
+from tmesh.errors import InvalidInput
+from tmesh.finality.encoding import packed, unpacked
+from tmesh.ledger.encoding import NUMBERS, array, loaded, number, octets, shown
+from tmesh.sections.items import Item, Topic, pack_items, unpack_items
+from tmesh.sections.slot import Slot
+
+#: First in a message, and different from the start of any message of *rounds*.
+TAG = "s1"
+
+#: The most bytes of a message. A proposal holds a whole section.
+MAX_MESSAGE_BYTES = 1 << 26
+
+FINGERPRINT_BYTES = 16
+
+#: The rank of an agent with a final certificate, above the epoch of any lock.
+FINAL = NUMBERS
+
+
+class Gossip(NamedTuple):
+    """A message to one neighbour. Only items and certificates are signed; the rest are hints."""
+
+    slot: Slot
+    #: The authors whose items the sender holds, as a bitmask for each topic.
+    inventory: Mapping[Topic, int] = {}
+    #: The epoch of the sender's highest lock, 0 for none, or `FINAL`.
+    rank: int = 0
+    #: The authors whose items the receiver shall forward, now and later.
+    subscribed: int = 0
+    #: The authors that no neighbour forwards to the sender yet.
+    unrouted: int = 0
+    #: Whether the receiver shall send its lock or certificate.
+    asks: bool = False
+    items: tuple[Item, ...] = ()
+    #: An encoded lock or certificate, or nothing.
+    certificate: bytes = b""
+    #: A hash of the sender's openings, or nothing.
+    fingerprint: bytes = b""
+    #: A message of `tmesh.ledger.reconcile` about the openings, or nothing.
+    ranges: bytes = b""
+
+    def encode(self) -> bytes:
+        """Return its bytes, a CBOR array."""
+        inventory = [[int(form), e, packed(mask)] for (form, e), mask in self.inventory.items()]
+        requests = [packed(self.subscribed), packed(self.unrouted), int(self.asks)]
+        payload = [pack_items(self.items), self.certificate, self.fingerprint, self.ranges]
+        head = [TAG, self.slot.resource, self.slot.number]
+        return cbor2.dumps([*head, inventory, self.rank, *requests, *payload])
+
+    @classmethod
+    def decode(cls, data: bytes, agents: int) -> "Gossip":
+        """Read a message in a swarm of this size. Raises `InvalidInput` for other bytes."""
+        fields = array("message", loaded(data, MAX_MESSAGE_BYTES), 12)
+        tag, resource, slot_number, topics, rank, subscribed, unrouted, asks = fields[:8]
+        items, certificate, fingerprint, ranges = fields[8:]
+        if tag != TAG:
+            raise InvalidInput(f"message: it is of {shown(tag)}, not of {TAG!r}")
+        # Each author can have an entry and an offer in a topic alone; eleven topics are shared.
+        number("topics", len(array("inventory", topics)), below=2 * agents + 12)
+        everyone, inventory = (1 << agents) - 1, {}
+        for entry in topics:
+            form, epoch, authors = array("inventory", entry, 3)
+            inventory[Topic.read(form, epoch)] = unpacked("authors", authors) & everyone
+        return cls(
+            Slot(octets("resource", resource), slot_number),
+            inventory,
+            number("rank", rank, below=FINAL + 1),
+            unpacked("subscribed", subscribed) & everyone,
+            unpacked("unrouted", unrouted) & everyone,
+            bool(number("asks", asks, below=2)),
+            unpack_items(items),
+            octets("certificate", certificate),
+            octets("fingerprint", fingerprint, most=FINGERPRINT_BYTES),
+            octets("ranges", ranges),
+        )

@@ -1,0 +1,87 @@
+"""Offers bound the slots that one member can make the others hold, without a deadlock.
+
+A fixed quota alone would fill up with slots that wait for witnesses. So a member rotates its
+waiting slots, and signs numbered offers that displace its older ones.
+"""
+
+import itertools
+from collections import defaultdict
+
+from tmesh.sections.slot import Slot
+
+#: Slots that a member offers at a time.
+OFFERED_SLOTS = 32
+
+#: Slots that an agent holds for one member. The member may see a slot end before the agent does.
+QUOTA = 2 * OFFERED_SLOTS
+
+
+class Quotas:
+    """The slots that an agent holds for other members, each with the number of its offer."""
+
+    def __init__(self) -> None:
+        self._numbers = defaultdict[int, dict[Slot, int]](dict)
+        self._members: dict[Slot, set[int]] = {}
+
+    def __contains__(self, slot: Slot) -> bool:
+        return bool(self._members.get(slot))
+
+    def charge(self, member: int, slot: Slot, number: int) -> Slot | None:
+        """Count a member's offer; an opening is an offer with number 0.
+
+        Returns the slot that lost its place in a full quota, which may be this one.
+        """
+        numbers = self._numbers[member]
+        numbers[slot] = max(number, numbers.get(slot, 0))
+        self._members.setdefault(slot, set()).add(member)
+        if len(numbers) <= QUOTA:
+            return None
+        displaced = min(reversed(numbers), key=numbers.__getitem__)
+        del numbers[displaced]
+        self._members[displaced].remove(member)
+        return displaced
+
+    def release(self, slot: Slot) -> None:
+        """Free the places of a slot that is final or dropped."""
+        for member in self._members.pop(slot, ()):
+            del self._numbers[member][slot]
+
+
+class OfferQueue:
+    """The slots that the agent itself wants decided: some offered, and the others in line."""
+
+    def __init__(self) -> None:
+        #: The offered slots, each with the rotations that it has seen.
+        self.offered: dict[Slot, int] = {}
+        self._line: dict[Slot, None] = {}
+        #: Slots that were rotated out. They may still fill the agent's quota at the others.
+        self.withdrawn: set[Slot] = set()
+
+    def add(self, slot: Slot) -> None:
+        """Put a slot in line, unless it is in line or offered."""
+        if slot not in self.offered:
+            self._line[slot] = None
+
+    def remove(self, slot: Slot) -> None:
+        """Forget a slot."""
+        self.offered.pop(slot, None)
+        self._line.pop(slot, None)
+        self.withdrawn.discard(slot)
+
+    def offer_next(self) -> Slot | None:
+        """Offer the first slot in line and return it, or None without room or slots."""
+        if not self._line or len(self.offered) >= OFFERED_SLOTS:
+            return None
+        slot = next(iter(self._line))
+        del self._line[slot]
+        self.offered[slot] = 0
+        return slot
+
+    def rotate(self) -> list[Slot]:
+        """Make room for the line. Return the withdrawn slots, which have each had a whole turn."""
+        aged = (slot for slot, rotations in self.offered.items() if rotations)
+        leaving = list(itertools.islice(aged, len(self._line)))
+        self.offered = {slot: n + 1 for slot, n in self.offered.items() if slot not in leaving}
+        self._line |= dict.fromkeys(leaving)
+        self.withdrawn.update(leaving)
+        return leaving

@@ -1,0 +1,69 @@
+"""The verified items that an agent holds in one slot."""
+
+from tmesh.finality.encoding import bits
+from tmesh.sections.items import OPENINGS, PROOFS, Form, Item, Topic
+
+#: Forms in which an author's item replaces its items of earlier epochs.
+LATEST_ONLY = (Form.ENTER, Form.OFFER)
+
+#: Other votes and proposals are kept this many epochs around the agent's own. Older ones matter
+#: only as a whole lock, and later ones come again. So an author has at most a dozen items.
+NEAR_EPOCHS = 1
+
+
+class Pool:
+    """Items by topic and author. `authors` has the bitmask of each topic that is not empty."""
+
+    def __init__(self) -> None:
+        self.authors: dict[Topic, int] = {}
+        self._items: dict[tuple[Topic, int], Item] = {}
+        self._epoch = 1
+
+    def get(self, topic: Topic, author: int) -> Item | None:
+        """Return an author's item in a topic, or None."""
+        return self._items.get((topic, author))
+
+    def select(self, topic: Topic, authors: int = -1) -> list[Item]:
+        """Return the items of a topic by a bitmask of authors, ascending."""
+        return [self._items[topic, author] for author in bits(self.authors.get(topic, 0) & authors)]
+
+    def find_lacking(self, topic: Topic) -> int:
+        """Return the bitmask of the authors whose item in a topic the pool would keep."""
+        held = self.authors.get(topic, 0)
+        if topic.form in LATEST_ONLY:
+            for other, authors in self.authors.items():
+                if other.form == topic.form and other.epoch > topic.epoch:
+                    held |= authors
+        elif topic == OPENINGS:
+            held |= self.authors.get(PROOFS, 0)
+        elif self._is_far(topic):
+            return 0
+        return ~held
+
+    def add(self, item: Item) -> None:
+        """Keep an item, and drop the items that it replaces."""
+        topic, author_bit = item.topic, 1 << item.author
+        if topic == PROOFS:
+            self._remove(OPENINGS, author_bit)
+        elif topic.form in LATEST_ONLY:
+            for earlier in [other for other in self.authors if other.form == topic.form]:
+                self._remove(earlier, author_bit)
+        self._items[topic, item.author] = item
+        self.authors[topic] = self.authors.get(topic, 0) | author_bit
+
+    def enter_epoch(self, epoch: int) -> None:
+        """Drop the votes and proposals that are far from the agent's new epoch."""
+        self._epoch = epoch
+        for topic in [topic for topic in self.authors if self._is_far(topic)]:
+            self._remove(topic, -1)
+
+    def _is_far(self, topic: Topic) -> bool:
+        timed = topic.form in (Form.ATTEST, Form.COMMIT, Form.PROPOSAL)
+        return timed and abs(topic.epoch - self._epoch) > NEAR_EPOCHS
+
+    def _remove(self, topic: Topic, authors: int) -> None:
+        held = self.authors.pop(topic, 0)
+        for author in bits(held & authors):
+            del self._items[topic, author]
+        if held & ~authors:
+            self.authors[topic] = held & ~authors

@@ -1,0 +1,52 @@
+"""Proposals, which reunite the agents after epoch 1: the order of proposers, and the encoding."""
+
+import functools
+import hashlib
+from collections.abc import Sequence
+
+import cbor2
+
+from tmesh.errors import InvalidInput
+from tmesh.finality.encoding import bits
+from tmesh.ledger.encoding import loaded
+from tmesh.sections.certificate import SlotCertificate
+from tmesh.sections.items import OPENINGS, PROOFS, Item, pack_items, unpack_items
+from tmesh.sections.message import MAX_MESSAGE_BYTES
+from tmesh.sections.slot import Slot
+
+#: A lock, or the items of a section.
+Proposal = SlotCertificate | Sequence[Item]
+
+
+def find_proposer(slot: Slot, members: int, epoch: int) -> int | None:
+    """Return the proposer of an epoch among a bitmask of members. Epoch 1 has none."""
+    order = _draw_order(slot.id, members)
+    return order[(epoch - 2) % len(order)] if epoch > 1 else None
+
+
+@functools.lru_cache(maxsize=256)
+def _draw_order(slot_id: bytes, members: int) -> list[int]:
+    return sorted(bits(members), key=lambda a: hashlib.sha256(slot_id + a.to_bytes(4)).digest())
+
+
+def encode_proposal(proposal: Proposal) -> bytes:
+    """Return the body of a proposal's item."""
+    if isinstance(proposal, SlotCertificate):
+        return cbor2.dumps(proposal.encoded)
+    return cbor2.dumps(pack_items(proposal))
+
+
+def decode_proposal(body: bytes) -> Proposal:
+    """Invert `encode_proposal`, without checking signatures. Raises `InvalidInput`."""
+    fields = loaded(body, MAX_MESSAGE_BYTES)
+    proposal: Proposal
+    if isinstance(fields, bytes):
+        proposal = SlotCertificate.decode(fields)
+    else:
+        proposal = unpack_items(fields)
+        authors = {item.author for item in proposal if item.topic in (OPENINGS, PROOFS)}
+        if len(authors) < len(proposal):
+            raise InvalidInput("proposal: a section has one opening or proof for each author")
+    if encode_proposal(proposal) != body:  # honest agents would relay any padding
+        raise InvalidInput("proposal: the encoding is not canonical")
+    return proposal

@@ -1,0 +1,56 @@
+"""Entries of the journal of a `SectionAgent`."""
+
+import enum
+from typing import NamedTuple
+
+import cbor2
+
+from tmesh.errors import InvalidInput
+from tmesh.finality.encoding import BYTES
+from tmesh.ledger.encoding import array, loaded, octets
+from tmesh.sections.items import DIGEST_BYTES, Item, pack_items, unpack_items
+from tmesh.sections.slot import Slot
+
+
+class Content(enum.IntEnum):
+    """The content of an entry. The numbers leave room for the records of *rounds*."""
+
+    BELIEF = 16  # a report, to sign once another agent opens the slot
+    CALL = 17  # a report, to sign once the agent has room to offer the slot
+    ITEM = 18  # an item that the agent signed
+    VALUE = 19  # a value that it attests
+    LOCK = 20  # a lock that it commits to
+    CERTIFICATE = 21
+
+
+class JournalEntry(NamedTuple):
+    """One record of a journal. Like those of *rounds*, it begins with its type and an id."""
+
+    content: Content
+    slot: Slot
+    body: bytes
+
+    @classmethod
+    def of_item(cls, slot: Slot, item: Item) -> "JournalEntry":
+        """Make the entry of an item that the agent signed."""
+        return cls(Content.ITEM, slot, cbor2.dumps(pack_items([item])))
+
+    def read_items(self) -> tuple[Item, ...]:
+        """Return the entry's item, or nothing if it has another content."""
+        return unpack_items(loaded(self.body, BYTES)) if self.content == Content.ITEM else ()
+
+    def encode(self) -> bytes:
+        """Return its bytes."""
+        fields = cbor2.dumps([self.slot.resource, self.slot.number, self.body])
+        return bytes([self.content]) + self.slot.id + fields
+
+    @classmethod
+    def decode(cls, data: bytes) -> "JournalEntry":
+        """Invert `encode`. Raises `InvalidInput` for other bytes."""
+        if not octets("record", data) or data[0] not in tuple(Content):
+            raise InvalidInput("record: it is not of a journal of sections")
+        resource, number, body = array("record", loaded(data[1 + DIGEST_BYTES :], BYTES), 3)
+        entry = cls(Content(data[0]), Slot(resource, number), octets("record", body))
+        if entry.encode() != data:
+            raise InvalidInput("record: its id or encoding is damaged")
+        return entry

@@ -1,0 +1,250 @@
+"""Relaying the items of one slot, so that each crosses about one link into each agent.
+
+Flooding sends every item over every link. Here an agent subscribes to an author at the first
+neighbour that lists an item of it. The openings thus grow a tree for each author, and its votes
+follow that tree without a request. An item that a neighbour lists, but that is still missing after
+a beat, is ordered from one more neighbour. This repairs losses and gets round silent relays.
+"""
+
+import dataclasses
+import functools
+import operator
+from collections.abc import Mapping, Sequence
+
+from tmesh.finality.encoding import bits
+from tmesh.ledger.reconcile import Reconciler
+from tmesh.seam import Send
+from tmesh.sections.ballot import Ballot
+from tmesh.sections.items import OPENINGS, Item, Topic, hash_body
+from tmesh.sections.message import FINAL, FINGERPRINT_BYTES, Gossip
+from tmesh.sections.scope import SlotScope
+
+#: Items of others wait this share of a beat, so that several share a message.
+BATCHING = 1 / 8
+
+#: Without news, each pause between beats grows by this factor, up to `LONGEST_PAUSE` beats.
+BACKOFF, LONGEST_PAUSE = 1.5, 32
+
+#: A message takes no further item once its bodies have this many bytes.
+FULL_MESSAGE_BYTES = 1 << 16
+
+Inventory = dict[Topic, int]
+
+
+@dataclasses.dataclass
+class _Peer:
+    """The exchange with one neighbour."""
+
+    #: Its last message, without the payload.
+    last: Gossip
+    #: The authors that this agent subscribed to there.
+    subscribed: int = 0
+    #: The items that it listed or was sent.
+    holds: Inventory = dataclasses.field(default_factory=dict)
+    #: The items sent to it in this beat and in the one before. Older unlisted ones were lost.
+    in_flight: tuple[Inventory, Inventory] = dataclasses.field(default_factory=lambda: ({}, {}))
+    #: The authors that this agent has listed to it.
+    announced: int = 0
+    #: Whether it gets a message even without items, and whether it got one in this beat.
+    due: bool = True
+    served: bool = False
+    #: How often it was asked for its lock or its openings.
+    draws: int = 0
+
+
+class Relay:
+    """Exchanges the items of a slot's pool, and its best lock, with the neighbours."""
+
+    def __init__(self, scope: SlotScope, ballot: Ballot) -> None:
+        self._scope, self._pool, self._ballot = scope, scope.pool, ballot
+        others = scope.deciders.members & ~(1 << scope.me)
+        near = scope.agent.neighbours & others
+        self._peers = {agent: _Peer(Gossip(scope.slot)) for agent in bits(near)}
+        self._unrouted = others & ~near  # each agent sends its own items unasked
+        self._missing: Inventory = {}
+        self._behind_at: int | None = None
+        self._has_asked = self._is_batching = False
+        self._pause, self._beat_timer = 1.0, -1
+        self._has_news = True
+
+    @property
+    def _rank(self) -> int:
+        best = self._ballot.best
+        return 0 if best is None else FINAL if best.final else best.epoch
+
+    def hear(self, source: int, gossip: Gossip) -> None:
+        """Note a neighbour's inventory and requests. Raises `InvalidInput` for bad ranges."""
+        peer = self._peers.get(source) or self._peers.setdefault(source, _Peer(Gossip(gossip.slot)))
+        self._has_news |= (gossip.inventory, gossip.rank) != (peer.last.inventory, peer.last.rank)
+        peer.last = gossip._replace(items=(), certificate=b"", ranges=b"")
+        peer.holds = dict(gossip.inventory)
+        for sent in peer.in_flight:
+            _merge(peer.holds, sent)
+        self._subscribe(peer, self._unrouted & _unite(gossip.inventory))
+        if gossip.asks and self._ballot.best is not None and gossip.rank < self._rank:
+            self._send(source, certificate=self._ballot.best.encoded)
+        if gossip.rank == FINAL > self._rank and not self._has_asked:
+            self._has_asked = True
+            self._send(source, asks=True)
+        if gossip.ranges:
+            openings = self._index_openings()
+            ranges, lacking, _ = Reconciler(openings).answer(gossip.ranges)
+            if ranges or lacking:
+                self._send(source, [openings[key] for key in sorted(lacking)], ranges=ranges or b"")
+
+    def spread(self) -> None:
+        """Send the agent's new items at once, and anything else after a short wait."""
+        if self._scope.has_signed:
+            self._flush()
+        elif not self._is_batching and self._has_work():
+            self._is_batching = True
+            self._scope.call_later(BATCHING * self._scope.agent.rules.beat, self._end_batch)
+        if self._beat_timer < 0 or (self._has_news and self._pause > 1):
+            self._schedule_beat(1.0)
+
+    def finish(self) -> None:
+        """Send the last items, and tell every neighbour that the slot is final."""
+        for peer in self._peers.values():
+            peer.due = True
+        self._flush()
+
+    def _has_work(self) -> bool:
+        authors = _unite(self._pool.authors)
+        return any(
+            self._is_due(peer, authors) or self._find_owed(peer) for peer in self._peers.values()
+        )
+
+    def _is_due(self, peer: _Peer, authors: int) -> bool:
+        news = authors & peer.last.unrouted & ~peer.announced
+        return peer.last.rank != FINAL and (peer.due or bool(news))
+
+    def _find_owed(self, peer: _Peer) -> Inventory:
+        """Return the items that a neighbour lacks, of this agent and of its subscriptions."""
+        wanted = 0 if peer.last.rank == FINAL else peer.last.subscribed | 1 << self._scope.me
+        return {
+            topic: owed
+            for topic, authors in self._pool.authors.items()
+            if (owed := authors & wanted & ~peer.holds.get(topic, 0))
+        }
+
+    def _end_batch(self) -> None:
+        self._is_batching = False
+        self._flush()
+
+    def _flush(self, fingerprint: bytes = b"") -> None:
+        self._scope.has_signed = False
+        authors = _unite(self._pool.authors)
+        for agent, peer in self._peers.items():
+            owed, items, size = self._find_owed(peer), list[Item](), 0
+            for topic, mask in owed.items():
+                for item in self._pool.select(topic, mask):
+                    if size >= FULL_MESSAGE_BYTES:
+                        self._send(agent, items)
+                        items, size = [], 0
+                    items.append(item)
+                    size += len(item.body)
+            if items or self._is_due(peer, authors):
+                self._send(agent, items, fingerprint=fingerprint)
+                peer.announced = authors
+                _merge(peer.holds, owed)
+                _merge(peer.in_flight[0], owed)
+                self._has_news |= bool(items)
+
+    def _send(
+        self,
+        agent: int,
+        items: Sequence[Item] = (),
+        *,
+        asks: bool = False,
+        certificate: bytes = b"",
+        fingerprint: bytes = b"",
+        ranges: bytes = b"",
+    ) -> None:
+        peer = self._peers[agent]
+        peer.due, peer.served = False, True
+        state = self._pool.authors, self._rank, peer.subscribed, self._unrouted
+        gossip = Gossip(
+            self._scope.slot, *state, asks, tuple(items), certificate, fingerprint, ranges
+        )
+        self._scope.agent.effects.append(Send(agent, gossip.encode()))
+
+    def _subscribe(self, peer: _Peer, authors: int) -> None:
+        peer.subscribed |= authors
+        peer.due |= bool(authors)
+        self._unrouted &= ~authors
+
+    def _schedule_beat(self, pause: float) -> None:
+        scope, self._pause = self._scope, pause
+        scope.timers.pop(self._beat_timer, None)
+        self._beat_timer = scope.call_later(pause * scope.agent.rules.beat, self._beat)
+
+    def _beat(self) -> None:
+        """Repair losses, and send the inventory to the neighbours that got nothing lately."""
+        for peer in self._peers.values():
+            peer.in_flight = {}, peer.in_flight[0]
+            peer.due |= not peer.served
+        self._reorder_overdue()
+        self._ask_for_lock()
+        self._flush(self._compare_openings())
+        for peer in self._peers.values():
+            peer.served = False
+        self._schedule_beat(1.0 if self._has_news else min(BACKOFF * self._pause, LONGEST_PAUSE))
+        self._has_news = False
+
+    def _reorder_overdue(self) -> None:
+        """Order each item that was already missing at the last beat from one more neighbour."""
+        overdue, self._missing = self._missing, {}
+        unordered = dict(overdue)
+        for peer in self._peers.values():
+            for topic, listed in peer.last.inventory.items():
+                if lacking := listed & self._pool.find_lacking(topic):
+                    self._missing[topic] = self._missing.get(topic, 0) | lacking
+                    peer.due |= bool(lacking & overdue.get(topic, 0) & peer.subscribed)
+                    if order := lacking & unordered.get(topic, 0) & ~peer.subscribed:
+                        self._subscribe(peer, order)
+                        unordered[topic] &= ~order
+
+    def _ask_for_lock(self) -> None:
+        """Ask a neighbour with a higher rank, unless single votes are still raising this one."""
+        rank = self._rank
+        ahead = [agent for agent, peer in self._peers.items() if peer.last.rank > rank]
+        self._has_asked = bool(ahead) and self._behind_at == rank
+        self._behind_at = rank if ahead else None
+        if self._has_asked:
+            self._send(self._draw_peer(ahead), asks=True)
+
+    def _compare_openings(self) -> bytes:
+        """Reconcile with a neighbour that has other openings of the same authors.
+
+        Bitmasks cannot show a double opening. Returns this agent's fingerprint, which can.
+        """
+        openings = self._index_openings()
+        fingerprint = hash_body(b"".join(openings))[:FINGERPRINT_BYTES]
+        differing = [
+            agent
+            for agent, peer in self._peers.items()
+            if peer.last.fingerprint not in (b"", fingerprint)
+            and peer.last.inventory.get(OPENINGS) == self._pool.authors.get(OPENINGS)
+        ]
+        if differing:
+            self._send(self._draw_peer(differing), ranges=Reconciler(openings).open())
+        return fingerprint
+
+    def _draw_peer(self, agents: Sequence[int]) -> int:
+        """Return the neighbour that was drawn least often, so that no liar gets every turn."""
+        agent = min(agents, key=lambda agent: self._peers[agent].draws)
+        self._peers[agent].draws += 1
+        return agent
+
+    def _index_openings(self) -> dict[bytes, Item]:
+        openings = self._pool.select(OPENINGS)
+        return {hash_body(item.author.to_bytes(4) + item.body): item for item in openings}
+
+
+def _unite(inventory: Mapping[Topic, int]) -> int:
+    return functools.reduce(operator.or_, inventory.values(), 0)
+
+
+def _merge(inventory: Inventory, more: Inventory) -> None:
+    for topic, authors in more.items():
+        inventory[topic] = inventory.get(topic, 0) | authors

@@ -1,0 +1,81 @@
+"""The state that the parts of an agent share: across its slots, and within one."""
+
+import dataclasses
+import itertools
+from collections.abc import Callable, Iterator
+
+from tmesh.errors import InvalidInput
+from tmesh.fusion import check_report
+from tmesh.genesis import Genesis, SectionRules
+from tmesh.ledger import Signer
+from tmesh.seam import Persist, SetTimer
+from tmesh.sections.effects import SectionEffect
+from tmesh.sections.items import OPENINGS, Item, Topic, sign_item, verify_item
+from tmesh.sections.pool import Pool
+from tmesh.sections.records import JournalEntry
+from tmesh.sections.slot import Slot
+
+
+@dataclasses.dataclass
+class AgentScope:
+    """The state that all slots of an agent share."""
+
+    genesis: Genesis
+    rules: SectionRules
+    signer: Signer
+    #: The bitmask of the agents in range.
+    neighbours: int
+    #: The bitmask of the members that missed a slot and were not heard since.
+    absent: int = 0
+    #: The effects of the present call.
+    effects: list[SectionEffect] = dataclasses.field(default_factory=list)
+    #: The entries of open slots, by slot id. A dropped slot resumes from them.
+    journal: dict[bytes, list[JournalEntry]] = dataclasses.field(default_factory=dict)
+    timer_numbers: Iterator[int] = dataclasses.field(default_factory=itertools.count)
+
+    def persist(self, entry: JournalEntry) -> None:
+        """Have the host write an entry before all later effects."""
+        self.journal.setdefault(entry.slot.id, []).append(entry)
+        self.effects.append(Persist(entry.encode()))
+
+
+class SlotScope:
+    """The state that section, ballot and relay of one slot share."""
+
+    def __init__(self, agent: AgentScope, slot: Slot) -> None:
+        self.agent, self.slot, self.me = agent, slot, agent.signer.author
+        self.deciders = agent.genesis.find_deciders(slot.resource)
+        self.pool = Pool()
+        #: The callbacks of running timers, by number. Removing a callback cancels its timer.
+        self.timers: dict[int, Callable[[], None]] = {}
+        #: Whether the agent signed an item since it last sent anything.
+        self.has_signed = False
+
+    def call_later(self, seconds: float, callback: Callable[[], None]) -> int:
+        """Start a timer, and return its number."""
+        number = next(self.agent.timer_numbers)
+        self.timers[number] = callback
+        self.agent.effects.append(SetTimer(seconds, (self.slot.id, number)))
+        return number
+
+    def sign_item(self, topic: Topic, body: bytes = b"", *, durable: bool = True) -> Item:
+        """Sign an item and pool it. A durable item is on disk before it is sent."""
+        item = sign_item(self.agent.signer, self.slot, topic, body)
+        if durable:
+            self.agent.persist(JournalEntry.of_item(self.slot, item))
+        self.pool.add(item)
+        self.has_signed = True
+        return item
+
+    def lacks_item(self, item: Item) -> bool:
+        """Return whether the pool has a free place for an item."""
+        return bool(self.pool.find_lacking(item.topic) >> item.author & 1)
+
+    def check_item(self, item: Item) -> None:
+        """Raise `InvalidInput` unless a decider signed the item, and an opening is well formed."""
+        keys = self.agent.genesis.keys
+        if not self.deciders.members >> item.author & 1:
+            raise InvalidInput(f"item: agent {item.author} does not decide this slot")
+        verify_item(keys, self.slot, item)
+        if item.topic == OPENINGS:
+            check_report(item.body, item.author, len(keys))

@@ -1,0 +1,99 @@
+"""An agent's section of one slot: gluing openings, the window, and closing."""
+
+import hashlib
+from collections.abc import Iterable
+from functools import partial
+
+import cbor2
+
+from tmesh.sections.effects import Collapse, Excluded
+from tmesh.sections.items import OPENINGS, PROOFS, Item, prove_fraud
+from tmesh.sections.scope import SlotScope
+
+
+def build_collapse(scope: SlotScope, items: Iterable[Item]) -> Collapse:
+    """Describe the collapse of a section's items. Abstentions and proofs add no report."""
+    reports = {item.author: item.body for item in items if item.topic == OPENINGS and item.body}
+    digest = hashlib.sha256(cbor2.dumps(sorted(reports.items()))).digest()
+    agents = len(scope.agent.genesis.keys)
+    return Collapse(scope.slot.id + digest, reports, agents, scope.deciders.faults)
+
+
+class Section:
+    """The openings and proofs of one slot, at most one for each author."""
+
+    def __init__(self, scope: SlotScope) -> None:
+        self._scope, self._pool = scope, scope.pool
+        #: The bitmask of the authors with evidence or a proof.
+        self.witnesses = 0
+        #: The bitmask of the authors that the section covered when it closed; 0 before.
+        self.closed_with = 0
+        self.window_started = False
+        self._awaited = scope.deciders.members
+
+    @property
+    def covered(self) -> int:
+        """The bitmask of the authors with an opening or a proof."""
+        return self._pool.authors.get(OPENINGS, 0) | self._pool.authors.get(PROOFS, 0)
+
+    @property
+    def items(self) -> list[Item]:
+        """All openings and proofs."""
+        return self._pool.select(OPENINGS) + self._pool.select(PROOFS)
+
+    @property
+    def has_opened(self) -> bool:
+        """Whether the agent has signed its own opening."""
+        return bool(self.covered >> self._scope.me & 1)
+
+    @property
+    def has_enough_witnesses(self) -> bool:
+        """Whether the witnesses suffice to start the window. A small team needs at most n − f."""
+        needed, deciders = self._scope.agent.rules.witnesses, self._scope.deciders
+        return self.witnesses.bit_count() >= min(needed, deciders.size - deciders.faults)
+
+    def sign_opening(self, report: bytes) -> None:
+        """Sign the agent's opening, unless it has signed one. An empty report abstains."""
+        if not self.has_opened:
+            self._scope.sign_item(OPENINGS, report)
+            self.witnesses |= bool(report) << self._scope.me
+
+    def glue(self, item: Item) -> None:
+        """Add an opening or proof; a second opening makes a proof. Raises `InvalidInput`."""
+        first = self._pool.get(OPENINGS, item.author) if item.topic == OPENINGS else None
+        if self._pool.get(PROOFS, item.author) or (first and first.body == item.body):
+            return
+        self._scope.check_item(item)
+        entry = prove_fraud(first, item) if first else item
+        self._pool.add(entry)
+        self.witnesses |= bool(entry.body) << entry.author
+        self._scope.agent.absent &= ~(1 << entry.author)
+        if entry.topic == PROOFS:
+            self._scope.agent.effects.append(Excluded(self._scope.slot, entry))
+
+    def start_window(self) -> None:
+        """Start the timers that end the wait for the agent's own evidence, and for the others'."""
+        scope, rules = self._scope, self._scope.agent.rules
+        self.window_started = True
+        scope.call_later(rules.window, partial(self.sign_opening, b""))
+        # Another agent's window starts up to Δ later, and its opening takes Δ to arrive.
+        scope.call_later(rules.window + 2 * rules.delta, self._give_up_on_all)
+        if scope.agent.absent:
+            scope.call_later(2 * rules.delta, self._give_up_on_absent)
+
+    def try_closing(self) -> bool:
+        """Close if the section covers n − f authors and all awaited ones. Return whether it did."""
+        deciders, covered = self._scope.deciders, self.covered
+        if self.closed_with or self._awaited & ~covered:
+            return False
+        if covered.bit_count() < deciders.size - deciders.faults:
+            return False
+        self.closed_with = covered
+        self._scope.agent.absent |= deciders.members & ~covered & ~(1 << self._scope.me)
+        return True
+
+    def _give_up_on_absent(self) -> None:
+        self._awaited &= ~self._scope.agent.absent
+
+    def _give_up_on_all(self) -> None:
+        self._awaited = 0
