@@ -2,6 +2,7 @@
 
 import dataclasses
 import json
+from collections.abc import Mapping
 from typing import Any
 
 import numpy as np
@@ -27,6 +28,20 @@ class Suspect:
     proven_by: int
     first: float | None
     last: float | None
+
+    @classmethod
+    def list_all(
+        cls, kinds: Mapping[int, str], exposed: Mapping[tuple[int, int], float]
+    ) -> tuple["Suspect", ...]:
+        """Describe the Byzantine agents, from the time of each proof by (holder, author)."""
+        times: dict[int, list[float]] = {agent: [] for agent in kinds}
+        for (holder, author), seconds in exposed.items():
+            if author in kinds and holder not in kinds:
+                times[author].append(seconds)
+        return tuple(
+            cls(agent, kinds[agent], len(seen), min(seen, default=None), max(seen, default=None))
+            for agent, seen in times.items()
+        )
 
 
 @dataclasses.dataclass(frozen=True)

@@ -5,6 +5,7 @@ import gc
 import itertools
 import random
 from collections.abc import Callable, Collection, Iterator
+from typing import Any
 
 import numpy as np
 
@@ -21,15 +22,14 @@ from tmesh.genesis import Genesis
 from tmesh.network import Mesh, Network, Partition
 from tmesh.numeric import BoolArray, FloatArray, IntArray
 from tmesh.swarm import metrics
+from tmesh.swarm.event_loop import KILLING
 from tmesh.swarm.outcomes import links_of, preferred, rival
 from tmesh.swarm.result import Result, Snapshot, Suspect
 from tmesh.swarm.roster import Roster
 from tmesh.swarm.scenario import Scenario
+from tmesh.swarm.section_world import SectionWorld
 from tmesh.swarm.signatures import CountingKeys
 from tmesh.swarm.simulation import Simulation
-
-#: Kills happen in the first seconds.
-KILLING = 3.0
 
 #: New objects between two searches for cyclic garbage. Statements and votes live as long as their
 #: run, so with Python's 700 the searches take long and find little.
@@ -41,8 +41,11 @@ def run(
     device: Device | None = None,
     seed: int = 0,
     progress: Callable[[dict[str, float]], object] | None = None,
-) -> Result:
+) -> Any:
     """Run `scenario` on `device` (default: the scenario's own); deterministic in `seed`.
+
+    A scenario with a `question` runs *sections* and returns a `SectionResult`. Any other runs
+    *rounds* and returns a `Result`.
 
     The run ends when all honest agents hold a final certificate for each of their decisions, or
     after the scenario's seconds. `progress` is called with each new row of the result's `history`.
@@ -61,7 +64,8 @@ def run(
     if device.info.arithmetic == "float64":
         raise NotSupported(f"{device.info.device}: agents sign the bits of exact devices")
     with _few_collections():
-        return World(scenario, device, seed).run(progress)
+        world = World if scenario.question is None else SectionWorld
+        return world(scenario, device, seed).run(progress)
 
 
 @contextlib.contextmanager
@@ -297,7 +301,7 @@ class World:
             stated=np.array([int(np.argmax(one)) for one in stated]),
             margin=_margin(stated[0], self.genesis.rules.cap),
             byzantine=self.byzantine,
-            suspects=tuple(self._suspect(agent) for agent in self.kinds),
+            suspects=Suspect.list_all(self.kinds, self.simulation.exposed),
             wrongly_excluded=tuple(sorted(excluded.keys() - self.kinds)),
             proofs=tuple(one for _, one in sorted(excluded.items())),
             hypergraph=self._hypergraph(),
@@ -349,16 +353,6 @@ class World:
         there = self.roster.members[place].copy()
         there[list(excluded)] = False
         return np.asarray(belief[there].mean(axis=0))
-
-    def _suspect(self, agent: int) -> Suspect:
-        times = [
-            seconds
-            for (holder, author), seconds in self.simulation.exposed.items()
-            if author == agent and not self.byzantine[holder]
-        ]
-        kind_ = self.kinds[agent]
-        first, last = (min(times), max(times)) if times else (None, None)
-        return Suspect(agent, kind_, len(times), first, last)
 
 
 _NONE = -(1 << 30)

@@ -7,19 +7,21 @@ from typing import Annotated, Any, Self
 import numpy as np
 from pydantic import Field, SerializeAsAny, model_validator
 
-from tmesh import plugins
+from tmesh import checks, plugins
 from tmesh.adversaries import kind
+from tmesh.adversaries.colluders import find_colluder
 from tmesh.config import core_config
 from tmesh.devices import device_name
 from tmesh.errors import InvalidInput
 from tmesh.finality import quorum, tolerated
-from tmesh.genesis import SwarmRules
+from tmesh.genesis import SectionRules, SwarmRules
 from tmesh.network import PROFILES, Channel, Partition, Topology
 from tmesh.network.network import Agents
 from tmesh.numeric import BoolArray, FloatArray, IntArray
 from tmesh.settings import Settings, read_toml, within
 from tmesh.swarm import tables
 from tmesh.swarm.conflict_sets import MOST_DECISIONS, Subset
+from tmesh.swarm.question import Question
 
 #: A number of rounds, messages or kills.
 Count = Annotated[int, Field(ge=0, le=1 << 31)]
@@ -28,6 +30,12 @@ Share = Annotated[float, Field(ge=0, le=1, allow_inf_nan=False)]
 
 #: A beat takes this number of mean delays of the channel, unless the rules say otherwise.
 BEAT = 4
+
+#: Δ allows this many beats for each link across the mesh, and for one more, to repair losses.
+BEATS_PER_HOP = 2
+
+#: Names of the scenarios that come with the package.
+SHIPPED = ("default", "frames")
 
 #: Keys of earlier versions: the new place of each, or the reason why it is gone.
 MOVED = {
@@ -64,9 +72,12 @@ class Scenario(Settings):
     """Agents of the swarm."""
     faults: Annotated[int | None, Field(ge=0)] = None
     """Byzantine agents that the quorum tolerates; by default the largest number below a third."""
+    question: Question | None = None
+    """The measurement that the swarm fuses, by the protocol *sections*. A scenario without this
+    table chooses an outcome by *rounds*."""
     rules: Annotated[dict[str, Any], Field(strict=False)] = Field(default={})
-    """Rules of the swarm, without `f`, which the device sets. `beat` is four mean delays of the
-    channel by default."""
+    """Rules of the swarm's protocol, without `f`, which the device sets. `beat` is four mean delays
+    of the channel by default."""
     outcomes: Annotated[int, Field(ge=2, le=1024)] = 2
     """Outcomes of each decision."""
     decisions: Annotated[int, Field(ge=0, le=MOST_DECISIONS)] = 1
@@ -105,7 +116,7 @@ class Scenario(Settings):
     seconds: Annotated[float, Field(gt=0, le=1e9, allow_inf_nan=False)] = 600.0
     """Simulated time after which the run ends at the latest."""
     device: str = "verilator"
-    """Device that computes updates and audits."""
+    """Device that does the agents' arithmetic."""
     config: str = "default"
     """Configuration of its core."""
 
@@ -127,7 +138,10 @@ class Scenario(Settings):
         device_name(self.device)
         core_config(self.config)
         quorum(self.agents, self.declared)
-        self.swarm_rules(16)
+        if self.question is None:
+            self.swarm_rules(16)
+        else:
+            self._check_question(self.question)
         if "f" in self.rules:
             raise InvalidInput("rules: f: the device says how many fraction bits there are")
         if self.edges is not None and self.topology.speed:
@@ -139,6 +153,21 @@ class Scenario(Settings):
                 if not 0 <= agent < self.agents:
                     raise InvalidInput(f"partitions: there is no agent {agent}")
         return self
+
+    def _check_question(self, question: Question) -> None:
+        if self.section_rules(16, diameter=1).teams:
+            raise InvalidInput("rules: teams: all agents of a scenario decide its question")
+        if self.subsets or self.decisions != 1 or self.successive:
+            raise InvalidInput(
+                "question: decisions, successive and subsets belong to scenarios without it; "
+                "[question.then] adds a decision"
+            )
+        if self.evidence is not None and all(q.kind != "choice" or q.file for q in question.chain):
+            raise InvalidInput("evidence: it would not be read; name it as `file` in [question]")
+
+    def find_adversary(self, name: str) -> type:
+        """Return the class of a kind of Byzantine agent, in this scenario's protocol."""
+        return kind(name) if self.question is None else find_colluder(name)
 
     def _check_subsets(self) -> None:
         if not (self.decisions or self.subsets):
@@ -160,7 +189,7 @@ class Scenario(Settings):
     def _check_byzantine(self) -> None:
         named = list[int]()
         for name, some in self.byzantine.items():
-            kind(name)
+            self.find_adversary(name)
             named += some if isinstance(some, tuple) else ()
         for agent in named:
             if not agent < self.agents:
@@ -190,6 +219,17 @@ class Scenario(Settings):
         except InvalidInput as error:
             raise InvalidInput(f"rules: {error}") from None
 
+    def section_rules(self, f: int, diameter: int) -> SectionRules:
+        """The rules of *sections*, for a core with `f` fraction bits and a mesh this wide."""
+        try:
+            given = {"beat": BEAT * self.channel.mean, **self.rules, "f": f}
+            delta = BEATS_PER_HOP * (diameter + 1) * SectionRules.model_validate(given).beat
+            rules = SectionRules.model_validate({"delta": delta, **given})
+            rules.check_members(self.agents)
+        except InvalidInput as error:
+            raise InvalidInput(f"rules: {error}") from None
+        return rules
+
     def varied(self, **changes: Any) -> Self:
         """The scenario with other values of some keys, checked again."""
         fields = {name: getattr(self, name) for name in type(self).model_fields}
@@ -217,6 +257,11 @@ class Scenario(Settings):
         for key in ("evidence", "edges"):
             if isinstance(values.get(key), str):
                 values[key] = str(source.parent / values[key])
+        question = values.get("question")
+        while isinstance(question, dict):
+            if isinstance(question.get("file"), str):
+                question["file"] = str(source.parent / question["file"])
+            question = question.get("then")
         byzantine = values.get("byzantine")
         if isinstance(byzantine, dict):
             values["byzantine"] = {
@@ -230,8 +275,20 @@ class Scenario(Settings):
 
     @classmethod
     def default(cls) -> Self:
-        """The shipped scenario."""
-        return cls.load(str(files("tmesh.scenarios") / "default.toml"))
+        """The shipped scenario of *rounds*."""
+        return cls.shipped("default")
+
+    @classmethod
+    def shipped(cls, name: str) -> Self:
+        """Load a scenario that comes with the package: `default` or `frames`."""
+        known = checks.choice("scenario", name, SHIPPED)
+        return cls.load(str(files("tmesh.scenarios") / f"{known}.toml"))
+
+    @classmethod
+    def find(cls, path: Path) -> Self:
+        """Load a file, or the shipped scenario of this name if no such file exists."""
+        is_shipped = str(path) in SHIPPED and not path.is_file()
+        return cls.shipped(str(path)) if is_shipped else cls.load(path)
 
     def beliefs(
         self, rng: np.random.Generator, byzantine: BoolArray, members: BoolArray

@@ -1,0 +1,254 @@
+"""Byzantine agents of *sections*. Each runs an honest agent inside, and alters what it sends."""
+
+import contextlib
+import dataclasses
+import random
+from collections import defaultdict
+from collections.abc import Iterable, Mapping
+from typing import ClassVar
+
+from tmesh import plugins
+from tmesh.adversaries.false_links import LINK_LIES
+from tmesh.errors import InvalidInput
+from tmesh.finality.encoding import bitmap, bits
+from tmesh.fusion import Evidence, Value, encode_evidence
+from tmesh.genesis import Genesis
+from tmesh.ledger import Signer
+from tmesh.seam import Send, SetTimer, Timer
+from tmesh.sections import SectionAgent, SectionEffect, Slot, SlotCertificate
+from tmesh.sections.items import DIGEST_BYTES, OPENINGS, Form, Item, Topic, sign_item
+from tmesh.sections.message import Gossip
+from tmesh.sections.proposal import encode_proposal
+
+
+@dataclasses.dataclass
+class Collusion:
+    """The knowledge that the Byzantine agents of a run share."""
+
+    #: The keys of all of them, for the swarm's genesis.
+    signers: Mapping[int, Signer]
+    rng: random.Random
+    #: The values that any of them computed, by digest.
+    values: dict[bytes, Value] = dataclasses.field(default_factory=dict)
+
+
+class Colluder(SectionAgent):
+    """The base of Byzantine agents, which keeps all rules. A kind overrides `tamper` or `forge`."""
+
+    #: Whether it opens with false evidence.
+    lies: ClassVar[bool] = False
+    #: Its joint lie about the links of frames: a key of `tmesh.adversaries.false_links.LINK_LIES`.
+    link_lie: ClassVar[str] = ""
+
+    def __init__(self, genesis: Genesis, me: int, collusion: Collusion) -> None:
+        super().__init__(genesis, collusion.signers[me])
+        self.collusion = collusion
+        self.false_reports: dict[Slot, bytes] = {}
+
+    def open_with_lie(
+        self, slot: Slot, true: Evidence | None, false: Evidence | None
+    ) -> list[SectionEffect]:
+        """Open a slot, knowing the measured evidence and the colluders' false one."""
+        self.false_reports[slot] = encode_evidence(false, self.me)
+        return self.open(slot, false if self.lies else true)
+
+    def tamper(self, to: int, gossip: Gossip) -> Iterable[bytes]:
+        """Return the messages that a neighbour gets instead of an honest one."""
+        items, signer = list[Item](), self.collusion.signers[self.me]
+        for item in gossip.items:
+            body = self.forge(to, gossip.slot, item) if item.author == self.me else item.body
+            if body == item.body:
+                items.append(item)
+            elif body is not None:
+                items.append(sign_item(signer, gossip.slot, item.topic, body))
+        return [gossip._replace(items=tuple(items)).encode()]
+
+    def forge(self, to: int, slot: Slot, item: Item) -> bytes | None:
+        """Return the body that a neighbour gets in one of its own items, or None for no item."""
+        return item.body
+
+    def _take_effects(self) -> list[SectionEffect]:
+        effects = list[SectionEffect]()
+        for effect in super()._take_effects():
+            if isinstance(effect, Send):
+                gossip = Gossip.decode(effect.message, len(self.genesis.keys))
+                effects += [Send(effect.to, data) for data in self.tamper(effect.to, gossip)]
+            else:
+                effects.append(effect)
+        return effects
+
+
+class FalseWitness(Colluder):
+    """States false evidence, and keeps all rules."""
+
+    lies = True
+
+
+class MuteColluder(Colluder):
+    """Does nothing."""
+
+    def open(self, slot: Slot, evidence: Evidence | None) -> list[SectionEffect]:
+        return []
+
+    def receive(self, message: bytes, source: int) -> list[SectionEffect]:
+        return []
+
+
+class BlackHole(Colluder):
+    """Lists every opening to attract subscriptions, and forwards nothing of others."""
+
+    def tamper(self, to: int, gossip: Gossip) -> Iterable[bytes]:
+        inventory = {**gossip.inventory, OPENINGS: (1 << len(self.genesis.keys)) - 1}
+        own = tuple(item for item in gossip.items if item.author == self.me)
+        return [gossip._replace(inventory=inventory, items=own, certificate=b"").encode()]
+
+
+class BitFlipper(Colluder):
+    """Flips one bit in each message."""
+
+    def tamper(self, to: int, gossip: Gossip) -> Iterable[bytes]:
+        data, rng = bytearray(gossip.encode()), self.collusion.rng
+        data[rng.randrange(len(data))] ^= 1 << rng.randrange(8)
+        return [bytes(data)]
+
+
+class Naysayer(Colluder):
+    """States true evidence, and then votes for a value that does not exist."""
+
+    def forge(self, to: int, slot: Slot, item: Item) -> bytes | None:
+        return bytes(DIGEST_BYTES) if item.topic.form in (Form.ATTEST, Form.COMMIT) else item.body
+
+
+class DoubleOpener(Naysayer):
+    """Sends even agents true openings and votes, and odd agents false ones."""
+
+    def forge(self, to: int, slot: Slot, item: Item) -> bytes | None:
+        if to % 2 == 0:
+            return item.body
+        if item.topic == OPENINGS:
+            return self.false_reports.get(slot, b"")
+        return super().forge(to, slot, item)
+
+
+class LateOpener(FalseWitness):
+    """Shows its false opening just as honest agents close, so that their sections differ."""
+
+    _REVEAL = -1  # the number of its timer; those of the agent inside count from 0
+
+    def __init__(self, genesis: Genesis, me: int, collusion: Collusion) -> None:
+        super().__init__(genesis, me, collusion)
+        self._hidden: dict[bytes, Slot] = {}
+
+    def open_with_lie(
+        self, slot: Slot, true: Evidence | None, false: Evidence | None
+    ) -> list[SectionEffect]:
+        rules, self._hidden[slot.id] = self._scope.rules, slot
+        closing = rules.window + 2 * rules.delta
+        seconds = max(0, closing - self.collusion.rng.uniform(0, 2 * rules.beat))
+        reveal = SetTimer(seconds, (slot.id, self._REVEAL))
+        return [reveal, *super().open_with_lie(slot, true, false)]
+
+    def expire(self, timer: Timer) -> list[SectionEffect]:
+        slot_id, number = timer
+        if number == self._REVEAL and slot_id in self.instances:
+            slot, pool = self._hidden.pop(slot_id), self.instances[slot_id].scope.pool
+            opening = tuple(pool.select(OPENINGS, 1 << self.me))
+            for neighbour in bits(self.genesis.neighbours[self.me]):
+                self._reply(neighbour, Gossip(slot, pool.authors, items=opening))
+        return super().expire(timer)
+
+    def forge(self, to: int, slot: Slot, item: Item) -> bytes | None:
+        return None if item.topic == OPENINGS and slot.id in self._hidden else item.body
+
+    def tamper(self, to: int, gossip: Gossip) -> Iterable[bytes]:
+        if gossip.slot.id in self._hidden:
+            listed = gossip.inventory.get(OPENINGS, 0) & ~(1 << self.me)
+            gossip = gossip._replace(inventory={**gossip.inventory, OPENINGS: listed})
+        return super().tamper(to, gossip)
+
+
+class SelectiveOpener(FalseWitness):
+    """Shows its false opening to one honest neighbour alone."""
+
+    def forge(self, to: int, slot: Slot, item: Item) -> bytes | None:
+        honest = self.genesis.neighbours[self.me] & ~bitmap(self.collusion.signers)
+        return None if item.topic == OPENINGS and to != next(bits(honest), to) else item.body
+
+
+class Censor(LateOpener):
+    """Opens late to spoil epoch 1. As a proposer, it leaves out f honest openings."""
+
+    def forge(self, to: int, slot: Slot, item: Item) -> bytes | None:
+        if item.topic.form != Form.PROPOSAL or slot.id not in self.instances:
+            return super().forge(to, slot, item)
+        entries = self.instances[slot.id].section.items
+        entries.sort(key=lambda entry: entry.author in self.collusion.signers)
+        return encode_proposal(entries[self.genesis.faults :])
+
+
+class LockHider(LateOpener):
+    """Withholds its votes, completes locks in private, and shows them an epoch late."""
+
+    def __init__(self, genesis: Genesis, me: int, collusion: Collusion) -> None:
+        super().__init__(genesis, me, collusion)
+        self._attestations = defaultdict[tuple[Slot, Topic, bytes], dict[int, bytes]](dict)
+        self._locks: dict[tuple[Slot, int], bytes] = {}
+
+    def computed(self, token: bytes, value: Value) -> list[SectionEffect]:
+        self.collusion.values[value.digest] = value
+        return super().computed(token, value)
+
+    def receive(self, message: bytes, source: int) -> list[SectionEffect]:
+        with contextlib.suppress(InvalidInput):
+            gossip = Gossip.decode(message, len(self.genesis.keys))
+            for item in gossip.items:
+                if item.topic.form == Form.ATTEST:
+                    self._collect_attestation(gossip.slot, item)
+        return super().receive(message, source)
+
+    def forge(self, to: int, slot: Slot, item: Item) -> bytes | None:
+        is_vote = item.topic.form in (Form.ATTEST, Form.COMMIT)
+        return None if is_vote else super().forge(to, slot, item)
+
+    def tamper(self, to: int, gossip: Gossip) -> Iterable[bytes]:
+        instance, lock = self.instances.get(gossip.slot.id), b""
+        if instance is not None and to % 2:
+            lock = self._locks.get((gossip.slot, instance.ballot.state.epoch - 1), b"")
+        return super().tamper(to, gossip._replace(rank=0, certificate=lock))
+
+    def _collect_attestation(self, slot: Slot, item: Item) -> None:
+        signed = self._attestations[slot, item.topic, item.body]
+        signed[item.author] = item.signature
+        value, fellows = self.collusion.values.get(item.body), self.collusion.signers
+        quorum = self.genesis.find_deciders(slot.resource).quorum
+        if value is not None and len(signed.keys() | fellows) >= quorum:
+            for fellow in fellows.keys() - signed.keys():
+                signed[fellow] = sign_item(fellows[fellow], slot, item.topic, item.body).signature
+            lock = SlotCertificate.assemble(slot, item.topic, value, signed)
+            self._locks[slot, lock.epoch] = lock.encoded
+
+
+def _make_link_liar(lie: str) -> type[Colluder]:
+    """Make the kind that tells a joint lie about frames, and states false evidence otherwise."""
+    return type("LinkLiar", (FalseWitness,), {"link_lie": lie, "__module__": __name__})
+
+
+#: The kinds by their names in a scenario.
+COLLUDERS: dict[str, type[Colluder]] = {
+    "evidence": FalseWitness,
+    **{lie: _make_link_liar(lie) for lie in LINK_LIES},
+    "mute": MuteColluder,
+    "black-hole": BlackHole,
+    "garbage": BitFlipper,
+    "stubborn": Naysayer,
+    "equivocate": DoubleOpener,
+    "late": LateOpener,
+    "selective": SelectiveOpener,
+    "censor": Censor,
+    "hide-lock": LockHider,
+}
+
+
+def find_colluder(name: str) -> type[Colluder]:
+    """Return a kind by its name, or by `module:Class`. Raises `InvalidInput`."""
+    return plugins.named("byzantine", name, Colluder, COLLUDERS)

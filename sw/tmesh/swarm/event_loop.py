@@ -1,0 +1,170 @@
+"""The host of all agents of a simulated swarm, for either protocol."""
+
+import abc
+from collections import Counter
+from collections.abc import Callable, Iterable, Sequence
+from typing import Any, Generic, NamedTuple, TypeVar
+
+from tmesh.network import Network
+from tmesh.seam import Machine, Persist, Send, SetTimer
+from tmesh.swarm.signatures import CountingKeys
+
+AgentT = TypeVar("AgentT", bound=Machine)
+
+#: Kills happen within this many simulated seconds from the start.
+KILLING = 3.0
+
+#: Bytes of a message beside its content: source, target, length, checksum.
+HEADER_BYTES = 16
+
+
+class _Delivery(NamedTuple):
+    message: bytes
+    depth: int
+    source: int
+
+
+class _Timer(NamedTuple):
+    timer: tuple[bytes, int]
+    life: int
+
+
+class _Kill(NamedTuple):
+    """To an agent: lose everything but the journal."""
+
+
+class EventLoop(abc.ABC, Generic[AgentT]):
+    """Carries the messages, timers and journals of agents in simulated time.
+
+    restore: makes an agent again from its journal, after a kill. keys: those of the agents'
+    genesis, to count signatures. Times are in simulated seconds.
+
+    - decided: the time of each certificate, by (agent, id of the decision or slot).
+    - exposed: the time at which an agent learned of a proof, by (agent, author).
+    - depths: messages on the longest causal chain up to an agent's last input.
+    - bytes: put on air, by part.
+    """
+
+    def __init__(
+        self,
+        agents: Sequence[AgentT],
+        network: Network,
+        restore: Callable[[int, list[bytes]], AgentT],
+        keys: CountingKeys | None = None,
+    ) -> None:
+        self.agents, self.network = list(agents), network
+        self.keys = keys or CountingKeys()
+        self._restore = restore
+        self._lives = [0] * len(agents)
+        self.journals: list[list[bytes]] = [[] for _ in agents]
+        self.depths = [0] * len(agents)
+        self.decided: dict[tuple[int, bytes], float] = {}
+        self.exposed: dict[tuple[int, int], float] = {}
+        self.bytes = Counter[str]()
+        self.deliveries = 0
+        self._fresh: list[tuple[int, bytes]] = []
+        self._waiting: list[tuple[float, int, int, Any]] = []
+        self._near: list[set[int]] = []
+        self._moved = -1.0
+
+    def act(self, agent: int, effects: Iterable[Any]) -> None:
+        """Carry out the effects of one call."""
+        for effect in effects:
+            match effect:
+                case Send(to, message):
+                    self._send(agent, to, message)
+                case SetTimer(seconds, timer):
+                    self.network.wake(agent, seconds, _Timer(timer, self._lives[agent]))
+                case Persist(record):
+                    self.journals[agent].append(record)
+                    self._handle_effect(agent, effect)
+                case _:
+                    self._handle_effect(agent, effect)
+
+    def take_decided(self) -> list[tuple[int, bytes]]:
+        """New entries of `decided` since the last call."""
+        fresh, self._fresh = self._fresh, []
+        return fresh
+
+    def kill(self, agent: int, seconds: float) -> None:
+        """Kill an agent at a time from now, and start it again."""
+        self.network.wake(agent, seconds, _Kill())
+
+    def step(self, until: float) -> bool:
+        """Everything within one window of the network; False if nothing is left before a time."""
+        arrived = self.network.window(until)
+        effects: list[Iterable[Any]] = [()] * len(arrived)
+        # Agent by agent, as the state of each then stays in the processor's cache.
+        for place in sorted(range(len(arrived)), key=lambda place: arrived[place][1]):
+            _, agent, token = arrived[place]
+            self.keys.reader = agent
+            match token:
+                case _Delivery(message, _, source):
+                    effects[place] = self._deliver(self.agents[agent], message, source)
+                case _Timer(timer, life) if life == self._lives[agent]:
+                    effects[place] = self.agents[agent].expire(timer)
+        killed, end = set[int](), self.network.now
+        for (time, agent, token), caused in zip(arrived, effects, strict=True):
+            self.network.now = time
+            if agent in killed:  # a killed agent receives nothing
+                continue
+            match token:
+                case _Delivery(_, depth):
+                    self.deliveries += 1
+                    self.depths[agent] = max(depth, self.depths[agent])
+                case _Kill():
+                    self.keys.reader = agent
+                    killed.add(agent)
+                    self._lives[agent] += 1
+                    self.agents[agent] = self._restore(agent, self.journals[agent])
+                    caused = self.agents[agent].start()
+            self.act(agent, caused)
+        while self._waiting:
+            self._compute()
+        self.network.now = end
+        return bool(arrived)
+
+    def _send(self, agent: int, to: int, message: bytes) -> None:
+        if self._moved != self.network.moved:
+            self._moved = self.network.moved
+            self._near = [set(near.tolist()) for near in self.network.mesh.neighbours]
+        if to not in self._near[agent]:  # out of range now
+            return
+        size = len(message) + HEADER_BYTES
+        for part, count in self._count_parts(message).items():
+            self.bytes[part] += count
+        self.bytes["headers"] += HEADER_BYTES
+        self.network.send(agent, to, _Delivery(message, self.depths[agent] + 1, agent), size)
+
+    def _note_decided(self, agent: int, decision_id: bytes) -> None:
+        key = agent, decision_id
+        if key not in self.decided:
+            self.decided[key] = self.network.now
+            self._fresh.append(key)
+
+    def _queue_for_device(self, agent: int, effect: object) -> None:
+        self._waiting.append((self.network.now, agent, self._lives[agent], effect))
+
+    def _compute(self) -> None:
+        """Run the device's work of a window as one batch. It takes no simulated time."""
+        waiting, self._waiting = self._waiting, []
+        results = self._evaluate([effect for *_, effect in waiting])
+        for (time, agent, life, effect), result in zip(waiting, results, strict=True):
+            self.network.now = time
+            self.keys.reader = agent
+            if life == self._lives[agent]:
+                self.act(agent, self.agents[agent].computed(effect.token, result))
+
+    def _deliver(self, agent: AgentT, message: bytes, source: int) -> Sequence[object]:
+        return agent.receive(message, source)
+
+    def _count_parts(self, message: bytes) -> dict[str, int]:
+        return {"messages": len(message)}
+
+    @abc.abstractmethod
+    def _handle_effect(self, agent: int, effect: Any) -> None:
+        """Carry out an effect of the agent's protocol, or count a journalled record."""
+
+    @abc.abstractmethod
+    def _evaluate(self, effects: Sequence[Any]) -> Sequence[object]:
+        """Return the device's result for each queued effect."""

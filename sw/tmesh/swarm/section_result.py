@@ -1,0 +1,190 @@
+"""The end of a run of *sections*."""
+
+import dataclasses
+import json
+from collections.abc import Mapping
+from typing import Any
+
+import numpy as np
+from scipy.spatial.transform import Rotation
+
+from tmesh.fusion import Evidence, Fused, Value
+from tmesh.genesis import Genesis
+from tmesh.numeric import BoolArray, FloatArray
+from tmesh.sections import SlotCertificate
+from tmesh.swarm.question import Question
+from tmesh.swarm.result import Suspect
+
+
+@dataclasses.dataclass(frozen=True)
+class Estimate:
+    """A provisional value that some honest agents computed at one time."""
+
+    time: float
+    agents: tuple[int, ...]
+    verdict: Value
+    witnesses: int
+    #: Whether the final result is the same; None without a certificate.
+    stood: bool | None
+
+
+@dataclasses.dataclass(frozen=True, repr=False)
+class Answer:
+    """The swarm's answer to one question."""
+
+    question: Question
+    #: The certificate of the lowest honest agent that has one, or None.
+    certificate: SlotCertificate | None
+    #: The simulated time at which each honest agent got its certificate.
+    decided_at: Mapping[int, float]
+    #: Honest agents with another final value. It must be 0 with at most f Byzantine agents.
+    disagreements: int
+    #: The collapse that gave the value, and its reports. An early choice needs none.
+    fused: Fused | None
+    reports: Mapping[int, bytes]
+    #: The evidence that each agent stated, in its own frame after a question of frames.
+    evidence: Mapping[int, Evidence | None]
+    #: The generated truth in the world's frame, or None for evidence from a file.
+    truth: Any
+    #: The error of each honest agent that can read the value; empty without a truth.
+    errors: FloatArray
+    unit: str
+    #: Whether all honest agents can read the value within the tolerance; None without a truth.
+    right: bool | None
+    provisional: tuple[Estimate, ...]
+
+    @property
+    def value(self) -> Any:
+        """The label, array, rotation or frames; None if undecided or inconclusive."""
+        return None if self.certificate is None else self.certificate.value
+
+    @property
+    def error(self) -> float | None:
+        """The root mean square of `errors`, or None."""
+        return float(np.sqrt(np.mean(self.errors**2))) if len(self.errors) else None
+
+    def __repr__(self) -> str:
+        return f"Answer(kind={self.question.kind!r}, error={self.error}, right={self.right})"
+
+    def to_dict(self) -> dict[str, Any]:
+        """Return the documented keys, for JSON."""
+        certificate, fused = self.certificate, self.fused
+        return {
+            "kind": self.question.kind,
+            "value": to_plain(self.value),
+            "backed": certificate and certificate.verdict.backed,
+            "contested": certificate and certificate.verdict.contested,
+            "error": self.error,
+            "worst_error": float(self.errors.max()) if len(self.errors) else None,
+            "right": self.right,
+            "witnesses": fused and fused.witnesses,
+            "pruned": list(fused.pruned) if fused else [],
+            "entropy": fused and fused.entropy,
+            "seconds": max(self.decided_at.values(), default=None),
+            "epoch": certificate and certificate.epoch,
+            "certificate": certificate and certificate.encoded.hex(),
+            "provisional": [
+                {
+                    "time": estimate.time,
+                    "agents": list(estimate.agents),
+                    "value": to_plain(estimate.verdict.result),
+                    "witnesses": estimate.witnesses,
+                    "stood": estimate.stood,
+                }
+                for estimate in self.provisional
+            ],
+        }
+
+
+@dataclasses.dataclass(frozen=True, repr=False)
+class SectionResult:
+    """The end of a run with a `[question]`."""
+
+    device: str
+    seed: int
+    #: One answer for each question, in order.
+    answers: tuple[Answer, ...]
+    #: The members and rules of the swarm. It verifies the certificates.
+    genesis: Genesis
+    #: Whether each agent is Byzantine, (agents,).
+    byzantine: BoolArray
+    #: One entry for each Byzantine agent.
+    suspects: tuple[Suspect, ...]
+    #: The honest agents that a proof names. This must be empty.
+    wrongly_excluded: tuple[int, ...]
+    #: Whether links connect the honest agents without the Byzantine ones, as liveness needs.
+    connected: bool
+    #: The simulated time. Collapses take none of it.
+    seconds: float
+    #: Messages and bytes that all agents put on air, headers included.
+    messages: int
+    bytes: int
+    #: Messages on the longest causal chain to an honest agent.
+    depth: int
+    #: Signatures that another agent checked, and the checks by all agents.
+    signed: int
+    checked: int
+    #: Collapses that agents asked for, and the distinct sections that the device computed.
+    collapses: int
+    sections: int
+    #: The commands through each block of the core, for all distinct sections.
+    operations: dict[str, int]
+    #: The cycles of the device's core, if it has one.
+    cycles: int | None
+    clock_hz: float | None
+    #: The places of the agents (agents, 2), and the rotations from the world into their bodies.
+    positions: FloatArray
+    bodies: Rotation
+    #: The pairs in radio range at the start.
+    links: tuple[tuple[int, int], ...]
+    partitions: tuple[tuple[float, float], ...]
+    #: One row for each beat: `time`, and the honest agents' shares of `openings` and `decided`.
+    history: tuple[dict[str, float], ...]
+
+    @property
+    def certificates(self) -> tuple[SlotCertificate, ...]:
+        """The certificate of each question that has one."""
+        return tuple(answer.certificate for answer in self.answers if answer.certificate)
+
+    @property
+    def decided(self) -> float:
+        """The share of the honest agents' questions with a certificate."""
+        return self.history[-1]["decided"]
+
+    @property
+    def disagreements(self) -> int:
+        """Final values of honest agents that differ from the answer, over all questions."""
+        return sum(answer.disagreements for answer in self.answers)
+
+    def __repr__(self) -> str:
+        return f"SectionResult(decided={self.decided}, answers={self.answers})"
+
+    def to_dict(self) -> dict[str, Any]:
+        """Return the documented keys, for JSON."""
+        figures = ("decided", "disagreements", "connected", "seconds", "messages", "bytes")
+        work = ("signed", "checked", "collapses", "sections", "operations", "cycles")
+        return {
+            "protocol": "sections",
+            "device": self.device,
+            "seed": self.seed,
+            "agents": len(self.byzantine),
+            "answers": [answer.to_dict() for answer in self.answers],
+            "byzantine": [dataclasses.asdict(suspect) for suspect in self.suspects],
+            "wrongly_excluded": list(self.wrongly_excluded),
+            **{name: getattr(self, name) for name in figures + work},
+            "history": list(self.history),
+            "genesis": self.genesis.encoded.hex(),
+        }
+
+    def to_json(self) -> str:
+        """Return `to_dict` as JSON."""
+        return json.dumps(self.to_dict(), indent=2)
+
+
+def to_plain(result: Any) -> Any:
+    """Convert a value's result for JSON. A rotation becomes its quaternion [w, x, y, z]."""
+    if isinstance(result, Mapping):
+        return {str(agent): to_plain(frame) for agent, frame in result.items()}
+    if isinstance(result, Rotation):
+        return result.as_quat(canonical=True, scalar_first=True).tolist()
+    return result.tolist() if isinstance(result, np.ndarray) else result

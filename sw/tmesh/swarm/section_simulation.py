@@ -1,0 +1,63 @@
+"""Agents of *sections* in simulated time, with one collapse for each distinct section."""
+
+from collections.abc import Callable, Sequence
+from typing import NamedTuple
+
+from tmesh.devices import Device
+from tmesh.fusion import Fused, Value, collapse
+from tmesh.network import Network
+from tmesh.sections import Collapse, Excluded, Finalised, Provisional, SectionAgent, SectionEffect
+from tmesh.swarm.event_loop import EventLoop
+from tmesh.swarm.signatures import CountingKeys
+
+
+class Computation(NamedTuple):
+    """A collapse that ran on the device."""
+
+    request: Collapse
+    fused: Fused
+
+
+class SectionSimulation(EventLoop[SectionAgent]):
+    """Agents of *sections* on a network, with one device for all.
+
+    A real agent collapses its section on its own core. Equal sections give equal bits, so the
+    simulator computes each once.
+
+    - computations: the collapses that ran, by token.
+    - requested: the collapses that agents asked for.
+    - provisional: the provisional values, each with its time and agent.
+    """
+
+    def __init__(
+        self,
+        agents: Sequence[SectionAgent],
+        network: Network,
+        device: Device,
+        restore: Callable[[int, list[bytes]], SectionAgent],
+        keys: CountingKeys | None = None,
+    ) -> None:
+        super().__init__(agents, network, restore, keys)
+        self._device = device
+        self.computations: dict[bytes, Computation] = {}
+        self.requested = 0
+        self.provisional: list[tuple[float, int, Provisional]] = []
+
+    def _handle_effect(self, agent: int, effect: SectionEffect) -> None:
+        match effect:
+            case Collapse():
+                self._queue_for_device(agent, effect)
+            case Finalised(certificate):
+                self._note_decided(agent, certificate.slot.id)
+            case Excluded(_, proof):
+                self.exposed.setdefault((agent, proof.author), self.network.now)
+            case Provisional():
+                self.provisional.append((self.network.now, agent, effect))
+
+    def _evaluate(self, effects: Sequence[Collapse]) -> list[Value]:
+        self.requested += len(effects)
+        for effect in effects:
+            if effect.token not in self.computations:
+                fused = collapse(effect.reports, effect.agents, effect.faults, self._device)
+                self.computations[effect.token] = Computation(effect, fused)
+        return [self.computations[effect.token].fused.verdict for effect in effects]

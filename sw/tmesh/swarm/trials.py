@@ -1,0 +1,258 @@
+"""Trials: the evidence of all simulated agents for one question, and the error of an answer."""
+
+import abc
+import dataclasses
+import math
+from collections import Counter
+from collections.abc import Mapping
+from pathlib import Path
+from typing import Any
+
+import numpy as np
+from scipy.spatial.transform import Rotation
+
+from tmesh.adversaries.colluders import Colluder
+from tmesh.adversaries.false_links import LINK_LIES
+from tmesh.errors import InvalidInput
+from tmesh.fusion import Attitude, Direction, Evidence, Frames, Point, Value
+from tmesh.network import Mesh
+from tmesh.numeric import FloatArray
+from tmesh.swarm.question import Question
+from tmesh.swarm.scenario import Scenario
+from tmesh.swarm.sensors import draw_noise, frame_errors, measure_links
+from tmesh.tables import read_evidence
+
+
+@dataclasses.dataclass(frozen=True)
+class Scene:
+    """The facts of a run that no agent knows."""
+
+    scenario: Scenario
+    mesh: Mesh
+    #: The places of the agents, (agents, 2). A mesh without places has them on a circle.
+    positions: FloatArray
+    #: The rotation from the world into each agent's body.
+    bodies: Rotation
+    colluders: Mapping[int, type[Colluder]]
+
+    @property
+    def honest(self) -> list[int]:
+        """The honest agents, ascending."""
+        return [agent for agent in range(self.scenario.agents) if agent not in self.colluders]
+
+
+class Trial(abc.ABC):
+    """One question of a run. Raises `InvalidInput` for a file that does not fit the scenario.
+
+    `truth` is None for evidence from a file. `measured` has each agent's evidence, or None.
+    """
+
+    #: The unit of an error.
+    unit = "°"
+
+    def __init__(self, question: Question, scene: Scene, rng: np.random.Generator) -> None:
+        self.question, self._scene, self._rng = question, scene, rng
+        self.truth: Any = None
+        self.measured: list[Any] = self._read(question.file) if question.file else self._generate()
+
+    def state_evidence(self, agent: int, frames: Value | None, *, false: bool) -> Evidence | None:
+        """Return an agent's true or false evidence. `frames` is the last value of that kind."""
+        evidence = self.measured[agent]
+        return self._falsify(evidence, agent) if false and evidence is not None else evidence
+
+    @abc.abstractmethod
+    def measure_errors(self, value: Value, frames: Value | None) -> FloatArray:
+        """Return the error of a conclusive value for each honest agent that can read it."""
+
+    def accepts(self, errors: FloatArray) -> bool:
+        """Return whether every honest agent got an answer within the tolerance."""
+        return len(errors) == len(self._scene.honest) and bool(errors.max() <= self._tolerance)
+
+    @property
+    def _tolerance(self) -> float:
+        return self.question.tolerance_degrees
+
+    @abc.abstractmethod
+    def _generate(self) -> list[Any]:
+        """Draw `truth`, and return each agent's measurement of it."""
+
+    @abc.abstractmethod
+    def _falsify(self, evidence: Any, agent: int) -> Evidence:
+        """Move a measurement towards the lie that all colluders share."""
+
+    def _read(self, file: str) -> list[Any]:
+        question, agents = self.question, self._scene.scenario.agents
+        table = read_evidence(
+            Path(file),
+            question.kind,
+            tolerance_degrees=question.tolerance_degrees,
+            one_sided=question.one_sided,
+            where={column: str(cell) for column, cell in question.where.items()},
+            ignore=question.ignore,
+            angles=question.angles,
+        )
+        if (count := len(table.evidence)) != agents:
+            raise InvalidInput(f"{file}: it has {count} agents, not {agents}: set agents = {count}")
+        return list(table.evidence)
+
+
+class ChoiceTrial(Trial):
+    """The truth is the favourite of most honest agents; any other label has the error 1."""
+
+    unit = ""
+
+    @property
+    def _tolerance(self) -> float:
+        return 0.0
+
+    def measure_errors(self, value: Value, frames: Value | None) -> FloatArray:
+        return np.full(len(self._scene.honest), float(value.result != self.truth))
+
+    def _generate(self) -> list[Any]:
+        scenario = self._scene.scenario
+        byzantine = np.isin(np.arange(scenario.agents), list(self._scene.colluders))
+        beliefs = scenario.beliefs(self._rng, byzantine, np.ones_like(byzantine))
+        self.measured = [{str(label): p for label, p in enumerate(row)} for row in beliefs.tolist()]
+        self.truth = self._rank_labels()[0]
+        return self.measured
+
+    def _falsify(self, evidence: Any, agent: int) -> Evidence:
+        return [*self._rank_labels()[1:], "another"][0]
+
+    def _rank_labels(self) -> list[str]:
+        """Order the labels by the number of honest agents that favour them."""
+        stated = [self.measured[agent] for agent in self._scene.honest if self.measured[agent]]
+        counts = Counter({label: 0 for weights in stated for label in weights})
+        counts.update(max(weights, key=weights.get) for weights in stated)
+        return [label for label, _ in counts.most_common()]
+
+
+class PointTrial(Trial):
+    """The truth is a point in a cube with side 100."""
+
+    unit = "units"
+
+    @property
+    def _tolerance(self) -> float:
+        """The distance of the farthest corner of the honest reports' bounding box."""
+        reports = np.array([self.measured[agent].coordinates for agent in self._scene.honest])
+        return float(np.linalg.norm(np.abs(reports - self.truth).max(axis=0)))
+
+    def measure_errors(self, value: Value, frames: Value | None) -> FloatArray:
+        return np.full(len(self._scene.honest), np.linalg.norm(value.result - self.truth))
+
+    def _generate(self) -> list[Any]:
+        self.truth = self._rng.uniform(0, 100, 3)
+        shape, per_axis = (self._scene.scenario.agents, 3), self.question.noise / math.sqrt(3)
+        return [Point(row) for row in self._rng.normal(self.truth, per_axis, shape)]
+
+    def _falsify(self, evidence: Point, agent: int) -> Evidence:
+        shift = self.question.lie / math.sqrt(len(evidence.coordinates))
+        return Point(np.add(evidence.coordinates, shift))
+
+
+class _FramedTrial(Trial):
+    """A kind that each agent measures and reads in its own frame, once the swarm has frames."""
+
+    def state_evidence(self, agent: int, frames: Value | None, *, false: bool) -> Evidence | None:
+        evidence: Any = super().state_evidence(agent, frames, false=false)
+        if frames is None or evidence is None:
+            return evidence
+        if agent not in (frames.result or {}):
+            return None
+        if self.truth is not None:  # a file has its evidence in the agents' frames already
+            evidence = self._turn(evidence, self._scene.bodies[agent])
+        return dataclasses.replace(evidence, frames=frames)
+
+    def measure_errors(self, value: Value, frames: Value | None) -> FloatArray:
+        honest, bodies = self._scene.honest, self._scene.bodies
+        if frames is None:
+            return np.full(len(honest), self._measure_angle(value.result, Rotation.identity()))
+        framed = [agent for agent in honest if agent in frames.result]
+        return np.array([self._measure_angle(value.in_frame(frames, a), bodies[a]) for a in framed])
+
+    def _falsify(self, evidence: Any, agent: int) -> Evidence:
+        return self._turn(evidence, _turn_about_z(self.question.lie))
+
+    @abc.abstractmethod
+    def _turn(self, evidence: Any, rotation: Rotation) -> Evidence: ...
+
+    @abc.abstractmethod
+    def _measure_angle(self, reading: Any, body: Rotation) -> float:
+        """Return the degrees between a reading in a body's frame and the truth."""
+
+
+class DirectionTrial(_FramedTrial):
+    """The truth is the horizontal direction to a distant target."""
+
+    def _generate(self) -> list[Any]:
+        self.truth = _turn_about_z(self._rng.uniform(0, 360)).apply([1, 0, 0])
+        # A turn about the direction itself moves nothing, so two of three axes carry the noise.
+        degrees = self.question.noise * math.sqrt(3 / 2)
+        noise = draw_noise(self._scene.scenario.agents, degrees, self._rng)
+        return [Direction(row, self.question.tolerance_degrees) for row in noise.apply(self.truth)]
+
+    def _turn(self, evidence: Direction, rotation: Rotation) -> Evidence:
+        return Direction(rotation.apply(evidence.vector), evidence.tolerance_degrees)
+
+    def _measure_angle(self, reading: FloatArray, body: Rotation) -> float:
+        return math.degrees(math.acos(np.clip(reading @ body.apply(self.truth), -1, 1)))
+
+
+class AttitudeTrial(_FramedTrial):
+    """The truth is a uniformly drawn rotation."""
+
+    def _generate(self) -> list[Any]:
+        self.truth = Rotation.random(rng=self._rng)
+        noise = draw_noise(self._scene.scenario.agents, self.question.noise, self._rng)
+        return [Attitude(turn, self.question.tolerance_degrees) for turn in noise * self.truth]
+
+    def _turn(self, evidence: Attitude, rotation: Rotation) -> Evidence:
+        return Attitude(rotation * evidence.rotation, evidence.tolerance_degrees)
+
+    def _measure_angle(self, reading: Rotation, body: Rotation) -> float:
+        return math.degrees((reading.inv() * body * self.truth).magnitude())
+
+
+class FramesTrial(Trial):
+    """The truth is the rotation of each body. Agents measure their neighbours in the mesh."""
+
+    def measure_errors(self, value: Value, frames: Value | None) -> FloatArray:
+        return frame_errors(value.result, self.truth, self._scene.honest)
+
+    def _generate(self) -> list[Any]:
+        scene, question = self._scene, self.question
+        self.truth = scene.bodies
+        links = measure_links(self.truth, scene.mesh.neighbours, question.noise, self._rng)
+        for name, tell_lie in LINK_LIES.items():
+            if liars := [agent for agent, kind in scene.colluders.items() if kind.link_lie == name]:
+                tell_lie(links, self.truth, scene.positions, liars, self._rng)
+        options = question.tolerance_degrees, question.one_sided
+        return [Frames(stated, *options) if stated else None for stated in links]
+
+    def _falsify(self, evidence: Frames, agent: int) -> Evidence:
+        if self.truth is not None and self._scene.colluders[agent].link_lie:
+            return evidence  # it holds the colluders' joint lie already
+        turn = _turn_about_z(self.question.lie)
+        links = {neighbour: turn * link for neighbour, link in evidence.links.items()}
+        return Frames(links, evidence.tolerance_degrees, evidence.one_sided)
+
+
+_TRIALS: dict[str, type[Trial]] = {
+    "choice": ChoiceTrial,
+    "point": PointTrial,
+    "direction": DirectionTrial,
+    "attitude": AttitudeTrial,
+    "frames": FramesTrial,
+}
+
+
+def draw_trial(question: Question, scene: Scene, rng: np.random.Generator) -> Trial:
+    """Generate or read the evidence for a question. Raises `InvalidInput`."""
+    if question.kind not in _TRIALS:
+        raise InvalidInput(f"question: the simulator has no sensor for the kind {question.kind}")
+    return _TRIALS[question.kind](question, scene, rng)
+
+
+def _turn_about_z(degrees: float) -> Rotation:
+    return Rotation.from_rotvec([0, 0, degrees], degrees=True)
