@@ -31,8 +31,11 @@ WINDOW = 32
 #: Messages that a sender keeps for questions, and that a receiver puts together, at the same time.
 KEPT, PARTIAL = 8, 4
 
-#: Seconds until the receiver asks again, n times as long the n-th time, and how often it does.
-PATIENCE, TRIES = 0.05, 8
+#: Seconds until the receiver asks again: n times `PATIENCE` the n-th time, up to `LONGEST_WAIT`.
+PATIENCE, LONGEST_WAIT = 0.05, 0.2
+
+#: Questions in a row until it gives up. At 50 % loss, all fail for one last part in 1,000.
+TRIES = 24
 
 
 class Sender:
@@ -116,7 +119,7 @@ class Receiver:
     def questions(self, now: float) -> Iterator[bytes]:
         """Contents that ask for missing parts, where it is time to."""
         for number, one in list(self._partial.items()):
-            if one.asked and now - one.since < PATIENCE * (one.tries + 1):
+            if one.asked and now - one.since < min(PATIENCE * (one.tries + 1), LONGEST_WAIT):
                 continue
             if one.tries >= TRIES:
                 del self._partial[number]
