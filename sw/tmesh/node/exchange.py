@@ -4,7 +4,7 @@ It has no clock and no socket: `Exchange` takes datagrams and times, and returns
 """
 
 import dataclasses
-import itertools
+import math
 import secrets
 from collections import deque
 from collections.abc import Iterable, Mapping
@@ -12,14 +12,19 @@ from typing import NamedTuple
 
 from cryptography.hazmat.primitives.asymmetric.x25519 import X25519PrivateKey, X25519PublicKey
 
+from tmesh.node.addresses import Address, format_address
 from tmesh.node.parts import WANT, Receiver, Sender
 from tmesh.node.session import DATA, DATAGRAM_BYTES, HEAD, HELLO, RUN_BYTES, VERSION, Session
 
-#: Host and port.
-Address = tuple[str, int]
+#: Seconds of silence until a peer gets a hello as a keep-alive, and until it counts as lost.
+QUIET, SILENCE = 1.5, 5.0
 
-#: Seconds between two hellos to a peer that has not answered, and until a silent one is greeted.
-RETRY, SILENCE = 0.5, 5.0
+#: Seconds between hellos to a peer that is about to be lost. At 50 % loss each way, one round trip
+#: in four succeeds, and all 38 tries fail once in 50,000 times.
+PROBE = 0.075
+
+#: Seconds between hellos to a lost peer: `RETRY` at first, `SLOW_RETRY` after `EAGER_HELLOS`.
+RETRY, SLOW_RETRY, EAGER_HELLOS = 0.5, 1.5, 60
 
 #: A peer may send this many bytes per second, and this many at once. More is dropped. Parts that it
 #: asks for count, too.
@@ -39,26 +44,68 @@ class Datagram(NamedTuple):
 
 @dataclasses.dataclass
 class Peer:
-    """Another agent. heard: the time of its last datagram. delay: half of the last round trip, in
-    seconds. Times are None before the first one. returned: whether it was away until now."""
+    """The link to another agent. Times are in seconds."""
 
     number: int
     session: Session
+    #: The destination of data: the last address that the peer proved, or the wire's first guess.
     address: Address | None = None
+    #: The addresses that its name resolves to. The wire sets them; a lost peer is greeted at each.
+    candidates: tuple[Address, ...] = ()
+    #: Why the wire cannot reach it, if the wire knows.
+    problem: str | None = None
+    #: The time of its last datagram that cannot have been a replay.
     heard: float | None = None
+    #: The time of the last regular hello, and the number of them since `heard`.
     greeted: float | None = None
+    unanswered: int = 0
+    #: The time of the last hello to an unproven address that a datagram came from.
+    challenged: float = -math.inf
+    #: Half of the last round trip.
     delay: float | None = None
+    #: Set when it is new, back or restarted. The node clears it when it catches up.
     returned: bool = False
+    #: A token bucket: the bytes that it may still send, and the time of the last refill.
     allowance: float = BURST
+    refilled: float = -math.inf
     unsent: deque[bytes] = dataclasses.field(default_factory=lambda: deque(maxlen=UNSENT))
     sender: Sender = dataclasses.field(default_factory=Sender)
     receiver: Receiver = dataclasses.field(default_factory=Receiver)
 
+    def measure_silence(self, now: float) -> float:
+        """Return the seconds since it was last heard; infinity if it never was."""
+        return math.inf if self.heard is None else now - self.heard
+
+    def is_answering(self, now: float) -> bool:
+        """Tell whether it was heard in the last `SILENCE` seconds."""
+        return self.measure_silence(now) <= SILENCE
+
+    def needs_hello(self, now: float) -> bool:
+        """Tell whether a keep-alive, or another try to find the peer, is due."""
+        if self.measure_silence(now) < QUIET:
+            return False
+        if self.is_answering(now):
+            # The first keep-alive gets time for its answer, which measures the round trip.
+            interval = PROBE if self.unanswered > 1 else RETRY
+        else:
+            interval = RETRY if self.unanswered < EAGER_HELLOS else SLOW_RETRY
+        return self.greeted is None or now - self.greeted >= interval
+
+    def explain_silence(self) -> str:
+        """Return the best known reason why it does not answer."""
+        if self.problem:
+            return self.problem
+        if self.heard is None:
+            return "no answer yet: it is off, out of reach, or has another swarm file"
+        return "no answer any more: it is off or out of reach"
+
     def status(self, now: float) -> dict[str, object]:
-        """Its state, for people."""
+        """Return its state, for people and for JSON."""
+        answers = self.is_answering(now)
         return {
-            "address": "{}:{}".format(*self.address) if self.address else None,
-            "answers": self.session.ready,
+            "address": format_address(self.address) if self.address else None,
+            "answers": answers,
+            "problem": None if answers else self.explain_silence(),
             "silent_seconds": None if self.heard is None else round(now - self.heard, 3),
             "delay_seconds": None if self.delay is None else round(self.delay, 6),
         }
@@ -80,6 +127,8 @@ class Exchange:
             for peer, key in keys.items()
         }
         self.arrived: list[tuple[int, bytes]] = []
+        #: The peers that were heard in the last `SILENCE` seconds, as of the last `tick`.
+        self.answering: set[int] = set()
 
     def send(self, to: int, message: bytes, now: float) -> list[Datagram]:
         """Send a message, or keep it until the peer answers."""
@@ -103,63 +152,83 @@ class Exchange:
             return []
         content = peer.session.open(data)
         if content is None:
-            return self._hello(peer, now) if not peer.session.ready else []
+            return self._send_due_hellos(peer, now) if not peer.session.ready else []
         return self._take(peer, content, source, now)
 
     def tick(self, now: float) -> list[Datagram]:
         """Everything that is due. Call it a few times in each twentieth of a second."""
-        found = list[Datagram]()
+        datagrams = list[Datagram]()
         for peer in self.peers.values():
-            silent = peer.heard is None or now - peer.heard > SILENCE
-            if not peer.session.ready or silent:
-                found += self._hello(peer, now)
-            found += _sealed(peer, peer.receiver.questions(now))
-        return found
+            if not peer.is_answering(now):
+                self.answering.discard(peer.number)
+            datagrams += self._send_due_hellos(peer, now)
+            datagrams += _sealed(peer, peer.receiver.questions(now))
+        return datagrams
 
-    def _hello(self, peer: Peer, now: float, address: Address | None = None) -> list[Datagram]:
-        """A hello to a peer's address, or to another one, unless the last was a moment ago."""
-        address = address or peer.address
-        if address is None or (peer.greeted is not None and now - peer.greeted < RETRY):
+    def _mark_heard(self, peer: Peer, now: float) -> None:
+        peer.returned |= not peer.is_answering(now)
+        peer.heard, peer.unanswered = now, 0
+        self.answering.add(peer.number)
+
+    def _send_due_hellos(self, peer: Peer, now: float) -> list[Datagram]:
+        """Greet a quiet peer at its address, and a lost one at every address that it may have."""
+        if peer.address is None or not peer.needs_hello(now):
             return []
         peer.greeted = now
-        return [Datagram(peer.number, address, peer.session.hello(address))]
+        peer.unanswered += 1
+        addresses = [peer.address]
+        if not peer.is_answering(now):
+            addresses += [address for address in peer.candidates if address != peer.address]
+        return [Datagram(peer.number, to, peer.session.hello(to)) for to in addresses]
+
+    def _challenge_source(self, peer: Peer, source: Address, now: float) -> list[Datagram]:
+        """Ask a peer that sent from a new address to prove that it also receives there."""
+        if source == peer.address or now - peer.challenged < RETRY:
+            return []
+        peer.challenged = now
+        return [Datagram(peer.number, source, peer.session.hello(source))]
 
     def _greet(self, peer: Peer, data: bytes, source: Address, now: float) -> list[Datagram]:
-        known = source == peer.address
-        greeting = peer.session.greet(data, source, known=known)
+        earlier_run = peer.session.peer_run
+        greeting = peer.session.greet(data, source, known=source == peer.address)
         if greeting is None:
             return []
-        if greeting.reply is not None:
-            found = [Datagram(peer.number, source, greeting.reply)]
-        else:  # the answer may come from another address than the question went to
-            found = [] if known or greeting.proven else self._hello(peer, now, source)
+        replies = [] if greeting.reply is None else [Datagram(peer.number, source, greeting.reply)]
         if greeting.proven:
-            if peer.greeted is not None:
-                peer.delay = (now - peer.greeted) / 2
-            peer.address, peer.heard, peer.returned = source, now, True
-            waiting = list(peer.unsent)
-            peer.unsent.clear()
-            contents = itertools.chain(*(peer.sender.contents(one) for one in waiting))
-            found += _sealed(peer, contents)
-        return found
+            peer.returned |= peer.session.peer_run != earlier_run
+            return replies + self._accept_address(peer, source, now)
+        if not replies and peer.unanswered:
+            # The answer may come from another address than the question went to.
+            return self._challenge_source(peer, source, now)
+        return replies
+
+    def _accept_address(self, peer: Peer, source: Address, now: float) -> list[Datagram]:
+        """Use the address that a peer has proven, and send the messages that waited for it."""
+        # After several hellos, the answer may belong to any of them (Karn's algorithm).
+        if peer.greeted is not None and (peer.unanswered == 1 or peer.delay is None):
+            peer.delay = (now - peer.greeted) / 2
+        peer.address = source
+        self._mark_heard(peer, now)
+        contents = [part for message in peer.unsent for part in peer.sender.contents(message)]
+        peer.unsent.clear()
+        return _sealed(peer, contents)
 
     def _take(self, peer: Peer, content: bytes, source: Address, now: float) -> list[Datagram]:
-        passed = now - peer.heard if peer.heard is not None else 0
-        peer.heard = now
-        peer.allowance = min(BURST, peer.allowance + passed * RATE)
+        self._mark_heard(peer, now)
+        peer.allowance = min(BURST, peer.allowance + (now - peer.refilled) * RATE)
+        peer.refilled = now
         if peer.allowance < len(content):
             return []
         peer.allowance -= len(content)
-        # A peer that moved is answered there once it has proven the address.
-        found = [] if source == peer.address else self._hello(peer, now, source)
+        hellos = self._challenge_source(peer, source, now)
         if content[:1] == WANT:
             answer = peer.sender.answer(content)
             peer.allowance -= sum(map(len, answer))
-            return found + _sealed(peer, answer)
+            return hellos + _sealed(peer, answer)
         message = peer.receiver.take(content, now)
         if message is not None:
             self.arrived.append((peer.number, message))
-        return found + _sealed(peer, peer.receiver.questions(now))
+        return hellos + _sealed(peer, peer.receiver.questions(now))
 
 
 def _sealed(peer: Peer, contents: Iterable[bytes]) -> list[Datagram]:

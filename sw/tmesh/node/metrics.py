@@ -1,17 +1,18 @@
 """A node's figures for Prometheus."""
 
+import math
 from collections.abc import Callable, Iterator
 from typing import Any
 
 from tmesh.errors import LinkError, ToolError
-from tmesh.node.members import split_address
+from tmesh.node.addresses import split_address
 
 try:
     from prometheus_client import CollectorRegistry, start_http_server
     from prometheus_client.core import CounterMetricFamily, GaugeMetricFamily, Metric
     from prometheus_client.registry import Collector
 except ImportError as error:
-    raise ToolError("metrics: missing: pip install 'tmesh[metrics]'") from error
+    raise ToolError("metrics: missing: pip install '.[metrics]' in the T-MESH checkout") from error
 
 #: Names of the figures, their meaning, and how `Node.status` has them.
 GAUGES: dict[str, tuple[str, Callable[[dict[str, Any]], float]]] = {
@@ -21,6 +22,12 @@ GAUGES: dict[str, tuple[str, Callable[[dict[str, Any]], float]]] = {
         "Other members that answer",
         lambda s: sum(peer["answers"] for peer in s["peers"].values()),
     ),
+    "tmesh_quorum": ("Signatures that a certificate needs", lambda s: s["quorum"]),
+    "tmesh_reachable": (
+        "Members in reach, directly or through relays, this one included",
+        lambda s: s["reachable"],
+    ),
+    "tmesh_has_quorum": ("1 if a quorum is in reach, else 0", lambda s: s["has_quorum"]),
 }
 COUNTERS: dict[str, tuple[str, Callable[[dict[str, Any]], float]]] = {
     "tmesh_certificates": ("Final decisions", lambda s: s["certificates"]),
@@ -40,6 +47,18 @@ class _Figures(Collector):
         for family, figures in ((GaugeMetricFamily, GAUGES), (CounterMetricFamily, COUNTERS)):
             for name, (meaning, figure) in figures.items():
                 yield family(name, meaning, value=figure(status))
+        yield _collect_silences(status["peers"])
+
+
+def _collect_silences(peers: dict[str, dict[str, Any]]) -> Metric:
+    gauge = GaugeMetricFamily(
+        "tmesh_peer_silent_seconds", "Time since a peer was last heard", labels=["peer"]
+    )
+    for number, peer in peers.items():
+        # Infinity lets an alert on a threshold also fire for a peer that was never heard.
+        seconds = peer["silent_seconds"]
+        gauge.add_metric([number], math.inf if seconds is None else seconds)
+    return gauge
 
 
 def serve(address: str, status: Callable[[], dict[str, Any]]) -> Callable[[], None]:

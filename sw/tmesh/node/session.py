@@ -65,6 +65,11 @@ class Session:
         """Whether the peer has proven that it runs."""
         return bool(self._theirs)
 
+    @property
+    def peer_run(self) -> bytes:
+        """The id of the peer's run, which changes when it restarts. Empty until `ready`."""
+        return self._theirs
+
     def hello(self, address: object) -> bytes:
         """A datagram that asks the peer to prove that it runs and receives at an address."""
         return self._hello(self._question(address), _NOTHING)

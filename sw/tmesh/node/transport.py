@@ -1,6 +1,7 @@
 """Messages between nodes: clock, wire and a queue around an `Exchange`."""
 
 import asyncio
+import logging
 import time
 from collections import deque
 from collections.abc import Callable, Iterable
@@ -9,7 +10,10 @@ from typing import Protocol, Self
 import numpy as np
 
 from tmesh.network.channel import Channel
-from tmesh.node.exchange import Address, Datagram, Exchange
+from tmesh.node.addresses import Address
+from tmesh.node.exchange import SILENCE, Datagram, Exchange
+
+log = logging.getLogger("tmesh.node")
 
 #: Seconds between two looks at overdue datagrams.
 TICK = 0.02
@@ -97,10 +101,19 @@ class Messenger:
         self._medium = None if channel is None else channel.open(np.random.default_rng())
         self._wire, self._read = wire, read
         self._unread, self._reading = Unread(), False
+        #: The peers that were heard in the last `SILENCE` seconds.
+        self.answering: frozenset[int] = frozenset()
+        #: Called after `answering` changes, and before a new peer's first message is read.
+        self.on_change: Callable[[], None] = lambda: None
+        #: The peers that have ever answered.
+        self._met: set[int] = set()
+        #: The last logged reason for each peer that does not answer.
+        self._reasons: dict[int, str] = {}
 
     async def __aenter__(self) -> Self:
         self._loop = asyncio.get_running_loop()
         await self._wire.open(self.exchange, self._receive)
+        self._opened = self._loop.time()
         self._tick()
         return self
 
@@ -124,6 +137,8 @@ class Messenger:
     def _receive(self, datagrams: Iterable[tuple[bytes, Address]]) -> None:
         for data, source in datagrams:
             self._transmit(self.exchange.receive(data, source, self._loop.time()))
+        if self.exchange.answering != self.answering:
+            self._announce_change()
         for sender, message in self.exchange.arrived:
             self._unread.add(sender, message)
         self.exchange.arrived.clear()
@@ -140,4 +155,26 @@ class Messenger:
 
     def _tick(self) -> None:
         self._ticking = self._loop.call_later(TICK, self._tick)
-        self._transmit(self.exchange.tick(self._loop.time()))
+        now = self._loop.time()
+        self._transmit(self.exchange.tick(now))
+        if self.exchange.answering != self.answering:
+            self._announce_change()
+        if now - self._opened > SILENCE:  # peers get time to start before the log complains
+            self._log_silent_peers()
+
+    def _announce_change(self) -> None:
+        before, self.answering = self.answering, frozenset(self.exchange.answering)
+        for number in sorted(self.answering - before):
+            self._reasons.pop(number, None)
+            log.info("peer %d %s", number, "is back" if number in self._met else "answers")
+        self._met |= self.answering
+        self.on_change()
+
+    def _log_silent_peers(self) -> None:
+        """Log why a peer does not answer, and again whenever the reason changes."""
+        for number in self.exchange.peers.keys() - self.answering:
+            reason = self.exchange.peers[number].explain_silence()
+            if self._reasons.get(number) != reason:
+                self._reasons[number] = reason
+                state = "lost" if number in self._met else "missing"
+                log.warning("peer %d is %s: %s", number, state, reason)

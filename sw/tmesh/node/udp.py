@@ -6,8 +6,8 @@ import socket
 from collections.abc import Iterator, Mapping
 
 from tmesh.errors import LinkError
-from tmesh.node.exchange import Address, Datagram, Exchange
-from tmesh.node.members import split_address
+from tmesh.node.addresses import Address, split_address
+from tmesh.node.exchange import Datagram, Exchange
 from tmesh.node.session import DATAGRAM_BYTES
 from tmesh.node.transport import Receiver
 
