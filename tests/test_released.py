@@ -23,7 +23,6 @@ from typing import Any, get_args
 
 import pytest
 import tmesh
-from pydantic import BaseModel
 from tmesh.campaigns import Store
 from tmesh.cli import app
 from tmesh.finality import Certificate
@@ -175,18 +174,18 @@ def test_released_commands_take_their_flags_and_require_no_others(surface: Any) 
         assert set(released.replace("!", "").split()) <= accepted, name
 
 
-def list_setting_keys(annotation: Any, prefix: str = "") -> Iterator[str]:
-    for argument in get_args(annotation):
-        yield from list_setting_keys(argument, prefix)
-    if inspect.isclass(annotation) and issubclass(annotation, BaseModel):
-        for key, field in annotation.model_fields.items():
-            yield prefix + key
-            yield from list_setting_keys(field.annotation, f"{prefix}{key}.")
+def accepts_key(annotation: Any, key: str) -> bool:
+    """Tell whether a class of settings, or one within a union or tuple, has a dotted key."""
+    fields = getattr(annotation, "model_fields", {})
+    first, _, rest = key.partition(".")
+    if first in fields:
+        return not rest or accepts_key(fields[first].annotation, rest)
+    return any(accepts_key(argument, key) for argument in get_args(annotation))
 
 
 def test_files_of_settings_keep_their_released_keys(surface: Any) -> None:
     for table, keys in surface["keys"].items():
-        assert set(keys) <= set(list_setting_keys(SETTINGS[table])), table
+        assert [key for key in keys if not accepts_key(SETTINGS[table], key)] == [], table
         fields = SETTINGS[table].model_fields
         assert {key for key in fields if fields[key].is_required()} <= set(keys), table
 
