@@ -16,6 +16,7 @@ from pathlib import Path
 from typing import Any, TextIO
 
 from tmesh.errors import TMeshError
+from tmesh.extras import suggest_install
 
 #: Exit statuses: bad input, a bug, Ctrl-C (128 + SIGINT) and a closed pipe (128 + SIGPIPE).
 BAD_INPUT, BUG, INTERRUPTED, CLOSED = 2, 1, 130, 141
@@ -62,7 +63,7 @@ def _status(work: Callable[[], int | None]) -> int:
         if (error.name or "tmesh").startswith("tmesh"):  # a module of our own: a bug
             _complain(_report(error))
             return BUG
-        _complain(f"this command needs {error.name}: pip install 'tmesh[dev]'")
+        _complain(f"this command needs {error.name}: {suggest_install('dev')}")
         return BAD_INPUT
     except Exception as error:
         _complain(_report(error))

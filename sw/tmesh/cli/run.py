@@ -6,7 +6,7 @@ import signal
 import time
 from collections.abc import Callable, Iterator
 from pathlib import Path
-from typing import Annotated
+from typing import TYPE_CHECKING, Annotated
 
 import typer
 
@@ -19,11 +19,16 @@ from tmesh.cli.options import (
     notes,
     write_json,
 )
+from tmesh.extras import diagnose_verilator, require_package
+
+if TYPE_CHECKING:
+    from tmesh.swarm import Result, Scenario, SectionResult
 
 
 def run(
     scenario: Annotated[
-        Path | None, typer.Argument(help="Scenario file; default: the shipped one.")
+        Path | None,
+        typer.Argument(help="Scenario file, or a shipped one: frames, or default (if omitted)."),
     ] = None,
     device: Annotated[
         str | None,
@@ -47,6 +52,7 @@ def run(
     from tmesh import swarm
     from tmesh.config import core_config
     from tmesh.devices import open_device
+    from tmesh.report.section_summary import format_run
     from tmesh.report.table import summary
     from tmesh.report.watch import run_note, watched
 
@@ -56,15 +62,8 @@ def run(
     if baseline:
         _linear(seed, json_path)
         return
-    save = None
-    if picture_path is not None:
-        from tmesh.report import picture  # Matplotlib writes to the home folder
-
-        picture.check_suffix(picture_path)
-        save = picture.save
-    chosen = swarm.Scenario.default() if scenario is None else swarm.Scenario.load(scenario)
-    given = {"device": device, "config": config}
-    chosen = chosen.varied(**{key: one for key, one in given.items() if one is not None})
+    chosen = _choose_scenario(scenario, device, config)
+    _check_drawing(chosen, picture_path, report)
     if chosen.faulty > chosen.declared:
         notes.print(
             f"tmesh: {chosen.faulty} Byzantine agents, but the quorum tolerates {chosen.declared}: "
@@ -85,19 +84,67 @@ def run(
         result = swarm.run(chosen, opened, seed, progress)
     try:
         write_json(json_path, result.to_dict())
-        if save is not None and picture_path is not None:
-            save(result, picture_path)
+        if picture_path is not None:
+            _save_picture(result, picture_path)
         if report is not None:
-            from tmesh.report import page
-
-            page.save(result, chosen, report)
+            _save_page(result, chosen, report)
     finally:  # also where the disk is full
-        console.print(summary(result))
+        if chosen.question is None:
+            console.print(summary(result))
+        else:
+            print(format_run(result))
     for name, path in (("picture", picture_path), ("page", report)):
         if path is not None:
-            console.print(f"{name}: {path}")
+            print(f"{name}: {path}")
     if stopped():
         raise Interrupted(f"these are the results after {result.seconds:.1f} simulated seconds")
+
+
+def _choose_scenario(path: Path | None, device: str | None, config: str | None) -> "Scenario":
+    """Load the scenario with the user's options. A shipped one also runs without Verilator."""
+    from tmesh.swarm.scenario import Scenario, is_shipped
+
+    scenario = Scenario.default() if path is None else Scenario.find(path)
+    if device is None and (path is None or is_shipped(path)) and (missing := diagnose_verilator()):
+        device = "model"
+        note = f"tmesh: using the device model, with the same bits. Verilator needs {missing}"
+        notes.print(note, markup=False, highlight=False, soft_wrap=True)
+    options = {"device": device, "config": config}
+    return scenario.varied(**{key: value for key, value in options.items() if value is not None})
+
+
+def _check_drawing(scenario: "Scenario", picture: Path | None, page: Path | None) -> None:
+    """Refuse a picture or page that cannot be drawn, before the run."""
+    if page is not None:
+        require_package("matplotlib" if scenario.question else "plotly", "plot", "--report")
+    if picture is not None:
+        require_package("matplotlib", "plot", "--picture")
+        from tmesh.report.picture import check_suffix  # Matplotlib writes to the home folder
+
+        check_suffix(picture)
+
+
+def _save_picture(result: "Result | SectionResult", path: Path) -> None:
+    from tmesh.report import picture, section_picture
+    from tmesh.swarm import Result
+
+    if isinstance(result, Result):
+        picture.save(result, path)
+    else:
+        section_picture.save_picture(result, path)
+
+
+def _save_page(result: "Result | SectionResult", scenario: "Scenario", path: Path) -> None:
+    from tmesh.swarm import Result
+
+    if isinstance(result, Result):
+        from tmesh.report.page import save
+
+        save(result, scenario, path)
+    else:
+        from tmesh.report.section_page import save_page
+
+        save_page(result, scenario, path)
 
 
 def _is_folder(path: Path) -> bool:

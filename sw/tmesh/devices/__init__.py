@@ -12,6 +12,7 @@ from tmesh.devices.netlist import NetlistDevice
 from tmesh.devices.reference import ReferenceDevice
 from tmesh.devices.verilator import VerilatorDevice
 from tmesh.errors import InvalidInput, LinkError, NotSupported
+from tmesh.extras import suggest_install
 
 __all__ = [
     "DEVICES",
@@ -67,5 +68,5 @@ def open_device(
         if name.startswith("netlist:"):
             return NetlistDevice(config, name.partition(":")[2])
     except ModuleNotFoundError as error:
-        raise NotSupported(f"{name} needs {error.name}: pip install 'tmesh[hw]'") from None
+        raise NotSupported(f"{name} needs {error.name}: {suggest_install('hw')}") from None
     return SerialDevice(name.partition(":")[2], config)

@@ -27,7 +27,7 @@ def build_record(question: EvidenceTable, fused: Fused) -> Record:
     names = question.names
     record = {
         "group": dict(question.group),
-        "value": _convert_value(question, fused.value),
+        "value": convert_value(question, fused.value),
         "backed": fused.backed,
         "contested": fused.contested,
         "agents": len(names),
@@ -41,7 +41,8 @@ def build_record(question: EvidenceTable, fused: Fused) -> Record:
     return record | {key: [[names[i], names[j]] for i, j in pairs] for key, pairs in links.items()}
 
 
-def _convert_value(question: EvidenceTable, value: Any) -> object:
+def convert_value(question: EvidenceTable, value: Any) -> object:
+    """Convert a result to plain types, with agents under their ids."""
     if value is None or question.kind == "choice":
         return value
     if question.kind == "attitude":

@@ -28,7 +28,7 @@ def format_summary(kind: str, components: Sequence[str], records: Sequence[Recor
 def _summarise_question(kind: str, components: Sequence[str], record: Record) -> list[str]:
     value = record["value"]
     subject = "The frames are" if kind == "frames" else f"The {kind} is"
-    lines = [f"{subject} {_describe_value(kind, components, value)}.", ""]
+    lines = [f"{subject} {describe_value(kind, components, value)}.", ""]
     lines += _align_rows(_list_facts(kind, record))
     if kind == "frames" and value is not None:
         rows = [
@@ -48,7 +48,7 @@ def _summarise_groups(kind: str, components: Sequence[str], records: Sequence[Re
     rows = [
         [
             *record["group"].values(),
-            _describe_value(kind, components, record["value"]),
+            describe_value(kind, components, record["value"]),
             f"{record['witnesses']:,}",
             f"{len(record['pruned']):,}",
             "yes" if record["backed"] else "no",
@@ -77,7 +77,8 @@ def _list_facts(kind: str, record: Record) -> list[tuple[str, str]]:
     return [*facts, ("digest", record["digest"])]
 
 
-def _describe_value(kind: str, components: Sequence[str], value: Any) -> str:
+def describe_value(kind: str, components: Sequence[str], value: Any) -> str:
+    """Put the value of a record into words."""
     if value is None:
         return "inconclusive"
     if kind == "choice":

@@ -13,6 +13,7 @@ from pydantic import BeforeValidator, Field
 
 from tmesh.campaigns import Campaign, Effort, Run, Store, spawn_seeds
 from tmesh.errors import InvalidInput, LinkError, ToolError
+from tmesh.extras import suggest_install
 from tmesh.report.arena import cell_of, play_messages, play_rounds
 from tmesh.report.picture import check_suffix
 from tmesh.settings import Settings, read_toml, within
@@ -194,7 +195,7 @@ def _cluster(address: str) -> Iterator[tuple[Executor, int]]:
     try:
         from distributed import Client
     except ImportError as error:
-        raise ToolError("workers: Dask is missing: pip install 'tmesh[cluster]'") from error
+        raise ToolError(f"workers: Dask is missing: {suggest_install('cluster')}") from error
     try:
         client = Client(address, timeout=10)  # type: ignore[no-untyped-call]
     except (OSError, ValueError) as error:

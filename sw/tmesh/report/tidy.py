@@ -8,6 +8,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from tmesh.errors import InvalidInput, ToolError
+from tmesh.extras import suggest_install
 from tmesh.files import check_writable, named, replacing, write_text
 
 if TYPE_CHECKING:
@@ -17,7 +18,7 @@ if TYPE_CHECKING:
 def check_runs(path: Path) -> None:
     """Refuse a path that `write_runs` cannot write, before a long command starts."""
     if path.suffix == ".parquet" and importlib.util.find_spec("pyarrow") is None:
-        raise ToolError("Parquet needs pyarrow: pip install 'tmesh[parquet]'")
+        raise ToolError(f"Parquet needs pyarrow: {suggest_install('parquet')}")
     check_writable(path)
 
 

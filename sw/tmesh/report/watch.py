@@ -63,10 +63,12 @@ def run_note(row: Mapping[str, float], limit: float, elapsed: float) -> str:
     """
     if not row["time"]:
         return "starting"
-    phase = "voting" if row["settled"] >= 0.5 else "averaging"
     rate = row["time"] / max(elapsed, 1e-3)
     left = max(0.0, limit - row["time"]) / rate
     pace = f"{rate:.2g} × real time, limit in {left:,.0f} s"
+    if "openings" in row:  # a run of *sections*
+        return f"{row['openings']:.0%} of the openings, {pace}"
+    phase = "voting" if row["settled"] >= 0.5 else "averaging"
     return f"{phase}, {row['generation']:.0f} excluded, {pace}"
 
 

@@ -1,11 +1,12 @@
 """The table `[question]` of a scenario."""
 
 from functools import partial
-from typing import Annotated
+from typing import Annotated, Literal, Self
 
-from pydantic import AfterValidator, Field
+from pydantic import AfterValidator, Field, model_validator
 
 from tmesh import checks
+from tmesh.errors import InvalidInput
 from tmesh.fusion import KINDS
 from tmesh.network.channel import Seconds
 from tmesh.settings import Settings
@@ -32,11 +33,15 @@ class Question(Settings):
     """Whether a link of frames counts if only one end states it."""
     file: str | None = None
     """File with the evidence of all agents, in any format of `tmesh fuse`."""
-    where: dict[str, str | int] = Field(default={})
+    where: dict[str, str | int | float] = Field(default={})
     """Cells that the rows of the file must have, such as `{ location = 698 }`."""
+    rename: dict[str, str] = Field(default={})
+    """New titles of the file's columns, by old title."""
+    columns: Annotated[tuple[str, ...], Field(strict=False)] = ()
+    """Columns of the file that hold the evidence, as names or patterns such as `o*`."""
     ignore: Annotated[tuple[str, ...], Field(strict=False)] = ()
     """Columns of the file that hold no evidence."""
-    angles: str | None = None
+    angles: Literal["degrees", "radians"] | None = None
     """Unit of the angles in the file, `degrees` or `radians`, if its header does not say."""
     provisional: Annotated[tuple[Seconds, ...], Field(strict=False)] = ()
     """Simulated times at which each honest agent without a certificate asks for its provisional
@@ -44,6 +49,19 @@ class Question(Settings):
     then: "Question | None" = None
     """The table `[question.then]`: the next question. An agent opens it once it holds this one's
     certificate. After `frames`, each agent measures directions and attitudes in its own frame."""
+
+    @model_validator(mode="after")
+    def _check_file(self) -> Self:
+        for key in ("where", "rename", "columns", "ignore", "angles"):
+            if getattr(self, key) and not self.file:
+                raise InvalidInput(f"{key}: it describes a file, but the question has no `file`")
+        if self.kind == "frames" and self.file:
+            for later in self.chain:
+                if later.kind in ("direction", "attitude") and not later.file:
+                    raise InvalidInput(
+                        f"then: frames from a file have no truth, so the {later.kind} needs a file"
+                    )
+        return self
 
     @property
     def chain(self) -> list["Question"]:

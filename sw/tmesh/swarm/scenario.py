@@ -62,6 +62,11 @@ MOVED = {
 }
 
 
+def is_shipped(name: str | Path, folder: Path = Path()) -> bool:
+    """Tell whether a name means a shipped scenario. A file of that name in `folder` goes first."""
+    return str(name) in SHIPPED and not (folder / name).is_file()
+
+
 class Scenario(Settings):
     """One swarm, its decisions, and everything that happens meanwhile.
 
@@ -285,10 +290,9 @@ class Scenario(Settings):
         return cls.load(str(files("tmesh.scenarios") / f"{known}.toml"))
 
     @classmethod
-    def find(cls, path: Path) -> Self:
+    def find(cls, path: str | Path) -> Self:
         """Load a file, or the shipped scenario of this name if no such file exists."""
-        is_shipped = str(path) in SHIPPED and not path.is_file()
-        return cls.shipped(str(path)) if is_shipped else cls.load(path)
+        return cls.shipped(str(path)) if is_shipped(path) else cls.load(path)
 
     def beliefs(
         self, rng: np.random.Generator, byzantine: BoolArray, members: BoolArray

@@ -8,12 +8,15 @@ from typing import Any
 import numpy as np
 from scipy.spatial.transform import Rotation
 
-from tmesh.fusion import Evidence, Fused, Value
-from tmesh.genesis import Genesis
+from tmesh.config import CoreConfig
+from tmesh.devices import open_device
+from tmesh.fusion import Evidence, Fused, Value, collapse, states
+from tmesh.genesis import Genesis, SectionRules
 from tmesh.numeric import BoolArray, FloatArray
 from tmesh.sections import SlotCertificate
 from tmesh.swarm.question import Question
 from tmesh.swarm.result import Suspect
+from tmesh.tables import EvidenceTable
 
 
 @dataclasses.dataclass(frozen=True)
@@ -44,6 +47,10 @@ class Answer:
     reports: Mapping[int, bytes]
     #: The evidence that each agent stated, in its own frame after a question of frames.
     evidence: Mapping[int, Evidence | None]
+    #: The evidence before agents turned or falsified it, with the agents' ids.
+    table: EvidenceTable
+    #: The value of the last question of frames before this one, or None.
+    frames: Value | None
     #: The generated truth in the world's frame, or None for evidence from a file.
     truth: Any
     #: The error of each honest agent that can read the value; empty without a truth.
@@ -59,6 +66,11 @@ class Answer:
         return None if self.certificate is None else self.certificate.value
 
     @property
+    def stated(self) -> dict[int, Any]:
+        """The entries of `evidence` that do not abstain."""
+        return {agent: entry for agent, entry in self.evidence.items() if entry is not None}
+
+    @property
     def error(self) -> float | None:
         """The root mean square of `errors`, or None."""
         return float(np.sqrt(np.mean(self.errors**2))) if len(self.errors) else None
@@ -71,6 +83,7 @@ class Answer:
         certificate, fused = self.certificate, self.fused
         return {
             "kind": self.question.kind,
+            "names": list(self.table.names),
             "value": to_plain(self.value),
             "backed": certificate and certificate.verdict.backed,
             "contested": certificate and certificate.verdict.contested,
@@ -142,6 +155,22 @@ class SectionResult:
     history: tuple[dict[str, float], ...]
 
     @property
+    def honest(self) -> list[int]:
+        """The honest agents, ascending."""
+        return np.flatnonzero(~self.byzantine).tolist()
+
+    @property
+    def excluded(self) -> list[int]:
+        """The Byzantine agents against which an honest agent holds a proof."""
+        return [suspect.agent for suspect in self.suspects if suspect.proven_by]
+
+    @property
+    def rules(self) -> SectionRules:
+        """The rules of the genesis."""
+        assert self.genesis.sections is not None
+        return self.genesis.sections
+
+    @property
     def certificates(self) -> tuple[SlotCertificate, ...]:
         """The certificate of each question that has one."""
         return tuple(answer.certificate for answer in self.answers if answer.certificate)
@@ -155,6 +184,18 @@ class SectionResult:
     def disagreements(self) -> int:
         """Final values of honest agents that differ from the answer, over all questions."""
         return sum(answer.disagreements for answer in self.answers)
+
+    def trace_entropy(self, answer: Answer) -> tuple[tuple[int, float], ...]:
+        """Repeat an answer's collapse on `model`, and return its `Fused.trace`."""
+        agents, faults = len(self.byzantine), self.genesis.faults
+        with open_device("model", CoreConfig(f=self.rules.f)) as model:
+            return collapse(answer.reports, agents, faults, model, trace=True).trace
+
+    def compute_entropy_limit(self, answer: Answer) -> float:
+        """Return ε in nat: a direction, an attitude or a frame needs a lower entropy."""
+        size, f = 2 if answer.question.kind == "direction" else 4, self.rules.f
+        hundredths = round(100 * answer.question.tolerance_degrees)
+        return states.compute_entropy_limit(hundredths, size, f) / (1 << f)
 
     def __repr__(self) -> str:
         return f"SectionResult(decided={self.decided}, answers={self.answers})"

@@ -32,6 +32,9 @@ TILT_DEGREES = 20
 class SectionWorld:
     """Builds the swarm of a scenario, and asks each agent one question after another."""
 
+    #: The class of the honest agents. An experiment may replace it.
+    agent_class = SectionAgent
+
     def __init__(self, scenario: Scenario, device: Device, seed: int) -> None:
         assert scenario.question is not None
         questions, agents = scenario.question.chain, scenario.agents
@@ -94,7 +97,7 @@ class SectionWorld:
     def _make_agent(self, agent: int, records: list[bytes]) -> SectionAgent:
         if agent in self.scene.colluders:
             return self.scene.colluders[agent](self.genesis, agent, self._collusion)
-        return SectionAgent(self.genesis, self._signers[agent], records=records)
+        return self.agent_class(self.genesis, self._signers[agent], records=records)
 
     def _schedule_provisional(self) -> list[tuple[float, int]]:
         """Return the times of provisional values with their questions, and stop the clock there."""
@@ -106,18 +109,15 @@ class SectionWorld:
 
     def _open_question(self, agent: int, number: int) -> None:
         machine = self.simulation.agents[agent]
-        if number == len(self.slots):
+        if number == len(self.slots) or agent in self._stated[number]:
             return
         if any(slot.id not in machine.certificates for slot in self.slots[:number]):
             return  # it caught up out of order, and continues with the earlier certificate
-        slot, trial, frames = (
-            self.slots[number],
-            self.trials[number],
-            self._get_frames(agent, number),
-        )
+        slot, trial = self.slots[number], self.trials[number]
         if slot.id in machine.certificates:
             self._open_question(agent, number + 1)
             return
+        frames = self._get_frames(agent, number)
         evidence = trial.state_evidence(agent, frames, false=False)
         if isinstance(machine, Colluder):
             false = trial.state_evidence(agent, frames, false=True)
@@ -154,10 +154,10 @@ class SectionWorld:
             for token, computation in simulation.computations.items()
             if token.startswith(slot.id) and computation.fused.verdict == value
         ]
-        errors = np.zeros(0)
+        known_frames = (self._get_frames(agent, slot.number) for agent in self.scene.honest)
+        frames, errors = next(filter(None, known_frames), None), np.zeros(0)
         if trial.truth is not None and value is not None and value.result is not None:
-            frames = (self._get_frames(agent, slot.number) for agent in holders)
-            errors = trial.measure_errors(value, next(filter(None, frames), None))
+            errors = trial.measure_errors(value, frames)
         return Answer(
             question=trial.question,
             certificate=certificates[0] if certificates else None,
@@ -166,6 +166,8 @@ class SectionWorld:
             fused=sources[-1].fused if sources else None,
             reports=sources[-1].request.reports if sources else {},
             evidence=self._stated[slot.number],
+            table=trial.table,
+            frames=frames,
             truth=trial.truth,
             errors=errors,
             unit=trial.unit,

@@ -14,13 +14,13 @@ from scipy.spatial.transform import Rotation
 from tmesh.adversaries.colluders import Colluder
 from tmesh.adversaries.false_links import LINK_LIES
 from tmesh.errors import InvalidInput
-from tmesh.fusion import Attitude, Direction, Evidence, Frames, Point, Value
+from tmesh.fusion import Attitude, Choice, Direction, Evidence, Frames, Point, Value
 from tmesh.network import Mesh
 from tmesh.numeric import FloatArray
 from tmesh.swarm.question import Question
 from tmesh.swarm.scenario import Scenario
 from tmesh.swarm.sensors import draw_noise, frame_errors, measure_links
-from tmesh.tables import read_evidence
+from tmesh.tables import EvidenceTable, ReadOptions, read_questions
 
 
 @dataclasses.dataclass(frozen=True)
@@ -48,12 +48,13 @@ class Trial(abc.ABC):
     """
 
     #: The unit of an error.
-    unit = "°"
+    unit = "degrees"
 
     def __init__(self, question: Question, scene: Scene, rng: np.random.Generator) -> None:
         self.question, self._scene, self._rng = question, scene, rng
         self.truth: Any = None
-        self.measured: list[Any] = self._read(question.file) if question.file else self._generate()
+        self.table = self._read_table(question.file) if question.file else self._generate_table()
+        self.measured: list[Any] = list(self.table.evidence)
 
     def state_evidence(self, agent: int, frames: Value | None, *, false: bool) -> Evidence | None:
         """Return an agent's true or false evidence. `frames` is the last value of that kind."""
@@ -80,20 +81,27 @@ class Trial(abc.ABC):
     def _falsify(self, evidence: Any, agent: int) -> Evidence:
         """Move a measurement towards the lie that all colluders share."""
 
-    def _read(self, file: str) -> list[Any]:
+    def _generate_table(self) -> EvidenceTable:
+        names = [str(agent) for agent in range(self._scene.scenario.agents)]
+        kind, titles = self.question.kind, ("x", "y", "z")
+        return EvidenceTable(kind, names, self._generate(), titles, group={}, line=0, notes=())
+
+    def _read_table(self, file: str) -> EvidenceTable:
         question, agents = self.question, self._scene.scenario.agents
-        table = read_evidence(
-            Path(file),
-            question.kind,
+        options = ReadOptions(
+            kind=question.kind,
             tolerance_degrees=question.tolerance_degrees,
             one_sided=question.one_sided,
-            where={column: str(cell) for column, cell in question.where.items()},
-            ignore=question.ignore,
             angles=question.angles,
+            rename=question.rename,
+            where={column: str(cell) for column, cell in question.where.items()},
+            columns=question.columns,
+            ignore=question.ignore,
         )
+        [table] = read_questions(Path(file), options)
         if (count := len(table.evidence)) != agents:
             raise InvalidInput(f"{file}: it has {count} agents, not {agents}: set agents = {count}")
-        return list(table.evidence)
+        return table
 
 
 class ChoiceTrial(Trial):
@@ -122,8 +130,8 @@ class ChoiceTrial(Trial):
     def _rank_labels(self) -> list[str]:
         """Order the labels by the number of honest agents that favour them."""
         stated = [self.measured[agent] for agent in self._scene.honest if self.measured[agent]]
-        counts = Counter({label: 0 for weights in stated for label in weights})
-        counts.update(max(weights, key=weights.get) for weights in stated)
+        counts = Counter({label: 0 for weights in stated for label in get_weights(weights)})
+        counts.update(map(find_favourite, stated))
         return [label for label, _ in counts.most_common()]
 
 
@@ -144,11 +152,12 @@ class PointTrial(Trial):
     def _generate(self) -> list[Any]:
         self.truth = self._rng.uniform(0, 100, 3)
         shape, per_axis = (self._scene.scenario.agents, 3), self.question.noise / math.sqrt(3)
-        return [Point(row) for row in self._rng.normal(self.truth, per_axis, shape)]
+        # A median keeps all digits of a report, so the sensor has a resolution.
+        return [Point(row) for row in self._rng.normal(self.truth, per_axis, shape).round(4)]
 
     def _falsify(self, evidence: Point, agent: int) -> Evidence:
         shift = self.question.lie / math.sqrt(len(evidence.coordinates))
-        return Point(np.add(evidence.coordinates, shift))
+        return Point(np.add(evidence.coordinates, round(shift, 4)))
 
 
 class _FramedTrial(Trial):
@@ -252,6 +261,17 @@ def draw_trial(question: Question, scene: Scene, rng: np.random.Generator) -> Tr
     if question.kind not in _TRIALS:
         raise InvalidInput(f"question: the simulator has no sensor for the kind {question.kind}")
     return _TRIALS[question.kind](question, scene, rng)
+
+
+def get_weights(choice: Any) -> Mapping[str, float]:
+    """Return the weights by label of any form of a choice's evidence."""
+    return (choice if isinstance(choice, Choice) else Choice(choice)).weights
+
+
+def find_favourite(choice: Any) -> str:
+    """Return the first label with the greatest weight in a choice's evidence."""
+    weights = get_weights(choice)
+    return max(weights, key=weights.__getitem__)
 
 
 def _turn_about_z(degrees: float) -> Rotation:

@@ -1,0 +1,84 @@
+"""The page of a run of *sections*: one HTML file that needs neither network nor scripts."""
+
+import base64
+import io
+from collections.abc import Iterable, Sequence
+from functools import partial
+from html import escape
+from importlib.metadata import version
+from importlib.resources import files
+from pathlib import Path
+from string import Template
+
+from matplotlib import rc_context
+from matplotlib.figure import Figure
+
+from tmesh.files import write_text
+from tmesh.report import section_picture, section_summary
+from tmesh.settings import as_toml
+from tmesh.swarm import Answer, Scenario, SectionResult
+from tmesh.tables.messages import escape_controls
+
+
+def save_page(result: SectionResult, scenario: Scenario, path: Path) -> None:
+    """Write the page of a run."""
+    template = Template((files("tmesh.report") / "section_page.html").read_text("utf-8"))
+    page = template.substitute(
+        title=escape(section_summary.state_outcome(result)),
+        caveats="".join(f"<p>{escape(text)}</p>" for text in section_summary.list_caveats(result)),
+        answers="\n".join(_render_answer(result, answer) for answer in result.answers),
+        progress=_render_panel(partial(section_picture.draw_progress, result)),
+        costs=_render_table(section_summary.list_swarm_rows(result)),
+        suspects=_render_suspects(result),
+        version=version("tmesh"),
+        seed=result.seed,
+        settings=escape(as_toml(scenario)),
+    )
+    write_text(path, page)
+
+
+def _render_answer(result: SectionResult, answer: Answer) -> str:
+    kind, rows = answer.question.kind, section_summary.list_answer_rows(answer)
+    if certificate := answer.certificate:
+        epoch = f"s of simulated time, in epoch {certificate.epoch}"
+        digest = f"bytes, for the value with digest {certificate.verdict.digest.hex()[:16]}…"
+        rows.append(("final after", f"{max(answer.decided_at.values()):,.2f}", epoch))
+        rows.append(("certificate", f"{len(certificate.encoded):,}", digest))
+    panels = "".join(map(_render_panel, section_picture.list_panels(result, answer)))
+    heading = f"<h2>{kind.capitalize()}</h2>"
+    return f'{heading}<div class="row">{panels}</div>{_render_table(rows)}{_render_pruned(answer)}'
+
+
+def _render_pruned(answer: Answer) -> str:
+    if answer.fused is None or not answer.fused.pruned:
+        return ""
+    names, pruned = answer.table.names, answer.fused.pruned
+    if answer.question.kind == "frames":
+        text = "Pruned links: " + ", ".join(f"{names[i]}–{names[j]}" for i, j in pruned)
+    else:
+        text = "Agents with a pruned report: " + ", ".join(names[agent] for agent in pruned)
+    return f"<p>{escape(escape_controls(text))}.</p>"
+
+
+def _render_suspects(result: SectionResult) -> str:
+    rows = [
+        (f"agent {liar.agent}, {liar.kind}", f"{liar.proven_by:,}", "honest agents hold a proof")
+        for liar in result.suspects
+    ]
+    return f"<h2>Byzantine agents</h2>{_render_table(rows)}" if rows else ""
+
+
+def _render_table(rows: Iterable[Sequence[str]]) -> str:
+    lines = ("".join(f"<td>{escape(cell)}</td>" for cell in row) for row in rows)
+    return f"<table>{''.join(f'<tr>{line}</tr>' for line in lines)}</table>"
+
+
+def _render_panel(draw_panel: section_picture.Panel) -> str:
+    """Embed a panel as a separate image, so that panels can wrap on a narrow screen."""
+    svg, inches = io.BytesIO(), section_picture.PANEL_INCHES
+    with section_picture.apply_style(), rc_context({"svg.hashsalt": "tmesh"}):
+        figure = Figure((inches, inches), layout="constrained")
+        draw_panel(axes := figure.subplots())
+        figure.savefig(svg, format="svg", metadata={"Date": None})
+    source = f"data:image/svg+xml;base64,{base64.b64encode(svg.getvalue()).decode()}"
+    return f'<img alt="{escape(axes.get_title("left"))}" src="{source}">'

@@ -1,0 +1,172 @@
+"""The picture of a run of *sections*: for each question two maps, and the entropy."""
+
+import contextlib
+import textwrap
+import warnings
+from collections.abc import Callable, Iterator, Sequence
+from functools import partial
+from pathlib import Path
+from typing import Any
+
+import numpy as np
+from matplotlib import rc_context
+from matplotlib.axes import Axes
+from matplotlib.figure import Figure
+from matplotlib.lines import Line2D
+from matplotlib.ticker import MaxNLocator, PercentFormatter
+
+from tmesh.numeric import FloatArray
+from tmesh.report.picture import write
+from tmesh.report.section_arrows import Arrows, aim_arrows
+from tmesh.report.section_summary import state_outcome
+from tmesh.swarm.section_result import Answer, SectionResult
+
+#: Draws one panel.
+Panel = Callable[[Axes], None]
+
+PANEL_INCHES = 3.7
+
+# These colours stay distinct for colour-blind readers.
+_BLUE, _ORANGE, _RED, _GREY = "#0072b2", "#e69f00", "#c1272d", "#555555"
+
+#: The symbols of a map, by their names in the legend.
+_SYMBOLS: dict[str, dict[str, Any]] = {
+    "honest agent": {"color": _BLUE, "marker": "o", "markersize": 3.5, "linestyle": ""},
+    "Byzantine agent": {"color": _ORANGE, "marker": "s", "markersize": 5, "linestyle": ""},
+    "excluded by proof": {"color": "black", "marker": "x", "markersize": 7, "linestyle": ""},
+    "pruned report": {"color": _RED, "marker": "o", "markersize": 11, "mfc": "none", "ls": ""},
+    "pruned link": {"color": _RED, "linewidth": 1.1, "linestyle": "--", "zorder": 1.5},
+    "link": {"color": "#d9dde1", "linewidth": 0.6, "zorder": 1},
+}
+
+_STYLE: Any = {
+    "font.size": 9,
+    "axes.titlesize": 10,
+    "axes.titlelocation": "left",
+    "axes.spines.top": False,
+    "axes.spines.right": False,
+    "legend.frameon": False,
+    "text.parse_math": False,  # a user's label may contain dollar signs
+}
+
+
+def save_picture(result: SectionResult, path: Path) -> None:
+    """Write the picture of a run. The suffix chooses the format, such as .svg or .png."""
+    rows = len(result.answers)
+    with apply_style():
+        figure = Figure((3 * PANEL_INCHES, rows * PANEL_INCHES + 0.9), layout="constrained")
+        for answer, row in zip(
+            result.answers, figure.subplots(rows, 3, squeeze=False), strict=True
+        ):
+            # A choice or a point has no entropy, which leaves room for the progress.
+            panels = [*list_panels(result, answer), partial(draw_progress, result)]
+            for draw_panel, axes in zip(panels, row, strict=False):
+                draw_panel(axes)
+        title = textwrap.fill(state_outcome(result), 75, max_lines=3)
+        figure.suptitle(title, fontsize=13, fontweight="bold")
+        used = {line.get_label() for axes in figure.axes for line in axes.lines}
+        legend = [Line2D([], [], label=name, **_SYMBOLS[name]) for name in _SYMBOLS if name in used]
+        figure.legend(handles=legend, loc="outside lower center", ncols=len(legend))
+        write(figure, path)
+
+
+@contextlib.contextmanager
+def apply_style() -> Iterator[None]:
+    """Set the style in which panels must be drawn and saved."""
+    with rc_context(_STYLE), warnings.catch_warnings():
+        warnings.filterwarnings("ignore", "Glyph .* missing")  # such a letter becomes a box
+        yield
+
+
+def list_panels(result: SectionResult, answer: Answer) -> list[Panel]:
+    """List the maps before and after a question, and its entropy if it has one."""
+    before, after = aim_arrows(result, answer)
+    panels: list[Panel] = [
+        partial(_draw_before, result, answer, before),
+        partial(_draw_after, result, answer, after),
+    ]
+    if trace := result.trace_entropy(answer):
+        panels.append(partial(_draw_entropy, answer, trace, result.compute_entropy_limit(answer)))
+    return panels
+
+
+def draw_progress(result: SectionResult, axes: Axes) -> None:
+    """Draw the spread of openings and certificates, as shares of those of all questions."""
+    times = [row["time"] for row in result.history]
+    for key, label, colour in (("openings", "openings", _GREY), ("decided", "certificates", _BLUE)):
+        axes.plot(times, [row[key] for row in result.history], color=colour, label=label)
+    spans = [(start, min(end, times[-1])) for start, end in result.partitions if start < times[-1]]
+    for number, span in enumerate(spans):
+        axes.axvspan(*span, color="0.92", label=None if number else "partition")
+    axes.set(title="Held by the honest agents", xlabel="simulated time, s", ylim=(-0.02, 1.02))
+    axes.yaxis.set_major_formatter(PercentFormatter(1))
+    axes.legend()
+
+
+def _draw_before(result: SectionResult, answer: Answer, arrows: Arrows, axes: Axes) -> None:
+    axes.set_title(f"{answer.question.kind.capitalize()}, before:\n{arrows.caption}")
+    _draw_links(axes, result.positions, result.links, "link")
+    _draw_agents(axes, result, arrows)
+
+
+def _draw_after(result: SectionResult, answer: Answer, arrows: Arrows, axes: Axes) -> None:
+    kind, fused, places = answer.question.kind, answer.fused, result.positions
+    error = f" error {answer.error:,.2f} {answer.unit}" if answer.error and answer.unit else ""
+    axes.set_title(f"{kind.capitalize()}, after:{error}\n{arrows.caption}")
+    _draw_agents(axes, result, arrows)
+    _draw_symbols(axes, places[result.excluded], "excluded by proof")
+    if fused and kind == "frames":
+        _draw_links(axes, places, fused.links, "link")
+        _draw_links(axes, places, fused.pruned, "pruned link")
+    else:
+        _draw_links(axes, places, result.links, "link")
+        _draw_symbols(axes, places[list(fused.pruned if fused else ())], "pruned report")
+
+
+def _draw_agents(axes: Axes, result: SectionResult, arrows: Arrows) -> None:
+    places, agents = result.positions, list(arrows.vectors)
+    length = min(0.16, 0.7 / np.sqrt(len(places)))
+    _draw_symbols(axes, places[~result.byzantine], "honest agent")
+    _draw_symbols(axes, places[result.byzantine], "Byzantine agent")
+    if agents:
+        vectors = length * np.array(list(arrows.vectors.values()))
+        colours = [_ORANGE if result.byzantine[agent] else _BLUE for agent in agents]
+        style = {"scale": 1, "scale_units": "xy", "width": 0.005, "headwidth": 4, "zorder": 3}
+        axes.quiver(*places[agents].T, *vectors.T, color=colours, **style)
+    for name, (x, y) in arrows.targets:
+        if name:
+            axes.text(x, y, name, ha="center", va="center", bbox={"fc": "white", "ec": _GREY})
+        else:
+            axes.plot(x, y, "*", color=_GREY)
+    margin = 0.25 if any(name for name, _ in arrows.targets) else length
+    axes.set(xlim=(-margin, 1 + margin), ylim=(-margin, 1 + margin), aspect="equal")
+    axes.set_axis_off()
+
+
+def _draw_links(axes: Axes, places: FloatArray, links: Sequence[Any], symbol: str) -> None:
+    # A single line with gaps keeps the file small.
+    points = [point for i, j in links for point in (places[i], places[j], (np.nan, np.nan))]
+    _draw_symbols(axes, np.array(points), symbol)
+
+
+def _draw_symbols(axes: Axes, points: FloatArray, symbol: str) -> None:
+    if len(points):
+        axes.plot(*points.T, label=symbol, **_SYMBOLS[symbol])
+
+
+def _draw_entropy(
+    answer: Answer, trace: Sequence[tuple[int, float]], limit: float, axes: Axes
+) -> None:
+    steps, entropies = zip(*trace, strict=True)
+    axes.plot(steps, entropies, "o-", color=_BLUE, markersize=3, clip_on=False)
+    axes.axhline(limit, color=_GREY, linestyle=":", label=f"limit for a result, {limit:.4f} nat")
+    is_frames = answer.question.kind == "frames"
+    subject = "the neighbours' opinions, mean" if is_frames else "the mixed reports"
+    axes.set(
+        title=f"Entropy: {entropies[0]:.4f} → {entropies[-1]:.4f} nat\nof {subject}",
+        xlabel="sweeps of gossip" if is_frames else "pruned reports",
+        ylabel="entropy, nat",
+        ylim=(0, 1.2 * max(limit, *entropies)),
+    )
+    axes.xaxis.set_major_locator(MaxNLocator(6, integer=True, min_n_ticks=1))
+    axes.legend(loc="upper right")

@@ -1,0 +1,174 @@
+"""A run of *sections* for people: the result in a sentence, a short table, and any caveats.
+
+The text is plain, as labels and ids may come from the user's file.
+"""
+
+import textwrap
+from collections.abc import Iterator
+
+from tmesh.fusion import Value
+from tmesh.report.fused_records import convert_value, name_components
+from tmesh.report.fused_summary import describe_value
+from tmesh.swarm.section_result import Answer, SectionResult
+from tmesh.tables.messages import escape_controls
+
+#: A figure's name, its value, and its unit.
+Row = tuple[str, str, str]
+
+_COLUMNS = 80
+
+#: The terminal shows the rows of this many questions, and this many provisional values of each.
+_MAX_QUESTIONS, _MAX_ESTIMATES = 2, 4
+
+_BLOCK_NAMES = {
+    "kronecker": "Kronecker product",
+    "mac": "4×4 MAC",
+    "partial_trace": "partial trace",
+    "jacobi": "Jacobi solver",
+    "entropy": "entropy",
+}
+
+
+def format_run(result: SectionResult) -> str:
+    """Return the text that `tmesh run` prints: at most 15 rows, in 80 columns."""
+    rows = [row for answer in result.answers[-_MAX_QUESTIONS:] for row in list_answer_rows(answer)]
+    rows += list_swarm_rows(result)
+    left, right = (max(len(row[column]) for row in rows) for column in (0, 1))
+    table = "\n".join(f"{name:{left}}  {value:>{right}}  {unit}" for name, value, unit in rows)
+    notes = list_caveats(result)
+    if len(result.answers) > _MAX_QUESTIONS:
+        notes.append("The table has the last two questions; --json and --report have all.")
+    caveats = "\n".join(textwrap.fill(note, _COLUMNS) for note in notes)
+    return f"{textwrap.fill(state_outcome(result), _COLUMNS)}\n\n{table}\n\n{caveats}".rstrip()
+
+
+def state_outcome(result: SectionResult) -> str:
+    """Say which values the honest agents certified, and which they did not."""
+    honest = len(result.honest)
+    if result.disagreements:
+        return "The honest agents certified conflicting values."
+    text, previous_holders = "", 0
+    for answer in result.answers:
+        if answer.certificate is None:
+            missing = f"No honest agent has a certificate for the {answer.question.kind}"
+            text += f". {missing} after {result.seconds:,.1f} simulated seconds"
+            break
+        holders, value = len(answer.decided_at), _name_value(answer, answer.certificate.verdict)
+        subject = f"All {honest:,}" if holders == honest else f"Only {holders:,} of {honest:,}"
+        continues = holders == previous_holders
+        text += f", then {value}" if continues else f". {subject} honest agents certified {value}"
+        previous_holders = holders
+    return escape_controls(f"{text.removeprefix('. ')}.")
+
+
+def list_answer_rows(answer: Answer) -> list[Row]:
+    """List the error and the evidence of one answer, as far as it has them."""
+    kind, fused, rows = answer.question.kind, answer.fused, list[Row]()
+    if answer.error is not None and kind == "choice":
+        truth = f"most honest agents favour '{answer.truth}'"
+        rows.append((kind, "right" if answer.right else "wrong", truth))
+    elif answer.error is not None:
+        unit = f"{answer.unit} from the truth (rms), at most {answer.errors.max():,.2f}"
+        rows.append((f"{kind}: error", f"{answer.error:,.2f}", unit))
+    if fused is None:
+        return rows
+    pruned = len(fused.pruned)
+    if kind == "frames":
+        contested = ", so the frames are contested" if fused.contested else ""
+        unit = f"of {pruned + len(fused.links):,} links{contested}"
+        return [*rows, ("frames: pruned", f"{pruned:,}", unit)]
+    if kind in ("direction", "attitude"):
+        return [*rows, (f"{kind}: pruned", f"{pruned:,}", f"of {fused.witnesses:,} reports")]
+    return [*rows, (f"{kind}: witnesses", f"{fused.witnesses:,}", "agents with evidence")]
+
+
+def list_swarm_rows(result: SectionResult) -> list[Row]:
+    """List the Byzantine agents, and the costs on the radio and on the core."""
+    agents, proven = len(result.byzantine), len(result.excluded)
+    proofs = f"; {proven:,} excluded by a fraud proof" if result.suspects else ""
+    messages = f"kB per agent, in {result.messages / agents:,.0f} messages"
+    rows = [
+        ("Byzantine", f"{len(result.suspects):,}", f"of {agents:,} agents{proofs}"),
+        ("simulated time", f"{result.seconds:,.2f}", f"s, with seed {result.seed}"),
+        ("sent", f"{result.bytes / agents / 1e3:,.1f}", messages),
+        ("collapses", f"{result.collapses:,}", "requested by all agents"),
+        (
+            "distinct sections",
+            f"{result.sections:,}",
+            "sections; the simulator collapses each once",
+        ),
+    ]
+    device = result.device.partition(":")[0]
+    if not any(result.operations.values()):
+        return [*rows, ("core", "0", f"operations on {device}")]
+    for block, count in result.operations.items():
+        rows.append((_BLOCK_NAMES[block], f"{count:,}", f"operations on {device}"))
+    if result.cycles and result.clock_hz:
+        time = f"{1e3 * result.cycles / result.clock_hz:,.2f} ms at {result.clock_hz / 1e6:g} MHz"
+        rows.append(("core time", f"{result.cycles:,}", f"cycles, or {time} (assumed)"))
+    return rows
+
+
+def list_caveats(result: SectionResult) -> list[str]:
+    """List the sentences that a user should read before relying on the result."""
+    caveats = []
+    if result.wrongly_excluded:
+        caveats.append(f"Proofs name the honest agents {list(result.wrongly_excluded)}: a bug.")
+    if not result.connected:
+        caveats.append(
+            "Some honest agents reach each other only through Byzantine ones, "
+            "so no certificate is promised."
+        )
+    if result.decided < 1 and any(
+        start <= result.seconds < end for start, end in result.partitions
+    ):
+        caveats.append("The run ended during a partition.")
+    for answer in result.answers:
+        caveats += [*_explain_answer(answer, result), *_describe_estimates(answer)]
+    return [escape_controls(caveat) for caveat in dict.fromkeys(caveats)]
+
+
+def _explain_answer(answer: Answer, result: SectionResult) -> Iterator[str]:
+    question, kind = answer.question, answer.question.kind
+    if question.file:
+        yield f"The evidence comes from {question.file}, so the error is unknown."
+        yield from (f"Note: {note}." for note in answer.table.notes)
+    if answer.certificate is None:
+        stated = len(answer.stated)
+        if answer.evidence and stated < (needed := result.rules.witnesses):
+            yield f"Agents with evidence for the {kind}: {stated}. The rules require {needed}."
+    elif answer.value is None:
+        cause = "Too few links agree" if kind == "frames" else "No majority of the reports agrees"
+        yield f"{cause} on the {kind} within the tolerance of {question.tolerance_degrees:g}°."
+    elif not answer.certificate.verdict.backed:
+        faults = result.genesis.faults
+        needs = f"{faults + 1} supporters" if kind == "choice" else f"{2 * faults + 1} witnesses"
+        yield (
+            f"The result for the {kind} is not backed: with fewer than {needs}, "
+            "Byzantine agents could have set it."
+        )
+    if kind == "frames" and answer.value and (unplaced := set(result.honest) - set(answer.value)):
+        yield f"Honest agents without a frame: {len(unplaced):,}."
+
+
+def _describe_estimates(answer: Answer) -> Iterator[str]:
+    endings = {True: " It stood.", False: " The final value differs.", None: ""}
+    largest = sorted(answer.provisional, key=lambda estimate: -len(estimate.agents))
+    for estimate in sorted(largest[:_MAX_ESTIMATES], key=lambda estimate: estimate.time):
+        yield (
+            f"Provisional at {estimate.time:.2f} s, for {len(estimate.agents):,} of the honest "
+            f"agents (witnesses: {estimate.witnesses:,}): {_name_value(answer, estimate.verdict)}."
+            + endings[estimate.stood]
+        )
+    if others := largest[_MAX_ESTIMATES:]:
+        yield f"--json lists {len(others):,} more provisional values."
+
+
+def _name_value(answer: Answer, value: Value) -> str:
+    kind, table = answer.question.kind, answer.table
+    if value.result is None:
+        return f"that the {kind} {'are' if kind == 'frames' else 'is'} inconclusive"
+    if kind == "frames":
+        return f"a common frame for {len(value.result):,} of {len(table.names):,} agents"
+    plain = convert_value(table, value.result)
+    return f"the {kind} {describe_value(kind, name_components(table), plain)}"
