@@ -14,7 +14,7 @@ REPORTS := accuracy area arena asic bench claims convergence doctor exclusions e
   start swarms ties vectors
 ARGS ?=
 
-.PHONY: setup run test check lint docs bitstream verilog timing figures tables mutants fuzz finality schedules \
+.PHONY: setup run quick test check lint docs bitstream verilog timing figures tables mutants fuzz finality schedules \
   exploration perturbations lock clean fpga $(REPORTS)
 
 # Set-up: a line for each step, with its seconds.
@@ -54,6 +54,15 @@ $(VENV)/.mutants: $(VENV)/.done requirements-mutants.lock
 # The main job: the shipped swarm reaches consensus through the Verilated core.
 run: setup
 	$(TMESH) run --picture build/run.svg --json build/run.json
+
+# The software in about a minute. Every folder of tests/sw runs unless LONG_TESTS names it, so a new
+# folder needs no entry. SAMPLE_TESTS stand in for the long folders.
+LONG_TESTS := agent campaigns cli devices finality ledger node protocols report swarm transport
+SAMPLE_TESTS := agent/test_favourite agent/test_source finality/test_certificate ledger/test_journal node/test_deciders
+QUICK_TESTS := $(filter-out $(LONG_TESTS:%=tests/sw/%/),$(sort $(dir $(wildcard tests/sw/*/test_*.py)))) \
+  $(SAMPLE_TESTS:%=tests/sw/%.py) tests/sw/test_*.py tests/test_*.py
+quick: setup
+	$(PYTEST) --dist worksteal -m "not slow" --deselect tests/test_docs.py::test_block_runs $(QUICK_TESTS)
 
 # Every module, bench and rule, in minutes. `make check` adds the tests that take long.
 test: setup
