@@ -183,7 +183,7 @@ class Censor(LateOpener):
             return super().forge(to, slot, item)
         entries = self.instances[slot.id].section.items
         entries.sort(key=lambda entry: entry.author in self.collusion.signers)
-        return encode_proposal(entries[self.genesis.faults :])
+        return encode_proposal(entries[self.genesis.find_deciders(slot.resource).faults :])
 
 
 class LockHider(LateOpener):

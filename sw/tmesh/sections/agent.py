@@ -145,7 +145,7 @@ class SectionAgent:
         if self.find_certificate(slot) is not None:
             self._clear_slot(slot)
             return
-        self._scope.journal.setdefault(slot.id, []).append(entry)
+        self._scope.remember_entry(entry)
         if entry.content in (Content.BELIEF, Content.CALL):
             self._beliefs[slot] = entry.body
         if entry.content != Content.BELIEF:
@@ -281,6 +281,8 @@ class SectionAgent:
                 if report:  # a witness keeps the slot alive when its first offerer is gone
                     self._queue.add(slot)
             instance.advance()
+            if instance.section.window_started and instance.is_established:
+                self._quotas.pin_slot(slot)
         best = instance.ballot.best
         if best is not None and best.final:
             self._finalise(instance, best)

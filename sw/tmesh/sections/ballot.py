@@ -71,14 +71,14 @@ class Ballot:
 
     def adopt(self, lock: SlotCertificate) -> None:
         """Count a verified lock with its value."""
-        self._store_value(lock.verdict)
-        self.count_votes(lock.votes)
+        self._store_votes(lock.votes)
+        self._recount_outcome(self._store_value(lock.verdict))
 
     def attest(self, epoch: int, value: Value) -> None:
         """Attest a value if the rules allow it in this epoch."""
         outcome = self._store_value(value)
         self._step(Collapsed(epoch, outcome))
-        self._tally([vote for vote in self._signatures if vote.outcome == outcome])
+        self._recount_outcome(outcome)
 
     def end_epoch(self, epoch: int) -> None:
         """Handle the end of an epoch's timer."""
@@ -97,6 +97,11 @@ class Ballot:
             if form != Form.ENTER:  # entries make no certificate
                 self._signatures.setdefault(vote, {})[author] = signature
         return list(votes)
+
+    def _recount_outcome(self, outcome: int) -> None:
+        """Count the quorums that waited for a value. Commits go first, as they end the slot."""
+        votes = [vote for vote in self._signatures if vote.outcome == outcome]
+        self._tally(sorted(votes, reverse=True))
 
     def _tally(self, votes: Iterable[Vote]) -> None:
         for vote in votes:

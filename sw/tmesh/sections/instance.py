@@ -35,6 +35,7 @@ class Instance:
         entries = list(agent.journal.get(slot.id, ()))
         self.gather(item for entry in entries for item in entry.read_items())
         self.ballot.resume(entries)
+        self._resumed_epoch = self.ballot.state.epoch
 
     @property
     def is_established(self) -> bool:
@@ -129,11 +130,10 @@ class Instance:
             scope.call_later(seconds / 3, partial(self._propose, epoch))
 
     def _propose(self, epoch: int) -> None:
-        topic = Topic(Form.PROPOSAL, epoch)
-        if epoch == self.ballot.state.epoch and topic not in self.scope.pool.authors:
-            # A second proposal after a restart can only waste this epoch, so none is journalled.
+        # Proposals are too large to journal, so the agent may have signed one before it resumed.
+        if self._resumed_epoch < epoch == self.ballot.state.epoch:
             body = encode_proposal(self.ballot.best or self.section.items)
-            self.scope.sign_item(topic, body, durable=False)
+            self.scope.sign_item(Topic(Form.PROPOSAL, epoch), body, durable=False)
 
     def _check_proposal(self, item: Item) -> None:
         scope, epoch = self.scope, item.topic.epoch

@@ -22,6 +22,7 @@ class Quotas:
     def __init__(self) -> None:
         self._numbers = defaultdict[int, dict[Slot, int]](dict)
         self._members: dict[Slot, set[int]] = {}
+        self._pinned: set[Slot] = set()
 
     def __contains__(self, slot: Slot) -> bool:
         return bool(self._members.get(slot))
@@ -36,13 +37,19 @@ class Quotas:
         self._members.setdefault(slot, set()).add(member)
         if len(numbers) <= QUOTA:
             return None
-        displaced = min(reversed(numbers), key=numbers.__getitem__)
+        movable = (other for other in reversed(numbers) if other not in self._pinned)
+        displaced = min(movable, key=numbers.__getitem__, default=slot)
         del numbers[displaced]
         self._members[displaced].remove(member)
         return displaced
 
+    def pin_slot(self, slot: Slot) -> None:
+        """Keep the places of a slot that is sure to end: displacing it would free no memory."""
+        self._pinned.add(slot)
+
     def release(self, slot: Slot) -> None:
         """Free the places of a slot that is final or dropped."""
+        self._pinned.discard(slot)
         for member in self._members.pop(slot, ()):
             del self._numbers[member][slot]
 

@@ -8,7 +8,7 @@ import cbor2
 from tmesh.errors import InvalidInput
 from tmesh.finality.encoding import BYTES
 from tmesh.ledger.encoding import array, loaded, octets
-from tmesh.sections.items import DIGEST_BYTES, Item, pack_items, unpack_items
+from tmesh.sections.items import DIGEST_BYTES, Form, Item, pack_items, unpack_items
 from tmesh.sections.slot import Slot
 
 
@@ -34,6 +34,12 @@ class JournalEntry(NamedTuple):
     def of_item(cls, slot: Slot, item: Item) -> "JournalEntry":
         """Make the entry of an item that the agent signed."""
         return cls(Content.ITEM, slot, cbor2.dumps(pack_items([item])))
+
+    @property
+    def is_replaceable(self) -> bool:
+        """Whether it is a belief, call or offer. The slot's next entry of that sort replaces it."""
+        is_offer = any(item.topic.form == Form.OFFER for item in self.read_items())
+        return is_offer or self.content in (Content.BELIEF, Content.CALL)
 
     def read_items(self) -> tuple[Item, ...]:
         """Return the entry's item, or nothing if it has another content."""

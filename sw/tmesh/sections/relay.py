@@ -136,9 +136,13 @@ class Relay:
         authors = _unite(self._pool.authors)
         for agent, peer in self._peers.items():
             owed, items, size = self._find_owed(peer), list[Item](), 0
+            # A neighbour that does not hold the slot judges each message alone, so it needs all.
+            is_joining = peer.last.subscribed and not peer.last.inventory
+            if owed and is_joining:
+                owed = self._pool.authors
             for topic, mask in owed.items():
                 for item in self._pool.select(topic, mask):
-                    if size >= FULL_MESSAGE_BYTES:
+                    if size >= FULL_MESSAGE_BYTES and not is_joining:
                         self._send(agent, items)
                         items, size = [], 0
                     items.append(item)
@@ -183,6 +187,8 @@ class Relay:
         for peer in self._peers.values():
             peer.in_flight = {}, peer.in_flight[0]
             peer.due |= not peer.served
+            for gone in peer.holds.keys() - self._pool.authors.keys() - set(peer.last.inventory):
+                del peer.holds[gone]
         self._reorder_overdue()
         self._ask_for_lock()
         self._flush(self._compare_openings())

@@ -35,8 +35,15 @@ class AgentScope:
 
     def persist(self, entry: JournalEntry) -> None:
         """Have the host write an entry before all later effects."""
-        self.journal.setdefault(entry.slot.id, []).append(entry)
+        self.remember_entry(entry)
         self.effects.append(Persist(entry.encode()))
+
+    def remember_entry(self, entry: JournalEntry) -> None:
+        """Keep an entry in memory. Beliefs and offers recur without end, so only the last stays."""
+        entries = self.journal.setdefault(entry.slot.id, [])
+        if entry.is_replaceable:
+            entries[:] = [e for e in entries if e.content != entry.content or not e.is_replaceable]
+        entries.append(entry)
 
 
 class SlotScope:
@@ -72,10 +79,14 @@ class SlotScope:
         return bool(self.pool.find_lacking(item.topic) >> item.author & 1)
 
     def check_item(self, item: Item) -> None:
-        """Raise `InvalidInput` unless a decider signed the item, and an opening is well formed."""
+        """Raise `InvalidInput` unless a decider signed the item, and an opening is well formed.
+
+        The author of a good item counts as heard.
+        """
         keys = self.agent.genesis.keys
         if not self.deciders.members >> item.author & 1:
             raise InvalidInput(f"item: agent {item.author} does not decide this slot")
         verify_item(keys, self.slot, item)
         if item.topic == OPENINGS:
             check_report(item.body, item.author, len(keys))
+        self.agent.absent &= ~(1 << item.author)

@@ -67,7 +67,6 @@ class Section:
         entry = prove_fraud(first, item) if first else item
         self._pool.add(entry)
         self.witnesses |= bool(entry.body) << entry.author
-        self._scope.agent.absent &= ~(1 << entry.author)
         if entry.topic == PROOFS:
             self._scope.agent.effects.append(Excluded(self._scope.slot, entry))
 
