@@ -1,0 +1,91 @@
+"""The parsers of *sections* raise only `InvalidInput`, and no message makes an agent raise."""
+
+import contextlib
+import os
+from collections.abc import Callable
+
+import pytest
+from hypothesis import HealthCheck, given, settings
+from tmesh.errors import InvalidInput
+from tmesh.fusion import Point
+from tmesh.genesis import Genesis
+from tmesh.ledger import Reconciler
+from tmesh.sections import SlotCertificate
+from tmesh.sections.items import OPENINGS, Form, Topic, prove_fraud
+from tmesh.sections.message import Gossip
+from tmesh.sections.proposal import decode_proposal, encode_proposal, find_proposer
+from tmesh.sections.records import JournalEntry
+
+from ..sw.sections.harness import PAD, Swarm
+from .test_parsers import BOMBS, RUNS, inputs, limited
+
+LIAR, VICTIM, *OTHERS = (find_proposer(PAD, 0b1111, epoch) for epoch in range(2, 6))
+
+RUN = Swarm()
+RUN.open_slot([Point([1]), Point([2]), "east", None])
+RUN.run_until(1)
+FINAL = RUN.hosts[0].agent.certificates[PAD.id]
+LOCK = RUN.sign_certificate([LIAR, *OTHERS], Topic(Form.ATTEST, 1), FINAL.verdict)
+SECTION = sorted(RUN.collect_sent(OPENINGS))
+PROOF = prove_fraud(SECTION[3], RUN.sign_opening(3, "west"))
+PROPOSALS = [encode_proposal(proposal) for proposal in (LOCK, SECTION, [*SECTION[:3], PROOF])]
+ENTRIES = [RUN.sign_item(author, Topic(Form.ENTER, 2)) for author in OTHERS]
+MESSAGES = [
+    *RUN.sent[::12],
+    Gossip(PAD, rank=1, asks=True, certificate=LOCK.encoded).encode(),
+    Gossip(PAD, items=(PROOF, RUN.sign_item(LIAR, Topic(Form.OFFER, 1)))).encode(),
+    Gossip(PAD, subscribed=15, ranges=Reconciler([bytes(32)]).open()).encode(),
+]
+
+
+def deliver_message(message: bytes) -> None:
+    """Give a message to an agent before it holds the slot, and again in the liar's epoch."""
+    swarm = Swarm(scripted=[LIAR, *OTHERS])
+    swarm.call(VICTIM, "receive", message, LIAR)
+    swarm.inject_gossip(LIAR, VICTIM, *SECTION, *ENTRIES)
+    swarm.call(VICTIM, "receive", message, LIAR)
+    swarm.run_until(0.11)
+    swarm.restart_agent(VICTIM)
+
+
+def make_signed_delivery(topic: Topic) -> Callable[[bytes], None]:
+    def deliver_body(body: bytes) -> None:
+        deliver_message(Gossip(PAD, items=(RUN.sign_item(LIAR, topic, body),)).encode())
+
+    return deliver_body
+
+
+PARSERS = {
+    "message": (MESSAGES, lambda data: Gossip.decode(data, 4)),
+    "certificate": ([FINAL.encoded], lambda data: SlotCertificate.decode(data).verify(RUN.genesis)),
+    "proposal": (PROPOSALS, decode_proposal),
+    "record": (RUN.hosts[0].records, lambda data: JournalEntry.decode(data).read_items()),
+    "genesis": ([Swarm(teams=[{"prefix": "a", "agents": [1]}]).genesis.encoded], Genesis.decode),
+}
+DELIVERIES = {
+    "agent": (MESSAGES, deliver_message),
+    "signed opening": ([item.body for item in SECTION], make_signed_delivery(OPENINGS)),
+    "signed proposal": (PROPOSALS, make_signed_delivery(Topic(Form.PROPOSAL, 2))),
+}
+
+
+@pytest.mark.parametrize("name", PARSERS | DELIVERIES)
+def test_hostile_bytes_raise_only_declared_errors(name: str) -> None:
+    valid, parse = (PARSERS | DELIVERIES)[name]
+    declared = [InvalidInput] if name in PARSERS else []
+
+    def try_input(data: bytes) -> None:
+        with limited(), contextlib.suppress(*declared):
+            parse(data)
+
+    for data in valid:
+        parse(data)
+    for bomb in BOMBS.values():
+        try_input(bomb)
+    settings(
+        max_examples=RUNS,
+        derandomize="TMESH_FUZZ" not in os.environ,
+        database=None,
+        deadline=None,
+        suppress_health_check=list(HealthCheck),
+    )(given(inputs(valid))(try_input))()
