@@ -1,6 +1,7 @@
 """Files that T-MESH keeps: one cache folder, and results that are whole or not there at all."""
 
 import contextlib
+import errno
 import os
 import pwd
 import shutil
@@ -51,12 +52,13 @@ def replacing(path: Path) -> Iterator[Path]:
 
     A reader finds the old file or the new one, with the permissions of the old one; a link stays a
     link. Devices and pipes are written directly, and so is a file that cannot be replaced, such as
-    a mount point. Missing folders are made. Raises `FileError`, naming `path`.
+    a mount point. Missing folders are made. The file and its folder are synced, so the new content
+    outlives a power failure. Raises `FileError`, naming `path`.
     """
     with named(path):
         special = path.exists() and not path.is_file()
         target = path if special else path.resolve()
-        target.parent.mkdir(parents=True, exist_ok=True)
+        _make_folders(target.parent)
         beside = None if special else target.parent
         with tempfile.TemporaryDirectory(dir=beside, prefix=".tmesh-") as folder:
             new = Path(folder, path.name)
@@ -64,18 +66,39 @@ def replacing(path: Path) -> Iterator[Path]:
             if special:
                 target.write_bytes(new.read_bytes())
                 return
+            # Without this, a power failure could leave the new name on an empty file.
+            _sync_if_possible(new)
             if target.exists():
                 shutil.copymode(target, new)
             try:
                 new.replace(target)
             except OSError:
                 shutil.copyfile(new, target)
+                _sync_if_possible(target)
+        _sync_if_possible(target.parent)
+
+
+def _make_folders(folder: Path) -> None:
+    """Make a folder and its missing parents, and sync each new name."""
+    missing = [path for path in (folder, *folder.parents) if not path.exists()]
+    folder.mkdir(parents=True, exist_ok=True)
+    for path in missing:
+        _sync_if_possible(path.parent)
+
+
+def _sync_if_possible(path: Path) -> None:
+    """Sync a file or folder, unless it is write-only or its file system cannot sync it."""
+    try:
+        _sync_path(path)
+    except OSError as error:
+        if error.errno not in (errno.EACCES, errno.EINVAL, errno.ENOTSUP):
+            raise
 
 
 def check_writable(path: Path) -> None:
     """Raise `FileError` now where `replacing` would later, at the end of a long command."""
     with named(path):
-        path.parent.mkdir(parents=True, exist_ok=True)
+        _make_folders(path.parent)
         if path.is_dir():
             raise FileError(f"{path}: it is a folder")
         if path.is_file():
@@ -98,7 +121,11 @@ def named(path: Path) -> Iterator[None]:
 
 def sync_folder(folder: Path) -> None:
     """Make a new name in a folder outlive a power failure."""
-    descriptor = os.open(folder, os.O_RDONLY)
+    _sync_path(folder)
+
+
+def _sync_path(path: Path) -> None:
+    descriptor = os.open(path, os.O_RDONLY)
     try:
         os.fsync(descriptor)
     finally:
