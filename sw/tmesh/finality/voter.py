@@ -217,7 +217,13 @@ class Voter:
 
     @property
     def divided(self) -> bool:
-        """Whether n − f agents attested in its epoch, but not one outcome."""
+        """Whether n − f agents attested in epoch 1, but not one outcome; False in later epochs.
+
+        The caller may then end the epoch early. Later epochs must run their time: otherwise one
+        contrary vote would end each of them before a slow honest agent completes the quorum.
+        """
+        if self.epoch > 1:
+            return False
         attested = [
             signers
             for vote, signers in self.state.tallies
