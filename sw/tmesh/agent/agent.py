@@ -71,6 +71,8 @@ class Agent:
         self._evidence, self._archive, self._subsets = evidence, archive, subsets
         self._open: dict[bytes, Deliberation] = {}
         self._opener: dict[bytes, int] = {}
+        #: Decisions that the host closed although the archive lacks them.
+        self._unarchived = set[bytes]()
         self._records = defaultdict[bytes, list[Record]](list)
         self._generation = 0
         for record in map(Record.decode, records):
@@ -128,10 +130,10 @@ class Agent:
     def open(self, decision: Decision, evidence: Sequence[float] | None = None) -> list[Effect]:
         """Open a decision with own evidence, the probabilities of its outcomes.
 
-        An agent states evidence once: for a decision that is open it has no effect. Raises
-        `InvalidInput` for a decision without labels, or in which the agent has no part.
+        An agent states evidence once: the call has no effect on a decision that is open or closed.
+        Raises `InvalidInput` for a decision without labels, or in which the agent has no part.
         """
-        if decision.id not in self._open:
+        if decision.id not in self._open and not self._is_closed(decision.id):
             self._join(decision, evidence, self.me)
         return self._done()
 
@@ -189,7 +191,13 @@ class Agent:
             return False
         for table in (self._open, self._opener, self._records):
             table.pop(decision, None)
+        if known is not None and decision not in self._archive:
+            self._unarchived.add(decision)
         return True
+
+    def _is_closed(self, decision: bytes) -> bool:
+        """Tell whether the agent may have forgotten its opening. Another would be a fraud proof."""
+        return decision in self._archive or decision in self._unarchived
 
     def _receive(self, message: Message) -> None:
         if message.sender >= len(self._context.genesis.keys):
@@ -197,7 +205,7 @@ class Agent:
         match message:
             case Bundle(_, decision, description):
                 if decision not in self._open:
-                    if description is None or decision in self._archive:
+                    if description is None or self._is_closed(decision):
                         return
                     self._accept_invitation(message, description)
                 self._open[decision].hear(message)
