@@ -229,6 +229,8 @@ class Deliberation:
         stage.state(statement)
         self._advanced = True
         outcome = self._tree.outcome(statement.opinions, self._rules)
+        if outcome is None:
+            outcome = stage.break_tie(statement)
         if outcome is not None and self.voter.epoch == statement.place.epoch:
             self.voter.collapsed(outcome)
         self._flush()

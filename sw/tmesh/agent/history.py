@@ -255,16 +255,24 @@ class History:
 
     def tied(self, present: int, faults: int) -> int:
         """The branchings that a coin may decide, as the bits of a number: more than `faults` of the
-        present authors opened for each side, or for neither. A round 0 that cites a lock is no
-        opening."""
+        present authors opened for each side, or for neither."""
+        sides = self.find_backed_sides(present, faults)
+        return bitmap(place for place, side in enumerate(sides) if not side)
+
+    def find_backed_sides(self, present: int, faults: int) -> list[int]:
+        """Return for each branching the sign that more than `faults` present authors opened with.
+
+        The entry is 0 if both signs have that support, or neither. A round 0 that cites a lock is
+        no opening.
+        """
         entries = [self.at(author, 0) for author in bits(present)]
-        openings = [one.statement for one in entries if one is not None and not one.statement.lock]
-        found = 0
+        openings = [entry.statement for entry in entries if entry and not entry.statement.lock]
+        sides = []
         for place in range(self._branchings):
-            z = [one.opinions.z[place] for one in openings]
-            if (sum(one > 0 for one in z) > faults) == (sum(one < 0 for one in z) > faults):
-                found |= 1 << place
-        return found
+            leads = [opening.opinions.z[place] for opening in openings]
+            lower, upper = sum(z > 0 for z in leads), sum(z < 0 for z in leads)
+            sides.append((lower > faults) - (upper > faults))
+        return sides
 
     def past(self, author: int, count: int, heard: Sequence[int]) -> list[Entry]:
         """The entries that a statement of round `count` with this list cites."""

@@ -168,6 +168,27 @@ class Stage:
             return None
         return self._rules.tree.leaning(statement.opinions.z)
 
+    def break_tie(self, statement: Statement) -> int | None:
+        """Return the outcome to attest if the agent's last round ends in a tie without a coin.
+
+        Openings can cancel although only one side has more than f authors. No coin may fall then,
+        and the opinion stays zero in every epoch. That side wins, since it has an honest author.
+        Only the vote follows this rule, so agents without it still accept every statement.
+        """
+        if self.sampled or not self.exhausted:
+            return None
+        heard = statement.heard(self.history.draw)
+        present = self.history.frontier(self._context.me, statement.round, heard).present
+        if present.bit_count() < self.decision.quorum:
+            return None
+        backed = self.history.find_backed_sides(present, self.decision.faults)
+        opinions, beta = statement.opinions, self._rules.rules.beta
+        signs = []
+        for z, streak, side in zip(opinions.z, opinions.streak, backed, strict=True):
+            settled = z if streak >= beta else 0
+            signs.append(side if z == 0 else settled)
+        return self._rules.tree.leaning(signs)
+
     def state(self, statement: Statement) -> None:
         """Sign a statement, write it, and only then use it."""
         if self._context.failed:
