@@ -5,6 +5,7 @@ from collections.abc import Callable, Iterator
 from typing import Any
 
 from tmesh.errors import LinkError, ToolError
+from tmesh.extras import suggest_install
 from tmesh.node.addresses import split_address
 
 try:
@@ -12,7 +13,7 @@ try:
     from prometheus_client.core import CounterMetricFamily, GaugeMetricFamily, Metric
     from prometheus_client.registry import Collector
 except ImportError as error:
-    raise ToolError("metrics: missing: pip install '.[metrics]' in the T-MESH checkout") from error
+    raise ToolError(f"metrics: missing: {suggest_install('metrics')}") from error
 
 #: Names of the figures, their meaning, and how `Node.status` has them.
 GAUGES: dict[str, tuple[str, Callable[[dict[str, Any]], float]]] = {

@@ -2,10 +2,12 @@
 
 import asyncio
 import logging
+import threading
 import time
 from collections import deque
 from collections.abc import Callable, Iterable
-from typing import Protocol, Self
+from concurrent.futures import Future
+from typing import Protocol, Self, TypeVar
 
 import numpy as np
 
@@ -21,6 +23,8 @@ TICK = 0.02
 #: Bytes of one neighbour's messages that wait to be read. Beyond it the oldest are dropped, and the
 #: agent asks for their content again.
 UNREAD = 1 << 21
+
+_Result = TypeVar("_Result")
 
 #: Takes a message and the agent that it came from.
 Reader = Callable[[int, bytes], None]
@@ -49,6 +53,24 @@ class Wire(Protocol):
 
     def close(self) -> None:
         """End."""
+
+
+async def run_detached(call: Callable[[], _Result]) -> _Result:
+    """Run a call that may block for ever, such as a name look-up, in a daemon thread.
+
+    With `asyncio.to_thread`, the call would occupy a shared worker and keep the process alive.
+    """
+    outcome = Future[_Result]()
+
+    def run_call() -> None:
+        if outcome.set_running_or_notify_cancel():
+            try:
+                outcome.set_result(call())
+            except Exception as error:
+                outcome.set_exception(error)
+
+    threading.Thread(target=run_call, daemon=True).start()
+    return await asyncio.wrap_future(outcome)
 
 
 class Unread:
@@ -120,6 +142,7 @@ class Messenger:
     async def __aexit__(self, *exception: object) -> None:
         self._ticking.cancel()
         self._wire.close()
+        self._unread = Unread()  # the reader's files are about to close
 
     def send(self, to: int, message: bytes) -> None:
         """Send a message to an agent; before that has answered a hello, the last ones are kept."""
@@ -148,10 +171,13 @@ class Messenger:
 
     def _hand_over(self) -> None:
         """Read one message, and then let the wire and timers have their turn."""
-        self._unread.read(self._read)
-        self._reading = bool(self._unread)
-        if self._reading:
-            self._loop.call_soon(self._hand_over)
+        try:
+            if self._unread:
+                self._unread.read(self._read)
+        finally:  # an exception in the reader must not leave the node deaf
+            self._reading = bool(self._unread)
+            if self._reading:
+                self._loop.call_soon(self._hand_over)
 
     def _tick(self) -> None:
         self._ticking = self._loop.call_later(TICK, self._tick)
