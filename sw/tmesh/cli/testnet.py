@@ -20,10 +20,11 @@ def testnet(
     import signal
     import tempfile
 
+    from tmesh.node.service import list_stop_signals
     from tmesh.node.testnet import folders, running, watch
 
-    for one in (signal.SIGTERM, signal.SIGINT):  # scripts start it with Ctrl-C ignored
-        signal.signal(one, signal.default_int_handler)
+    for number in list_stop_signals():  # scripts start it with Ctrl-C ignored
+        signal.signal(number, signal.default_int_handler)
     with contextlib.suppress(KeyboardInterrupt), tempfile.TemporaryDirectory() as new:
         place = folder or Path(new)
         with running(folders(place, nodes, port)) as started:

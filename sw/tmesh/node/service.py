@@ -1,29 +1,66 @@
 """A node as a program: it runs until a signal ends it."""
 
 import asyncio
+import contextlib
 import gc
 import logging
+import os
 import signal
+from collections.abc import Callable
 from pathlib import Path
 
 from tmesh.node.control import Control
 from tmesh.node.node import Node
 
+log = logging.getLogger("tmesh.node")
+
+#: With this environment variable set, a node stops when its standard input closes. A parent holds
+#: the other end of that pipe, and the kernel closes it even if the parent is killed.
+LIFELINE = "TMESH_LIFELINE"
+
+_STDIN = 0
+
+
+def list_stop_signals() -> list[signal.Signals]:
+    """Return the signals that end a program cleanly. Under `nohup`, SIGHUP stays ignored."""
+    hangup = [] if signal.getsignal(signal.SIGHUP) == signal.SIG_IGN else [signal.SIGHUP]
+    return [signal.SIGINT, signal.SIGTERM, *hangup]
+
 
 async def serve(folder: Path) -> None:
-    """Run the node of a folder until SIGINT or SIGTERM. Raises the reason if it stops before."""
+    """Run the node of a folder until a stop signal. Raises the reason if it stops before."""
     logging.basicConfig(level=logging.INFO, format="%(asctime)s %(levelname)s %(message)s")
-    loop, ended = asyncio.get_running_loop(), asyncio.Event()
     gc.freeze()  # no imported module is garbage, and each search of them would take milliseconds
-    for number in (signal.SIGINT, signal.SIGTERM):
-        loop.add_signal_handler(number, ended.set)
-    while not ended.is_set():
+    running = asyncio.create_task(_run_node(folder))
+
+    def stop_node(cause: str) -> None:
+        # Cancellation also ends a node that is still starting. A second one would abort clean-up.
+        if not running.cancelling():
+            log.info("stopping: %s", cause)
+            running.cancel()
+
+    for number in list_stop_signals():
+        asyncio.get_running_loop().add_signal_handler(number, stop_node, number.name)
+    if os.environ.get(LIFELINE):
+        _watch_lifeline(stop_node)
+    with contextlib.suppress(asyncio.CancelledError):
+        await running
+
+
+async def _run_node(folder: Path) -> None:
+    """Run the node, and start it again after each change of members."""
+    while True:
         async with Node(folder) as node, Control(node, folder):
-            tasks = [asyncio.create_task(one) for one in (ended.wait(), node.wait())]
-            done, waiting = await asyncio.wait(tasks, return_when=asyncio.FIRST_COMPLETED)
-            for task in waiting:
-                task.cancel()
-            for task in done:
-                task.result()
-        if not node.succeeded:  # else it continues with other members
+            await node.wait()
+        if not node.succeeded:
             return
+
+
+def _watch_lifeline(stop_node: Callable[[str], None]) -> None:
+    loop = asyncio.get_running_loop()
+
+    def handle_closure() -> None:
+        loop.remove_reader(_STDIN)
+        stop_node("the program that started this node has ended")
+
+    loop.add_reader(_STDIN, handle_closure)

@@ -1,7 +1,10 @@
 """A swarm of separate processes on this machine."""
 
 import contextlib
+import errno
+import fcntl
 import os
+import signal
 import subprocess
 import sys
 import time
@@ -9,10 +12,11 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from pathlib import Path
 
 from tmesh.errors import InvalidInput, LinkError
-from tmesh.files import write_text
+from tmesh.files import named, write_text
 from tmesh.node.client import Client
 from tmesh.node.home import CARD, SECRET, SWARM, Home
 from tmesh.node.members import RULES, Member, Swarm
+from tmesh.node.service import LIFELINE
 
 #: Beat of a swarm on one machine, in seconds, up to `FEW` nodes. More of them share its cores, and
 #: each has more messages, so it grows with the square of their number.
@@ -20,6 +24,9 @@ BEAT, FEW = 0.05, 8
 
 #: Seconds until all nodes must hear each other.
 DEADLINE = 60.0
+
+#: Seconds that a node gets to answer a command, and to stop before it is killed.
+GRACE = 10.0
 
 Process = subprocess.Popen[bytes]
 
@@ -60,50 +67,100 @@ def running(
     """Start the node of each folder, wait until all hear each other, and end them with the block.
 
     command: makes another one of the command that runs a node, given by its place in `folders`.
-    Raises `LinkError` with the last words of a node that stops, or that is too slow.
+    The nodes also end if this process is killed. Raises `LinkError` if a folder is in use, or if a
+    node stops or is too slow.
     """
     started = dict[Path, Process]()
     try:
         for node, folder in enumerate(folders):
-            with (folder / LOG).open("ab") as log:
-                start = [sys.executable, "-m", "tmesh", "node", "start", str(folder)]
-                # Ctrl-C reaches this process alone, which then ends the others.
-                started[folder] = subprocess.Popen(
-                    command(node, start), stdout=log, stderr=log, start_new_session=True
-                )
-        _await(started)
+            start = [sys.executable, "-m", "tmesh", "node", "start", str(folder)]
+            started[folder] = _start_node(folder, command(node, start))
+        _await_links(started)
         yield started
     finally:
-        for one in started.values():
-            one.terminate()
-        for one in started.values():
-            one.wait()
+        _stop_nodes(list(started.values()))
 
 
 def watch(started: Mapping[Path, Process]) -> None:
-    """Wait until a node stops. Raises `LinkError` with its last words."""
+    """Wait until a node stops. Raises `LinkError` with the cause."""
     os.waitid(os.P_ALL, 0, os.WEXITED | os.WNOWAIT)
+    _check_alive(started)
+
+
+def _start_node(folder: Path, command: list[str]) -> Process:
+    with named(folder / LOG):
+        log = (folder / LOG).open("ab")
+    with log:
+        try:
+            # The node inherits the lock with its output, and so holds it from start to end.
+            fcntl.flock(log, fcntl.LOCK_EX | fcntl.LOCK_NB)
+        except BlockingIOError:
+            raise LinkError(f"{folder.parent}: another testnet runs in this folder") from None
+        if _fetch_peers(folder) is not None:  # its answers would pass for those of the new node
+            raise LinkError(f"{folder}: a node already runs in this folder")
+        return subprocess.Popen(
+            command,
+            stdin=subprocess.PIPE,
+            stdout=log,
+            stderr=log,
+            env={**os.environ, LIFELINE: "1"},
+            start_new_session=True,  # Ctrl-C reaches this process alone, which then ends the nodes
+        )
+
+
+def _stop_nodes(processes: Sequence[Process]) -> None:
+    for process in processes:
+        process.terminate()
+    end = time.monotonic() + GRACE
+    for process in processes:
+        with process:  # closes the lifeline and reaps the process
+            try:
+                process.wait(max(0.0, end - time.monotonic()))
+            except subprocess.TimeoutExpired:
+                process.kill()
+
+
+def _await_links(started: Mapping[Path, Process]) -> None:
+    """Wait until each node hears all others."""
+    end = time.monotonic() + DEADLINE
+    for folder in started:
+        while problem := _find_problem(folder):
+            _check_alive(started)
+            if time.monotonic() > end:
+                raise LinkError(f"{folder}: {problem}")
+            time.sleep(0.05)
+
+
+def _find_problem(folder: Path) -> str | None:
+    """Return why a node is not ready, or None once it hears all others."""
+    peers = _fetch_peers(folder)
+    if peers is None:
+        return "it does not answer commands"
+    for number, peer in peers.items():
+        if not peer["answers"]:
+            return f"it does not hear peer {number}: {peer['problem']}"
+    return None
+
+
+def _fetch_peers(folder: Path) -> dict[str, dict[str, object]] | None:
+    """Return the status of a node's peers, or None if no node answers in the folder."""
+    try:
+        return dict(Client(folder, timeout=GRACE).status()["peers"])
+    except (LinkError, TimeoutError):
+        return None
+
+
+def _check_alive(started: Mapping[Path, Process]) -> None:
     for folder, process in started.items():
         if process.poll() is not None:
-            raise LinkError(f"{folder}: stopped: {_last_words(folder)}")
+            raise LinkError(f"{folder}: stopped: {_explain_exit(folder, process.returncode)}")
 
 
-def _await(started: Mapping[Path, Process]) -> None:
-    """Until each node hears all others."""
-    end, waiting = time.monotonic() + DEADLINE, dict(started)
-    while waiting:
-        for folder, process in list(waiting.items()):
-            if process.poll() is not None:
-                raise LinkError(f"{folder}: stopped: {_last_words(folder)}")
-            with contextlib.suppress(LinkError):
-                status = Client(folder).status()
-                if all(peer["answers"] for peer in status["peers"].values()):
-                    del waiting[folder]
-        if time.monotonic() > end:
-            raise LinkError(f"{next(iter(waiting))}: it does not hear all others")
-        time.sleep(0.05)
-
-
-def _last_words(folder: Path) -> str:
+def _explain_exit(folder: Path, status: int) -> str:
+    if status < 0:  # the last line of its log has nothing to do with the signal
+        return f"signal {-status} ({signal.strsignal(-status)})"
     lines = (folder / LOG).read_text(encoding="utf-8", errors="replace").splitlines()
-    return lines[-1] if lines else "without a word"
+    cause = lines[-1].removeprefix("tmesh: ") if lines else f"exit status {status}"
+    if cause.endswith(os.strerror(errno.EADDRINUSE)):
+        return f"{cause}: end the program at that port, or start a new testnet with another --port"
+    return cause
