@@ -120,6 +120,13 @@ mutants: $(VENV)/.mutants
 finality: setup
 	$(BIN)/python tests/sw/finality/model_checker.py
 	$(BIN)/python tests/sw/finality/random_schedules.py
+	$(BIN)/python -m tests.sw.finality.proposal_checker
+
+# Agents of sections under an adversarial scheduler: SEEDS schedules, from the seed FIRST on.
+SEEDS ?= 10000
+.PHONY: sections
+sections: setup
+	$(BIN)/python -m tests.sw.sections.schedules $(SEEDS) $(FIRST)
 
 # Agents under an adversarial scheduler, SCHEDULES of them with every kind of Byzantine agent.
 SCHEDULES ?= 20000
