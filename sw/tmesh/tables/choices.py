@@ -1,13 +1,13 @@
 """Evidence for a choice, in the three shapes of table that people keep it in."""
 
-import re
 from collections import Counter
-from collections.abc import Iterable, Sequence
+from collections.abc import Sequence
+from dataclasses import replace
 
 from tmesh.fusion.choice import MAX_LABEL_BYTES
-from tmesh.tables.ids import SPLIT_THE_ROWS, assign_rows, read_name
+from tmesh.tables.ids import SPLIT_THE_ROWS, assign_rows, note_similar_names, read_name
 from tmesh.tables.layouts import Form, Layout
-from tmesh.tables.messages import list_names, quote_cell
+from tmesh.tables.messages import blame_line, quote_cell
 from tmesh.tables.numbers import MISSING, check_decimal_marks, parse_number, read_number
 from tmesh.tables.table import Column, Row, Table, list_titles
 
@@ -38,10 +38,13 @@ def read_choices(
         table.add_note(f"each column is read as an agent's label: {list_titles(layout.values)}")
         read_group = _read_agent_columns
     else:
+        layout = _drop_text_columns(table, layout)
+        for column in layout.values:
+            _check_label(table, table.header_line, column.title)
         read_group = _read_probability_columns
     questions = [read_group(group, layout) for group in groups]
     reports = (weights for choices in questions for weights in choices.values() if weights)
-    _note_similar_labels(table, (label for weights in reports for label in weights))
+    note_similar_names(table, "labels", (label for weights in reports for label in weights))
     return questions
 
 
@@ -73,6 +76,18 @@ def _read_probability_columns(table: Table, layout: Layout) -> Choices:
     return {name: _read_distribution(table, row, layout.values) for name, row in rows.items()}
 
 
+def _drop_text_columns(table: Table, layout: Layout) -> Layout:
+    """Leave out columns without any number, such as remarks, if probabilities remain."""
+    numeric, textual = list[Column](), list[Column]()
+    for column in layout.values:
+        numbers = (parse_number(row.cells[column.position]) for row in table.rows)
+        (textual if all(number is None for number in numbers) else numeric).append(column)
+    if len(numeric) < 2 or not textual:
+        return layout
+    table.add_note(f"columns without numbers are skipped: {list_titles(textual)}")
+    return replace(layout, values=numeric)
+
+
 def _check_agent_columns(table: Table, columns: Sequence[Column]) -> None:
     """Raise `InvalidInput` for a column such as ``truth`` beside ``o0``, ``o1`` and ``o2``."""
     stems = {column: column.title.rstrip("0123456789") for column in columns}
@@ -83,22 +98,16 @@ def _check_agent_columns(table: Table, columns: Sequence[Column]) -> None:
         raise table.blame_header(cause, "use --ignore, or name the agents with --columns")
 
 
-def _note_similar_labels(table: Table, labels: Iterable[str]) -> None:
-    """Warn of labels that split a vote by their spelling alone."""
-    spellings: dict[str, list[str]] = {}
-    for label in sorted(set(labels)):
-        spellings.setdefault(re.sub(r"\s", "", label.casefold()), []).append(label)
-    similar = [label for group in spellings.values() if len(group) > 1 for label in group]
-    if similar:
-        table.add_note(f"similar labels count separately: {list_names(similar)}")
-
-
 def _read_label(table: Table, row: Row, column: Column) -> str:
     label = read_name(table, row, column)
+    _check_label(table, row.line, label)
+    return label
+
+
+def _check_label(table: Table, line: int, label: str) -> None:
     if len(label.encode()) > MAX_LABEL_BYTES:
         cause = f"the label {quote_cell(label)} is over {MAX_LABEL_BYTES} bytes long"
-        raise table.blame_row(row, cause, "shorten it")
-    return label
+        raise blame_line(table.path, line, cause, "shorten it")
 
 
 def _read_answer(table: Table, row: Row, column: Column) -> dict[str, float] | None:

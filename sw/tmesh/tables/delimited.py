@@ -29,6 +29,9 @@ _SAMPLE_ROWS, _SAMPLE_LETTERS = 100, 1 << 20
 #: Titles that pandas and R give to a column of row numbers.
 _INDEX_TITLE = re.compile(r"|index|Unnamed: [\d.]+|\.\.\.1")
 
+#: Lines that wrap a table: the code fence of Markdown, or a first line of JSON with metadata.
+_WRAPPING = re.compile(r"^```\w*$|\A\{.*\}$", re.MULTILINE)
+
 _TOTALS = {"total", "totals", "grand total", "sum", "average"}
 
 
@@ -38,6 +41,7 @@ def parse_delimited(path: Path, text: str, known_keys: Set[str]) -> Table:
     `known_keys` are the keys of the columns that the caller can use. Title rows, empty rows and
     index columns are left out.
     """
+    text = _WRAPPING.sub("", text)
     samples = {separator: _sample_rows(path, text, separator) for separator in _SEPARATORS}
     separator = max(samples, key=lambda mark: _score_separator(mark, samples[mark], known_keys))
     rows = list(split_rows(path, text, separator))
@@ -101,27 +105,30 @@ def _sample_rows(path: Path, text: str, separator: str) -> list[Row]:
 
 def _score_separator(separator: str, rows: Sequence[Row], known_keys: Set[str]) -> tuple[int, ...]:
     """Rank a separator: it should split most rows, reveal known names, and give equal widths."""
-    if not rows:
+    if not rows:  # the first row is broken, and the usual separator explains that best
         return (False, 0, separator == ",")
     header = _find_header(rows, known_keys)
+    known = _count_known(header.cells, known_keys)
+    if not any(header.cells[1:]):  # a single column, which is plausible only with a known name
+        return (False, known, len(rows) if known else 0)
     widths = [len(row.cells) for row in rows if len(row.cells) > 1]
     # Spaces split titles and labels too, so they are the last resort.
-    splits = separator != " " and len(header.cells) > 1 and 2 * len(widths) >= len(rows)
-    return (splits, _count_known(header.cells, known_keys), widths.count(len(header.cells)))
+    splits = separator != " " and 2 * len(widths) >= len(rows)
+    return (splits, known, widths.count(len(header.cells)))
 
 
 def _find_header(rows: Sequence[Row], known_keys: Set[str]) -> Row:
     """Choose the first row that is as full as a typical one, unless a rival has more known names.
 
-    Rivals are the rows above it, and those after an empty line. No other row can be the header,
-    even if its labels happen to be ``x`` and ``y``.
+    Rivals are the rows above it, and those after an empty line. Any other row is data, even if
+    its labels happen to be ``x`` and ``y``. A single column has no shape, so all its rows compete.
     """
     # The first cell does not count: it is empty above an index column.
     filled = [sum(map(bool, row.cells[1:])) for row in rows]
     typical = statistics.median_high(filled)
     first_full = next(index for index, count in enumerate(filled) if count >= typical)
     after_gaps = [row for above, row in pairwise(rows) if row.line > above.line + 1]
-    candidates = [rows[first_full], *rows[:first_full], *after_gaps]
+    candidates = [rows[first_full], *rows[:first_full], *after_gaps] if typical else rows
     return max(candidates, key=lambda row: _count_known(row.cells, known_keys))
 
 
@@ -136,9 +143,9 @@ def _check_rows(table: Table, titles: Sequence[str]) -> None:
     width = max((position + 1 for position, title in enumerate(titles) if title), default=0)
     for row in table.rows:
         if len(row.cells) < width or any(row.cells[width:]):
-            cause = f"the header in line {table.header_line} has {width} cells"
+            cause = f"this row ends at cell {len(row.cells)}, the header at cell {width}"
             fix = f"fill each column, and quote cells that hold {table.separator!r}"
-            raise table.blame_row(row, f"{cause}, but this row has {len(row.cells)}", fix)
+            raise table.blame_row(row, cause, fix)
         # Under the header 0,1 of pandas, the row 0,1 is data.
         if row.cells == titles and not titles[-1].isdecimal():
             raise table.blame_row(row, "the header appears again", "remove this row")

@@ -10,7 +10,7 @@ from tmesh.fusion.rays import DEFAULT_TOLERANCE_DEGREES, check_tolerance
 from tmesh.tables.choices import read_choices
 from tmesh.tables.delimited import parse_delimited
 from tmesh.tables.g2o import is_g2o, parse_g2o
-from tmesh.tables.ids import sort_ids
+from tmesh.tables.ids import note_similar_names, sort_ids
 from tmesh.tables.layouts import KINDS, KNOWN_KEYS, Form, Layout, choose_layout
 from tmesh.tables.links import read_links
 from tmesh.tables.measurements import read_measurements
@@ -122,6 +122,9 @@ def read_questions(path: Path, options: ReadOptions) -> list[EvidenceTable]:
         table = table.keep_rows(column, cell)
     groups = table.group_rows(grouping)
     reports = _read_reports(table, list(groups.values()), layout, options)
+    note_similar_names(table, "ids", (name for by_name in reports for name in by_name))
+    for column in grouping:
+        note_similar_names(table, "groups", (row.cells[column.position] for row in table.rows))
 
     titles = [column.title for column in layout.values]
     questions = []

@@ -1,6 +1,6 @@
 """Pose graphs in the g2o format, as a table of links with quaternions.
 
-An edge from i to j holds the pose of j in the frame of i, so its rotation turns vectors of j's
+An edge from i to j holds the pose of j in the frame of i. Its rotation turns vectors of j's
 frame into i's. Translations, information matrices and the vertices' first guesses are left out.
 """
 

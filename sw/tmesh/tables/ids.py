@@ -1,9 +1,10 @@
-"""Agents' ids: names, or numbers that count from anywhere."""
+"""Cells that name an agent or a label. Ids are names, or numbers that count from anywhere."""
 
 import re
+import unicodedata
 from collections.abc import Iterable
 
-from tmesh.tables.messages import quote_cell
+from tmesh.tables.messages import list_names, quote_cell
 from tmesh.tables.numbers import MISSING, parse_number
 from tmesh.tables.table import Column, Row, Table
 
@@ -12,6 +13,9 @@ SPLIT_THE_ROWS = "separate the questions with --by COLUMN, or pick one with --wh
 
 #: pandas writes the id 3 as 3.0 beside a missing value, and NumPy writes 3.000e+00.
 _WRITTEN_AS_FLOAT = re.compile(r"\d{1,15}[.,]0+|\d([.,]\d+)?[eE]\+0\d")
+
+#: Spaces, leading zeros, and a final point with its zeros.
+_PADDING = re.compile(r"\s|^0+|\.0*$")
 
 _SPREADSHEET_ERROR = re.compile(r"#(REF!|VALUE!|DIV/0!|NUM!|NULL!|NAME\?)")
 
@@ -46,6 +50,8 @@ def _split_digits(name: str) -> list[str | int]:
 
 def assign_rows(table: Table, agent: Column | None) -> dict[str, Row]:
     """Give each agent its single row. Without a column of ids, the rows count from 0."""
+    if agent is None:
+        table.add_note("no column names the agents, so the rows that are not empty count from 0")
     rows: dict[str, Row] = {}
     for number, row in enumerate(table.rows):
         name = read_name(table, row, agent) if agent else str(number)
@@ -54,3 +60,14 @@ def assign_rows(table: Table, agent: Column | None) -> dict[str, Row]:
             raise table.blame_row(row, cause, SPLIT_THE_ROWS)
         rows[name] = row
     return rows
+
+
+def note_similar_names(table: Table, plural: str, names: Iterable[str]) -> None:
+    """Warn of names that differ only in spelling, such as ``East`` and ``east``, or 1 and 01."""
+    spellings: dict[str, list[str]] = {}
+    for name in sorted(set(names)):
+        plain = unicodedata.normalize("NFKC", name).casefold()
+        spellings.setdefault(_PADDING.sub("", plain), []).append(name)
+    similar = [name for group in spellings.values() if len(group) > 1 for name in group]
+    if similar:
+        table.add_note(f"similar {plural} count separately: {list_names(similar)}")

@@ -180,8 +180,8 @@ def _use_all_columns(table: Table, kind: str | None, agent: Column | None) -> La
     known = any(column.key in KNOWN_KEYS for column in table.columns)
     if len(table.columns) > 1 and (kind == "choice" or (kind is None and not known)):
         return Layout("choice", Form.WIDE, table.columns, agent)
-    cause = f"no {kind or 'evidence'} in the columns ({list_titles(table.columns)})"
-    needed = _NEEDED_COLUMNS[kind] if kind else "label, lat,lon, x,y,z, qw,qx,qy,qz or yaw"
+    cause = f"no {kind or 'evidence'} in {list_titles(table.columns) or 'any column'}"
+    needed = _NEEDED_COLUMNS[kind] if kind else "names like label or lat,lon or qw,qx,qy,qz"
     raise table.blame_header(cause, f"the header needs {needed} (see --rename and --kind)")
 
 

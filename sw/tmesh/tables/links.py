@@ -4,7 +4,7 @@ import math
 
 from scipy.spatial.transform import Rotation
 
-from tmesh import fusion
+from tmesh.fusion import Frames
 from tmesh.tables.ids import SPLIT_THE_ROWS, read_name, sort_ids
 from tmesh.tables.layouts import Layout
 from tmesh.tables.messages import quote_cell
@@ -17,7 +17,7 @@ _Sightings = list[tuple[Row, Rotation]]
 
 def read_links(
     table: Table, layout: Layout, tolerance_degrees: float, one_sided: bool
-) -> dict[str, fusion.Evidence]:
+) -> dict[str, Frames]:
     """Read each agent's links. Neighbours are numbered by `sort_ids`. Raises `InvalidInput`."""
     first_rows, sightings = _collect_sightings(table, layout)
     if not one_sided and not any((target, source) in sightings for source, target in sightings):
@@ -27,10 +27,10 @@ def read_links(
     rotations: dict[str, dict[int, Rotation]] = {name: {} for name in numbers}
     for (source, target), repeats in sightings.items():
         rotations[source][numbers[target]] = _merge_repeats(table, repeats, tolerance_degrees)
-    frames: dict[str, fusion.Evidence] = {}
+    frames = {}
     for name, row in first_rows.items():
         with table.blaming(row, f"remove links of agent {quote_cell(name)}"):
-            frames[name] = fusion.Frames(rotations[name], tolerance_degrees, one_sided)
+            frames[name] = Frames(rotations[name], tolerance_degrees, one_sided)
     return frames
 
 
