@@ -1,0 +1,81 @@
+"""The readers of tables: a damaged file gives valid evidence, or one line that names the file.
+
+`make fuzz` tries tens of thousands of inputs of each format; a test run tries a few.
+"""
+
+import gzip
+import os
+import re
+import unicodedata
+from pathlib import Path
+
+import pytest
+from hypothesis import given, settings
+from hypothesis import strategies as st
+from tmesh.errors import InvalidInput
+from tmesh.fusion import check_report, encode_evidence
+from tmesh.tables import ReadOptions, read_questions
+
+#: Inputs of each format; `make fuzz` sets it.
+RUNS = int(os.environ.get("TMESH_FUZZ", "50"))
+
+SAMPLES = {
+    "labels": ("agent,label,weight\na,east,0.7\na,west,0.3\nb,east,1\n", ReadOptions()),
+    "probabilities": ("east;west\n0,9;0,1\n0,33;0,66\n", ReadOptions()),
+    "answers": ("item,o0,o1,o2\n1,cat,dog,\n2,dog,dog,cat\n", ReadOptions(by=["item"])),
+    "points": ('Site\n\n,drone,lat,lon\n0,"a",47.39,8.54\n1,b,47.4,8.5\n', ReadOptions()),
+    "directions": ("# x y z\n1 0 0\n0.9 0.1 0\n", ReadOptions(kind="direction")),
+    "quaternions": ("t\tw\tx\ty\tz\n1\t1\t0\t0\t0\n", ReadOptions(where={"t": "1"})),
+    "links": ("i,j,yaw (deg)\n1,2,30\n2,1,-30\n1,2,31\n", ReadOptions()),
+    "g2o": (
+        f"EDGE_SE2 0 1 1 0 0.5{' 1' * 6}\nEDGE_SE3:QUAT 1 2 0 0 0 0 0 0 1{' 1' * 21}\n",
+        ReadOptions(),
+    ),
+}
+
+PIECES = st.one_of(
+    st.sampled_from([*',;\t |"\n\r#\x1b\ufeff', "", "NA", "Total", "agent", "yaw", "label", "z"]),
+    st.sampled_from(["0", "-1", "1,234", "1e308", "5e-324", "1e999", "²", "٣", "9" * 400]),
+    st.text(max_size=4),
+)
+
+
+@st.composite
+def damage_sample(draw: st.DrawFn, text: str) -> bytes:
+    """Replace cells and separators, encode the text, and sometimes replace bytes as well."""
+    tokens = re.split(r"([,;\s])", text)
+    for _ in range(draw(st.integers(1, 4))):
+        tokens[draw(st.integers(0, len(tokens) - 1))] = draw(PIECES)
+    data = "".join(tokens).encode(draw(st.sampled_from(["utf-8", "utf-16"])))
+    if draw(st.booleans()):
+        data = gzip.compress(data, mtime=0)
+    if draw(st.integers(0, 3)) == 3:
+        start = draw(st.integers(0, len(data)))
+        end = draw(st.integers(start, len(data)))
+        data = data[:start] + draw(st.binary(max_size=8)) + data[end:]
+    return data
+
+
+@pytest.mark.parametrize("name", SAMPLES)
+def test_a_damaged_table_gives_valid_evidence_or_a_refusal(tmp_path: Path, name: str) -> None:
+    text, options = SAMPLES[name]
+    path = tmp_path / "table"
+    path.write_text(text)
+    assert read_questions(path, options)
+
+    @settings(max_examples=RUNS, database=None, derandomize="TMESH_FUZZ" not in os.environ)
+    @given(damage_sample(text))
+    def check_file(data: bytes) -> None:
+        path.write_bytes(data)
+        try:
+            questions = read_questions(path, options)
+            message = " ".join(questions[0].notes)
+        except InvalidInput as error:
+            questions, message = [], str(error)
+            assert re.match(rf"{re.escape(str(path))}: (line \d+:|damaged gzip) .+; ", message)
+        assert "Cc" not in map(unicodedata.category, message)
+        for question in questions:
+            for author, evidence in enumerate(question.evidence):
+                check_report(encode_evidence(evidence, author), author, len(question.names))
+
+    check_file()
