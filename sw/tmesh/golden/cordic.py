@@ -125,10 +125,11 @@ def transform(
     terms, rounded to nearest, halves down."""
     given = [checks.integers(*one) for one in (("x", x), ("y", y), ("z", z))]
     try:
-        words = np.stack(np.broadcast_arrays(*given))
+        words = np.empty((3, *np.broadcast(*given).shape), dtype=np.int64)
     except ValueError:
         shapes = ", ".join(str(one.shape) for one in given)
         raise InvalidInput(f"x, y and z must broadcast, not {shapes}") from None
+    words[0], words[1], words[2] = given
     angles, digits = np.array(cordic.angles), np.array(cordic.compensation)
     _transform(words.reshape(3, -1), vectoring, 1 << cordic.angle, angles, digits)
     return words[0], words[1], words[2]

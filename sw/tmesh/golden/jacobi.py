@@ -28,8 +28,6 @@ from tmesh.golden import cordic
 from tmesh.golden.cordic import CordicFormat
 from tmesh.numeric import BoolArray, IntArray, Q, round_shift, saturate
 
-Entries = dict[tuple[int, int], IntArray]
-
 #: Steps that suffice for the eigenvalues, and for the eigenvectors, by matrix size. A 2×2 is solved
 #: by its one rotation. The others are the result of a search (`tmesh_sim.convergence`). Eigenvalues
 #: err to second order in the entries left off the diagonal; eigenvectors err to first order and
@@ -90,98 +88,85 @@ def eigh(x: IntArray, f: int, *, vectors: bool, steps: int | None = None) -> Spe
         raise InvalidInput(f"x must be integers (..., n, n, 2), n 2, 4 or 8, not {x.shape}")
     if steps is not None:
         steps = checks.integer("steps", steps, least=0)
-    scale = fmt.fraction - f
-    re = {(i, j): x[..., i, j, 0] << scale for i in range(n) for j in range(i, n)}
-    im = {(i, j): x[..., i, j, 1] << scale for i in range(n) for j in range(i + 1, n)}
-    lead = x.shape[:-3]
-    one = np.ones(lead, dtype=np.int64) << fmt.fraction
-    v = {(i, j): [one * (i == j), one * 0] for i in range(n) for j in range(n)} if vectors else {}
-    saturated = np.zeros(lead, dtype=np.bool_)
-    places = order(n)
+    matrix = x << (fmt.fraction - f)
+    basis = np.zeros_like(x)
+    basis[..., 0] = np.eye(n, dtype=np.int64) << fmt.fraction
+    saturated = np.zeros(x.shape[:-3], dtype=np.bool_)
+    places, limit = np.array(order(n)), RANGE << fmt.fraction
     for step in range(STEPS[n][vectors] if steps is None else steps):
         thresholds = [bits for first, bits in spared_bits(n, fmt) if step >= first]
-        saturated |= _step(re, im, v, n, fmt, thresholds[-1] if thresholds else None)
-        re, im, v = _permuted(re, im, v, places)
-    values = np.stack([re[i, i] for i in range(n)], axis=-1)
-    values = np.where(saturated[..., None], np.int64(0), values)
+        phases, turns = _solve_pairs(matrix, fmt, thresholds[-1] if thresholds else None)
+        diagonal = _get_diagonal(matrix)
+        saturated |= ((diagonal < -limit) | (diagonal >= limit)).any(axis=-1)
+        for j, k in itertools.combinations(range(n // 2), 2):
+            _turn_block(matrix, j, k, phases, turns, fmt)
+        matrix = _permute_indices(matrix, places)
+        if vectors:
+            _turn_columns(basis, phases, turns, fmt)
+            basis = basis[..., places, :]
+    values = np.where(saturated[..., None], np.int64(0), _get_diagonal(matrix))
     ranks = np.argsort(values, axis=-1, kind="stable")
     sorted_values = np.take_along_axis(values, ranks, axis=-1)
     if not vectors:
         return Spectrum(sorted_values, None, saturated)
-    columns = [np.stack([np.stack(v[i, j], axis=-1) for i in range(n)], -2) for j in range(n)]
-    matrix = np.take_along_axis(np.stack(columns, -2), ranks[..., None, :, None], axis=-2)
-    matrix = np.where(saturated[..., None, None, None], np.int64(0), matrix)
-    return Spectrum(sorted_values, matrix, saturated)
+    basis = np.take_along_axis(basis, ranks[..., None, :, None], axis=-2)
+    basis = np.where(saturated[..., None, None, None], np.int64(0), basis)
+    return Spectrum(sorted_values, basis, saturated)
 
 
-def _step(
-    re: Entries,
-    im: Entries,
-    v: dict[tuple[int, int], list[IntArray]],
-    n: int,
-    fmt: CordicFormat,
-    spared: int | None,
-) -> BoolArray:
-    """One parallel step in place. It spares pivots of up to `spared` bits, and says where a
-    diagonal value left the range."""
-    phases, turns = [], []
-    limit = RANGE << fmt.fraction
-    saturated = np.zeros(re[0, 0].shape, dtype=np.bool_)
-    for p in range(0, n, 2):
-        q = p + 1
-        m, phi = cordic.vector(re[p, q], im[p, q], fmt)
-        a, b = re[p, p], re[q, q]
-        r, t = cordic.vector((a - b) >> 1, m, fmt)
-        total = a + b
-        upper = (total >> 1) + r
-        re[p, p], re[q, q] = upper, total - upper
-        re[p, q], im[p, q] = np.zeros_like(m), np.zeros_like(m)
-        if spared is not None:
-            alone = (m >> spared == 0) | (m >> spared == -1)
-            t = np.where(alone, 0, t)
-            re[p, p], re[q, q] = np.where(alone, a, re[p, p]), np.where(alone, b, re[q, q])
-            re[p, q] = np.where(alone, m, 0)
-        phases.append(phi)
-        turns.append(t)
-        for i in (p, q):
-            saturated |= (re[i, i] < -limit) | (re[i, i] >= limit)
-    for j, k in itertools.combinations(range(n // 2), 2):
-        # Rows p, p+1 against columns q, q+1.
-        p, q = 2 * j, 2 * k
-        block = [
-            (re[p, q], im[p, q]),
-            cordic.rotate(re[p, q + 1], im[p, q + 1], ~phases[k], fmt),
-            cordic.rotate(re[p + 1, q], im[p + 1, q], phases[j], fmt),
-            cordic.rotate(re[p + 1, q + 1], im[p + 1, q + 1], phases[j] - phases[k], fmt),
-        ]
-        for part, entries in enumerate((re, im)):
-            a, b, c, d = (entry[part] for entry in block)
-            alpha, beta = cordic.rotate((a + d) >> 1, (c - b) >> 1, (turns[k] - turns[j]) >> 1, fmt)
-            gamma, delta = cordic.rotate(
-                (a - d) >> 1, (b + c) >> 1, ~((turns[j] + turns[k]) >> 1), fmt
-            )
-            entries[p, q], entries[p + 1, q + 1] = alpha + gamma, alpha - gamma
-            entries[p, q + 1], entries[p + 1, q] = delta - beta, delta + beta
-    for (i, q), (x, y) in list(v.items()):
-        if q % 2 == 1:
-            turned = cordic.rotate(x, y, ~phases[q // 2], fmt)
-            for part in (0, 1):
-                v[i, q - 1][part], v[i, q][part] = cordic.rotate(
-                    v[i, q - 1][part], turned[part], ~(turns[q // 2] >> 1), fmt
-                )
-    return saturated
+def _get_diagonal(matrix: IntArray) -> IntArray:
+    return np.diagonal(matrix[..., 0], axis1=-2, axis2=-1)
 
 
-def _permuted(
-    re: Entries, im: Entries, v: dict[tuple[int, int], list[IntArray]], places: list[int]
-) -> tuple[Entries, Entries, dict[tuple[int, int], list[IntArray]]]:
-    new_re, new_im = {}, {}
-    for i, j in re:
-        a, b = places[i], places[j]
-        new_re[i, j] = re[min(a, b), max(a, b)]
-        if i != j:
-            new_im[i, j] = im[a, b] if a < b else ~im[b, a]
-    return new_re, new_im, {(i, j): v[i, places[j]] for i, j in v}
+def _solve_pairs(
+    matrix: IntArray, fmt: CordicFormat, spared: int | None
+) -> tuple[IntArray, IntArray]:
+    """Diagonalise the 2×2 block of each pair in place, but spare pivots of up to `spared` bits.
+
+    Returns the angles φ and t of the pairs, each (..., n/2).
+    """
+    re, im = matrix[..., 0], matrix[..., 1]
+    p = np.arange(0, re.shape[-1], 2)
+    q = p + 1
+    a, b = re[..., p, p], re[..., q, q]
+    m, phases = cordic.vector(re[..., p, q], im[..., p, q], fmt)
+    r, turns = cordic.vector((a - b) >> 1, m, fmt)
+    upper, pivot = ((a + b) >> 1) + r, np.zeros_like(m)
+    if spared is not None:
+        small = (m >> spared == 0) | (m >> spared == -1)
+        turns[small], upper[small], pivot[small] = 0, a[small], m[small]
+    re[..., p, p], re[..., q, q] = upper, a + b - upper
+    re[..., p, q], im[..., p, q] = pivot, 0
+    return phases, turns
+
+
+def _turn_block(
+    matrix: IntArray, j: int, k: int, phases: IntArray, turns: IntArray, fmt: CordicFormat
+) -> None:
+    """Turn the block [[a, b], [c, d]] between the rows of pair j and the columns of k in place."""
+    a, b, c, d = (matrix[..., 2 * j + row, 2 * k + col, :] for row in (0, 1) for col in (0, 1))
+    phi_j, phi_k = phases[..., j], phases[..., k]
+    for entry, phase in ((b, ~phi_k), (c, phi_j), (d, phi_j - phi_k)):
+        entry[..., 0], entry[..., 1] = cordic.rotate(entry[..., 0], entry[..., 1], phase, fmt)
+    t_j, t_k = turns[..., j, None], turns[..., k, None]
+    alpha, beta = cordic.rotate((a + d) >> 1, (c - b) >> 1, (t_k - t_j) >> 1, fmt)
+    gamma, delta = cordic.rotate((a - d) >> 1, (b + c) >> 1, ~((t_j + t_k) >> 1), fmt)
+    a[...], b[...], c[...], d[...] = alpha + gamma, delta - beta, delta + beta, alpha - gamma
+
+
+def _turn_columns(basis: IntArray, phases: IntArray, turns: IntArray, fmt: CordicFormat) -> None:
+    """Turn the two columns of each pair in place."""
+    even, odd = basis[..., 0::2, :], basis[..., 1::2, :]
+    odd[..., 0], odd[..., 1] = cordic.rotate(odd[..., 0], odd[..., 1], ~phases[..., None, :], fmt)
+    even[...], odd[...] = cordic.rotate(even, odd, ~(turns[..., None, :, None] >> 1), fmt)
+
+
+def _permute_indices(matrix: IntArray, places: IntArray) -> IntArray:
+    """Reorder rows and columns. An entry from below the diagonal is its mirror's conjugate."""
+    rows, columns = places[:, None], places[None, :]
+    permuted = matrix[..., np.minimum(rows, columns), np.maximum(rows, columns), :]
+    permuted[..., 1] = np.where(rows > columns, ~permuted[..., 1], permuted[..., 1])
+    return permuted
 
 
 def to_format(x: IntArray, f: int) -> tuple[IntArray, BoolArray]:
