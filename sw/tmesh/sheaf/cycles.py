@@ -41,14 +41,28 @@ def check_cycles(cocycle: Cocycle, tolerance: int, compose: Compose) -> tuple[In
 
 
 def _find_best_frames(cocycle: Cocycle, tolerance: int, compose: Compose) -> IntArray:
-    """Return the first attempt with the fewest agents at the ends of unexplained links."""
-    by_suspects: dict[int, IntArray] = {}
+    """Return the first attempt with the least suspicion."""
+    by_suspicion: dict[int, IntArray] = {}
     for frames in _attempt_frames(cocycle, tolerance, compose):
         explained = cocycle.mark_explained(frames, tolerance, quaternions.multiply)
         if explained.all():
             return frames
-        by_suspects.setdefault(len(np.unique(cocycle.pairs[~explained])), frames)
-    return by_suspects[min(by_suspects)]
+        by_suspicion.setdefault(_score_suspicion(cocycle.pairs[~explained]), frames)
+    return by_suspicion[min(by_suspicion)]
+
+
+def _score_suspicion(unexplained: IntArray) -> int:
+    """Count the agents at the ends of unexplained links (u, 2), and the culprits among them twice.
+
+    Culprits are few agents whose lies would account for all these links: a greedy vertex cover.
+    Counting ends alone would weigh an agent that deceives ten neighbours like eleven liars.
+    """
+    score = len(np.unique(unexplained))
+    while len(unexplained):
+        culprit = np.argmax(np.bincount(unexplained.ravel()))
+        unexplained = unexplained[(unexplained != culprit).all(axis=1)]
+        score += 1
+    return score
 
 
 def _attempt_frames(cocycle: Cocycle, tolerance: int, compose: Compose) -> Iterator[IntArray]:
@@ -57,11 +71,14 @@ def _attempt_frames(cocycle: Cocycle, tolerance: int, compose: Compose) -> Itera
     for draw in draws[:, 0].tolist():
         yield search.grow_frames(root=draw % len(cocycle.agents))
     closed, total = _count_triangles(cocycle, tolerance, compose)
+    # Invented links close triangles with each other. But they also crowd their ends, so the trust
+    # in a link is its share of closed triangles, divided by the links at both ends.
+    crowding = np.bincount(cocycle.pairs.ravel())[cocycle.pairs].sum(axis=1)
     for fractions in draws[:, 1:]:
         # Each link gets one more triangle, which closes by a drawn fraction. That varies the
         # attempts most where real triangles are few.
-        shares = ((closed << _DRAW_BITS) + fractions) // (total + 1)
-        yield search.join_frames(np.argsort(-shares, kind="stable").tolist())
+        trust = ((closed << _DRAW_BITS) + fractions) // ((total + 1) * crowding)
+        yield search.join_frames(np.argsort(-trust, kind="stable").tolist())
 
 
 def _draw_numbers(cocycle: Cocycle) -> IntArray:
