@@ -14,13 +14,17 @@ AXES = 3
 #: Sweeps for each link of the diameter, before the division by the agents' degree.
 SWEEPS_PER_HOP = 32
 
-MIN_SWEEPS = 8
+MIN_SWEEPS = 12
 
 #: The most gossip steps of a pass, unless `MIN_SWEEPS` alone take more.
 MAX_STEPS = 1 << 23
 
-#: tan² η of the last sweep, for η ≈ 0.15. A weaker coupling would vanish in the core's rounding.
-FINAL_COUPLING = series.ONE // 44
+#: tan² η of the first sweep is this share of the number of sweeps; on a ring, that gives the
+#: diameter. A short pass starts lower, as it could not settle the noise that exchanges stir up.
+INITIAL_COUPLING_PER_SWEEP = series.ONE // 16
+
+#: tan² η of the last sweep. A much weaker coupling would vanish in the core's rounding.
+FINAL_COUPLING = series.ONE // 64
 
 
 def plan_couplings(graph: Graph, f: int) -> IntArray:
@@ -30,10 +34,8 @@ def plan_couplings(graph: Graph, f: int) -> IntArray:
     states, which carries an error across the mesh in linear time. Late sweeps couple weakly, so
     that an agent weighs all its links equally. In between, tan² η falls geometrically.
     """
-    part = graph.find_largest_part()
-    diameter = graph.estimate_diameter(part[0])
-    sweeps = _count_sweeps(graph, part, diameter)
-    tan_squared = diameter * series.ONE
+    sweeps = _count_sweeps(graph)
+    tan_squared = sweeps * INITIAL_COUPLING_PER_SWEEP
     decay = series.exp((series.log(tan_squared) - series.log(FINAL_COUPLING)) // (sweeps - 1))
     unit_squared = quaternions.ONE**2
     couplings = []
@@ -44,7 +46,9 @@ def plan_couplings(graph: Graph, f: int) -> IntArray:
     return round_shift(np.array(couplings), quaternions.BITS - f)
 
 
-def _count_sweeps(graph: Graph, part: list[int], diameter: int) -> int:
+def _count_sweeps(graph: Graph) -> int:
+    part = graph.find_largest_part()
+    diameter = graph.estimate_diameter(part[0])
     # An agent meets all its neighbours in each sweep, so dense meshes need fewer sweeps. The
     # harmonic mean of the degrees lets the sparse regions count most.
     degrees = [len(neighbours) for neighbours in graph.neighbours]
