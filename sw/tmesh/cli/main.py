@@ -20,6 +20,7 @@ from tmesh.cli.entry import BAD_INPUT, INTERRUPTED, guarded
 from tmesh.cli.exclusions import exclusions
 from tmesh.cli.exports import exports
 from tmesh.cli.fuse import fuse
+from tmesh.cli.fusion import fusion
 from tmesh.cli.genesis import genesis
 from tmesh.cli.growth import growth
 from tmesh.cli.journal import journal
@@ -51,6 +52,7 @@ COMMANDS: dict[str, tuple[Callable[..., object], ...]] = {
     "Core and boards": (board, bitstream, verilog, asic, doctor),
     "Figures of the core": (bench, growth, start, accuracy, convergence, area, timing, boards),
     "Figures of the swarm": (protocols, live, outage, reality, swarms, exclusions, ties, scale),
+    "Figures of fusion": (fusion,),
     "Checks": (sim, exports, link, oracles, claims, vectors),
 }
 

@@ -1,0 +1,178 @@
+"""`tmesh fusion`: accuracy and cost of the collapse, on drawn evidence with a known truth.
+
+Each measurement yields the rows of one table, as figures by column title.
+"""
+
+import time
+import tracemalloc
+from collections import defaultdict
+from collections.abc import Iterator, Sequence
+
+import networkx as nx
+import numpy as np
+from scipy.spatial.transform import Rotation
+
+from tmesh.adversaries.false_links import LINK_LIES
+from tmesh.config import CoreConfig
+from tmesh.devices import open_device
+from tmesh.experiments import solvers
+from tmesh.experiments.meshes import MUTE, NOISE_DEGREES, Mesh, draw_mesh, measure_graph
+from tmesh.fusion import Attitude, collapse, encode_evidence, fuse
+from tmesh.fusion.rays import DEFAULT_TOLERANCE_DEGREES
+from tmesh.numeric import FloatArray
+from tmesh.swarm.sensors import draw_noise, frame_errors
+
+Row = dict[str, str | int | float]
+
+AGENTS, FAULTS = 64, 21
+
+#: Pairs of the number of colluders and their lie.
+ATTACKS = [(liars, lie) for liars in (9, FAULTS) for lie in (MUTE, *LINK_LIES)]
+
+
+def measure_honest(seeds: range) -> Iterator[Row]:
+    """Compare frames without liars with least squares: on rings, and on meshes in three formats."""
+    for least, most in ((3, 8), (9, 32), (33, 64)):
+        rings = [
+            measure_graph(nx.cycle_graph(size), np.random.default_rng([size, seed]))
+            for size in range(least, most + 1)
+            for seed in seeds[::4]  # each size is a run already
+        ]
+        yield _compare_honest(f"rings of {least} to {most}", rings, f=16)
+    meshes = [draw_mesh(AGENTS, seed) for seed in seeds]
+    for f in (16, 14, 12):
+        yield _compare_honest(f"geometric, {f} fraction bits", meshes, f)
+
+
+def measure_frames(seeds: range, with_gtsam: bool = False) -> Iterator[Row]:
+    """Compare frames under each lie with unchecked least squares, and optionally with GTSAM."""
+    for liars, lie in ATTACKS:
+        errors: dict[str, list[FloatArray]] = defaultdict(list)
+        for seed in seeds:
+            mesh = draw_mesh(AGENTS, seed, liars, lie)
+            for method, frames in _solve_mesh(mesh, with_gtsam).items():
+                errors[method].append(frame_errors(frames, mesh.truth, mesh.honest))
+        row: Row = {"colluders": f"{liars} {lie}"}
+        for method, runs in errors.items():
+            row[f"{method}: error, °"] = float(np.median([_compute_rms(run) for run in runs]))
+            row[f"{method}: runs off"] = sum(map(_is_off, runs))
+        yield row
+
+
+def measure_warnings(seeds: range) -> Iterator[Row]:
+    """Count how often a value warns of each lie, and how often an honest agent gets no frame."""
+    for liars, lie in ATTACKS:
+        contested = unnoticed = frameless = 0
+        for seed in seeds:
+            mesh = draw_mesh(AGENTS, seed, liars, lie)
+            fused = fuse(mesh.to_evidence())
+            errors = frame_errors(fused.value, mesh.truth, mesh.honest)
+            contested += fused.contested
+            unnoticed += _is_off(errors) and not fused.contested
+            frameless += len(mesh.honest) - len(errors)
+        yield {
+            "colluders": f"{liars} {lie}",
+            "runs contested": contested,
+            "runs off, but not contested": unnoticed,
+            "honest agents without a frame": frameless,
+        }
+
+
+def measure_attitude(seeds: range) -> Iterator[Row]:
+    """Compare attitudes with SciPy's mean, while a third of the agents tell the same lie."""
+    for lie_degrees in (0, 4, 7, 10, 60):
+        runs = [_compare_attitude(lie_degrees, np.random.default_rng(seed)) for seed in seeds]
+        errors, plain_errors, deviations = np.array(runs).T
+        yield {
+            "lie": f"{lie_degrees}°",
+            "median error, °": float(np.median(errors)),
+            "largest error, °": float(errors.max()),
+            "median error of the plain mean, °": float(np.median(plain_errors)),
+            "largest distance from SciPy, °": float(deviations.max()),
+        }
+
+
+def measure_cost(seeds: range, sizes: Sequence[int] = (64, 640)) -> Iterator[Row]:
+    """Measure a collapse of frames on `model`, without liars and with 14 % that invent links."""
+    fuse(draw_mesh(AGENTS, 0).to_evidence())  # compiles the loops
+    for agents in sizes:
+        for liars in (0, agents * 9 // 64):
+            runs = [_profile_collapse(draw_mesh(agents, seed, liars, "invent")) for seed in seeds]
+            links, steps, seconds, peak_bytes = np.array(runs).T
+            yield {
+                "swarm": f"{agents} agents, {liars} liars",
+                "kept links": int(np.median(links)),
+                "gossip steps": int(np.median(steps)),
+                "median processor time, s": float(np.median(seconds)),
+                "longest, s": float(seconds.max()),
+                "peak allocation, MB": round(peak_bytes.max() / 1e6),
+            }
+
+
+def _compare_honest(name: str, meshes: list[Mesh], f: int) -> Row:
+    device = open_device("model", CoreConfig(f=f))
+    errors, contested = [], 0
+    for mesh in meshes:
+        fused = fuse(mesh.to_evidence(), device=device)
+        contested += fused.contested
+        solutions = fused.value, solvers.solve_least_squares(solvers.average_ends(mesh.links))
+        errors.append(
+            [_compute_rms(frame_errors(frames, mesh.truth, mesh.honest)) for frames in solutions]
+        )
+    ours, least_squares = np.array(errors).T
+    return {
+        "mesh": name,
+        "runs": len(meshes),
+        "runs contested": contested,
+        "error, °": float(np.median(ours)),
+        "least squares, °": float(np.median(least_squares)),
+        "median ratio": float(np.median(ours / least_squares)),
+        "largest ratio": float(np.max(ours / least_squares)),
+    }
+
+
+def _solve_mesh(mesh: Mesh, with_gtsam: bool) -> dict[str, dict[int, Rotation]]:
+    """Return the frames that each method finds."""
+    links = solvers.average_ends(mesh.links)
+    unchecked = solvers.solve_least_squares(links)
+    solutions = {"T-MESH": fuse(mesh.to_evidence()).value, "unchecked": unchecked}
+    if with_gtsam:
+        tolerance = DEFAULT_TOLERANCE_DEGREES
+        solutions["GTSAM"] = solvers.solve_gtsam(links, unchecked, NOISE_DEGREES, tolerance)
+    return solutions
+
+
+def _compare_attitude(lie_degrees: float, rng: np.random.Generator) -> FloatArray:
+    """Return in degrees: the error, that of the plain mean, and the distance from SciPy's mean."""
+    truth = Rotation.random(rng=rng)
+    lie = Rotation.from_euler("x", lie_degrees, degrees=True) * truth
+    honest = draw_noise(AGENTS - FAULTS, NOISE_DEGREES, rng) * truth
+    reports = Rotation.concatenate([honest, *[lie] * FAULTS])
+    fused = fuse([Attitude(report) for report in reports])
+    kept = reports[np.setdiff1d(np.arange(AGENTS), fused.pruned)]
+    pairs = (fused.value, truth), (reports.mean(), truth), (fused.value, kept.mean())
+    return np.degrees([(a * b.inv()).magnitude() for a, b in pairs])
+
+
+def _profile_collapse(mesh: Mesh) -> tuple[int, int, float, int]:
+    """Return the kept links, gossip steps, processor seconds and peak bytes of a collapse."""
+    reports = {i: encode_evidence(evidence, i) for i, evidence in enumerate(mesh.to_evidence())}
+    arguments = reports, len(reports), (len(reports) - 1) // 3, open_device("model")
+    start = time.process_time()
+    fused = collapse(*arguments)
+    seconds = time.process_time() - start
+    # Tracing allocations is slow, so it gets a second run.
+    tracemalloc.start()
+    collapse(*arguments)
+    _, peak_bytes = tracemalloc.get_traced_memory()
+    tracemalloc.stop()
+    return len(fused.links), fused.operations["partial_trace"], seconds, peak_bytes
+
+
+def _compute_rms(errors: FloatArray) -> float:
+    return float(np.sqrt(np.mean(errors**2)))
+
+
+def _is_off(errors: FloatArray) -> bool:
+    """Tell whether any honest agent errs by more than the tolerance."""
+    return bool(errors.max() > DEFAULT_TOLERANCE_DEGREES)
