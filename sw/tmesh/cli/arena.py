@@ -59,7 +59,9 @@ def arena(
     from tmesh.report.watch import counted
     from tmesh.swarm import Scenario
 
-    base = Scenario.default() if scenario is None else Scenario.load(scenario)
+    base = Scenario.default() if scenario is None else Scenario.find(scenario)
+    if base.question is not None:
+        raise InvalidInput("question: the arena takes none; vary `byzantine` with tmesh campaign")
     given: dict[str, Any] = {"agents": agents}
     if topology is not None:
         given["topology"] = {"kind": topology, "hops": hops}

@@ -19,7 +19,9 @@ def campaign(
         str, typer.Option(help="Processes, or the address of a Dask scheduler. Default: all cores.")
     ] = "",
     picture: Annotated[Path | None, typer.Option(help="Draw a metric with its bands.")] = None,
-    metric: Annotated[str, typer.Option(help="The metric of the picture.")] = "rounds",
+    metric: Annotated[
+        str, typer.Option(help="The metric of the picture. Default: rounds, or a question's error.")
+    ] = "",
     seed: Seed = 0,
     json_path: JsonPath = None,
 ) -> None:
@@ -39,6 +41,7 @@ def campaign(
         from tmesh.report.bands import plot
         from tmesh.report.picture import write
 
+        metric = metric or ("error" if plan.list_question_columns() else "rounds")
         check_picture(plan, metric, picture)
     check_outputs(picture, json_path)
     check_runs(output)

@@ -1,14 +1,23 @@
 """`tmesh protocols`: T-MESH beside other protocols."""
 
 from pathlib import Path
-from typing import Annotated
+from typing import TYPE_CHECKING, Annotated
 
 import typer
 
 from tmesh.cli.options import JsonPath, check_outputs, resumable, write_json
+from tmesh.errors import InvalidInput
+
+if TYPE_CHECKING:
+    from tmesh.swarm import Scenario
 
 
 def protocols(
+    context: typer.Context,
+    scenario: Annotated[
+        Path | None,
+        typer.Argument(help="Scenario file, or frames. It replaces the options about the swarm."),
+    ] = None,
     agents: Annotated[int, typer.Option(min=20, help="Agents of a swarm.")] = 64,
     seeds: Annotated[int, typer.Option(min=1, help="Runs of each row.")] = 20,
     channel: Annotated[str, typer.Option(help="Profile of the channel.")] = "wifi",
@@ -26,17 +35,29 @@ def protocols(
 ) -> None:
     """Compare T-MESH with other protocols.
 
+    They choose between two labels. For other questions, the command compares the swarm's error
+    with that of an unchecked mean or least squares.
     build/protocols.jsonl keeps finished runs, so the same command continues.
     """
     import dataclasses
 
     from tmesh.report import protocols as report
     from tmesh.report.tidy import check_runs, write_runs
+    from tmesh.swarm import Scenario
 
     check_outputs(json_path, picture)
     check_runs(output)
-    medium = "" if rounds else channel
-    compared = report.Comparison(agents, seeds, medium, topology, only, adversary)
+    if scenario is None:
+        medium = "" if rounds else channel
+        compared = report.Comparison(agents, seeds, medium, topology, only, adversary)
+    else:
+        _refuse_options(context, "agents", "channel", "topology", "rounds", "adversary")
+        chosen = Scenario.find(scenario)
+        if chosen.question is not None and not report.suits_baselines(chosen):
+            _refuse_options(context, "only", "picture")
+            _compare_errors(chosen, seeds, output, json_path)
+            return
+        compared = report.Comparison.from_scenario(chosen, seeds, only)
     with resumable(report.RUNS):
         rows, runs = compared.measure()
     write_runs(output, runs)
@@ -44,3 +65,28 @@ def protocols(
     if picture is not None:
         report.draw(rows, picture)
     print("\n".join(report.tables(rows)))
+
+
+def _refuse_options(context: typer.Context, *names: str) -> None:
+    for name in names:
+        source = context.get_parameter_source(name)
+        if source is not None and source.name == "COMMANDLINE":
+            raise InvalidInput(f"--{name} has no effect with this scenario; leave it out")
+
+
+def _compare_errors(scenario: "Scenario", seeds: int, output: Path, json_path: Path | None) -> None:
+    from tmesh.campaigns import Store
+    from tmesh.experiments.questions import plan_comparison
+    from tmesh.report.error_table import format_errors
+    from tmesh.report.protocols import RUNS
+    from tmesh.report.tidy import write_runs
+    from tmesh.report.watch import counted
+
+    with resumable(RUNS), Store(RUNS) as store:
+        campaign = plan_comparison(scenario, seeds, store)
+        with counted(len(campaign.missing)) as step:
+            campaign.measure(step)
+        rows = [row for run in campaign.runs for row in campaign.result(run)]
+    write_runs(output, rows)
+    write_json(json_path, rows)
+    print("\n".join(format_errors(rows)))

@@ -1,20 +1,16 @@
 """`tmesh arena`: one swarm against every kind of Byzantine agent, in rounds and in messages."""
 
 import dataclasses
-import hashlib
 import itertools
-import json
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from pathlib import Path
 from typing import Any
 
 import networkx as nx
 import numpy as np
 
-from tmesh import plugins
-from tmesh.adversaries import kind
 from tmesh.campaigns import Campaign, Store
 from tmesh.devices import open_device
+from tmesh.experiments.cells import decode_cell, encode_cell
 from tmesh.swarm import Result, Scenario, run
 from tmesh.swarm.course import decide
 
@@ -98,9 +94,11 @@ class Arena:
     ) -> None:
         self._seeds, self._rows = seeds, list[tuple[Scenario, str | None, dict[str, Any]]]()
         for scenario in scenarios:
-            self._rows.append((scenario, None, cell_of(scenario)))
+            self._rows.append((scenario, None, encode_cell(scenario)))
             for channel in dict.fromkeys(channels):
-                self._rows.append((scenario, channel, cell_of(scenario.varied(channel=channel))))
+                self._rows.append(
+                    (scenario, channel, encode_cell(scenario.varied(channel=channel)))
+                )
         sweeps = [cell for _, channel, cell in self._rows if channel is None]
         runs = [cell for _, channel, cell in self._rows if channel is not None]
         self._rounds = Campaign(play_rounds, sweeps, range(seed, seed + seeds), store)
@@ -126,24 +124,9 @@ class Arena:
         return rows
 
 
-def cell_of(scenario: Scenario) -> dict[str, Any]:
-    """A cell of a campaign. It also depends on the code of the user's own classes, and on the
-    content of the files that the scenario names."""
-    classes = [kind(name) for name in scenario.byzantine]
-    digest = plugins.digest([*classes, type(scenario.channel)])
-    given = json.loads(scenario.model_dump_json(exclude_defaults=True))
-    paths = [Path(one) for one in (scenario.evidence, scenario.edges) if one is not None]
-    files = [hashlib.sha256(path.read_bytes()).hexdigest() for path in paths if path.is_file()]
-    return {"scenario": given, "classes": digest, "files": files}
-
-
-def _scenario(cell: Mapping[str, Any]) -> Scenario:
-    return Scenario.model_validate_json(json.dumps(cell["scenario"]))
-
-
 def play_rounds(cell: Mapping[str, Any], seed: int) -> dict[str, Any]:
     """One run in the round model."""
-    scenario = _scenario(cell)
+    scenario = decode_cell(cell)
     rules = scenario.swarm_rules(16)
     end = decide(scenario, seed, sum(rules.last(1 + epoch) for epoch in range(EPOCHS)))
     return {
@@ -161,7 +144,7 @@ def play_rounds(cell: Mapping[str, Any], seed: int) -> dict[str, Any]:
 
 def play_messages(cell: Mapping[str, Any], seed: int) -> dict[str, Any]:
     """One run, message by message."""
-    scenario = _scenario(cell)
+    scenario = decode_cell(cell)
     with open_device("model", scenario.config) as device:
         end = run(scenario, device, seed)
     outcomes = end.outcomes[0, ~end.byzantine & end.members[0]]

@@ -7,6 +7,7 @@ from scipy.stats import binomtest, quantile_test
 
 from tmesh import checks
 from tmesh.errors import InvalidInput
+from tmesh.experiments.questions import QUESTION_METRICS
 from tmesh.report.study import METRICS
 
 
@@ -27,7 +28,7 @@ def plot(runs: pandas.DataFrame, metric: str, key: str = "") -> Figure:
         raise InvalidInput(f"runs must have varied keys and then a seed, not {columns}")
     keys, metrics = columns[: columns.index("seed")], columns[columns.index("seed") + 1 :]
     key = checks.choice("key", key or keys[0], keys)
-    runs = runs.dropna(subset=checks.choice("metric", metric, metrics))
+    runs = runs.dropna(subset=checks.choice("metric", metric, metrics)).infer_objects()
     if runs.empty:
         raise InvalidInput(f"metric: no run has {metric}")
     texts = list(runs[keys].select_dtypes(exclude="number"))
@@ -41,7 +42,9 @@ def plot(runs: pandas.DataFrame, metric: str, key: str = "") -> Figure:
         name = ", ".join(f"{other} {one}" for other, one in zip(others, values, strict=True))
         axes.plot(list(bands), middle, "o-", label=name)
         axes.fill_between(list(bands), low, high, alpha=0.2)
-    axes.set(xlabel=key, ylabel=metric, title=METRICS.get(metric, ""))
+    axes.set(
+        xlabel=key, ylabel=metric, title=(METRICS | QUESTION_METRICS).get(metric.split(".")[-1], "")
+    )
     if others:
         axes.legend(frameon=False)
     return figure

@@ -6,7 +6,7 @@ All have the same agents, evidence, mesh, Byzantine agents, channel and seeds.
 import dataclasses
 from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
-from typing import Any
+from typing import Any, Self
 
 import numpy as np
 from matplotlib.figure import Figure
@@ -14,6 +14,11 @@ from scipy.stats import binomtest
 
 from tmesh import checks
 from tmesh.campaigns import Campaign, Store
+from tmesh.devices import open_device
+from tmesh.errors import InvalidInput
+from tmesh.experiments.cells import decode_cell, encode_cell
+from tmesh.experiments.flooding import FloodingWorld
+from tmesh.experiments.questions import SECTIONS
 from tmesh.network import Channel, Mesh, Network, Topology
 from tmesh.node.members import RULES
 from tmesh.numeric import BoolArray
@@ -22,6 +27,7 @@ from tmesh.report.picture import write
 from tmesh.report.watch import counted
 from tmesh.swarm import Scenario, run
 from tmesh.swarm.course import decide
+from tmesh.swarm.section_world import SectionWorld
 from tmesh.swarm.traffic import Traffic
 
 #: The variants of T-MESH that the round model has. Agents audit all statements, or samples.
@@ -34,6 +40,9 @@ OURS: dict[str, dict[str, Any]] = {
     SAMPLED: {"level": "sampled", "k": 20, "kappa": 8, "averaging": 50, "cap": 0.8},
     "T-MESH, unchecked": {"level": "off"},
 }
+
+#: The variants of *sections*. The second shows how much of its gain is better relaying.
+WORLDS = {SECTIONS: SectionWorld, "sections with flooding": FloodingWorld}
 
 #: The variant of T-MESH that hears as many agents as a protocol; for the others, the first one.
 PEERS = {"snowflake": SAMPLED, "snowball": SAMPLED}
@@ -86,9 +95,22 @@ class Row:
     estimated: bool
 
 
-def play(cell: Mapping[str, Any], seed: int) -> dict[str, Any]:
-    """One run."""
-    scenario = Scenario(
+def suits_baselines(scenario: Scenario) -> bool:
+    """Tell whether the other protocols can run a scenario: one choice between two labels."""
+    question, kinds = scenario.question, list(scenario.byzantine)
+    if question and (question.kind != "choice" or question.file or question.then):
+        return False
+    is_binary = scenario.outcomes == 2 and scenario.decisions == 1 and not scenario.subsets
+    edges = scenario.edges_given()
+    is_moving = scenario.topology.speed or (edges is not None and edges.shape[1] == 3)
+    is_steady = not (scenario.kills or scenario.partitions or is_moving)
+    return is_binary and is_steady and len(kinds) <= 1 and set(kinds) <= set(KINDS)
+
+
+def _build_scenario(cell: Mapping[str, Any]) -> Scenario:
+    if "given" in cell:
+        return decode_cell(cell["given"]).varied(device="model")
+    return Scenario(
         agents=cell["agents"],
         majority=MAJORITY,
         byzantine={cell["adversary"]: cell["byzantine"]} if cell["byzantine"] else {},
@@ -96,12 +118,19 @@ def play(cell: Mapping[str, Any], seed: int) -> dict[str, Any]:
         channel=Channel.of(cell["channel"] or "ideal"),
         device="model",
     )
+
+
+def play(cell: Mapping[str, Any], seed: int) -> dict[str, Any]:
+    """One run."""
+    scenario = _build_scenario(cell)
+    if cell["protocol"] in WORLDS:
+        return _play_sections(WORLDS[cell["protocol"]], scenario, seed)
     if cell["protocol"] in OURS:
-        scenario = scenario.varied(rules=OURS[cell["protocol"]])
+        scenario = scenario.varied(question=None, rules=OURS[cell["protocol"]])
         return _ours(scenario, seed) if cell["channel"] else _ours_in_rounds(scenario, seed)
     rng = np.random.default_rng(seed)
     byzantine = np.isin(np.arange(scenario.agents), list(scenario.kinds(rng)))
-    mesh = Mesh(scenario.topology, scenario.agents, rng)
+    mesh = Mesh(scenario.topology, scenario.agents, rng, scenario.edges_given())
     beliefs = scenario.beliefs(rng, byzantine, np.ones(scenario.agents, dtype=np.bool_))
     evidence = beliefs[:, 0] - beliefs[:, 1]
     preferred = int(np.median(evidence[~byzantine]) < 0)
@@ -152,6 +181,32 @@ def _ours(scenario: Scenario, seed: int) -> dict[str, Any]:
     return _figures(ended, result.byzantine, int(result.preferred[0]))
 
 
+def _play_sections(world: type[SectionWorld], scenario: Scenario, seed: int) -> dict[str, Any]:
+    if scenario.question is None:
+        # *Sections* has no opinions to hold in balance, so `hold` can only vote against the value.
+        kinds = scenario.byzantine.items()
+        liars = {"stubborn" if kind == "hold" else kind: agents for kind, agents in kinds}
+        scenario = scenario.varied(question={"kind": "choice"}, rules={}, byzantine=liars)
+    window = scenario.section_rules(16, diameter=1).window
+    limit = window + MOST * events.WAIT * scenario.channel.mean
+    with open_device("model") as device:
+        result = world(scenario.varied(seconds=limit), device, seed).run()
+    [answer] = result.answers
+    decided, split = result.decided == 1, result.disagreements > 0
+    return {
+        **_shares(decided, split, decided and not split and bool(answer.right)),
+        "steps": None,
+        "depth": result.depth,
+        "seconds": max(answer.decided_at.values()) if decided else result.seconds,
+        "frames": result.messages / scenario.agents,
+        "bytes": result.bytes / scenario.agents,
+        "airtime_seconds": 8 * result.bytes / BIT_RATE,
+        "signed": result.signed / scenario.agents,
+        "checked": result.checked / scenario.agents,
+        "estimated": False,
+    }
+
+
 def _ours_in_rounds(scenario: Scenario, seed: int) -> dict[str, Any]:
     traffic = Traffic(seed)
     end = decide(scenario, seed, MOST, watch=traffic.add)
@@ -184,12 +239,12 @@ class Comparison:
         adversary: str = "",
     ) -> None:
         ours, kinds, shares = (
-            (OURS, KINDS, FIFTH) if channel else ((CLOSURE, SAMPLED), FEW_KINDS, SHARES)
+            ((*OURS, *WORLDS), KINDS, FIFTH) if channel else ((CLOSURE, SAMPLED), FEW_KINDS, SHARES)
         )
         dense = Topology.model_validate({"kind": topology}).kind == "complete"
         others = [name for name, one in PROTOCOLS.items() if dense or not one.complete]
         protocols = checks.matching("only", only, [*ours, *others])
-        self.cells = [
+        self.cells: list[dict[str, Any]] = [
             {
                 "protocol": protocol,
                 "agents": agents,
@@ -204,6 +259,21 @@ class Comparison:
         ]
         self._seeds = range(seeds)
 
+    @classmethod
+    def from_scenario(cls, scenario: Scenario, seeds: int, only: str = "") -> Self:
+        """Compare on a scenario's swarm. Raises `InvalidInput` unless `suits_baselines`."""
+        if not suits_baselines(scenario):
+            raise InvalidInput(
+                "scenario: other protocols take one decision between two outcomes, a fixed mesh "
+                f"without partitions or kills, and one Byzantine kind of {', '.join(KINDS)}"
+            )
+        topology = "edges" if scenario.edges else scenario.topology.kind
+        kind = next(iter(scenario.byzantine), "none")
+        comparison = cls(scenario.agents, seeds, "scenario", topology, only, kind)
+        for cell in comparison.cells:
+            cell.update(byzantine=scenario.faulty, given=encode_cell(scenario))
+        return comparison
+
     def measure(self) -> tuple[list[Row], list[dict[str, Any]]]:
         """Measure the runs without a result in `RUNS`; a row for each cell, and one for each
         run."""
@@ -214,7 +284,7 @@ class Comparison:
                 campaign.measure(step)
             results = [campaign.results(cell) for cell in self.cells]
         runs = [
-            {**cell, "seed": seed, **one}
+            {**{key: cell[key] for key in cell if key != "given"}, "seed": seed, **one}
             for cell, ends in zip(self.cells, results, strict=True)
             for seed, one in zip(self._seeds, ends, strict=True)
         ]
@@ -267,7 +337,8 @@ def tables(rows: Sequence[Row]) -> Iterator[str]:
 
 def _relations(rows: Sequence[Row], title: str, time: str) -> Iterator[str]:
     """Each protocol beside the T-MESH of its `PEERS`: medians as ratios, shares as differences."""
-    ours = {(_who(row), row.protocol): row for row in rows if row.protocol in OURS}
+    variants = {*OURS, SECTIONS}
+    ours = {(_who(row), row.protocol): row for row in rows if row.protocol in variants}
     if not ours:
         return
     _, first = next(iter(ours))
@@ -275,7 +346,7 @@ def _relations(rows: Sequence[Row], title: str, time: str) -> Iterator[str]:
     yield f"\n| Byzantine agents | protocol / T-MESH | {titles} |"
     yield "|---|---|--:|--:|--:|--:|--:|"
     for row in rows:
-        if row.protocol in OURS:
+        if row.protocol in variants:
             continue
         base = ours.get((_who(row), PEERS.get(row.protocol, first))) or ours[_who(row), first]
         keys = time, "bytes", "checked"

@@ -13,11 +13,13 @@ from pydantic import BeforeValidator, Field
 
 from tmesh.campaigns import Campaign, Effort, Run, Store, spawn_seeds
 from tmesh.errors import InvalidInput, LinkError, ToolError
+from tmesh.experiments.cells import encode_cell
+from tmesh.experiments.questions import name_columns, play_questions
 from tmesh.extras import suggest_install
-from tmesh.report.arena import cell_of, play_messages, play_rounds
-from tmesh.report.picture import check_suffix
+from tmesh.report.arena import play_messages, play_rounds
 from tmesh.settings import Settings, read_toml, within
 from tmesh.swarm import Scenario
+from tmesh.swarm.scenario import is_shipped
 
 #: The columns of results after the varied keys and the seed, with their units.
 METRICS = {
@@ -32,6 +34,9 @@ METRICS = {
 
 #: Results that only runs with messages have.
 ONLY_MESSAGES = ("bytes", "seconds")
+
+#: Results that runs with a question lack.
+ONLY_ROUNDS = ("rounds", "generations")
 
 #: The most values of a key.
 MOST_VALUES = 10_000
@@ -70,32 +75,38 @@ class Study(Settings):
     """A campaign file."""
 
     scenario: str = ""
-    """Scenario file that is varied; by default the shipped one."""
+    """Scenario file that is varied, or a shipped one: `frames`, or `default` if omitted."""
     model: Literal["rounds", "messages"] = "messages"
     """Whether runs are simulated message by message, or in synchronous rounds, which is faster."""
     seeds: Annotated[int, Field(ge=1)] = 10
     """Runs of each combination."""
     vary: Annotated[dict[str, Values], Field(min_length=1)]
-    """Keys of the scenario, such as `majority` or `byzantine.stubborn`, with the values of each: a
-    list, or equal steps as `{ first = 0, last = 12, step = 3 }`."""
+    """Keys of the scenario, such as `byzantine.stubborn` or `question.then.noise`, with the values
+    of each: a list, or equal steps as `{ first = 0, last = 12, step = 3 }`."""
 
     @classmethod
     def load(cls, path: Path) -> Self:
         """Read a file. Raises `InvalidInput` with file, key and reason."""
         values = read_toml(path)
-        if isinstance(values.get("scenario"), str):
-            values["scenario"] = str(path.parent / values["scenario"])
+        if isinstance(name := values.get("scenario"), str) and not is_shipped(name, path.parent):
+            values["scenario"] = str(path.parent / name)
         with within(path):
             return cls(**values)
 
     def combinations(self) -> Iterator[tuple[dict[str, Any], Scenario]]:
         """Each combination of values, and its scenario."""
-        base = Scenario.load(self.scenario) if self.scenario else Scenario.default()
+        base = Scenario.find(self.scenario) if self.scenario else Scenario.default()
         for values in itertools.product(*self.vary.values()):
             chosen, scenario = dict(zip(self.vary, values, strict=True)), base
             for key, value in chosen.items():
                 scenario = _changed(scenario, key, value)
+            if scenario.question is not None and self.model == "rounds":
+                raise InvalidInput('model: a scenario with a question needs "messages"')
             yield chosen, scenario
+
+    def list_question_columns(self) -> list[str]:
+        """List the columns that the scenarios' questions add to the results."""
+        return max((name_columns(varied.question) for _, varied in self.combinations()), key=len)
 
 
 def _changed(scenario: Scenario, key: str, value: Any) -> Scenario:
@@ -104,13 +115,19 @@ def _changed(scenario: Scenario, key: str, value: Any) -> Scenario:
         raise InvalidInput(f"vary: a scenario has no key {name!r}")
     if not inner:
         return scenario.varied(**{name: value})
-    table = getattr(scenario, name)
-    if not isinstance(table, Mapping):
-        table = table.model_dump() if isinstance(table, Settings) else {}
-    fields = {**table, inner: value}
+    fields = _replace_key(getattr(scenario, name), inner, value)
     if name == "byzantine":  # no agents of a kind are no entry
-        fields = {kind: some for kind, some in fields.items() if some}
+        fields = {kind: agents for kind, agents in fields.items() if agents}
     return scenario.varied(**{name: fields})
+
+
+def _replace_key(table: object, key: str, value: Any) -> dict[str, Any]:
+    """Return the entries of a table with a new value. A dotted key leads into a nested table."""
+    if not isinstance(table, Settings):  # free keys, such as a class's name, may contain dots
+        return {**(table if isinstance(table, Mapping) else {}), key: value}
+    name, _, inner = key.partition(".")
+    entry = _replace_key(getattr(table, name, None), inner, value) if inner else value
+    return {**table.model_dump(), name: entry}
 
 
 class Runs:
@@ -119,9 +136,12 @@ class Runs:
     def __init__(self, study: Study, store: Store, seed: int = 0) -> None:
         # All combinations share the seeds, so they are compared on the same meshes.
         self._seeds = spawn_seeds(seed, study.seeds)
-        self._cells = [(chosen, one, cell_of(one)) for chosen, one in study.combinations()]
+        self._cells = [(chosen, one, encode_cell(one)) for chosen, one in study.combinations()]
         cells = [cell for *_, cell in self._cells]
         play = play_messages if study.model == "messages" else play_rounds
+        self._question_columns = study.list_question_columns()
+        if self._question_columns:
+            play = play_questions
         self._campaign = Campaign(play, cells, self._seeds, store)
         self._new = self._decided = 0
 
@@ -151,23 +171,26 @@ class Runs:
 
     def rows(self) -> Iterator[dict[str, Any]]:
         """A row for each run, once all are measured."""
+        columns = [*METRICS, *self._question_columns]
         for chosen, _, cell in self._cells:
-            for seed, found in zip(self._seeds, self._campaign.results(cell), strict=True):
-                yield {**chosen, "seed": seed, **{key: found.get(key) for key in METRICS}}
+            for seed, figures in zip(self._seeds, self._campaign.results(cell), strict=True):
+                yield {**chosen, "seed": seed, **{key: figures.get(key) for key in columns}}
 
     def table(self) -> Iterator[str]:
         """Lines of Markdown, one for each combination. Figures without a share are medians."""
-        yield "| values | runs | decided, % | right, % | rounds | kB per agent | seconds |"
-        yield "|---|--:|--:|--:|--:|--:|--:|"
+        errors = [key for key in self._question_columns if key.split(".")[-1] == "error"]
+        keys, form = (errors, ".2f") if errors else (["rounds"], ".0f")
+        titles = ["runs", "decided, %", "right, %", *keys, "kB per agent", "seconds"]
+        yield f"| values | {' | '.join(titles)} |"
+        yield "|---|" + "--:|" * len(titles)
         for chosen, scenario, cell in self._cells:
-            some = self._campaign.results(cell)
-            sizes = [one["bytes"] / scenario.agents / 1e3 for one in some if "bytes" in one]
+            runs = self._campaign.results(cell)
             figures = [
-                f"{len(some)}",
-                *(_mean([100 * one[key] for one in some]) for key in ("decided", "followed")),
-                _median([one["rounds"] for one in some], ".0f"),
-                _median(sizes, ",.0f"),
-                _median([one["seconds"] for one in some if "seconds" in one], ".2f"),
+                f"{len(runs)}",
+                *(_mean(_collect_figures(runs, key, 100)) for key in ("decided", "followed")),
+                *(_median(_collect_figures(runs, key), form) for key in keys),
+                _median(_collect_figures(runs, "bytes", 1e-3 / scenario.agents), ",.0f"),
+                _median(_collect_figures(runs, "seconds"), ".2f"),
             ]
             name = ", ".join(f"{key} {value}" for key, value in chosen.items())
             yield f"| {name} | {' | '.join(figures)} |"
@@ -175,11 +198,20 @@ class Runs:
 
 def check_picture(study: Study, metric: str, path: Path) -> None:
     """Refuse a picture that cannot be drawn, before the campaign."""
+    from tmesh.report.picture import check_suffix  # a campaign alone needs no Matplotlib
+
     check_suffix(path)
-    if metric not in METRICS:
-        raise InvalidInput(f"metric: {metric!r} is none of {', '.join(METRICS)}")
+    known = list(METRICS)
+    if columns := study.list_question_columns():
+        known = [name for name in known if name not in ONLY_ROUNDS] + columns
+    if metric not in known:
+        raise InvalidInput(f"metric: {metric!r} is none of {', '.join(known)}")
     if study.model == "rounds" and metric in ONLY_MESSAGES:
         raise InvalidInput(f"metric: runs in rounds have no {metric}")
+
+
+def _collect_figures(runs: Sequence[Mapping[str, Any]], key: str, scale: float = 1) -> list[float]:
+    return [scale * run[key] for run in runs if run.get(key) is not None]
 
 
 def _mean(values: Sequence[float]) -> str:

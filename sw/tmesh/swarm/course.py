@@ -122,6 +122,8 @@ def decide(
     scenario with more than one decision, two outcomes or partitions.
     """
     seed = checks.seed("seed", seed)
+    if scenario.question is not None:
+        raise InvalidInput("question: the round model has none; simulate messages instead")
     if scenario.decisions != 1 or scenario.subsets or scenario.outcomes != 2:
         raise InvalidInput("decisions: the round model takes one, of all agents, on two outcomes")
     if scenario.partitions or scenario.kills or scenario.topology.speed:

@@ -125,7 +125,12 @@ class ChoiceTrial(Trial):
         return self.measured
 
     def _falsify(self, evidence: Any, agent: int) -> Evidence:
-        return [*self._rank_labels()[1:], "another"][0]
+        rival = [*self._rank_labels()[1:], "another"][0]
+        if self.truth is None or not self._scene.colluders[agent].lies:
+            return rival
+        # A false witness keeps its confidence, as the liars of the other protocols do.
+        favourite = find_favourite(evidence)
+        return {**evidence, favourite: evidence[rival], rival: evidence[favourite]}
 
     def _rank_labels(self) -> list[str]:
         """Order the labels by the number of honest agents that favour them."""

@@ -1,0 +1,123 @@
+"""Runs of scenarios with a `[question]`, for campaigns and for the comparison with plain means."""
+
+from collections import defaultdict
+from collections.abc import Mapping
+from typing import Any
+
+import networkx as nx
+import numpy as np
+from scipy.spatial.transform import Rotation
+
+from tmesh.campaigns import Campaign, Store
+from tmesh.errors import InvalidInput
+from tmesh.experiments.cells import decode_cell, encode_cell
+from tmesh.experiments.solvers import average_ends, solve_least_squares
+from tmesh.swarm import Answer, Question, Scenario, SectionResult, run
+from tmesh.swarm.sensors import frame_errors
+from tmesh.swarm.trials import get_weights
+
+SECTIONS = "T-MESH, sections"
+
+#: The columns that each question adds to the results of a campaign.
+QUESTION_METRICS = {
+    "error": "distance from the truth, as the root mean square over the honest agents",
+    "worst_error": "largest distance from the truth of any honest agent",
+    "pruned": "pruned links of frames, or pruned reports",
+    "backed": "the value has enough witnesses for the promise of its kind",
+    "contested": "a link of frames was pruned",
+}
+
+_UNCHECKED = {"frames": "unchecked least squares", "choice": "unchecked sum"}
+
+
+def name_columns(question: Question | None) -> list[str]:
+    """Name the columns of a chain of questions, like its keys: `error`, `then.error` and so on."""
+    depths = range(len(question.chain) if question else 0)
+    return ["then." * depth + metric for depth in depths for metric in QUESTION_METRICS]
+
+
+def play_questions(cell: Mapping[str, Any], seed: int) -> dict[str, Any]:
+    """Run a cell on `model`, and return the figures of a campaign."""
+    result = _run_cell(cell, seed)
+    verdicts = [answer.right for answer in result.answers if answer.right is not None]
+    figures = {
+        "decided": result.decided == 1,
+        "followed": all(verdicts) if verdicts else None,
+        "split": result.disagreements > 0,
+        "bytes": result.bytes,
+        "seconds": result.seconds,
+    }
+    for depth, answer in enumerate(result.answers):
+        record = answer.to_dict() | {"pruned": answer.fused and len(answer.fused.pruned)}
+        figures |= {"then." * depth + metric: record[metric] for metric in QUESTION_METRICS}
+    return figures
+
+
+def plan_comparison(scenario: Scenario, seeds: int, store: Store) -> Campaign:
+    """List the runs of `compare_errors`. Raises `InvalidInput` if a question has no truth."""
+    assert scenario.question is not None
+    if any(question.file for question in scenario.question.chain):
+        raise InvalidInput("question: evidence from a file has no truth to compare errors with")
+    return Campaign(compare_errors, [encode_cell(scenario)], range(seeds), store)
+
+
+def compare_errors(cell: Mapping[str, Any], seed: int) -> list[dict[str, Any]]:
+    """Return two rows for each question: the swarm's error, and that of trusting all evidence."""
+    result, rows = _run_cell(cell, seed), []
+    for number, answer in enumerate(result.answers, start=1):
+        kind = answer.question.kind
+        errors = {
+            SECTIONS: answer.error if len(answer.decided_at) == len(result.honest) else None,
+            _UNCHECKED.get(kind, "unchecked mean"): _measure_unchecked(answer, result),
+        }
+        for protocol, error in errors.items():
+            keys = {"question": f"{number}: {kind}", "protocol": protocol, "unit": answer.unit}
+            rows.append({**keys, "seed": seed, "error": error})
+    return rows
+
+
+def _run_cell(cell: Mapping[str, Any], seed: int) -> SectionResult:
+    result: SectionResult = run(decode_cell(cell).varied(device="model"), seed=seed)
+    return result
+
+
+def _measure_unchecked(answer: Answer, result: SectionResult) -> float | None:
+    """Return the error of a central estimate that trusts the evidence in the swarm's section."""
+    kind, truth, stated = answer.question.kind, answer.truth, answer.stated
+    if answer.reports:
+        stated = {agent: stated[agent] for agent in stated if answer.reports.get(agent)}
+    if not stated:
+        return None
+    if kind == "frames":
+        return _measure_least_squares(stated, result)
+    if kind == "choice":
+        return float(_find_heaviest_label(stated) != truth)
+    if kind == "point":
+        mean = np.mean([point.coordinates for point in stated.values()], axis=0)
+        return float(np.linalg.norm(mean - truth))
+    # The mean gets the true frames, which the swarm has to find.
+    to_world = result.bodies[list(stated)].inv() if answer.frames else Rotation.identity()
+    if kind == "attitude":
+        rotations = to_world * Rotation.concatenate([entry.rotation for entry in stated.values()])
+        return float(np.degrees((rotations.mean() * truth.inv()).magnitude()))
+    total = to_world.apply([entry.vector for entry in stated.values()]).sum(axis=0)
+    return float(np.degrees(np.arctan2(np.linalg.norm(np.cross(total, truth)), total @ truth)))
+
+
+def _find_heaviest_label(stated: Mapping[int, Any]) -> str:
+    totals = defaultdict[str, float](float)
+    for choice in stated.values():
+        for label, weight in get_weights(choice).items():
+            totals[label] += weight
+    return max(totals, key=totals.__getitem__)
+
+
+def _measure_least_squares(stated: Mapping[int, Any], result: SectionResult) -> float | None:
+    agents = range(len(result.byzantine))
+    links = average_ends([stated[agent].links if agent in stated else {} for agent in agents])
+    if not links:
+        return None
+    part = max(nx.connected_components(nx.Graph(list(links))), key=len)
+    frames = solve_least_squares({ends: link for ends, link in links.items() if ends[0] in part})
+    errors = frame_errors(frames, result.bodies, result.honest)
+    return float(np.sqrt(np.mean(errors**2))) if len(errors) else None

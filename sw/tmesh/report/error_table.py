@@ -1,0 +1,20 @@
+"""The errors of a swarm beside those of unchecked estimates, as a table in Markdown."""
+
+import statistics
+from collections import defaultdict
+from collections.abc import Iterable, Iterator, Mapping
+from typing import Any
+
+
+def format_errors(runs: Iterable[Mapping[str, Any]]) -> Iterator[str]:
+    """Yield a line for each question and protocol in the rows of `compare_errors`."""
+    groups = defaultdict[str, list[float | None]](list)
+    for run in runs:
+        label = f"{run['question']} | {run['protocol']} | {run['unit'] or '1 if wrong'}"
+        groups[label].append(run["error"])
+    yield "| question | protocol | unit | runs with a result, % | mean error | largest error |"
+    yield "|---|---|---|--:|--:|--:|"
+    for label, outcomes in groups.items():
+        errors = [error for error in outcomes if error is not None]
+        figures = f"{statistics.mean(errors):,.2f} | {max(errors):,.2f}" if errors else "– | –"
+        yield f"| {label} | {100 * len(errors) / len(outcomes):.0f} | {figures} |"
