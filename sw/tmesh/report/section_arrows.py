@@ -86,7 +86,7 @@ def _aim_choices(result: SectionResult, answer: Answer) -> tuple[Arrows, Arrows]
     labels = [label for label in dict.fromkeys([answer.value, *popular]) if label is not None]
     angles = np.linspace(0, 2 * np.pi, len(labels), endpoint=False)
     circle = _CENTRE + _LABEL_RADIUS * np.column_stack([np.sin(angles), np.cos(angles)])
-    places = dict(zip(labels, circle, strict=True))
+    places: dict[str, FloatArray] = dict(zip(labels, circle, strict=True))
     targets = tuple((quote_cell(label), places[label]) for label in labels[:_MAX_NAMED_LABELS])
     before = {agent: places[label] for agent, label in favourites.items()}
     after = dict.fromkeys(_list_readers(answer), places[answer.value])

@@ -13,7 +13,7 @@ from matplotlib import rc_context
 from matplotlib.axes import Axes
 from matplotlib.figure import Figure
 from matplotlib.lines import Line2D
-from matplotlib.ticker import MaxNLocator, PercentFormatter
+from matplotlib.ticker import FixedLocator, MaxNLocator, PercentFormatter
 
 from tmesh.numeric import FloatArray
 from tmesh.report.picture import write
@@ -39,6 +39,8 @@ _SYMBOLS: dict[str, dict[str, Any]] = {
     "link": {"color": "#d9dde1", "linewidth": 0.6, "zorder": 1},
 }
 
+_ARROW: dict[str, Any] = {"scale": 1, "scale_units": "xy", "width": 0.005, "headwidth": 4}
+
 _STYLE: Any = {
     "font.size": 9,
     "axes.titlesize": 10,
@@ -59,10 +61,10 @@ def save_picture(result: SectionResult, path: Path) -> None:
             result.answers, figure.subplots(rows, 3, squeeze=False), strict=True
         ):
             # A choice or a point has no entropy, which leaves room for the progress.
-            panels = [*list_panels(result, answer), partial(draw_progress, result)]
+            panels: list[Panel] = [*list_panels(result, answer), partial(draw_progress, result)]
             for draw_panel, axes in zip(panels, row, strict=False):
                 draw_panel(axes)
-        title = textwrap.fill(state_outcome(result), 75, max_lines=3)
+        title = textwrap.fill(state_outcome(result), 85, max_lines=3)
         figure.suptitle(title, fontsize=13, fontweight="bold")
         used = {line.get_label() for axes in figure.axes for line in axes.lines}
         legend = [Line2D([], [], label=name, **_SYMBOLS[name]) for name in _SYMBOLS if name in used]
@@ -100,7 +102,7 @@ def draw_progress(result: SectionResult, axes: Axes) -> None:
         axes.axvspan(*span, color="0.92", label=None if number else "partition")
     axes.set(title="Held by the honest agents", xlabel="simulated time, s", ylim=(-0.02, 1.02))
     axes.yaxis.set_major_formatter(PercentFormatter(1))
-    axes.legend()
+    axes.legend(frameon=True, framealpha=1, edgecolor="white")
 
 
 def _draw_before(result: SectionResult, answer: Answer, arrows: Arrows, axes: Axes) -> None:
@@ -131,8 +133,7 @@ def _draw_agents(axes: Axes, result: SectionResult, arrows: Arrows) -> None:
     if agents:
         vectors = length * np.array(list(arrows.vectors.values()))
         colours = [_ORANGE if result.byzantine[agent] else _BLUE for agent in agents]
-        style = {"scale": 1, "scale_units": "xy", "width": 0.005, "headwidth": 4, "zorder": 3}
-        axes.quiver(*places[agents].T, *vectors.T, color=colours, **style)
+        axes.quiver(*places[agents].T, *vectors.T, color=colours, zorder=3, **_ARROW)
     for name, (x, y) in arrows.targets:
         if name:
             axes.text(x, y, name, ha="center", va="center", bbox={"fc": "white", "ec": _GREY})
@@ -158,9 +159,14 @@ def _draw_entropy(
     answer: Answer, trace: Sequence[tuple[int, float]], limit: float, axes: Axes
 ) -> None:
     steps, entropies = zip(*trace, strict=True)
-    axes.plot(steps, entropies, "o-", color=_BLUE, markersize=3, clip_on=False)
+    if is_frames := answer.question.kind == "frames":
+        axes.plot(steps, entropies, "o-", color=_BLUE, markersize=3)
+        axes.xaxis.set_major_locator(MaxNLocator(6, integer=True))
+    else:  # the first step prunes several reports at once, so a line would invent values
+        axes.bar(steps, entropies, color=_BLUE)
+        axes.xaxis.set_major_locator(FixedLocator(steps, nbins=6))
+        axes.set_xlim(-0.9, max(steps[-1], 3) + 0.9)
     axes.axhline(limit, color=_GREY, linestyle=":", label=f"limit for a result, {limit:.4f} nat")
-    is_frames = answer.question.kind == "frames"
     subject = "the neighbours' opinions, mean" if is_frames else "the mixed reports"
     axes.set(
         title=f"Entropy: {entropies[0]:.4f} → {entropies[-1]:.4f} nat\nof {subject}",
@@ -168,5 +174,4 @@ def _draw_entropy(
         ylabel="entropy, nat",
         ylim=(0, 1.2 * max(limit, *entropies)),
     )
-    axes.xaxis.set_major_locator(MaxNLocator(6, integer=True, min_n_ticks=1))
     axes.legend(loc="upper right")

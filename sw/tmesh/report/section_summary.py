@@ -68,14 +68,19 @@ def list_answer_rows(answer: Answer) -> list[Row]:
         truth = f"most honest agents favour '{answer.truth}'"
         rows.append((kind, "right" if answer.right else "wrong", truth))
     elif answer.error is not None:
-        unit = f"{answer.unit} from the truth (rms), at most {answer.errors.max():,.2f}"
+        unit, worst = f"{answer.unit} from the truth", answer.errors.max()
+        if worst > answer.errors.min():
+            unit += f" (rms), at most {worst:,.2f}"
         rows.append((f"{kind}: error", f"{answer.error:,.2f}", unit))
-    if fused is None:
+    if fused is None or not fused.witnesses:
         return rows
     pruned = len(fused.pruned)
     if kind == "frames":
         contested = ", so the frames are contested" if fused.contested else ""
         unit = f"of {pruned + len(fused.links):,} links{contested}"
+        unmatched = f"{len(fused.unmatched):,}", "links that the other end omits or contradicts"
+        if not (pruned or fused.links):
+            return [*rows, ("frames: unmatched", *unmatched)]
         return [*rows, ("frames: pruned", f"{pruned:,}", unit)]
     if kind in ("direction", "attitude"):
         return [*rows, (f"{kind}: pruned", f"{pruned:,}", f"of {fused.witnesses:,} reports")]
@@ -89,7 +94,7 @@ def list_swarm_rows(result: SectionResult) -> list[Row]:
     messages = f"kB per agent, in {result.messages / agents:,.0f} messages"
     rows = [
         ("Byzantine", f"{len(result.suspects):,}", f"of {agents:,} agents{proofs}"),
-        ("simulated time", f"{result.seconds:,.2f}", f"s, with seed {result.seed}"),
+        ("simulated time", f"{result.seconds:,.3f}", f"s, with seed {result.seed}"),
         ("sent", f"{result.bytes / agents / 1e3:,.1f}", messages),
         ("collapses", f"{result.collapses:,}", "requested by all agents"),
         (
@@ -137,6 +142,8 @@ def _explain_answer(answer: Answer, result: SectionResult) -> Iterator[str]:
         stated = len(answer.stated)
         if answer.evidence and stated < (needed := result.rules.witnesses):
             yield f"Agents with evidence for the {kind}: {stated}. The rules require {needed}."
+    elif not answer.certificate.verdict.kind:
+        yield f"No agent had evidence for the {kind}."
     elif answer.value is None:
         cause = "Too few links agree" if kind == "frames" else "No majority of the reports agrees"
         yield f"{cause} on the {kind} within the tolerance of {question.tolerance_degrees:g}°."
