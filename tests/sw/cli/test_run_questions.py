@@ -1,0 +1,192 @@
+"""`tmesh run`, `campaign`, `protocols` and `arena` on scenarios with a `[question]`."""
+
+import html
+import re
+import sys
+from collections.abc import Callable
+from pathlib import Path
+
+import numpy as np
+import pandas as pd
+import pytest
+import tmesh
+from tmesh.cli import main
+from tmesh.experiments.cells import encode_cell
+from tmesh.experiments.questions import compare_errors
+from tmesh.report.protocols import Comparison, play
+from tmesh.report.section_arrows import aim_arrows
+from tmesh.report.study import Study
+from tmesh.swarm import Scenario
+
+CHAIN = 'question = {kind = "frames", then = {kind = "direction"}}'
+
+Command = Callable[..., str]
+
+
+@pytest.fixture(autouse=True)
+def enter_folder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.chdir(tmp_path)
+
+
+@pytest.fixture
+def run_command(capsys: pytest.CaptureFixture[str]) -> Command:
+    def run(command: str, status: int = 0) -> str:
+        returned, output = main(command.split()), "".join(capsys.readouterr())
+        assert returned == status, output
+        return output
+
+    return run
+
+
+def write_swarm(*lines: str, mesh: str = "complete") -> Scenario:
+    start = ["agents = 7", "seconds = 5", 'device = "model"', f'topology.kind = "{mesh}"']
+    Path("swarm.toml").write_text("\n".join([*start, *lines]))
+    return Scenario.load("swarm.toml")
+
+
+def test_the_output_is_a_sentence_and_a_short_table(run_command: Command) -> None:
+    write_swarm(CHAIN, "byzantine.mute = 1")
+    output = run_command("run swarm.toml --device verilator")
+    sentence, table = output.split("\n\n")
+    assert sentence.startswith("All 6 honest agents certified a common frame for 6 of 7 agents")
+    assert len(table.splitlines()) <= 15
+    assert max(map(len, output.splitlines())) <= 80
+    assert len(re.findall(r"[1-9][\d,]*  operations on verilator", table)) == 5
+    assert "the simulator collapses each once" in table
+
+
+SPLIT = "partitions = [{start = 0, end = 9, groups = [[0, 1, 2]]}]"
+OUTCOMES = {
+    "partition": (
+        ['question = {kind = "point", provisional = [1]}', SPLIT],
+        "No honest agent has a certificate for the point.*during a partition.*1.00 s, for 3 of",
+    ),
+    "minority": ([CHAIN, SPLIT.replace(", 1, 2", "")], "Only 6 of 7 honest agents certified"),
+    "scatter": (['question = {kind = "attitude", noise = 90}'], "is inconclusive.*No majority"),
+    "no frames": (
+        [CHAIN.replace("then", "noise = 90, then")],
+        "frames are inconclusive.*No agent had evidence for the direction",
+    ),
+    "contested": ([CHAIN, "byzantine.deceive = 2"], "the frames are contested"),
+    "unbacked": (
+        ['question.kind = "choice"', "outcomes = 7", "majority = 0.15"],
+        "not backed: with fewer than 3 supporters",
+    ),
+}
+
+
+@pytest.mark.parametrize(("lines", "pattern"), OUTCOMES.values(), ids=OUTCOMES)
+def test_a_poor_outcome_is_explained(lines: list[str], pattern: str, run_command: Command) -> None:
+    write_swarm(*lines)
+    output = run_command("run swarm.toml --json run.json --picture run.svg")
+    assert re.search(pattern, " ".join(output.split())), output
+    assert max(map(len, output.splitlines())) <= 80
+
+
+def test_disconnected_honest_agents_are_pointed_out(run_command: Command) -> None:
+    write_swarm('question.kind = "point"', "byzantine.mute = [0, 3]", mesh="ring")
+    assert "only through Byzantine ones" in run_command("run swarm.toml")
+
+
+def test_a_label_stays_text_and_the_page_repeats_its_run(run_command: Command) -> None:
+    label = "[/b]<script>$\\x$東\x1b"
+    Path("pads.csv").write_text("label\n" + f"{label}\n" * 7, encoding="utf-8")
+    scenario = write_swarm('question = {kind = "choice", file = "pads.csv"}', "byzantine.late = 1")
+    output = run_command("run swarm.toml --picture run.svg --report run.html")
+    assert "'[/b]<script>$\\x$東\\x1b'" in output
+    assert "The evidence comes from pads.csv" in output
+    page = Path("run.html").read_text(encoding="utf-8")
+    assert "<script" not in page + Path("run.svg").read_text(encoding="utf-8")
+    Path("again.toml").write_text(html.unescape(re.findall("<pre>(.*)</pre>", page, re.S)[0]))
+    assert Scenario.load("again.toml") == scenario
+
+
+def test_arrows_scatter_before_and_point_at_the_truth_after() -> None:
+    result = tmesh.run(write_swarm(CHAIN))
+    frames, direction = result.answers
+    before, after = (list(arrows.vectors.values()) for arrows in aim_arrows(result, frames))
+    assert np.ptp(after, axis=0).max() < 0.1 < np.ptp(before, axis=0).max()
+    for arrows in aim_arrows(result, direction):
+        assert np.abs(list(arrows.vectors.values()) - direction.truth[:2]).max() < 0.15
+
+
+def test_only_shipped_scenarios_fall_back_to_the_model(
+    run_command: Command, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    small = write_swarm(CHAIN).varied(device="verilator")
+    monkeypatch.setattr(Scenario, "shipped", lambda name: small)
+    for module in ("verilator", "tmesh_sim.harness"):
+        monkeypatch.setitem(sys.modules, module, None)
+    output = run_command("run frames")
+    assert "using the device model" in output
+    assert "operations on model" in output
+    assert "[hw]" in run_command("run frames --device verilator", 2)
+
+
+@pytest.mark.parametrize("option", ["--picture run.svg", "--report run.html"])
+def test_a_missing_extra_is_reported_before_the_run(
+    option: str, run_command: Command, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setitem(sys.modules, "matplotlib", None)
+    monkeypatch.delattr(tmesh.swarm, "run")
+    output = run_command(f"run frames {option}", 2)
+    assert re.search(r"needs matplotlib: pip install -e '/.*\[plot\]'", output)
+
+
+@pytest.mark.slow
+def test_a_campaign_varies_a_nested_key_and_reports_errors(run_command: Command) -> None:
+    write_swarm('question = {kind = "point", then = {kind = "point"}}')
+    study = 'scenario = "swarm.toml"\nseeds = 1\nvary."question.then.noise" = [0, 50]'
+    Path("study.toml").write_text(study)
+    output = run_command("campaign study.toml --workers 1 --picture errors.svg")
+    assert "| error | then.error |" in output
+    runs = pd.read_csv("study.csv")
+    assert runs["error"].nunique() == 1
+    assert runs["then.error"][0] < 0.001 < 1 < runs["then.error"][1]
+
+
+def test_a_campaign_in_another_folder_finds_a_shipped_scenario(tmp_path: Path) -> None:
+    (tmp_path / "study.toml").write_text('scenario = "frames"\nvary."question.noise" = [3]')
+    [(_, scenario)] = Study.load(tmp_path / "study.toml").combinations()
+    assert [question.noise for question in scenario.question.chain] == [3, 2]
+
+
+def test_a_cell_changes_with_the_file_of_a_later_question() -> None:
+    scenario = write_swarm('question = {kind = "point", then = {kind = "point", file = "x.csv"}}')
+    Path("x.csv").write_text("x\n1\n")
+    before = encode_cell(scenario)
+    Path("x.csv").write_text("x\n2\n")
+    assert encode_cell(scenario) != before
+
+
+@pytest.mark.parametrize(
+    ("command", "reason"),
+    [
+        ("arena frames", "the arena takes none"),
+        ("campaign study.toml", 'needs "messages"'),
+        ("protocols frames --agents 30", "--agents has no effect"),
+        ("protocols default", "without partitions"),
+    ],
+)
+def test_an_unsuitable_scenario_gets_a_line(
+    command: str, reason: str, run_command: Command
+) -> None:
+    Path("study.toml").write_text('scenario = "frames"\nmodel = "rounds"\nvary.kills = [0]')
+    [line] = run_command(command, 2).splitlines()
+    assert reason in line
+
+
+@pytest.mark.parametrize("kind", ["point", "direction", "attitude"])
+def test_a_liar_among_seven_moves_the_unchecked_mean_by_a_seventh(kind: str) -> None:
+    question = f'question = {{kind = "{kind}", noise = 0, lie = 14}}'
+    swarm, mean = compare_errors(encode_cell(write_swarm(question, "byzantine.evidence = 1")), 0)
+    assert (swarm["error"], mean["error"]) == pytest.approx((0, 2), abs=0.03)
+
+
+def test_sections_and_the_flooded_sum_get_the_same_evidence_from_a_seed() -> None:
+    # Without confidence, noise alone decides whether the sum follows the majority.
+    scenario = write_swarm('question.kind = "choice"', "confidence = 0", "faults = 0")
+    cells = Comparison.from_scenario(scenario, 1, "sections|sum").cells
+    ours, flooding, theirs = ([play(cell, seed)["right"] for seed in range(16)] for cell in cells)
+    assert ours == flooding == theirs
+    assert set(ours) == {True, False}

@@ -1,0 +1,93 @@
+"""A swarm's certificates are the same on every device, and depend on every block of the core."""
+
+import dataclasses
+from collections.abc import Callable
+from types import ModuleType
+from typing import Any
+
+import pytest
+import tmesh
+from tmesh.devices import Device
+from tmesh.devices.model import ModelDevice
+from tmesh.golden import entropy, fixed, jacobi
+from tmesh.swarm import Scenario, SectionResult
+from tmesh_sim.board import SimulatedBoard
+
+SWARM = Scenario(
+    agents=4,
+    topology={"kind": "complete"},
+    question={"kind": "frames", "then": {"kind": "direction", "then": {"kind": "attitude"}}},
+    byzantine={"evidence": 1},
+    seconds=1,
+)
+
+
+class BlockwiseModel(ModelDevice):
+    """Sends the sweeps through the model of each block, instead of one compiled loop."""
+
+    _run_sweeps = Device._run_sweeps
+
+
+def list_certificates(result: SectionResult) -> list[bytes]:
+    return [certificate.encoded for certificate in result.certificates]
+
+
+@pytest.fixture(scope="module")
+def expected() -> SectionResult:
+    result = tmesh.run(SWARM, ModelDevice())
+    assert [answer.right for answer in result.answers] == [True] * 3
+    assert list_certificates(tmesh.run(SWARM, BlockwiseModel())) == list_certificates(result)
+    return result
+
+
+def test_verilator_gives_the_certificates_of_the_model(expected: SectionResult) -> None:
+    result = tmesh.run(SWARM.varied(device="verilator"))
+    assert list_certificates(result) == list_certificates(expected)
+    assert result.cycles > result.operations["mac"] > 0
+
+
+@pytest.mark.slow
+def test_the_simulated_board_gives_the_certificates_of_the_model(expected: SectionResult) -> None:
+    with SimulatedBoard() as board:
+        result = tmesh.run(SWARM.varied(device=f"serial:{board.path}", config="board"))
+    assert list_certificates(result) == list_certificates(expected)
+
+
+@pytest.mark.slow
+def test_the_shipped_drones_get_the_same_certificates_on_both_devices() -> None:
+    scenario = Scenario.shipped("frames")
+    core, model = (tmesh.run(scenario.varied(device=name)) for name in ("verilator", "model"))
+    assert [answer.right for answer in core.answers] == [True, True]
+    assert list_certificates(core) == list_certificates(model)
+
+
+def damage_eigenvectors(spectrum: jacobi.Spectrum) -> jacobi.Spectrum:
+    vectors = None if spectrum.vectors is None else spectrum.vectors | 1 << 10
+    return dataclasses.replace(spectrum, vectors=vectors)
+
+
+#: For each block, its model and a bit of its output that is stuck at 1. The bit weighs 2⁻⁶ at most.
+FAULTS = {
+    "kronecker": (fixed, "kron", lambda out: (out[0] | 1 << 6, out[1])),
+    "mac": (fixed, "operator_mac", lambda out: (out[0] | 1 << 22, out[1])),
+    "partial trace": (fixed, "partial_trace", lambda out: out | 1 << 22),
+    "jacobi": (jacobi, "eigh", damage_eigenvectors),
+    "entropy": (entropy, "entropy", lambda out: out | 1 << 10),
+}
+
+
+@pytest.mark.parametrize(("module", "name", "damage"), FAULTS.values(), ids=FAULTS)
+def test_a_fault_in_any_block_changes_the_frames(
+    module: ModuleType, name: str, damage: Callable[[Any], Any], expected: SectionResult
+) -> None:
+    block = getattr(module, name)
+
+    class FaultyModel(BlockwiseModel):
+        def _execute(self, *operands: Any) -> fixed.Reply:
+            # The fault is active only inside the device, as the host uses these functions too.
+            with pytest.MonkeyPatch.context() as patch:
+                patch.setattr(module, name, lambda *args, **keys: damage(block(*args, **keys)))
+                return super()._execute(*operands)
+
+    result = tmesh.run(SWARM, FaultyModel())
+    assert result.certificates[0].verdict != expected.certificates[0].verdict
