@@ -10,19 +10,23 @@ from typing import Any
 
 from pydantic.fields import FieldInfo
 from tmesh.cli import app
-from tmesh.genesis import SwarmRules
+from tmesh.experiments.questions import QUESTION_METRICS
+from tmesh.genesis import SectionRules, SwarmRules
 from tmesh.network import Partition, Topology
 from tmesh.network.channel import GilbertElliott
 from tmesh.node.home import NodeSettings
 from tmesh.report.study import METRICS, Study
 from tmesh.settings import Settings
 from tmesh.swarm.conflict_sets import Subset
+from tmesh.swarm.question import Question
 from tmesh.swarm.scenario import Scenario
 from typer.main import get_command
 
 #: Tables of a scenario file by the titles of their sections.
 TABLES = {
     "Keys": Scenario,
+    "Table [question]": Question,
+    "Table [rules] with a question": SectionRules,
     "Table [rules]": SwarmRules,
     "Table [topology]": Topology,
     "Table [channel]": GilbertElliott,
@@ -78,6 +82,10 @@ def campaign() -> Iterator[str]:
     yield "\n## Results\n"
     yield "A line of the results has the varied values, `seed`, and these columns:\n"
     yield from (f"- `{name}`: {text}." for name, text in METRICS.items())
+    yield "\nWith a `[question]`, `rounds` and `generations` are empty, and `followed` means that"
+    yield "every answer with a truth is [right](../swarm.md#results). Each question adds these"
+    yield "columns. Those of `[question.then]` begin with `then.`, such as `then.error`:\n"
+    yield from (f"- `{name}`: {text}." for name, text in QUESTION_METRICS.items())
 
 
 def _fields(table: type[Settings]) -> Iterator[str]:
