@@ -1,0 +1,166 @@
+"""Frames, judged by the truth and by least squares in floating point."""
+
+import dataclasses
+
+import networkx as nx
+import numpy as np
+import pytest
+from scipy.spatial.transform import Rotation
+from tmesh import CoreConfig, Frames, fuse, open_device
+from tmesh.experiments.meshes import Mesh, draw_mesh, measure_graph
+from tmesh.experiments.solvers import average_ends, solve_least_squares
+from tmesh.fusion import Value
+from tmesh.fusion.schedule import plan_couplings
+from tmesh.sheaf.graph import Graph
+from tmesh.swarm.sensors import frame_errors
+
+
+def turn_about_z(degrees: float) -> Rotation:
+    return Rotation.from_euler("z", degrees, degrees=True)
+
+
+def state_yaws(yaws: dict[tuple[int, int], float]) -> list[Frames]:
+    """Return the evidence of agents that state each planar link alike from both ends."""
+    links = [{} for _ in range(np.max(list(yaws)) + 1)]
+    for (i, j), yaw in yaws.items():
+        links[i][j], links[j][i] = turn_about_z(yaw), turn_about_z(-yaw)
+    return [Frames(stated) for stated in links]
+
+
+def measure_rms(frames: dict[int, Rotation], mesh: Mesh) -> float:
+    assert set(mesh.honest) <= set(frames)
+    return np.sqrt(np.mean(frame_errors(frames, mesh.truth, mesh.honest) ** 2))
+
+
+def test_the_result_leads_from_the_lowest_agents_frame_into_each_agents() -> None:
+    link = Rotation.random(rng=0)
+    frames = fuse([None, Frames({2: link.inv()}), Frames({1: link})]).value
+    assert list(frames) == [1, 2]
+    assert frames[1].magnitude() == 0
+    assert frames[2].approx_equal(link, atol=0.05, degrees=True)
+
+
+@pytest.mark.parametrize("config", ["default", "narrow"])
+def test_an_honest_mesh_is_as_accurate_as_least_squares(config: str) -> None:
+    device, ratios = open_device("model", config), []
+    for seed in range(3):
+        mesh = draw_mesh(64, seed)
+        fused = fuse(mesh.to_evidence(), device=device)
+        assert (fused.backed, fused.contested, device.saturations) == (True, False, 0)
+        best = solve_least_squares(average_ends(mesh.links))
+        ratios.append(measure_rms(fused.value, mesh) / measure_rms(best, mesh))
+    assert np.mean(ratios) < 1.1
+
+
+@pytest.mark.parametrize("size", [3, 4, 7, 20, 64])
+def test_an_honest_ring_is_uncontested_and_meets_least_squares(size: int) -> None:
+    mesh = measure_graph(nx.cycle_graph(size), np.random.default_rng(size))
+    fused = fuse(mesh.to_evidence())
+    best = Rotation.concatenate(list(solve_least_squares(average_ends(mesh.links)).values()))
+    assert (fused.contested, len(fused.value)) == (False, size)
+    assert frame_errors(fused.value, best, range(size)).max() < 0.3
+
+
+@pytest.mark.parametrize(("gap", "pruned"), [(23.8, 0), (24.2, 1)])
+def test_a_ring_of_18_may_stay_open_by_three_tolerances(gap: float, pruned: int) -> None:
+    yaws = dict.fromkeys(nx.path_graph(18).edges, 0) | {(0, 17): gap}
+    assert len(fuse(state_yaws(yaws)).pruned) == pruned
+
+
+@pytest.mark.parametrize("lie", ["turn", "invent", "invent-turned"])
+def test_exactly_the_false_links_are_pruned(lie: str) -> None:
+    mesh = draw_mesh(64, 0, 12, lie)
+    false_links = {
+        (i, j)
+        for (i, j), link in average_ends(mesh.links).items()
+        if not mesh.truth[i].approx_equal(link * mesh.truth[j], atol=8, degrees=True)
+    }
+    fused = fuse(mesh.to_evidence())
+    assert set(fused.pruned) == false_links
+    assert Value.decode(fused.verdict.encoded).contested
+    assert measure_rms(fused.value, mesh) < 1.2
+
+
+def test_deceived_sensors_cost_no_link_between_honest_agents() -> None:
+    """A colluder with mostly false links gets a false frame, and loses its true links instead."""
+    mesh = draw_mesh(64, 0, 12, "deceive")
+    fused = fuse(mesh.to_evidence())
+    assert fused.contested
+    assert not any(set(link) <= set(mesh.honest) for link in fused.pruned)
+    assert measure_rms(fused.value, mesh) < 1.2
+
+
+def test_a_third_of_the_agents_with_one_consistent_lie_mostly_fail() -> None:
+    """All their triangles close, so the share of closed triangles alone would trust them."""
+    meshes = [draw_mesh(64, seed, 21, "invent-turned") for seed in range(7)]
+    assert np.median([measure_rms(fuse(mesh.to_evidence()).value, mesh) for mesh in meshes]) < 1
+
+
+def test_a_link_is_the_mean_of_two_ends_that_agree() -> None:
+    def fuse_pair(yaw: float):
+        return fuse([Frames({1: turn_about_z(0)}, 8), Frames({0: turn_about_z(yaw)}, 8)])
+
+    assert fuse_pair(7.9).value[1].approx_equal(turn_about_z(3.95), atol=0.05, degrees=True)
+    apart = fuse_pair(8.1)
+    assert (apart.value, apart.unmatched, apart.contested) == (None, ((0, 1),), False)
+
+
+def test_a_link_of_one_end_counts_only_with_the_option() -> None:
+    link = {1: turn_about_z(30)}
+    assert fuse([Frames(link), Frames({})]).unmatched == ((0, 1),)
+    frames = fuse([Frames(link, one_sided=True), None]).value
+    assert frames[1].approx_equal(turn_about_z(-30), atol=0.05, degrees=True)
+
+
+def test_only_the_largest_part_gets_frames() -> None:
+    fused = fuse(state_yaws({(0, 1): 5, (2, 3): 5, (3, 4): 5}))
+    assert (list(fused.value), fused.links) == ([2, 3, 4], ((2, 3), (3, 4)))
+
+
+def test_an_agent_whose_neighbours_disagree_gets_no_frame_and_keeps_its_links() -> None:
+    yaws = dict.fromkeys(nx.complete_graph(10).edges, 0)
+    yaws |= {(0, j): yaw for j, yaw in enumerate([0, 0, 0, 7, -7, 7, -7, 7, -7], 1)}
+    fused = fuse(state_yaws(yaws))
+    assert (list(fused.value), fused.pruned) == (list(range(1, 10)), ())
+
+
+def test_planar_links_give_planar_frames() -> None:
+    frames = fuse(state_yaws({(0, 1): 100, (1, 2): 130, (2, 0): 137})).value
+    assert [frame.as_rotvec()[:2].tolist() for frame in frames.values()] == [[0, 0]] * 3
+
+
+def test_a_trace_falls_from_sweep_0_and_changes_nothing_else() -> None:
+    evidence = state_yaws(dict.fromkeys(nx.path_graph(12).edges, 0) | {(0, 11): 18})
+    traced = fuse(evidence, trace=True)
+    assert dataclasses.replace(traced, trace=()) == fuse(evidence)
+    sweeps, entropies = zip(*traced.trace, strict=True)
+    assert sweeps == (*range(65), 96)
+    assert entropies[0] > entropies[-1] == traced.entropy
+
+
+@pytest.mark.parametrize("seed", range(30))
+def test_arbitrary_links_collapse_to_a_value_that_decodes(seed: int) -> None:
+    rng = np.random.default_rng(seed)
+    agents, tolerance = rng.integers(1, 9), rng.choice([0.01, 0.05, 8, 90, 120, 180])
+    # The turns of a cube cancel exactly, which gives zero axes and degenerate eigenvalues.
+    turns = Rotation.create_group("O") if seed % 2 else Rotation.random(24, rng=rng)
+    evidence = [
+        Frames(
+            {j: turns[rng.integers(24)] for j in range(i) if rng.random() < 0.7}, tolerance, True
+        )
+        for i in range(agents)
+    ]
+    device = open_device("model", CoreConfig(f=rng.choice([8, 14, 16])))
+    verdict = fuse(evidence, device=device).verdict
+    assert Value.decode(verdict.encoded) == verdict
+
+
+def test_the_couplings_of_a_ring_fall_geometrically_from_its_diameter() -> None:
+    cosines, sines = plan_couplings(Graph(10, np.array(nx.cycle_graph(10).edges)), 16).T / 2**16
+    assert (sines / cosines) ** 2 == pytest.approx(np.geomspace(5, 1 / 64, 80), rel=1e-3)
+    assert np.hypot(cosines, sines) == pytest.approx(1, abs=2**-16)
+
+
+def test_a_long_chain_stays_within_the_bound_of_work() -> None:
+    pairs = np.array(nx.path_graph(4000).edges)
+    assert 3 * len(pairs) * len(plan_couplings(Graph(4000, pairs), 16)) <= 2**23

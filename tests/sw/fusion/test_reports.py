@@ -1,0 +1,119 @@
+"""The bytes of reports and values, and the refusal of bad evidence."""
+
+import subprocess
+import sys
+from collections.abc import Callable
+
+import numpy as np
+import pytest
+from scipy.spatial.transform import Rotation
+from tmesh import Attitude, Choice, Direction, Frames, InvalidInput, Point, fuse, open_device
+from tmesh.fusion import Value, check_report, collapse, encode_evidence
+
+LEVEL = Rotation.identity()
+LEVEL_RAY = "7fff 0000 0000 0000"
+
+
+@pytest.mark.parametrize(
+    ("evidence", "expected"),
+    [
+        (None, ""),
+        ({"1": 0.2, "0": 1, "2": 0}, "01 02 0130 ffff 0131 3333"),
+        (Point([1, -1]), "02 02 bff0000000000000 4010000000000000"),
+        (Direction([0, 0, -2]), "03 00 0320 0000 0000 8001"),
+        (Attitude(Rotation.from_quat([0, 0, 0, -1]), 1), f"04 00 0064 {LEVEL_RAY}"),
+        (Frames({300: LEVEL, 3: LEVEL}), f"05 00 0320 02 03 {LEVEL_RAY} ac02 {LEVEL_RAY}"),
+    ],
+)
+def test_reports_have_the_specified_bytes(evidence: object, expected: str) -> None:
+    assert encode_evidence(evidence, 0) == bytes.fromhex(expected)
+
+
+@pytest.mark.parametrize(
+    ("report", "reason"),
+    [
+        ("06", "no kind has the code 6"),
+        ("01 00", "number of labels"),
+        ("01 8100 0130 ffff", "padded"),
+        ("01 ffffffff01", "longer than 4 bytes"),
+        ("01 02 0130 ffff 0130 ffff", "must ascend"),
+        ("01 01 0130 fffe", "greatest weight"),
+        ("01 01 01ff ffff", "not UTF-8"),
+        ("01 01 0130 ff", "cut short"),
+        ("01 01 0130 ffff 00", "follow the last field"),
+        ("02 01 fff0000000000000", "a coordinate"),
+        ("03 00 0320 0000 0000 0000", "canonical"),
+        ("03 00 0320 7fff 8000 0000", "canonical"),
+        ("04 00 0320 8001 7fff 0000 0000", "canonical"),
+        (f"04 00 0000 {LEVEL_RAY}", "the tolerance"),
+        ("05 02 0320 00", "one_sided"),
+        ("05 00 0320 21", "number of rotations"),
+        (f"05 00 0320 01 00 {LEVEL_RAY}", "its own neighbour"),
+        (f"05 00 0320 01 04 {LEVEL_RAY}", "a neighbour must be from 0 to 3"),
+        (f"05 00 0320 02 01 {LEVEL_RAY} 01 {LEVEL_RAY}", "the next agent"),
+    ],
+)
+def test_a_hostile_report_is_refused_and_abstains(report: str, reason: str) -> None:
+    with pytest.raises(InvalidInput, match=reason):
+        check_report(bytes.fromhex(report), 0, 4)
+    fused = collapse({0: bytes.fromhex(report)}, 4, 1, open_device("model"))
+    assert (fused.kind, fused.value, fused.backed, fused.witnesses) == ("", None, False, 0)
+
+
+@pytest.mark.parametrize(
+    "value",
+    ["", "0000", "01 02 0130", "01 01 0130 00", "05 00 00 01 0100", "05 00 00 02 0001 0001"],
+)
+def test_a_value_that_is_not_canonical_is_refused(value: str) -> None:
+    with pytest.raises(InvalidInput):
+        Value.decode(bytes.fromhex(value))
+
+
+@pytest.mark.parametrize(
+    ("call", "message"),
+    [
+        (lambda: fuse([]), "is empty"),
+        (lambda: fuse("east"), "evidence must"),
+        (lambda: fuse(["a"], faults=-1), "faults .* not -1"),
+        (lambda: fuse(["a"], device="abacus"), "abacus"),
+        (lambda: fuse(["a", 7]), "agent 1: .* not 7"),
+        (lambda: fuse(["a", np.eye(2)]), "agent 1: .* not array"),
+        (lambda: fuse(["a", {"b": np.nan}]), "agent 1: .*'b'.*nan"),
+        (lambda: fuse([{"b": -1}]), "agent 0: .*'b'.*-1"),
+        (lambda: fuse([Frames({5: LEVEL})]), "agent 0: a neighbour .* not 5"),
+        (lambda: fuse([{f"{i:064}": 1 for i in range(1000)}]), "at most 60000 bytes"),
+        (lambda: Choice({"a": 0}), "positive sum"),
+        (lambda: Choice({"a": "1"}), "the weight of 'a'"),
+        (lambda: Choice({3: 1}), "must be text, not 3"),
+        (lambda: Choice(""), "1 to 64 bytes"),
+        (lambda: Choice("\ud800"), "no UTF-8"),
+        (lambda: Choice({"e\u0301": 1, "\u00e9": 1}), "twice"),
+        (lambda: Point([1, np.inf]), "inf"),
+        (lambda: Point(range(9)), "1 to 8"),
+        (lambda: Direction([0, 0, 0]), "above zero"),
+        (lambda: Direction([1, 0]), "shape"),
+        (lambda: Direction([1, 0, 0], 0), "tolerance_degrees"),
+        (lambda: Direction([1, 0, 0], frames={0: LEVEL}), "Fused.verdict, not dict"),
+        (lambda: Attitude(LEVEL, frames=fuse(["a"]).verdict), "not 'choice'"),
+        (lambda: Attitude([0, 0, 0, 1]), "SciPy Rotation, not list"),
+        (lambda: Attitude(Rotation.identity(2)), "stack of 2"),
+        (lambda: Attitude(Rotation.from_rotvec([np.nan, 0, 0])), "nan"),
+        (lambda: Frames(dict.fromkeys(range(33), LEVEL)), "not 33"),
+        (lambda: Frames({1.5: LEVEL}), "not 1.5"),
+    ],
+)
+def test_bad_input_gets_one_line_that_names_it(call: Callable[[], object], message: str) -> None:
+    with pytest.raises(InvalidInput, match=message) as refusal:
+        call()
+    assert "\n" not in str(refusal.value)
+
+
+def test_the_question_of_most_witnesses_wins_and_a_tie_ignores_the_order() -> None:
+    assert fuse(["a", Point([1]), Point([2])]).kind == "point"
+    assert fuse(["a", Point([1])]).kind == fuse([Point([1]), "a"]).kind == "choice"
+
+
+def test_the_package_loads_no_device_scipy_or_numba() -> None:
+    heavy = {"scipy", "numba", "tmesh.devices"}
+    program = f"import sys, tmesh.fusion; assert not {heavy} & set(sys.modules)"
+    subprocess.run([sys.executable, "-c", program], check=True)
