@@ -42,7 +42,7 @@ class Attitude:
         rays.check_rotation("rotation", self.rotation)
         object.__setattr__(self, "tolerance_degrees", rays.check_tolerance(self.tolerance_degrees))
         if self.frames is not None:
-            check_frames(self.frames)
+            object.__setattr__(self, "frames", check_frames(self.frames))
 
 
 class AttitudeKind(PureStateKind[Attitude]):

@@ -36,6 +36,7 @@ class FramesValue(Protocol):
 
 def check_frames(frames: object) -> FramesValue:
     """Return `frames` if it is the value of a frames decision, or raise `InvalidInput`."""
+    frames = getattr(frames, "verdict", frames)  # a certificate, or the result of `fuse`
     if not isinstance(frames, FramesValue):
         raise InvalidInput(
             f"frames must be a Value, such as Fused.verdict, not {type(frames).__name__}"

@@ -69,11 +69,12 @@ class Value:
         InvalidInput
             If the witnesses did not refer to `frames`, or the agent has no frame in it.
         """
-        frame = check_frames(frames).get_frame(agent)
+        common = check_frames(frames)
+        frame = common.get_frame(agent)
         if not self.kind:
             return None
         kind = KINDS[self.kind]
-        return kind.to_result(kind.turn_answer(self.answer, frames.digest, frame))
+        return kind.to_result(kind.turn_answer(self.answer, common.digest, frame))
 
     def get_frame(self, agent: int) -> IntArray:
         """Return ``result[agent]`` of frames as an integer unit quaternion (4,).

@@ -1,0 +1,104 @@
+"""Evidence and results as the plain types of JSON. A rotation is its quaternion [w, x, y, z]."""
+
+from collections.abc import Mapping
+from typing import Any
+
+import numpy as np
+
+from tmesh import checks
+from tmesh.errors import InvalidInput
+from tmesh.fusion.attitude import Attitude
+from tmesh.fusion.choice import Choice
+from tmesh.fusion.direction import Direction
+from tmesh.fusion.frames import Frames
+from tmesh.fusion.kinds import KINDS, Evidence
+from tmesh.fusion.point import Point
+from tmesh.fusion.rays import DEFAULT_TOLERANCE_DEGREES
+from tmesh.fusion.value import Value
+
+
+def to_plain(result: Any) -> Any:
+    """Convert a label, array, rotation, or mapping of rotations by agent."""
+    if isinstance(result, Mapping):
+        return {str(agent): to_plain(frame) for agent, frame in result.items()}
+    if hasattr(result, "as_quat"):
+        return result.as_quat(canonical=True, scalar_first=True).tolist()
+    return result.tolist() if isinstance(result, np.ndarray) else result
+
+
+def describe_value(value: Value) -> dict[str, Any]:
+    """Return the keys `kind`, `value`, `backed` and `contested`."""
+    flags = {"backed": value.backed, "contested": value.contested}
+    return {"kind": value.kind, "value": to_plain(value.result), **flags}
+
+
+def describe_evidence(evidence: Evidence | None) -> dict[str, Any]:
+    """Return the keys that `parse_evidence` reads. Raises `InvalidInput` for bad evidence."""
+    match evidence:
+        case None:
+            return {"evidence": None}
+        case Point():
+            return {"kind": "point", "evidence": list(evidence.coordinates)}
+        case Frames():
+            fields = {"kind": "frames", "evidence": to_plain(evidence.links)}
+            fields["one_sided"] = evidence.one_sided
+        case Direction():
+            fields = {"kind": "direction", "evidence": list(evidence.vector)}
+        case Attitude():
+            fields = {"kind": "attitude", "evidence": to_plain(evidence.rotation)}
+        case _:
+            return {"evidence": read_weights(evidence)}
+    if frames := getattr(evidence, "frames", None):
+        fields["frames"] = frames.encoded.hex()
+    return {**fields, "tolerance_degrees": evidence.tolerance_degrees}
+
+
+def read_weights(choice: Choice | Mapping[str, float] | str) -> dict[str, float]:
+    """Return the checked weights of a choice, under the caller's spelling of each label."""
+    weights = (choice if isinstance(choice, Choice) else Choice(choice)).weights
+    labels = choice if isinstance(choice, Mapping) else weights
+    return dict(zip(labels, weights.values(), strict=True))
+
+
+def parse_evidence(fields: Mapping[str, Any]) -> Evidence | None:
+    """Read `evidence`, with `kind`, `tolerance_degrees`, `frames` and `one_sided` if given.
+
+    Raises `InvalidInput` for anything that is no evidence of its kind.
+    """
+    kind = checks.choice("kind", fields.get("kind", "choice"), list(KINDS))
+    data, tolerance = fields["evidence"], fields.get("tolerance_degrees", DEFAULT_TOLERANCE_DEGREES)
+    frames = fields.get("frames")
+    if frames is not None:
+        if kind not in ("direction", "attitude"):
+            raise InvalidInput(f"frames: they turn directions and attitudes, not the kind {kind}")
+        frames = _parse_frames(frames)
+    if data is None:
+        return None
+    if kind == "choice":
+        return read_weights(data)
+    if kind == "point":
+        return Point(data)
+    if kind == "direction":
+        return Direction(data, tolerance, frames)
+    if kind == "attitude":
+        return Attitude(_parse_rotation(data), tolerance, frames)
+    if not isinstance(data, dict) or not all(key.isdecimal() and len(key) < 9 for key in data):
+        raise InvalidInput("evidence: frames need a quaternion for each neighbour's number")
+    links = {int(neighbour): _parse_rotation(link) for neighbour, link in data.items()}
+    return Frames(links, tolerance, fields.get("one_sided", False))
+
+
+def _parse_frames(digits: Any) -> Value:
+    try:
+        return Value.decode(bytes.fromhex(digits))
+    except (TypeError, ValueError):
+        raise InvalidInput("frames: it is not the `verdict` of a decision of frames") from None
+
+
+def _parse_rotation(data: object) -> Any:
+    from scipy.spatial.transform import Rotation
+
+    quaternion = checks.reals("evidence", data)
+    if quaternion.shape != (4,) or not quaternion.any():
+        raise InvalidInput(f"evidence: {quaternion.tolist()} is no quaternion w, x, y, z")
+    return Rotation.from_quat(quaternion / np.abs(quaternion).max(), scalar_first=True)
