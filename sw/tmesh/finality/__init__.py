@@ -1,7 +1,7 @@
 """Votes that make a decision final: epochs, attestations, locks, commits and certificates."""
 
 from tmesh.errors import InvalidCertificate
-from tmesh.finality.certificate import Certificate, Decision
+from tmesh.finality.certificate import Certificate, Decision, ValueCertificate
 from tmesh.finality.rules import Act, Vote, quorum, tolerated
 from tmesh.finality.voter import Signed, Summary, Voter, pack, unpack
 
@@ -12,6 +12,7 @@ __all__ = [
     "InvalidCertificate",
     "Signed",
     "Summary",
+    "ValueCertificate",
     "Vote",
     "Voter",
     "pack",

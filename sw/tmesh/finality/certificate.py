@@ -3,14 +3,18 @@
 import dataclasses
 import hashlib
 import itertools
-from collections.abc import Mapping
+import unicodedata
+from collections.abc import Iterable, Mapping
 from functools import cached_property, lru_cache
+from typing import Any, Self
 
 import cbor2
 
 from tmesh.errors import InvalidCertificate, InvalidInput
 from tmesh.finality.encoding import AGENTS, BYTES, bitmap, bits, packed, unpacked
 from tmesh.finality.rules import Act, Vote, quorum, tolerated
+from tmesh.finality.slot import RESOURCE_BYTES, Slot
+from tmesh.fusion import Value
 from tmesh.ledger import KeySet, Signer
 from tmesh.ledger.encoding import NUMBERS, array, loaded, octets, shown
 from tmesh.ledger.encoding import number as integer
@@ -18,9 +22,10 @@ from tmesh.ledger.keys import SIGNATURE_BYTES
 
 #: Domain tags: the first item of signed or hashed bytes.
 VOTE, DECISION, CERTIFICATE = "tmesh vote 1", "tmesh decision 2", "tmesh certificate 2"
+VALUE_CERTIFICATE = "tmesh value certificate 1"
 
-#: The most bytes of the name of a contested resource, and of a label; and the most labels.
-RESOURCE_BYTES, LABEL_BYTES, LABELS = 1 << 10, 1 << 6, 1 << 10
+#: The most bytes of a label, and the most labels.
+LABEL_BYTES, LABELS = 1 << 6, 1 << 10
 
 
 @dataclasses.dataclass(frozen=True)
@@ -76,8 +81,15 @@ class Decision:
     @property
     def name(self) -> str:
         """Its resource and number, for people."""
-        name = self.resource.decode("utf-8", "backslashreplace")
-        return f"{name} #{self.number}" if self.number else name
+        return Slot(self.resource, self.number).name
+
+    @cached_property
+    def slot(self) -> Slot:
+        """Its resource, normalised if it is text, and its number."""
+        try:
+            return Slot(self.resource.decode(), self.number)
+        except ValueError:
+            return Slot(self.resource, self.number)
 
     @property
     def fields(self) -> list[object]:
@@ -187,6 +199,16 @@ class Certificate:
         return labels[self.outcome] if labels else str(self.outcome)
 
     @property
+    def value(self) -> Any:
+        """The result: here the label."""
+        return self.label
+
+    @property
+    def slot(self) -> Slot:
+        """The slot that it decides."""
+        return self.decision.slot
+
+    @property
     def final(self) -> bool:
         """Whether it is one of commits."""
         return self.vote.act == Act.COMMIT
@@ -199,9 +221,7 @@ class Certificate:
     @cached_property
     def encoded(self) -> bytes:
         """Its bytes: deterministic CBOR, signers as a bitmap."""
-        vote, signers = map(int, self.vote), packed(self.signers)
-        parts = [CERTIFICATE, self.decision.fields, *vote, signers, self.signatures]
-        return cbor2.dumps(parts, canonical=True)
+        return cbor2.dumps(self._list_fields(), canonical=True)
 
     @classmethod
     def decode(cls, data: bytes) -> "Certificate":
@@ -210,11 +230,16 @@ class Certificate:
         Raises `InvalidCertificate` for any others.
         """
         try:
-            kind, fields, *vote, signers, signatures = array("certificate", loaded(data, BYTES), 7)
-            if kind != CERTIFICATE:
+            parts = array("certificate", loaded(data, BYTES))
+            value = octets("value", parts.pop()) if parts[:1] == [VALUE_CERTIFICATE] else None
+            kind, fields, *vote, signers, signatures = array("certificate", parts, 7)
+            if kind not in (CERTIFICATE, VALUE_CERTIFICATE):
                 raise InvalidInput(f"it is of {shown(kind)}, not of {CERTIFICATE!r}")
-            decision = Decision.read(fields)
-            certificate = cls(decision, Vote(*vote), unpacked("signers", signers), signatures)
+            common = Decision.read(fields), Vote(*vote), unpacked("signers", signers), signatures
+            if value is None:
+                certificate = Certificate(*common)
+            else:
+                certificate = ValueCertificate(*common, Value.decode(value))
             if certificate.encoded != data:
                 raise InvalidInput("the encoding is not canonical")
         except ValueError as error:
@@ -232,8 +257,97 @@ class Certificate:
         if len(self.signatures) != count * SIGNATURE_BYTES:
             raise InvalidCertificate(f"{count} signers, but {len(self.signatures)} bytes")
         signed = self.signed
-        for author in signed.keys() - self.decision.holding(keys, self.vote, signed).keys():
+        valid = bitmap(keys.holding(self._build_signed_bytes(), signed)) & self.decision.agents
+        for author in bits(self.signers & ~valid):
             raise InvalidCertificate(f"agent {author} did not sign it")
+
+    def _list_fields(self) -> list[object]:
+        vote, signers = map(int, self.vote), packed(self.signers)
+        return [CERTIFICATE, self.decision.fields, *vote, signers, self.signatures]
+
+    def _build_signed_bytes(self) -> bytes:
+        return self.decision.body(self.vote)
+
+
+@dataclasses.dataclass(frozen=True)
+class ValueCertificate(Certificate):
+    """A certificate of *sections*, as nodes hand it out: a quorum signed `slot` and `verdict`.
+
+    For a choice, `decision.labels` are the caller's labels and the winner, and `outcome` is the
+    winner's place among them. The signatures cover neither the other labels nor the deciders, so
+    check the deciders with `tmesh.node.members.Swarm.verify`.
+
+    The fields after `verdict` describe the call that returned it, and are not in its bytes.
+    """
+
+    verdict: Value
+    #: Whether the caller's evidence came too late to be signed.
+    late: bool = dataclasses.field(default=False, compare=False)
+    #: Whether the node's last provisional result was the final one; None without any.
+    stood: bool | None = dataclasses.field(default=None, compare=False)
+    #: The result in the caller's own frame, if its evidence had `frames`.
+    own_value: Any = dataclasses.field(default=None, compare=False)
+    warnings: tuple[str, ...] = dataclasses.field(default=(), compare=False)
+
+    def __post_init__(self) -> None:
+        super().__post_init__()
+        labels, outcome = _place_winner(self.slot, self.verdict, self.decision.labels)
+        if (labels, outcome) != (self.decision.labels, self.outcome):
+            raise InvalidInput("outcome: it is not that of the signed value")
+
+    @classmethod
+    def label_votes(
+        cls, decision: Decision, vote: Vote, signers: int, signatures: bytes, verdict: Value
+    ) -> Self:
+        """Make a certificate whose labels are those of `decision` and the verdict's winner."""
+        labels, outcome = _place_winner(decision.slot, verdict, decision.labels)
+        labelled = dataclasses.replace(decision, labels=labels)
+        return cls(labelled, vote._replace(outcome=outcome), signers, signatures, verdict)
+
+    def with_labels(self, labels: Iterable[str]) -> Self:
+        """Return the same certificate for a caller with these labels."""
+        placed, outcome = _place_winner(self.slot, self.verdict, labels)
+        decision = dataclasses.replace(self.decision, labels=placed)
+        vote = self.vote._replace(outcome=outcome)
+        return dataclasses.replace(self, decision=decision, vote=vote)
+
+    @property
+    def label(self) -> str:
+        """The winner of a choice. Any other value has the name of its kind, or `inconclusive`."""
+        if self.decision.labels:
+            return super().label
+        return "inconclusive" if self.value is None else self.verdict.kind
+
+    @property
+    def value(self) -> Any:
+        """The label, array, Rotation, or dict of Rotations by agent; None if inconclusive."""
+        return self.verdict.result
+
+    @cached_property
+    def slot(self) -> Slot:
+        """The slot that it decides."""
+        return Slot(self.decision.resource, self.decision.number)
+
+    def _list_fields(self) -> list[object]:
+        return [VALUE_CERTIFICATE, *super()._list_fields()[1:], self.verdict.encoded]
+
+    def _build_signed_bytes(self) -> bytes:
+        body_hash = hashlib.sha256(self.verdict.digest).digest()
+        return self.slot.build_signed_bytes(self.vote.act, self.vote.epoch, body_hash)
+
+
+def _place_winner(slot: Slot, verdict: Value, labels: Iterable[str]) -> tuple[tuple[str, ...], int]:
+    """Return sorted labels that include a choice's winner in some spelling, and its place."""
+    if verdict.kind != "choice":
+        return (), 0
+    if slot.is_reserved:  # the value names the successor; callers of `amend` read "yes"
+        return ("no", "yes"), 1
+    ordered = sorted(set(labels), key=_utf8)
+    spellings = (text for text in ordered if unicodedata.normalize("NFC", text) == verdict.result)
+    winner = next(spellings, verdict.result)
+    losers = [label for label in ordered if label != winner][: LABELS - 1]
+    placed = tuple(sorted([winner, *losers], key=_utf8))
+    return placed, placed.index(winner)
 
 
 def split(signers: int, signatures: bytes) -> dict[int, bytes]:
@@ -246,8 +360,7 @@ def split(signers: int, signatures: bytes) -> dict[int, bytes]:
 def _labels(labels: object) -> tuple[str, ...]:
     """Different texts in order."""
     some = array("labels", labels)
-    if some:
-        integer("labels", len(some), least=2, below=LABELS + 1)
+    integer("labels", len(some), below=LABELS + 1)
     for label in some:
         if not isinstance(label, str):
             raise InvalidInput(f"labels: {shown(label)} is no text")

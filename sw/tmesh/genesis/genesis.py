@@ -9,6 +9,7 @@ import cbor2
 
 from tmesh.errors import InvalidInput
 from tmesh.finality import quorum
+from tmesh.finality.slot import SUCCESSION
 from tmesh.genesis.rules import SwarmRules
 from tmesh.genesis.section_rules import Deciders, SectionRules
 from tmesh.ledger import KeySet, Signer
@@ -93,13 +94,28 @@ class Genesis:
             raise InvalidInput(f"secret: it is not that of agent {author}")
         return made
 
+    def find_prefix(self, resource: bytes) -> str:
+        """Return the longest prefix of a resource that a team owns; empty for the whole swarm."""
+        if resource.startswith(SUCCESSION.encode()):
+            return ""
+        return max((text for text in self.deciders if resource.startswith(text.encode())), key=len)
+
     def find_deciders(self, resource: bytes) -> Deciders:
-        """Return the team with the longest prefix of a resource, or else the whole swarm."""
+        """Return the team that owns a resource, or else the whole swarm."""
+        return self.deciders[self.find_prefix(resource)]
+
+    @cached_property
+    def deciders(self) -> dict[str, Deciders]:
+        """The deciders by prefix: the whole swarm under the empty one, and each team."""
         teams = self.sections.teams if self.sections else ()
-        owners = [team for team in teams if resource.startswith(team.prefix.encode())]
-        if not owners:
-            return Deciders((1 << len(self.keys)) - 1, self.faults)
-        return max(owners, key=lambda team: len(team.prefix)).deciders
+        everyone = Deciders((1 << len(self.keys)) - 1, self.faults)
+        return {"": everyone, **{team.prefix: team.deciders for team in teams}}
+
+    def find_signer(self, secret: bytes) -> Signer | None:
+        """Return the member with this secret key, or None."""
+        public = Signer(0, secret).public
+        owners = (agent for agent in range(len(self.keys)) if self.keys[agent] == public)
+        return next((self.signer(agent, secret) for agent in owners), None)
 
     @cached_property
     def neighbours(self) -> tuple[int, ...]:

@@ -1,6 +1,7 @@
 """The rules of a swarm that runs the protocol *sections*."""
 
 import unicodedata
+from collections.abc import Mapping
 from functools import partial
 from typing import Annotated, NamedTuple, Self
 
@@ -78,6 +79,23 @@ class SectionRules(Settings):
     """Fraction bits of the core. The device sets them, not a scenario file."""
     arithmetic: Annotated[int, Field(ge=1)] = 1
     """Version of the arithmetic of collapse."""
+
+    def renumber_teams(self, numbers: Mapping[int, int]) -> Self:
+        """Return the rules for other members; `numbers` has the new number of each that stays."""
+        teams = []
+        for team in self.teams:
+            agents = tuple(numbers[agent] for agent in team.agents if agent in numbers)
+            if not agents:
+                raise InvalidInput(f"teams: no member of {team.prefix!r} would be left")
+            teams.append(Team(prefix=team.prefix, agents=agents, faults=team.faults))
+        return self.model_copy(update={"teams": tuple(teams)})
+
+    def check_successor(self, successor: "SectionRules | None") -> None:
+        """Raise `InvalidInput` unless the next genesis runs *sections* with the same prefixes."""
+        if successor is None:
+            raise InvalidInput("protocol: a swarm of sections cannot go back to rounds")
+        if {team.prefix for team in self.teams} != {team.prefix for team in successor.teams}:
+            raise InvalidInput("teams: their members can change, but their prefixes stay for good")
 
     def check_members(self, agents: int) -> None:
         """Raise `InvalidInput` unless the rules fit a swarm of this size."""

@@ -1,5 +1,6 @@
 """One agent of the protocol *sections*, as a state machine: docs/sections.md specifies it."""
 
+from tmesh.finality.slot import Slot
 from tmesh.sections.agent import SectionAgent
 from tmesh.sections.certificate import SlotCertificate
 from tmesh.sections.effects import (
@@ -11,7 +12,6 @@ from tmesh.sections.effects import (
     Provisional,
     SectionEffect,
 )
-from tmesh.sections.slot import Slot
 
 __all__ = [
     "Asked",

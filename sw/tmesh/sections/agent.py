@@ -4,6 +4,7 @@ from collections.abc import Iterable, Mapping
 
 from tmesh.errors import InvalidInput, NotSupported
 from tmesh.finality.encoding import bits
+from tmesh.finality.slot import Slot
 from tmesh.fusion import ARITHMETIC, Evidence, Value, check_report, encode_evidence
 from tmesh.genesis import Genesis
 from tmesh.ledger import Signer
@@ -12,11 +13,11 @@ from tmesh.sections.certificate import SlotCertificate
 from tmesh.sections.effects import Asked, Finalised, Late, SectionEffect
 from tmesh.sections.instance import Instance
 from tmesh.sections.items import DIGEST_BYTES, OPENINGS, Form, Topic
+from tmesh.sections.mandate import Mandate
 from tmesh.sections.message import FINAL, Gossip
 from tmesh.sections.offers import OfferQueue, Quotas
 from tmesh.sections.records import Content, JournalEntry
 from tmesh.sections.scope import AgentScope
-from tmesh.sections.slot import Slot
 
 _ROTATION: Timer = (b"", 0)
 
@@ -36,6 +37,9 @@ class SectionAgent:
         The journal of an agent that restarts. Call `start` first.
     archive
         The host's certificates by slot id, for the slots that it had the agent `forget`.
+    mandate
+        The host's limits on slots and values, after a change of members. The host calls `open`
+        only for slots that it admits.
 
     Attributes
     ----------
@@ -54,6 +58,7 @@ class SectionAgent:
         *,
         records: Iterable[bytes] = (),
         archive: Mapping[bytes, SlotCertificate] | None = None,
+        mandate: Mandate | None = None,
     ) -> None:
         rules = genesis.sections
         if rules is None:
@@ -64,7 +69,9 @@ class SectionAgent:
         self.certificates: dict[bytes, SlotCertificate] = {}
         self.instances: dict[bytes, Instance] = {}
         signer = genesis.signer(self.me, signer.secret)
-        self._scope = AgentScope(genesis, rules, signer, genesis.neighbours[self.me])
+        self._scope = AgentScope(
+            genesis, rules, signer, genesis.neighbours[self.me], mandate or Mandate()
+        )
         self._archive = {} if archive is None else archive
         self._beliefs: dict[Slot, bytes] = {}
         self._quotas, self._queue = Quotas(), OfferQueue()
@@ -125,6 +132,29 @@ class SectionAgent:
             self._advance(instance)
         return self._take_effects()
 
+    def connect(self, neighbours: int) -> list[SectionEffect]:
+        """Set the bitmask of the agents in range. Until then, the links of the genesis count."""
+        self._scope.neighbours = neighbours
+        for instance in self.instances.values():
+            instance.relay.update_peers()
+            instance.relay.spread()
+        return self._take_effects()
+
+    def list_unanswered(self) -> list[Asked]:
+        """Return the held slots in which the agent can still state evidence."""
+        sections = {instance.scope.slot: instance.section for instance in self.instances.values()}
+        return [Asked(slot, s.reports) for slot, s in sections.items() if not s.has_opened]
+
+    def abandon(self, slot: Slot) -> list[SectionEffect]:
+        """Stop working on a slot whose certificate the host got in another way.
+
+        From now on, the archive must have the slot, or the mandate refuse it.
+        """
+        if self._beliefs.get(slot):
+            self._scope.effects.append(Late(slot))
+        self._clear_slot(slot)
+        return self._take_effects()
+
     def forget(self, slot: Slot) -> None:
         """Drop a certificate from memory, if the archive has it."""
         if slot.id in self._archive:
@@ -148,7 +178,7 @@ class SectionAgent:
         self._scope.remember_entry(entry)
         if entry.content in (Content.BELIEF, Content.CALL):
             self._beliefs[slot] = entry.body
-        if entry.content != Content.BELIEF:
+        if entry.content != Content.BELIEF and self._scope.mandate.admits_slot(slot):
             self._queue.add(slot)
         for item in entry.read_items():
             if item.topic == OPENINGS:
@@ -192,6 +222,8 @@ class SectionAgent:
             if gossip.rank != FINAL:
                 proof = final.encoded if gossip.asks else b""
                 self._reply(source, Gossip(slot, rank=FINAL, certificate=proof))
+            return
+        if not self._scope.mandate.admits_slot(slot):
             return
         instance = self.instances.get(slot.id) or Instance(self._scope, slot)
         try:
@@ -241,7 +273,7 @@ class SectionAgent:
             return False
         self.instances[slot.id] = instance
         if not (slot in self._beliefs or instance.section.has_opened or instance.ballot.best):
-            self._scope.effects.append(Asked(slot))
+            self._scope.effects.append(Asked(slot, instance.section.reports))
         return True
 
     def _is_wanted(self, instance: Instance) -> bool:
@@ -295,7 +327,7 @@ class SectionAgent:
         if self._beliefs.get(slot):
             self._scope.effects.append(Late(slot))
         stood = None if provisional is None else provisional.answer == certificate.verdict.answer
-        self._scope.effects.append(Finalised(certificate, stood))
+        self._scope.effects.append(Finalised(certificate, stood, instance.section.reports))
         instance.relay.finish()
         self.certificates[slot.id] = certificate
         self._clear_slot(slot)

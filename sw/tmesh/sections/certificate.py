@@ -8,14 +8,15 @@ from typing import Any, Self
 import cbor2
 
 from tmesh.errors import InvalidCertificate, InvalidInput
+from tmesh.finality import Act, Decision, ValueCertificate, Vote
 from tmesh.finality.certificate import split
 from tmesh.finality.encoding import BYTES, bitmap, packed, unpacked
+from tmesh.finality.slot import Slot
 from tmesh.fusion import Value
 from tmesh.genesis import Genesis
 from tmesh.ledger.encoding import array, loaded, octets, shown
 from tmesh.ledger.keys import SIGNATURE_BYTES
 from tmesh.sections.items import Form, Item, Topic, verify_item
-from tmesh.sections.slot import Slot
 
 DOMAIN = "tmesh slot certificate 1"
 
@@ -41,6 +42,19 @@ class SlotCertificate:
         """Make a certificate from signatures by author."""
         signatures = b"".join(signed[author] for author in sorted(signed))
         return cls(slot, topic, verdict, bitmap(signed), signatures)
+
+    @classmethod
+    def from_labelled(cls, labelled: ValueCertificate) -> Self:
+        """Invert `to_labelled`."""
+        topic = Topic(Form(labelled.vote.act), labelled.vote.epoch)
+        return cls(labelled.slot, topic, labelled.verdict, labelled.signers, labelled.signatures)
+
+    def to_labelled(self, genesis: Genesis) -> ValueCertificate:
+        """Return the form that nodes hand out, which `tmesh verify` reads."""
+        slot, vote = self.slot, Vote(Act(self.topic.form), self.epoch, 0)
+        decision = Decision(slot.resource, *genesis.find_deciders(slot.resource), (), slot.number)
+        proof = self.signers, self.signatures
+        return ValueCertificate.label_votes(decision, vote, *proof, self.verdict)
 
     @property
     def value(self) -> Any:

@@ -3,11 +3,11 @@
 import dataclasses
 from collections.abc import Mapping
 
+from tmesh.finality.slot import Slot
 from tmesh.fusion import Value
 from tmesh.seam import Persist, Send, SetTimer
 from tmesh.sections.certificate import SlotCertificate
 from tmesh.sections.items import Item
-from tmesh.sections.slot import Slot
 
 
 @dataclasses.dataclass(frozen=True)
@@ -26,6 +26,8 @@ class Asked:
     """Another agent opened a slot, and this one has no evidence. A call of `open` answers it."""
 
     slot: Slot
+    #: The evidence that the agent holds, by author.
+    reports: Mapping[int, bytes] = dataclasses.field(default_factory=dict, compare=False)
 
 
 @dataclasses.dataclass(frozen=True)
@@ -50,6 +52,8 @@ class Finalised:
 
     certificate: SlotCertificate
     stood: bool | None = None
+    #: The evidence that the agent holds, by author.
+    reports: Mapping[int, bytes] = dataclasses.field(default_factory=dict, compare=False)
 
 
 @dataclasses.dataclass(frozen=True)

@@ -5,6 +5,7 @@ from functools import partial
 
 from tmesh.errors import InvalidInput
 from tmesh.finality.encoding import bitmap
+from tmesh.finality.slot import Slot
 from tmesh.fusion import Value, early_value
 from tmesh.sections.ballot import VOTES, Ballot
 from tmesh.sections.certificate import SlotCertificate
@@ -14,7 +15,6 @@ from tmesh.sections.proposal import decode_proposal, encode_proposal, find_propo
 from tmesh.sections.relay import Relay
 from tmesh.sections.scope import AgentScope, SlotScope
 from tmesh.sections.section import Section, build_collapse
-from tmesh.sections.slot import Slot
 
 #: Epoch e lasts e times this many Δ. A third of epoch 2 is then the 2Δ that a proposer must wait.
 EPOCH_DELTAS = 3
@@ -88,7 +88,7 @@ class Instance:
     def advance(self) -> None:
         """Take every step that the present section and votes allow."""
         section, ballot = self.section, self.ballot
-        is_voting = ballot.state.epoch > 1 or ballot.best is not None
+        is_voting = ballot.state.epoch > 1 or ballot.best or self._find_inherited()
         if not section.window_started and (section.has_enough_witnesses or is_voting):
             section.start_window()
         has_just_closed = section.try_closing()
@@ -102,21 +102,26 @@ class Instance:
         if section.closed_with and ballot.state.timed and self._timed_epoch < ballot.state.epoch:
             self._start_epoch_timers(ballot.state.epoch)
 
+    def _find_inherited(self) -> Value | None:
+        return self.scope.agent.mandate.find_inherited(self.scope.slot)
+
     def _collapse(self, collapse: Collapse, callback: Callable[[Value], None]) -> None:
-        if collapse.token in self._last_collapse:
-            callback(self._last_collapse[collapse.token])
+        if known := self._find_inherited() or self._last_collapse.get(collapse.token):
+            callback(known)
             return
         if collapse.token not in self._collapsing:
             self.scope.agent.effects.append(collapse)
         self._collapsing.setdefault(collapse.token, []).append(callback)
 
     def _attest_early(self) -> None:
-        """Attest a choice that n − f witnesses favour: no further opening can change it."""
+        """Attest a value that no opening can change: inherited, or the favourite of n − f."""
         deciders, witnesses = self.scope.deciders, self.section.witnesses.bit_count()
-        if witnesses >= deciders.size - deciders.faults and witnesses > self._early_witnesses:
+        if inherited := self._find_inherited():
+            self.ballot.attest(1, inherited)
+        elif witnesses >= deciders.size - deciders.faults and witnesses > self._early_witnesses:
             self._early_witnesses = witnesses
             # A choice names no agents, so the authors of a team can be numbered from 0.
-            reports = dict(enumerate(item.body for item in self.scope.pool.select(OPENINGS)))
+            reports = dict(enumerate(self.section.reports.values()))
             value = early_value(reports, deciders.size, deciders.faults)
             if value is not None:
                 self.ballot.attest(1, value)

@@ -10,10 +10,10 @@ from tmesh.errors import InvalidInput
 from tmesh.finality import Act
 from tmesh.finality.certificate import split
 from tmesh.finality.encoding import bitmap, packed, unpacked
+from tmesh.finality.slot import Slot
 from tmesh.ledger import KeySet, Signer
 from tmesh.ledger.encoding import array, number, octets
 from tmesh.ledger.keys import SIGNATURE_BYTES
-from tmesh.sections.slot import Slot
 
 DIGEST_BYTES = 32
 
@@ -75,14 +75,9 @@ def hash_body(body: bytes) -> bytes:
     return hashlib.sha256(body).digest()
 
 
-def build_signed_bytes(slot: Slot, topic: Topic, body_hash: bytes) -> bytes:
-    """Return the bytes that an author signs, after the id of its swarm."""
-    return b"tmesh item 1" + slot.id + bytes([topic.form]) + topic.epoch.to_bytes(4) + body_hash
-
-
 def sign_item(signer: Signer, slot: Slot, topic: Topic, body: bytes = b"") -> Item:
     """Sign a body as the signer's item in a topic."""
-    signature = signer.sign(build_signed_bytes(slot, topic, hash_body(body)))
+    signature = signer.sign(slot.build_signed_bytes(*topic, hash_body(body)))
     return Item(topic, signer.author, body, signature)
 
 
@@ -102,7 +97,7 @@ def verify_item(keys: KeySet, slot: Slot, item: Item) -> None:
     else:
         topic, signed = item.topic, {hash_body(item.body): item.signature}
     for body_hash, signature in signed.items():
-        if not keys.verify(item.author, build_signed_bytes(slot, topic, body_hash), signature):
+        if not keys.verify(item.author, slot.build_signed_bytes(*topic, body_hash), signature):
             raise InvalidInput(f"{topic.form.name.lower()}: agent {item.author} did not sign it")
 
 

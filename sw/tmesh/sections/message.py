@@ -7,9 +7,9 @@ import cbor2
 
 from tmesh.errors import InvalidInput
 from tmesh.finality.encoding import packed, unpacked
+from tmesh.finality.slot import Slot
 from tmesh.ledger.encoding import NUMBERS, array, loaded, number, octets, shown
 from tmesh.sections.items import Item, Topic, pack_items, unpack_items
-from tmesh.sections.slot import Slot
 
 #: First in a message, and different from the start of any message of *rounds*.
 TAG = "s1"

@@ -7,7 +7,7 @@ waiting slots, and signs numbered offers that displace its older ones.
 import itertools
 from collections import defaultdict
 
-from tmesh.sections.slot import Slot
+from tmesh.finality.slot import Slot
 
 #: Slots that a member offers at a time.
 OFFERED_SLOTS = 32

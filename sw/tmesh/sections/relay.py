@@ -57,20 +57,28 @@ class Relay:
 
     def __init__(self, scope: SlotScope, ballot: Ballot) -> None:
         self._scope, self._pool, self._ballot = scope, scope.pool, ballot
-        others = scope.deciders.members & ~(1 << scope.me)
-        near = scope.agent.neighbours & others
-        self._peers = {agent: _Peer(Gossip(scope.slot)) for agent in bits(near)}
-        self._unrouted = others & ~near  # each agent sends its own items unasked
+        self._peers: dict[int, _Peer] = {}
+        self.update_peers()
         self._missing: Inventory = {}
         self._behind_at: int | None = None
         self._has_asked = self._is_batching = False
         self._pause, self._beat_timer = 1.0, -1
-        self._has_news = True
 
     @property
     def _rank(self) -> int:
         best = self._ballot.best
         return 0 if best is None else FINAL if best.final else best.epoch
+
+    def update_peers(self) -> None:
+        """Follow the agent's neighbours. The authors that a lost one forwarded need a new route."""
+        scope = self._scope
+        others = scope.deciders.members & ~(1 << scope.me)
+        near = scope.agent.neighbours & others
+        self._peers = {a: self._peers.get(a) or _Peer(Gossip(scope.slot)) for a in bits(near)}
+        self._unrouted = others & ~near  # each agent sends its own items unasked
+        for peer in self._peers.values():
+            self._unrouted &= ~peer.subscribed
+        self._has_news = True
 
     def hear(self, source: int, gossip: Gossip) -> None:
         """Note a neighbour's inventory and requests. Raises `InvalidInput` for bad ranges."""

@@ -5,15 +5,16 @@ import itertools
 from collections.abc import Callable, Iterator
 
 from tmesh.errors import InvalidInput
+from tmesh.finality.slot import Slot
 from tmesh.fusion import check_report
 from tmesh.genesis import Genesis, SectionRules
 from tmesh.ledger import Signer
 from tmesh.seam import Persist, SetTimer
 from tmesh.sections.effects import SectionEffect
 from tmesh.sections.items import OPENINGS, Item, Topic, sign_item, verify_item
+from tmesh.sections.mandate import Mandate
 from tmesh.sections.pool import Pool
 from tmesh.sections.records import JournalEntry
-from tmesh.sections.slot import Slot
 
 
 @dataclasses.dataclass
@@ -25,6 +26,7 @@ class AgentScope:
     signer: Signer
     #: The bitmask of the agents in range.
     neighbours: int
+    mandate: Mandate
     #: The bitmask of the members that missed a slot and were not heard since.
     absent: int = 0
     #: The effects of the present call.
@@ -86,6 +88,8 @@ class SlotScope:
         keys = self.agent.genesis.keys
         if not self.deciders.members >> item.author & 1:
             raise InvalidInput(f"item: agent {item.author} does not decide this slot")
+        if item.topic == OPENINGS and not self.agent.mandate.admits_report(self.slot, item.body):
+            raise InvalidInput("opening: the host does not admit its report")
         verify_item(keys, self.slot, item)
         if item.topic == OPENINGS:
             check_report(item.body, item.author, len(keys))

@@ -42,6 +42,11 @@ class Section:
         return self._pool.select(OPENINGS) + self._pool.select(PROOFS)
 
     @property
+    def reports(self) -> dict[int, bytes]:
+        """The evidence of the openings, by author."""
+        return {item.author: item.body for item in self._pool.select(OPENINGS) if item.body}
+
+    @property
     def has_opened(self) -> bool:
         """Whether the agent has signed its own opening."""
         return bool(self.covered >> self._scope.me & 1)

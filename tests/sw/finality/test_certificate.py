@@ -92,7 +92,6 @@ def test_a_certificate_means_something_in_one_swarm_only() -> None:
         (("yes", "no"), "labels: 'no' does not come after 'yes'"),
         (("no", "no"), "labels: 'no' does not come after 'no'"),
         (("é", "z"), "labels: 'z' does not come after 'é'"),
-        (("no",), "labels: 1 is no number from 2 to 1024"),
         (("no", "y" * 65), "labels: 65 bytes are more than 64"),
         (("no", 1), "labels: 1 is no text"),
         (("no", "\ud800"), "has no UTF-8"),

@@ -8,8 +8,13 @@ from functools import cached_property
 import cbor2
 
 from tmesh.errors import InvalidInput
-from tmesh.finality.certificate import RESOURCE_BYTES
 from tmesh.ledger import encoding
+
+#: The most bytes of the name of a resource.
+RESOURCE_BYTES = 1 << 10
+
+#: The resource of a decision about the next members begins with this.
+SUCCESSION = "tmesh members "
 
 
 @dataclasses.dataclass(frozen=True, init=False)
@@ -37,6 +42,15 @@ class Slot:
     def id(self) -> bytes:
         """The SHA-256 of resource and number, which every signature in the slot covers."""
         return hashlib.sha256(cbor2.dumps(["tmesh slot 1", self.resource, self.number])).digest()
+
+    def build_signed_bytes(self, form: int, epoch: int, body_hash: bytes) -> bytes:
+        """Return the bytes that the author of an item signs, after the id of its swarm."""
+        return b"tmesh item 1" + self.id + bytes([form]) + epoch.to_bytes(4) + body_hash
+
+    @property
+    def is_reserved(self) -> bool:
+        """Whether the slot decides about the next members."""
+        return self.resource.startswith(SUCCESSION.encode())
 
     @property
     def name(self) -> str:
