@@ -21,7 +21,7 @@ from tmesh.errors import EngineError
 from tmesh.isa.frames import Kind
 from tmesh.isa.packets import VERSION
 from tmesh.node.home import SETTINGS, SWARM
-from tmesh.node.members import Swarm
+from tmesh.node.members import RULES, Swarm
 from tmesh.node.testnet import folders
 from tmesh.transport import Decoder, Frame, encode
 from tmesh_sim import bad_wire
@@ -210,12 +210,8 @@ def test_an_agent_on_a_board_decides_with_agents_on_the_model(
     board: SimulatedBoard, tmp_path: Path
 ) -> None:
     """They have rounds to compute, and audit each other's. A wrong bit would exclude somebody."""
-    swarm = folders(tmp_path, 4, 17_500)
+    swarm = folders(tmp_path, 4, 17_500, rules=RULES.model_copy(update={"early": False}))
     members = Swarm.load(swarm[0] / SWARM)
-    rules = members.rules.model_copy(update={"early": False})
-    members = members.model_copy(update={"rules": rules})
-    for folder in swarm:
-        (folder / SWARM).write_text(members.model_dump_json(), encoding="utf-8")
     settings = swarm[2] / SETTINGS
     text = settings.read_text(encoding="utf-8")
     line = f'device = "serial:{board.path}"\nconfig = "board"'

@@ -1,11 +1,10 @@
 """`tmesh genesis`: the swarm file of all members."""
 
+import sys
 from pathlib import Path
 from typing import Annotated
 
 import typer
-
-from tmesh.cli.options import console
 
 
 def genesis(
@@ -26,32 +25,37 @@ def genesis(
         typer.Option(min=0, help="Byzantine members to tolerate; default: the most below a third."),
     ] = None,
     rules: Annotated[
-        Path | None, typer.Option(help="A TOML file with rules, as in a scenario's [rules].")
+        Path | None, typer.Option(help="A TOML file with the rules to change.")
+    ] = None,
+    protocol: Annotated[
+        str | None,
+        typer.Option(help="sections or rounds; default: that of --replaces, or else sections."),
     ] = None,
 ) -> None:
     """Make the swarm file from the cards of all members, or a proposal for other members."""
     from tmesh.errors import InvalidInput
-    from tmesh.files import write_text
-    from tmesh.genesis import SwarmRules
+    from tmesh.node.drafting import draft_swarm
     from tmesh.node.members import Member, Swarm
-    from tmesh.settings import read_toml, within
+    from tmesh.tables.messages import escape_controls
 
-    members = [Member.load(card) for card in cards or ()]
-    chosen = None
-    if rules is not None:
-        table = read_toml(rules)
-        with within(rules):
-            chosen = SwarmRules(**table)
-    if replaces is None:
-        if without:
-            raise InvalidInput("without: it needs --replaces")
-        swarm = Swarm.of(members, faults, chosen)
-    else:
-        present = Swarm.load(replaces)
-        for address in set(without or ()) - {one.address for one in present.members}:
-            raise InvalidInput(f"without: no member has {address}")
-        staying = [one for one in present.members if one.address not in (without or ())]
-        swarm = present.successor([*staying, *members], faults, chosen)
-    write_text(output, swarm.model_dump_json(indent=2) + "\n")
-    counts = f"{len(swarm.members)} members, {swarm.faults} may be Byzantine"
-    console.print(f"{output}: {counts}", markup=False, highlight=False, soft_wrap=True)
+    if replaces is None and without:
+        raise InvalidInput("without: it needs --replaces")
+    present = None if replaces is None else Swarm.load(replaces)
+    newcomers = [Member.load(card) for card in cards or ()]
+    swarm = draft_swarm(present, newcomers, without or (), faults, rules, protocol)
+    for source in filter(None, [*(cards or ()), rules]):
+        if output.exists() and output.samefile(source):
+            raise InvalidInput(f"{output}: it is an input; name another file with --output")
+    swarm.save(output)
+    print(f"{output}: {len(swarm.members)} members, {swarm.faults} may be Byzantine")
+    if swarm.sections is None:
+        print("note: this swarm runs rounds, which only chooses labels", file=sys.stderr)
+        return
+    for agent, member in enumerate(swarm.members):
+        print(f"agent {agent}: {escape_controls(member.address)}", file=sys.stderr)
+    if swarm.sections.witnesses <= swarm.faults:
+        print(
+            f"note: with witnesses = {swarm.sections.witnesses}, liars can use up a slot "
+            f"before others have evidence; witnesses = {swarm.faults + 1} in --rules prevents that",
+            file=sys.stderr,
+        )

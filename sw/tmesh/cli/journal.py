@@ -5,8 +5,6 @@ from typing import Annotated
 
 import typer
 
-from tmesh.cli.options import console
-
 journal = typer.Typer(no_args_is_help=True, help="The records of a node.")
 
 
@@ -24,8 +22,9 @@ def show(
     The node may run meanwhile.
     """
     from tmesh.node.home import Home
-    from tmesh.node.records import described, stored
+    from tmesh.node.journal_reader import describe_journal
+    from tmesh.tables.messages import escape_controls
 
     path = Home(folder).journal if folder.is_dir() else folder
-    for line in described(stored(path)):
-        console.print(line, markup=False, highlight=False, soft_wrap=True)
+    for line in describe_journal(path):
+        print(escape_controls(line))

@@ -1,17 +1,38 @@
 """`tmesh node`: one agent on a real network."""
 
+import json
+import sys
 from pathlib import Path
 from typing import Annotated
 
 import typer
 
-from tmesh.cli.options import console
+from tmesh.cli.options import AsJson
 
 Folder = Annotated[Path, typer.Argument(help="The node's folder.")]
 Resource = Annotated[str, typer.Argument(help="The contested resource, such as 'landing pad 3'.")]
-Evidence = Annotated[
-    list[str], typer.Argument(help="Each outcome with its probability: east=0.7 west=0.3.")
+Words = Annotated[
+    list[str] | None,
+    typer.Argument(
+        help="A choice: east=0.7 west=0.3. A point or direction: its numbers. An attitude: "
+        "w x y z. Frames: NEIGHBOUR=w,x,y,z for each neighbour."
+    ),
 ]
+Number = Annotated[int, typer.Option(min=0, help="To decide about the resource again.")]
+Kind = Annotated[str, typer.Option(help="choice, point, direction, attitude or frames.")]
+Tolerance = Annotated[float, typer.Option(help="Degrees by which honest reports may differ.")]
+FramesFile = Annotated[
+    Path | None,
+    typer.Option(help="A certificate of frames: evidence and result are in this robot's frame."),
+]
+OneSided = Annotated[bool, typer.Option("--one-sided", help="Count links that one end states.")]
+Abstain = Annotated[bool, typer.Option("--abstain", help="State no evidence.")]
+
+#: Negative numbers in the evidence are no options.
+WITH_NUMBERS = {"ignore_unknown_options": True}
+
+#: The exit status of a `decide` whose time ran out, as that of timeout(1).
+TIMED_OUT = 124
 
 node = typer.Typer(no_args_is_help=True, help="One agent of a swarm, on a real network.")
 
@@ -26,7 +47,7 @@ def init(
 
     Home.create(folder, address)
     for line in (f"settings: {folder / SETTINGS}", f"for `tmesh genesis`: {folder / CARD}"):
-        console.print(line, markup=False, highlight=False, soft_wrap=True)
+        print(line)
 
 
 @node.command()
@@ -44,36 +65,86 @@ def status(folder: Folder) -> None:
     """Print the state of a running node as JSON."""
     from tmesh.node.client import Client
 
-    console.print_json(data=Client(folder).status())
+    print(json.dumps(Client(folder).status(), indent=2, ensure_ascii=False))
 
 
-@node.command()
-def believe(folder: Folder, resource: Resource, evidence: Evidence) -> None:
-    """Give a node evidence for a decision that another member will open."""
+@node.command(context_settings=WITH_NUMBERS)
+def believe(
+    folder: Folder,
+    resource: Resource,
+    evidence: Words = None,
+    kind: Kind = "choice",
+    tolerance: Tolerance = 8.0,
+    frames: FramesFile = None,
+    one_sided: OneSided = False,
+    abstain: Abstain = False,
+) -> None:
+    """Give a node lasting evidence for the decisions that other members open."""
+    from tmesh.cli.node_text import parse_words
     from tmesh.node.client import Client
 
-    Client(folder).believe(resource, _probabilities(evidence))
+    stated = parse_words(evidence or [], kind, tolerance, frames, one_sided, abstain)
+    Client(folder).believe(resource, stated)
 
 
 @node.command()
+def forget(folder: Folder, resource: Resource) -> None:
+    """Drop a node's belief about a resource."""
+    from tmesh.node.client import Client
+
+    Client(folder).forget(resource)
+
+
+@node.command(context_settings=WITH_NUMBERS)
 def decide(
     folder: Folder,
     resource: Resource,
-    evidence: Evidence,
-    number: Annotated[int, typer.Option(min=0, help="To decide about it again.")] = 0,
+    evidence: Words = None,
+    number: Number = 0,
     certificate: Annotated[Path | None, typer.Option(help="Write the certificate.")] = None,
+    kind: Kind = "choice",
+    tolerance: Tolerance = 8.0,
+    frames: FramesFile = None,
+    one_sided: OneSided = False,
+    abstain: Abstain = False,
+    timeout: Annotated[
+        float | None, typer.Option(max=1e9, help="Seconds to wait; then the status is 124.")
+    ] = None,
+    as_json: AsJson = False,
 ) -> None:
     """Open a decision with this node's evidence, and wait for the certificate."""
+    from tmesh import checks
+    from tmesh.cli.node_text import explain_delay, parse_words, print_notes, print_result
     from tmesh.cli.options import check_outputs
     from tmesh.files import replacing
     from tmesh.node.client import Client
 
     check_outputs(certificate)
-    found = Client(folder).decide(resource, _probabilities(evidence), number)
+    stated = parse_words(evidence or [], kind, tolerance, frames, one_sided, abstain)
+    seconds = None if timeout is None else checks.positive("timeout", timeout)
+    try:
+        result = Client(folder, seconds).decide(resource, stated, number)
+    except TimeoutError:
+        print(
+            f"tmesh: no certificate after {seconds:g} s: {explain_delay(folder)}", file=sys.stderr
+        )
+        raise typer.Exit(TIMED_OUT) from None
     if certificate is not None:
         with replacing(certificate) as new:
-            new.write_bytes(found.encoded)
-    console.print(found.label, markup=False, highlight=False)
+            new.write_bytes(result.encoded)
+    print_result(result, as_json)
+    print_notes(result)
+
+
+@node.command()
+def provisional(
+    folder: Folder, resource: Resource, number: Number = 0, as_json: AsJson = False
+) -> None:
+    """Fuse the evidence that has reached this node, without waiting for a quorum."""
+    from tmesh.cli.node_text import print_result
+    from tmesh.node.client import Client
+
+    print_result(Client(folder).provisional(resource, number), as_json)
 
 
 @node.command()
@@ -87,28 +158,14 @@ def amend(
 
     text = read_at_most(swarm, 1 << 20).decode("utf-8", "replace")
     Client(folder).amend(text)
-    console.print("the members have changed")
+    print("the members have changed")
 
 
 @node.command()
-def watch(folder: Folder) -> None:
+def watch(folder: Folder, as_json: AsJson = False) -> None:
     """Print each decision of a running node when it becomes final, until Ctrl-C."""
+    from tmesh.cli.node_text import print_result
     from tmesh.node.client import Client
 
-    for one in Client(folder).watch():
-        console.print(f"{one.decision.name}: {one.label}", markup=False, highlight=False)
-
-
-def _probabilities(evidence: list[str]) -> dict[str, float]:
-    from tmesh.errors import InvalidInput
-
-    found = dict[str, float]()
-    for one in evidence:
-        outcome, _, probability = one.rpartition("=")
-        try:
-            found[outcome] = float(probability)
-        except ValueError:
-            outcome = ""
-        if not outcome:
-            raise InvalidInput(f"evidence: {one!r} is not OUTCOME=PROBABILITY")
-    return found
+    for certificate in Client(folder).watch():
+        print_result(certificate, as_json, named=True)

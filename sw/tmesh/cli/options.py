@@ -15,6 +15,7 @@ from tmesh.files import check_writable, write_text
 console, notes = Console(), Console(stderr=True)
 
 JsonPath = Annotated[Path | None, typer.Option("--json", help="Write machine-readable results.")]
+AsJson = Annotated[bool, typer.Option("--json", help="Print each result as a line of JSON.")]
 Seed = Annotated[int, typer.Option(min=0, help="Seed of all random numbers.")]
 Seeds = Annotated[int, typer.Option(min=1, help="Runs, each with another seed.")]
 

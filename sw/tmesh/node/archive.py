@@ -1,75 +1,134 @@
 """The final certificates of a node, in a file."""
 
 import contextlib
+import hashlib
+import itertools
+import logging
 import sqlite3
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from pathlib import Path
 
-from tmesh.errors import FileError, InvalidInput
-from tmesh.finality import Certificate
-from tmesh.finality.encoding import BYTES, packed
-from tmesh.genesis import Genesis
+from tmesh.errors import FileError, InvalidCertificate
+from tmesh.finality import Certificate, ValueCertificate
+from tmesh.finality.slot import Slot
 from tmesh.ledger import Reconciler
-from tmesh.ledger.encoding import loaded
+from tmesh.node.members import Swarm, names_deciders_of
+
+log = logging.getLogger("tmesh.node")
+
+#: Seconds that a start waits for another program's lock on the file. Later writes never wait.
+OPENING_PATIENCE = 30.0
 
 
 class Archive(Mapping[bytes, Certificate]):
-    """Certificates by the ids of their decisions, oldest first.
+    """Certificates by key, oldest first. A key is the id of a slot, or of a decision of *rounds*.
 
-    Memory holds the ids alone. New certificates are on disk after the next `write`; until then the
-    agent's journal has them. All calls raise `FileError` if the file cannot be used.
+    Memory holds the keys alone. New certificates are on disk after the next `write`; until then the
+    journal has the agent's votes. All calls raise `FileError` if the file cannot be used.
 
-    With a `genesis`, the archive hides stored certificates of other deciders. An earlier version
-    accepted these from any member. They stay in the file.
+    With a `swarm`, each certificate is verified when it is read. A damaged one raises
+    `InvalidCertificate`, but its key stays, so that the agent signs nothing in its slot again.
+    Another node's copy then replaces it.
     """
 
-    def __init__(self, path: Path, genesis: Genesis | None = None) -> None:
-        self._path, self._new = path, dict[bytes, Certificate]()
-        with self._named():
-            self._file = sqlite3.connect(path, isolation_level=None)
+    def __init__(self, path: Path, swarm: Swarm | None = None) -> None:
+        self._path, self._swarm, self._new = path, swarm, dict[bytes, Certificate]()
+        self._keys, self._damaged = dict[bytes, None](), set[bytes]()
+        # A slot of *rounds* can have a certificate for each list of outcomes.
+        self._rounds_keys: dict[bytes, tuple[bytes, ...]] = {}
+        self._reconciler: Reconciler | None = None
+        with self._named(), contextlib.ExitStack() as stack:
+            self._file = sqlite3.connect(path, OPENING_PATIENCE, isolation_level=None)
+            stack.callback(self._file.close)
             path.chmod(0o600)
             self._file.execute("PRAGMA journal_mode = WAL")
             self._file.execute("PRAGMA synchronous = FULL")
             self._file.execute(
                 "CREATE TABLE IF NOT EXISTS certificates (decision BLOB UNIQUE, bytes BLOB)"
             )
-            rows = self._file.execute("SELECT decision, bytes FROM certificates ORDER BY rowid")
-            self._ids = dict.fromkeys(
-                decision
-                for decision, data in rows
-                if genesis is None or not _names_other_deciders(data, genesis)
-            )
-        self._reconciler: Reconciler | None = None
+            for row in self._file.execute("SELECT * FROM certificates ORDER BY rowid"):
+                self._index_row(*row)
+            self._file.execute("PRAGMA busy_timeout = 0")
+            stack.pop_all()
 
-    def add(self, certificate: Certificate) -> None:
-        """Keep a certificate."""
-        decision = certificate.decision.id
-        if decision not in self._ids:
-            self._ids[decision] = None
-            self._new[decision] = certificate
+    def import_archives(self, paths: Iterable[Path]) -> None:
+        """Add the certificates in the archives of earlier geneses, which stay unchanged."""
+        for path in paths:
+            if path != self._path and path.exists():
+                with self._named(), contextlib.closing(sqlite3.connect(path)) as earlier:
+                    for (data,) in earlier.execute("SELECT bytes FROM certificates ORDER BY rowid"):
+                        self._add_if_valid(data)
+
+    def add(self, certificate: Certificate) -> bool:
+        """Keep a verified certificate. Return whether it was missing or damaged."""
+        key = self._make_key(certificate)
+        if not self.lacks(key):
+            return False
+        self._new[key] = certificate
+        self._damaged.discard(key)
+        self._index(key, certificate)
+        return True
 
     def write(self) -> list[bytes]:
-        """Write what is new. Returns the ids of its decisions."""
-        rows = [(decision, one.encoded) for decision, one in self._new.items()]
-        if rows:
-            with self._named():
-                self._file.execute("BEGIN")
-                self._file.executemany("INSERT OR IGNORE INTO certificates VALUES (?, ?)", rows)
-                self._file.execute("COMMIT")
-            self._new.clear()
-            self._reconciler = None
-        return [decision for decision, _ in rows]
+        """Write the new certificates and return their keys. A locked file postpones both."""
+        rows = [(key, certificate.encoded) for key, certificate in self._new.items()]
+        if not rows:
+            return []
+        with self._named():
+            try:
+                self._file.execute("BEGIN IMMEDIATE")
+            except sqlite3.OperationalError as error:
+                if not error.sqlite_errorname.startswith("SQLITE_BUSY"):
+                    raise
+                log.warning("%s: another program has locked it; trying again later", self._path)
+                return []
+            with self._file:
+                self._file.executemany("INSERT OR REPLACE INTO certificates VALUES (?, ?)", rows)
+        self._new.clear()
+        self._reconciler = None
+        return [key for key, _ in rows]
+
+    def lacks(self, key: bytes) -> bool:
+        """Return whether the certificate with a key is missing or known to be damaged."""
+        return key not in self._keys or key in self._damaged
+
+    def is_final(self, slot: Slot) -> bool:
+        """Return whether a slot has a certificate, even a damaged one."""
+        return slot.id in self._keys or slot.id in self._rounds_keys
+
+    def find(self, slot: Slot) -> list[Certificate]:
+        """Return a slot's intact certificates: one of *sections*, or else any of *rounds*."""
+        keys = [slot.id] if slot.id in self._keys else self._rounds_keys.get(slot.id, ())
+        return list(filter(None, map(self.read_intact, keys)))
+
+    def read_intact(self, key: bytes) -> Certificate | None:
+        """Return the certificate with a key, or None if it is missing or damaged."""
+        try:
+            return self.get(key)
+        except InvalidCertificate:
+            return None
+
+    @property
+    def is_written(self) -> bool:
+        """Whether all certificates are on disk."""
+        return not self._new
+
+    @property
+    def stored(self) -> set[bytes]:
+        """The keys of the certificates on disk that are not known to be damaged."""
+        return self._keys.keys() - self._new.keys() - self._damaged
 
     @property
     def reconciler(self) -> Reconciler:
-        """The ids of all decisions on disk, to compare them with those of another node."""
+        """The `stored` keys, to compare them with those of another node."""
         if self._reconciler is None:
-            self._reconciler = Reconciler(self._ids.keys() - self._new.keys())
+            self._reconciler = Reconciler(self.stored)
         return self._reconciler
 
     def last(self, count: int) -> list[Certificate]:
         """The newest certificates, oldest first."""
-        return [self[one] for one in list(self._ids)[-count:]]
+        newest = itertools.islice(reversed(self._keys), count)
+        return list(filter(None, map(self.read_intact, newest)))[::-1]
 
     def close(self) -> None:
         """Write what is new, and let go of the file."""
@@ -78,24 +137,83 @@ class Archive(Mapping[bytes, Certificate]):
         finally:
             self._file.close()
 
-    def __getitem__(self, decision: bytes) -> Certificate:
-        if decision in self._new:
-            return self._new[decision]
-        if decision not in self._ids:
-            raise KeyError(decision)
+    def __getitem__(self, key: bytes) -> Certificate:
+        if key in self._new:
+            return self._new[key]
+        if key not in self._keys:
+            raise KeyError(key)
         with self._named():
             query = "SELECT bytes FROM certificates WHERE decision = ?"
-            ((data,),) = self._file.execute(query, (decision,))
-        return Certificate.decode(data)
+            (data,) = self._file.execute(query, (key,)).fetchone() or (b"",)
+        try:
+            certificate = Certificate.decode(data)
+            if self._make_key(certificate) != key:
+                raise InvalidCertificate("it is of another decision")
+            self._verify(certificate)
+        except InvalidCertificate:
+            self._mark_damaged(key)
+            raise
+        return certificate
 
-    def __contains__(self, decision: object) -> bool:
-        return decision in self._ids
+    def __contains__(self, key: object) -> bool:
+        return key in self._keys
 
     def __iter__(self) -> Iterator[bytes]:
-        return iter(self._ids)
+        return iter(self._keys)
 
     def __len__(self) -> int:
-        return len(self._ids)
+        return len(self._keys)
+
+    def _make_key(self, certificate: Certificate) -> bytes:
+        if isinstance(certificate, ValueCertificate):
+            return certificate.slot.id
+        if self._swarm is None or self._swarm.sections is None:
+            return certificate.decision.id
+        # Two geneses of *rounds* may have certified different outcomes of one decision.
+        return hashlib.sha256(certificate.decision.id + certificate.outcome.to_bytes(4)).digest()
+
+    def _index(self, key: bytes, certificate: Certificate) -> None:
+        self._keys[key] = None
+        if not isinstance(certificate, ValueCertificate):
+            siblings = self._rounds_keys.get(certificate.slot.id, ())
+            self._rounds_keys[certificate.slot.id] = tuple(dict.fromkeys([*siblings, key]))
+
+    def _index_row(self, key: bytes, data: bytes) -> None:
+        """Index a stored row. Signatures wait for the first read, to keep a start quick."""
+        try:
+            certificate = Certificate.decode(data)
+        except InvalidCertificate:
+            self._mark_damaged(key)
+            return
+        if self._make_key(certificate) != key:  # either the key or the bytes are damaged
+            if not self._add_if_valid(data):
+                self._mark_damaged(key)
+        elif isinstance(certificate, ValueCertificate) or self._has_true_deciders(certificate):
+            self._index(key, certificate)
+
+    def _has_true_deciders(self, certificate: Certificate) -> bool:
+        """Tell real certificates from those of self-appointed deciders, which old nodes stored."""
+        geneses = self._swarm.geneses if self._swarm else ()
+        return not geneses or any(names_deciders_of(certificate, genesis) for genesis in geneses)
+
+    def _add_if_valid(self, data: bytes) -> bool:
+        """Add the certificate in some bytes if it is new and valid. Return whether it was."""
+        with contextlib.suppress(InvalidCertificate):
+            certificate = Certificate.decode(data)
+            if self.lacks(self._make_key(certificate)):
+                self._verify(certificate)
+                return self.add(certificate)
+        return False
+
+    def _verify(self, certificate: Certificate) -> None:
+        if self._swarm is not None:
+            self._swarm.verify(certificate)
+
+    def _mark_damaged(self, key: bytes) -> None:
+        if key not in self._damaged:
+            log.error("%s: a certificate is damaged; another node will send it again", self._path)
+            self._keys[key], self._reconciler = None, None
+            self._damaged.add(key)
 
     @contextlib.contextmanager
     def _named(self) -> Iterator[None]:
@@ -103,16 +221,3 @@ class Archive(Mapping[bytes, Certificate]):
             yield
         except sqlite3.Error as error:
             raise FileError(f"{self._path}: {error}") from None
-
-
-def _names_other_deciders(certificate: bytes, genesis: Genesis) -> bool:
-    """Compare a stored certificate's agents and fault bound with the genesis.
-
-    Each start reads all certificates, so this skips the checks of `Certificate.decode`.
-    """
-    with contextlib.suppress(InvalidInput):
-        match loaded(certificate, BYTES):
-            case [_, [*_, agents, faults], *_]:
-                return (agents, faults) != (packed((1 << len(genesis.keys)) - 1), genesis.faults)
-    # A damaged certificate stays listed. Otherwise the agent would sign in its decision again.
-    return False

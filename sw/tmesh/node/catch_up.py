@@ -54,7 +54,7 @@ class CatchUp:
                 answer, _, lacking = self._archive.reconciler.answer(octets("ranges", body))
                 if answer is not None:
                     yield _message(Kind.RANGES, answer)
-                wanted = [one for one in sorted(lacking) if one not in self._archive][:WANTED]
+                wanted = [key for key in sorted(lacking) if self._archive.lacks(key)][:WANTED]
                 if wanted:
                     yield _message(Kind.WANTED, wanted)
             case Kind.WANTED:
@@ -72,8 +72,8 @@ class CatchUp:
         """The first of these certificates that fit into a message."""
         size = 0
         for decision in array("wanted", body)[:WANTED]:
-            if octets("decision", decision, 32) in self._archive:
-                data = self._archive[decision].encoded
+            if certificate := self._archive.read_intact(octets("decision", decision, 32)):
+                data = certificate.encoded
                 size += len(data)
                 if size > BYTES:
                     return

@@ -1,16 +1,44 @@
 """A running node, for programs without asyncio and for other processes of the same user."""
 
+import contextlib
 import json
+import os
 import socket
-from collections.abc import Iterator, Mapping
+import time
+from collections.abc import Generator, Iterator
 from pathlib import Path
 from typing import Any
 
+from tmesh import checks
 from tmesh.errors import InvalidInput, LinkError
-from tmesh.finality import Certificate
+from tmesh.finality import Certificate, ValueCertificate
+from tmesh.fusion import Evidence
+from tmesh.fusion.plain import describe_evidence
+from tmesh.node.inquiry import Inquiry
+from tmesh.node.replies import compare_with_evidence, parse_certificate, parse_provisional
+from tmesh.sections import Provisional
 
 #: The node's socket, in its folder.
 CONTROL = "control.sock"
+
+#: The longest address of a Unix socket on all systems, in bytes.
+MAX_ADDRESS_BYTES = 103
+
+#: Seconds that a call waits for a node that restarts with other members, and between its tries.
+RESTART_SECONDS, RETRY_SECONDS = 30.0, 0.05
+
+
+@contextlib.contextmanager
+def open_socket_address(folder: Path) -> Iterator[str]:
+    """Yield the address of a folder's socket. On Linux, a long path goes through a descriptor."""
+    if len(bytes(folder / CONTROL)) <= MAX_ADDRESS_BYTES or not Path("/proc/self/fd").is_dir():
+        yield str(folder / CONTROL)
+        return
+    descriptor = os.open(folder, os.O_RDONLY)
+    try:
+        yield f"/proc/self/fd/{descriptor}/{CONTROL}"
+    finally:
+        os.close(descriptor)
 
 
 class Client:
@@ -18,63 +46,110 @@ class Client:
 
         certificate = tmesh.Client("robot").decide("landing pad 3", {"east": 0.7, "west": 0.3})
 
-    All calls raise `LinkError` if no node runs there, or if it stops before it has answered, and
-    `InvalidInput` with the node's reason. timeout: seconds that a call waits, by default for ever;
-    the decision continues after a ``TimeoutError``.
+    The calls are those of `tmesh.Node`, and continue across a change of members. They raise
+    `LinkError` if no node runs there or it stops, and `InvalidInput` with the node's reason.
+    timeout: seconds that a call waits, by default for ever; the decision continues after a
+    ``TimeoutError``.
     """
 
     def __init__(self, folder: str | Path, timeout: float | None = None) -> None:
         self._folder, self._timeout = Path(folder), timeout
 
     def status(self) -> dict[str, Any]:
-        """The state of the node, as `Node.status`."""
-        return self._answer("status")
+        """Return the state of the node."""
+        return self._call("status")
 
-    def believe(self, resource: str, evidence: Mapping[str, float]) -> None:
-        """Keep evidence, as `Node.believe`."""
-        self._answer("believe", resource=resource, evidence=dict(evidence))
+    def believe(self, resource: str, evidence: Evidence | None) -> None:
+        """Keep evidence for all decisions about a resource that other members open."""
+        self._call("believe", resource=resource, **describe_evidence(evidence))
 
-    def decide(self, resource: str, evidence: Mapping[str, float], number: int = 0) -> Certificate:
-        """The certificate of a decision, as `Node.decide`."""
-        values = {"resource": resource, "evidence": dict(evidence), "number": number}
-        return _certificate(self._answer("decide", **values))
+    def forget(self, resource: str) -> None:
+        """Drop the belief about a resource."""
+        self._call("forget", resource=resource)
+
+    def decide(self, resource: str, evidence: Evidence | None, number: int = 0) -> Certificate:
+        """State this robot's evidence, and wait for the swarm's certificate."""
+        reply = self._call("decide", **_name_slot(resource, number), **describe_evidence(evidence))
+        certificate = parse_certificate(reply)
+        if isinstance(certificate, ValueCertificate) and reply["own_value"] is not None:
+            return compare_with_evidence(certificate, evidence, reply["agent"])
+        return certificate
+
+    def final(self, resource: str, number: int = 0) -> Certificate:
+        """Wait for the certificate of a slot, without stating evidence."""
+        return parse_certificate(self._call("final", **_name_slot(resource, number)))
+
+    def provisional(self, resource: str, number: int = 0) -> Provisional | Certificate:
+        """Fuse the evidence that has reached the node. A final slot gives its certificate."""
+        reply = self._call("provisional", **_name_slot(resource, number))
+        return parse_certificate(reply) if reply["final"] else parse_provisional(reply)
+
+    def questions(self) -> Iterator[Inquiry]:
+        """Yield each slot that another member opens while the node has no evidence for it."""
+        for reply in self._stream("questions"):
+            yield Inquiry(reply["resource"], reply["number"], reply["kind"], tuple(reply["labels"]))
+
+    def answer(self, resource: str, evidence: Evidence | None, number: int = 0) -> bool:
+        """State evidence for one slot without waiting; None abstains. Return if it was in time."""
+        reply = self._call("answer", **_name_slot(resource, number), **describe_evidence(evidence))
+        return not reply["late"]
 
     def amend(self, swarm: str) -> None:
-        """Approve the members of a swarm file, given by its text, as `Node.amend`."""
-        self._answer("amend", swarm=swarm)
+        """Approve the members of a swarm file, given by its text, and wait for the change."""
+        self._call("amend", swarm=swarm)
 
     def watch(self) -> Iterator[Certificate]:
-        """All certificates from now on."""
-        yield from map(_certificate, self._answers("watch"))
-        raise self._stopped()
+        """Yield all certificates from now on."""
+        yield from map(parse_certificate, self._stream("watch"))
 
-    def _answer(self, command: str, **arguments: object) -> dict[str, Any]:
-        for answer in self._answers(command, **arguments):
-            return answer
-        raise self._stopped()
+    def _call(self, command: str, **arguments: object) -> dict[str, Any]:
+        with contextlib.closing(self._stream(command, **arguments)) as replies:
+            return next(replies)
 
-    def _answers(self, command: str, **arguments: object) -> Iterator[dict[str, Any]]:
-        with socket.socket(socket.AF_UNIX, socket.SOCK_STREAM) as line:
-            line.settimeout(self._timeout)
+    def _stream(self, command: str, **arguments: object) -> Generator[dict[str, Any], None, None]:
+        """Yield the replies to a command, and repeat it if the node restarts with other members."""
+        request, restart_deadline = json.dumps({command: arguments}).encode() + b"\n", 0.0
+        # Evidence that refers to frames has the old members' numbers.
+        may_repeat = arguments.get("kind") != "frames" and "frames" not in arguments
+        while True:
+            with (
+                self._connect(restart_deadline) as connection,
+                connection.makefile(encoding="utf-8") as lines,
+                contextlib.suppress(BrokenPipeError, ConnectionResetError, json.JSONDecodeError),
+            ):
+                connection.sendall(request)
+                for reply in map(json.loads, lines):
+                    if "error" not in reply:
+                        restart_deadline = 0.0
+                        yield reply
+                    elif "restarts" not in reply:
+                        raise InvalidInput(reply["error"])
+                    elif reply["restarts"] and may_repeat:
+                        restart_deadline = time.monotonic() + RESTART_SECONDS
+                    else:
+                        raise LinkError(f"{self._folder}: {reply['error']}")
+            if time.monotonic() > restart_deadline:
+                raise LinkError(f"{self._folder}: the node has stopped")
+            time.sleep(RETRY_SECONDS)
+
+    def _connect(self, restart_deadline: float) -> socket.socket:
+        while True:
+            connection = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM)
             try:
-                line.connect(str(self._folder / CONTROL))
-            except OSError:
-                start = f"tmesh node start {self._folder}"
-                raise LinkError(f"{self._folder}: no node runs here: {start}") from None
-            try:
-                line.sendall(json.dumps({command: arguments}).encode() + b"\n")
-                with line.makefile(encoding="utf-8") as answers:
-                    for answer in answers:
-                        values = json.loads(answer)
-                        if "error" in values:
-                            raise InvalidInput(values["error"])
-                        yield values
-            except (ConnectionError, json.JSONDecodeError):
-                raise self._stopped() from None
-
-    def _stopped(self) -> LinkError:
-        return LinkError(f"{self._folder}: the node has stopped")
+                with open_socket_address(self._folder) as address:
+                    connection.connect(address)
+            except OSError as error:
+                connection.close()
+                if not isinstance(error, FileNotFoundError | ConnectionRefusedError):
+                    raise LinkError(f"{self._folder}: {error.strerror or error}") from None
+                if time.monotonic() > restart_deadline:
+                    start = f"tmesh node start {self._folder}"
+                    raise LinkError(f"{self._folder}: no node runs here: {start}") from None
+                time.sleep(RETRY_SECONDS)
+            else:
+                connection.settimeout(self._timeout)
+                return connection
 
 
-def _certificate(answer: dict[str, Any]) -> Certificate:
-    return Certificate.decode(bytes.fromhex(answer["certificate"]))
+def _name_slot(resource: str, number: int) -> dict[str, Any]:
+    return {"resource": resource, "number": checks.integer("number", number)}

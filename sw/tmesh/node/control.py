@@ -1,22 +1,33 @@
 """Commands to a running node, over a socket in its folder: one line of JSON, and lines back.
 
-Only the user who owns the folder can open the socket.
+Only the user who owns the folder can open the socket. docs/control.md lists the commands.
 """
 
 import asyncio
+import contextlib
+import dataclasses
 import json
-from collections.abc import AsyncIterator
+import select
+import socket
+from collections.abc import AsyncGenerator
 from pathlib import Path
 from typing import Any, Self
 
-from tmesh.errors import FileError, InvalidInput, TMeshError
-from tmesh.finality import Certificate
-from tmesh.node.client import CONTROL
+from tmesh.errors import FileError, InvalidInput, LinkError, TMeshError
+from tmesh.fusion.plain import parse_evidence
+from tmesh.node.client import CONTROL, open_socket_address
 from tmesh.node.members import Swarm
 from tmesh.node.node import Node
+from tmesh.node.replies import describe_result
 
 #: The most bytes of a line.
 LARGEST = 1 << 20
+
+#: Seconds between two checks whether a caller that sends nothing more still listens.
+HANG_UP_POLL = 1.0
+
+#: Seconds in which callers get their last replies when the node ends.
+GRACE = 0.2
 
 
 class Control:
@@ -24,51 +35,106 @@ class Control:
 
     def __init__(self, node: Node, folder: Path) -> None:
         self._node, self._path = node, folder / CONTROL
+        self._replying: set[asyncio.Task[None]] = set()
 
     async def __aenter__(self) -> Self:
         self._path.unlink(missing_ok=True)  # of a node that was killed
         try:
-            self._server = await asyncio.start_unix_server(self._serve, self._path, limit=LARGEST)
-        except OSError as error:  # the path may be too long for a socket
-            raise FileError(f"{self._path}: {error.strerror or error}") from None
+            with open_socket_address(self._path.parent) as address:
+                self._server = await asyncio.start_unix_server(
+                    self._accept, address, limit=LARGEST, backlog=socket.SOMAXCONN
+                )
+        except OSError as error:
+            raise FileError.of(error, self._path) from None
         self._path.chmod(0o600)
         return self
 
     async def __aexit__(self, *exception: object) -> None:
         self._server.close()
         self._path.unlink(missing_ok=True)
+        if self._replying:
+            _, waiting = await asyncio.wait(self._replying, timeout=GRACE)
+            for task in waiting:
+                task.cancel()
+            await asyncio.gather(*waiting, return_exceptions=True)
+
+    def _accept(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        task = asyncio.create_task(self._serve(reader, writer))
+        self._replying.add(task)
+        task.add_done_callback(self._replying.remove)
 
     async def _serve(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        """Answer one command, unless its caller hangs up before."""
+        with contextlib.ExitStack() as stack:
+            stack.callback(writer.close)
+            try:
+                line = await reader.readline()
+                watchdog = _cancel_on_hang_up(asyncio.current_task(), reader, writer)
+                stack.callback(asyncio.create_task(watchdog).cancel)
+                async with contextlib.aclosing(self._answer(line)) as replies:
+                    async for reply in replies:
+                        writer.write(json.dumps(reply, ensure_ascii=False).encode() + b"\n")
+                        await writer.drain()
+            except (TMeshError, ValueError) as error:
+                failure: dict[str, Any] = {"error": str(error)}
+                if isinstance(error, LinkError):
+                    failure["restarts"] = self._node.succeeded
+                writer.write(json.dumps(failure).encode() + b"\n")
+            except ConnectionError:
+                pass  # the caller did not wait for the end
+
+    async def _answer(self, line: bytes) -> AsyncGenerator[dict[str, Any], None]:
+        node = self._node
         try:
-            async for one in self._answers(await reader.readline()):
-                writer.write(json.dumps(one, ensure_ascii=False).encode() + b"\n")
-                await writer.drain()
-        except (TMeshError, ValueError) as error:
-            writer.write(json.dumps({"error": str(error)}).encode() + b"\n")
-        except ConnectionError:
-            pass  # the user did not wait for the end
-        finally:
-            writer.close()
-
-    async def _answers(self, line: bytes) -> AsyncIterator[dict[str, Any]]:
-        match json.loads(line):
+            command = json.loads(line)
+        except (ValueError, RecursionError) as error:
+            raise InvalidInput(f"control: the line is not JSON: {error}") from None
+        match command:
             case {"status": _}:
-                yield self._node.status()
-            case {"believe": {"resource": str(name), "evidence": dict(evidence)}}:
-                self._node.believe(name, evidence)
+                yield node.status()
+            case {"believe": {"resource": str(name), "evidence": _} as fields}:
+                node.believe(name, parse_evidence(fields))
                 yield {}
-            case {"decide": {"resource": str(name), "evidence": dict(evidence), "number": number}}:
-                yield _shown(await self._node.decide(name, evidence, number))
+            case {"forget": {"resource": str(name)}}:
+                node.forget(name)
+                yield {}
+            case {"decide": {"resource": str(name), "evidence": _} as fields}:
+                result = await node.decide(name, parse_evidence(fields), fields.get("number", 0))
+                yield {"agent": node.agent, **describe_result(result)}
+            case {"answer": {"resource": str(name), "evidence": _} as fields}:
+                in_time = node.answer(name, parse_evidence(fields), fields.get("number", 0))
+                yield {"late": not in_time}
+            case {"final": {"resource": str(name)} as fields}:
+                decision = node.decision(name, (), fields.get("number", 0))
+                yield describe_result(await node.final(decision))
+            case {"provisional": {"resource": str(name)} as fields}:
+                yield describe_result(await node.provisional(name, fields.get("number", 0)))
             case {"amend": {"swarm": str(text)}}:
-                proposal = Swarm.model_validate_json(text)
-                proposal.check()
-                yield _shown(await self._node.amend(proposal))
+                yield describe_result(await node.amend(Swarm.parse(text)))
             case {"watch": _}:
-                async for certificate in self._node.watch():
-                    yield _shown(certificate)
+                async with contextlib.aclosing(node.watch()) as certificates:
+                    async for certificate in certificates:
+                        yield describe_result(certificate)
+            case {"questions": _}:
+                async with contextlib.aclosing(node.questions()) as inquiries:
+                    async for inquiry in inquiries:
+                        yield dataclasses.asdict(inquiry)
             case _:
-                raise InvalidInput("control: this command is unknown")
+                raise InvalidInput("control: this command is unknown, or lacks an argument")
 
 
-def _shown(certificate: Certificate) -> dict[str, Any]:
-    return {"certificate": certificate.encoded.hex()}
+async def _cancel_on_hang_up(
+    task: asyncio.Task[Any] | None, reader: asyncio.StreamReader, writer: asyncio.StreamWriter
+) -> None:
+    """Cancel a task once its caller has closed both directions; socat closes one and listens on."""
+    with contextlib.suppress(ConnectionError):
+        while await reader.read(LARGEST):
+            pass
+    while not writer.is_closing():
+        poller = select.poll()
+        poller.register(writer.get_extra_info("socket").fileno(), select.POLLHUP)
+        if poller.poll(0):
+            break
+        await asyncio.sleep(HANG_UP_POLL)
+    if task is not None:
+        task.cancel()

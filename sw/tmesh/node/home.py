@@ -12,11 +12,14 @@ from pydantic import AfterValidator, Field, SerializeAsAny, model_validator
 from tmesh.config import core_config
 from tmesh.devices import device_name
 from tmesh.errors import FileError, InvalidInput
-from tmesh.files import named, read_at_most, sync_folder, write_text
+from tmesh.files import named, read_at_most, replacing, sync_folder, write_text
+from tmesh.genesis import Genesis
 from tmesh.ledger import Signer
 from tmesh.ledger.keys import KEY_BYTES
 from tmesh.network.channel import Channel
-from tmesh.node.members import Member, Swarm, checked_address, split_address
+from tmesh.node.addresses import check_reachable, checked_address, split_address
+from tmesh.node.directory import Directory
+from tmesh.node.members import Member, Swarm
 from tmesh.settings import Settings, read_toml, within
 
 #: Files of a node's folder.
@@ -27,13 +30,14 @@ SECRET, CARD, SETTINGS, SWARM, NEXT = (
     "swarm.json",
     "next.json",
 )
+BELIEFS, SEALS, SUCCESSORS = "beliefs.log", "seals", "successors"
 
 #: The settings file of a new node.
 TEMPLATE = """\
 # The address that this machine listens at. The other members know the one in member.json.
 listen = "{listen}"
 
-# The device that recomputes statements: "model", "verilator" or "serial:PATH".
+# The device that fuses the evidence: "model", "verilator" or "serial:PATH".
 device = "model"
 
 # Members that have moved since the swarm file was made: their old addresses, and the new ones.
@@ -48,7 +52,7 @@ class NodeSettings(Settings):
     listen: Annotated[str, AfterValidator(checked_address)]
     """`HOST:PORT` that the node listens at; host 0.0.0.0 stands for all of the machine's."""
     device: Annotated[str, AfterValidator(device_name)] = "model"
-    """Device that computes and audits updates: `model`, `verilator` or `serial:PATH`."""
+    """Device that does the arithmetic: `model`, `verilator` or `serial:PATH`."""
     config: Annotated[str, AfterValidator(lambda name: core_config(name) and name)] = "default"
     """Configuration of the device."""
     zenoh: dict[str, Any] | None = None
@@ -84,6 +88,7 @@ class Home:
     def create(cls, folder: Path, address: str) -> Self:
         """A new node, which others reach at `address`. Raises `FileError` if the folder has one."""
         host, port = split_address(address)
+        check_reachable(address)
         made = cls(folder)
         with named(folder):
             folder.mkdir(mode=0o700, parents=True, exist_ok=True)
@@ -139,12 +144,22 @@ class Home:
     @property
     def journal(self) -> Path:
         """The file of everything that the node signed in the present swarm."""
-        return self.folder / f"{self.swarm.genesis.id.hex()[:16]}.journal"
+        return self.find_journal(self.swarm.genesis)
+
+    def find_journal(self, genesis: Genesis) -> Path:
+        """Return the path of the journal of a genesis."""
+        return self.folder / f"{genesis.id.hex()[:16]}.journal"
 
     @property
     def archive(self) -> Path:
         """The file of the certificates of the present swarm."""
-        return self.journal.with_suffix(".certificates")
+        return self.find_archive(self.swarm.genesis)
+
+    def find_archive(self, genesis: Genesis) -> Path:
+        """Return the path of the archive of a genesis. All geneses of *sections* share one."""
+        if genesis.sections is not None:
+            genesis = next(first for first in self.swarm.geneses if first.sections is not None)
+        return self.find_journal(genesis).with_suffix(".certificates")
 
     @property
     def proposal(self) -> Swarm | None:
@@ -161,13 +176,30 @@ class Home:
         return self.swarm.genesis.signer(number, self.secret)
 
     @cached_property
+    def directory(self) -> Directory:
+        """The nodes that this one exchanges datagrams with."""
+        return Directory(self.swarm, Signer(0, self.secret).public)
+
+    @cached_property
     def addresses(self) -> dict[int, str]:
-        """The address of each other member."""
-        moved = self.settings.addresses
-        for address in moved.keys() - {one.address for one in self.swarm.members}:
-            raise InvalidInput(f"{self.folder / SETTINGS}: addresses: no member has {address}")
+        """The address of each other node of the directory, by its station."""
+        moved, cards = self.settings.addresses, self.directory.cards
+        # An entry for a member that has left must not keep a node from following its swarm.
+        if not self.swarm.earlier:
+            for address in moved.keys() - {card.address for card in cards.values()}:
+                raise InvalidInput(f"{self.folder / SETTINGS}: addresses: no member has {address}")
         return {
-            number: moved.get(member.address, member.address)
-            for number, member in enumerate(self.swarm.members)
-            if number != self.signer.author
+            station: moved.get(card.address, card.address)
+            for station, card in cards.items()
+            if station != self.directory.me
         }
+
+
+def write_nested(path: Path, data: bytes) -> None:
+    """Write a file two folders below a node's folder durably, with both. Raises `FileError`."""
+    with named(path.parent):
+        path.parent.mkdir(parents=True, exist_ok=True)
+        for folder in path.parents[1:3]:
+            sync_folder(folder)
+    with replacing(path) as new:
+        new.write_bytes(data)

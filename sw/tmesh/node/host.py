@@ -1,84 +1,99 @@
-"""The host of one agent: its clock, records, device and transport."""
+"""The host of one agent of either protocol: its clock, journal, archive, device and transport."""
 
+import abc
 import asyncio
+import contextlib
+import errno
 import logging
 from collections import deque
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from functools import partial
+from typing import Any
 
-from tmesh.agent import (
-    Agent,
-    Compute,
-    Decided,
-    Effect,
-    Exposed,
-    Failed,
-    Persist,
-    Send,
-    SetTimer,
-    evaluate,
-)
-from tmesh.agent.records import RecordKind
-from tmesh.devices.evaluator import Evaluator
-from tmesh.errors import TMeshError
-from tmesh.finality import Certificate
+from tmesh.devices import Device, open_device
+from tmesh.errors import FileError, InvalidInput, TMeshError
+from tmesh.finality import Certificate, Decision
+from tmesh.finality.slot import Slot
+from tmesh.fusion import Evidence
+from tmesh.ledger.journal import Journal
+from tmesh.node.archive import Archive
+from tmesh.node.beliefs import Beliefs
+from tmesh.node.catch_up import CatchUp
+from tmesh.node.feeds import Feed
+from tmesh.node.home import BELIEFS, SWARM, Home
+from tmesh.node.members import Swarm
 from tmesh.node.records import Records
-from tmesh.node.transport import Transport
+from tmesh.node.transport import Messenger
+from tmesh.seam import Machine, Persist, Send, SetTimer
+from tmesh.tables.messages import escape_controls
 
 log = logging.getLogger("tmesh.node")
 
+#: Seconds between two rounds of upkeep. In each, the node asks one other for missing certificates.
+PERIOD = 1.0
 
-class Host:
-    """Runs an agent in the present event loop.
 
-    evaluator: the device for updates and audits; None for the integer model, which takes less time
-    than any device. decided: called with each certificate. `statements` counts those that the agent
-    has made since its start. `stopped` is done when the agent may not
-    continue. Its exception is the reason: the disk did not take a record, or the device failed.
+class Host(abc.ABC):
+    """Runs the agent of a folder in the present event loop. `stack` closes its files.
+
+    `stopped` is done when the agent may not continue. Its exception is the reason: the disk did
+    not take a record, or the device failed. `succeeded` says that the folder has a new swarm file.
     """
 
-    def __init__(
-        self,
-        agent: Agent,
-        records: Records,
-        evaluator: Evaluator | None,
-        decided: Callable[[Certificate], None],
-    ) -> None:
-        self.agent, self._records, self._decided = agent, records, decided
-        self._evaluator, self.statements = evaluator, 0
+    agent: Machine
+    messenger: Messenger
+
+    def __init__(self, home: Home, stack: contextlib.AsyncExitStack) -> None:
+        self.home, self.swarm, self.directory = home, home.swarm, home.directory
         self._loop = asyncio.get_running_loop()
         self.stopped: asyncio.Future[None] = self._loop.create_future()
-        self._transport: Transport | None = None
-        self._effects = deque[Effect]()
-        self._computing: list[Compute] = []
-        self._task: asyncio.Task[None] | None = None
+        self.succeeded, self.refused = False, 0
+        try:
+            beliefs = stack.enter_context(Journal(home.folder / BELIEFS))
+            journal = stack.enter_context(Journal(home.journal))
+        except FileError as error:
+            if error.errno != errno.EAGAIN:
+                raise
+            raise FileError(
+                f"{home.folder}: a node runs here already, and holds the journal"
+            ) from None
+        self.beliefs = Beliefs(beliefs, self.swarm.genesis.id)
+        self.archive = stack.enter_context(contextlib.closing(Archive(home.archive, self.swarm)))
+        self._records = Records(journal, self.archive)
+        self.archive.import_archives(map(home.find_archive, self.swarm.geneses))
+        self._device = self._open_device(stack)
+        #: Each new certificate, for watchers.
+        self.certificates = Feed[Certificate](self.stopped)
+        # By slot: the events on which a waiting caller looks at its slot again.
+        self._news = Feed[object](self.stopped)
+        self._catch_up = CatchUp(self.archive, self._adopt)
+        self._effects = deque[object]()
+        self._computing: list[Any] = []
+        self._device_task: asyncio.Task[None] | None = None
+        self._turn, self._had_quorum = 0, False
+        stack.push_async_callback(self._close)
 
-    def start(self, transport: Transport) -> None:
-        """Continue the decisions of the journal."""
-        self._transport = transport
-        self._input(self.agent.start)
+    def start(self, messenger: Messenger) -> None:
+        """Continue the decisions of the journal, and begin the upkeep."""
+        self.messenger = messenger
+        self._run(self._resume)
+        self._run(self._keep_up)
 
-    def read(self, sender: int, message: bytes) -> None:
-        """Hand a message to the agent."""
-        self._input(partial(self.agent.receive, message, sender))
+    def read(self, station: int, message: bytes) -> None:
+        """Handle a message of another node."""
 
-    def act(self, effects: Iterable[Effect]) -> None:
+        def dispatch() -> None:
+            try:
+                self._dispatch(station, message)
+            except InvalidInput:
+                self.refused += 1
+
+        self._run(dispatch)
+
+    def act(self, effects: Iterable[object]) -> None:
         """Carry out the effects of a call to the agent."""
-        self._input(lambda: effects)
-
-    async def close(self) -> None:
-        """Carry out nothing more, and wait for the device."""
-        self.stop(None)
-        if self._task is not None:
-            await self._task
-
-    def forget(self, decision: bytes) -> bool:
-        """Forget a decision whose certificate is in the agent's archive. Returns whether it did."""
-        if self.agent.close(decision):
-            self._records.forget(decision)
-            return True
-        return False
+        self._run(lambda: effects)
 
     def stop(self, error: Exception | None) -> None:
         """End, with the reason."""
@@ -91,59 +106,198 @@ class Host:
             self.stopped.set_exception(error)
             self.stopped.exception()  # only callers that wait for it need to see it
 
-    def _input(self, call: Callable[[], Iterable[Effect]]) -> None:
-        """Give the agent an input, and carry out the effects in order. Any error ends the agent: it
-        counts on records and messages that do not exist."""
+    async def wait_final(self, decision: Decision) -> Certificate:
+        """Wait for the certificate of a decision's slot. Raises `LinkError` if the node stops."""
+        with self._news.subscribe(decision.slot) as news:
+            while (certificate := self._find_final(decision)) is None:
+                await news.get()
+        return certificate
+
+    def describe_health(self) -> dict[str, Any]:
+        """Return the keys `quorum`, `reachable` and `has_quorum` of a node's status."""
+        everyone, reachable = self.swarm.genesis.deciders[""], self._count_reachable()
+        needed = max(everyone.quorum, everyone.size - everyone.faults)
+        return {"quorum": needed, "reachable": reachable, "has_quorum": reachable >= needed}
+
+    # The parts of each protocol
+
+    @abc.abstractmethod
+    def believe(self, resource: str, evidence: Evidence | None) -> None:
+        """See `tmesh.Node.believe`."""
+
+    @abc.abstractmethod
+    async def decide(self, decision: Decision, evidence: Evidence | None) -> Certificate:
+        """See `tmesh.Node.decide`."""
+
+    @abc.abstractmethod
+    async def amend(self, proposal: Swarm) -> Certificate:
+        """See `tmesh.Node.amend`."""
+
+    @abc.abstractmethod
+    def describe_agent(self) -> dict[str, Any]:
+        """Return the agent's keys of a node's status."""
+
+    @abc.abstractmethod
+    def _resume(self) -> None:
+        """Start the agent."""
+
+    @abc.abstractmethod
+    def _dispatch(self, station: int, message: bytes) -> None:
+        """Hand a message to its reader. Raises `InvalidInput` for one that breaks a rule."""
+
+    @abc.abstractmethod
+    def _send_gossip(self, agent: int, message: bytes) -> None:
+        """Send a message of the agent."""
+
+    @abc.abstractmethod
+    def _send_catch_up(self, station: int, message: bytes) -> None:
+        """Send a message of `tmesh.node.catch_up`."""
+
+    @abc.abstractmethod
+    def _evaluate(self, effects: Sequence[Any]) -> Sequence[object]:
+        """Return the device's result for each effect. It runs in another thread."""
+
+    @abc.abstractmethod
+    def _settle(self, certificate: Certificate) -> None:
+        """Take over another node's verified certificate."""
+
+    @abc.abstractmethod
+    def _find_final(self, decision: Decision) -> Certificate | None:
+        """Return the certificate that answers a caller's decision, or None."""
+
+    @abc.abstractmethod
+    def _release(self, archived: list[bytes]) -> None:
+        """Forget the decisions with these keys, whose certificates are on disk now."""
+
+    @abc.abstractmethod
+    def _count_reachable(self) -> int:
+        """Count the members that this node hears, with itself."""
+
+    # Effects
+
+    def _run(self, call: Callable[[], Iterable[object] | None]) -> None:
+        """Make a call, and carry out its effects in order.
+
+        Any error ends the agent, as it would count on records and messages that do not exist.
+        """
         if self.stopped.done():
             return
         try:
-            self._effects.extend(call())
-            while self._effects:
-                self._do(self._effects.popleft())
+            self._effects.extend(call() or ())
+            while self._effects and not self.stopped.done():
+                self._carry_out(self._effects.popleft())
         except Exception as error:
             self.stop(error)
 
-    def _do(self, effect: Effect) -> None:
+    def _carry_out(self, effect: object) -> None:
         match effect:
+            case Send(to, message):
+                self._records.write()
+                self._send_gossip(to, message)
             case Persist(record):
                 self._records.add(record)
-                self.statements += record[0] == RecordKind.STATEMENT
-            case Send(to, message):
-                assert self._transport is not None
-                self._records.write()
-                self._transport.send(to, message)
             case SetTimer(seconds, timer):
-                self._loop.call_later(seconds, self._input, partial(self.agent.expire, timer))
-            case Compute():
-                self._compute(effect)
-            case Decided(certificate):
-                self._records.write()
-                self._decided(certificate)
-            case Exposed(proof):
-                log.warning("agent %d is excluded: %s", proof.author, proof.kind.name.lower())
-            case Failed(reason):
-                log.error("the device is broken, and the agent only listens: %s", reason)
+                self._loop.call_later(seconds, self._run, partial(self.agent.expire, timer))
 
-    def _compute(self, asked: Compute) -> None:
-        if self._evaluator is None:
-            found = evaluate(asked.works, self.agent.rules.f)
-            if asked.claimed is not None:
-                found = [one == claim for one, claim in zip(found, asked.claimed, strict=True)]
-            self._effects.extend(self.agent.computed(asked.token, found))
-            return
-        self._computing.append(asked)
-        if self._task is None or self._task.done():
-            self._task = self._loop.create_task(self._use(self._evaluator))
+    def _queue_for_device(self, effect: object) -> None:
+        self._computing.append(effect)
+        if self._device_task is None or self._device_task.done():
+            self._device_task = self._loop.create_task(self._use_device())
 
-    async def _use(self, evaluator: Evaluator) -> None:
-        """Compute in batches, in a thread: a board answers after milliseconds."""
+    async def _use_device(self) -> None:
+        """Compute in batches, in a thread, so that the node keeps relaying meanwhile."""
         with ThreadPoolExecutor(1, "device") as thread:
             while self._computing and not self.stopped.done():
-                some, self._computing = self._computing, []
+                batch, self._computing = self._computing, []
                 try:
-                    results = await self._loop.run_in_executor(thread, evaluator.results, some)
+                    results = await self._loop.run_in_executor(thread, self._evaluate, batch)
                 except Exception as error:
                     self.stop(error)
                     return
-                for one, found in zip(some, results, strict=True):
-                    self._input(partial(self.agent.computed, one.token, found))
+                for effect, result in zip(batch, results, strict=True):
+                    self._run(partial(self.agent.computed, effect.token, result))
+
+    def _open_device(self, stack: contextlib.AsyncExitStack) -> Device | None:
+        """Open the device of the settings; None stands for the integer model."""
+        settings, bits = self.home.settings, (self.swarm.sections or self.swarm.rules).f
+        if settings.device == "model":
+            return None
+        device = stack.enter_context(open_device(settings.device, settings.config))
+        if device.config.f != bits and (device.config.lanes or self.swarm.sections is None):
+            raise InvalidInput(f"device: it has {device.config.f} fraction bits, the swarm {bits}")
+        return device
+
+    async def _close(self) -> None:
+        self.stop(None)
+        if self._device_task is not None:
+            await self._device_task
+
+    # Certificates and members
+
+    def _announce(self, certificate: Certificate) -> None:
+        """Archive a certificate, and tell everybody who waits for it."""
+        if self.archive.add(certificate):
+            log.info("%s", escape_controls(f"{certificate.decision.name}: {certificate.label}"))
+            self.certificates.publish(certificate)
+            self._news.publish(certificate, certificate.slot)
+
+    def _adopt(self, certificate: Certificate) -> None:
+        try:
+            self.swarm.verify(certificate)
+        except InvalidInput:  # the other certificates of its message may be valid
+            self.refused += 1
+        else:
+            self._settle(certificate)
+
+    def _answer_catch_up(self, station: int, message: bytes) -> None:
+        for answer in self._catch_up.receive(message):
+            self._send_catch_up(station, answer)
+
+    def _follow_swarm(self, text: bytes) -> None:
+        """Adopt a swarm file that continues the present one. Raises `InvalidInput` for others."""
+        swarm, generation = Swarm.parse(text), self.swarm.generation
+        if swarm.proposed or self.swarm.genesis not in swarm.geneses:
+            raise InvalidInput("swarm: it does not continue the present one")
+        if swarm.generation > generation:
+            self._announce(Certificate.decode(bytes.fromhex(swarm.earlier[generation].certificate)))
+            self._succeed(swarm)
+
+    def _succeed(self, successor: Swarm) -> None:
+        """Stop voting for good, and continue with other members at the next start."""
+        successor.save(self.home.folder / SWARM)
+        self.succeeded = True
+        self.stop(None)
+
+    def _keep_up(self) -> None:
+        """Archive certificates, compare them with one other node's, and log the quorum."""
+        self._loop.call_later(PERIOD, self._run, self._keep_up)
+        self._records.write()
+        self._release(self.archive.write())
+        peers = [self.messenger.exchange.peers[peer] for peer in sorted(self.messenger.answering)]
+        if peers:
+            self._turn += 1
+            peer = next((peer for peer in peers if peer.returned), peers[self._turn % len(peers)])
+            peer.returned = False
+            self._send_catch_up(peer.number, self._catch_up.open())
+        health = self.describe_health()
+        if health["has_quorum"] != self._had_quorum:
+            self._had_quorum = health["has_quorum"]
+            report, state = (log.info, "a") if self._had_quorum else (log.warning, "no")
+            counts = health["reachable"], health["quorum"]
+            report("%s quorum: %d members are reachable, and %d are needed", state, *counts)
+
+
+def find_case_clash(labels: Iterable[str]) -> tuple[str, ...]:
+    """Return a warning if two labels differ in case alone, or else nothing."""
+    spellings: dict[str, str] = {}
+    for label in sorted(labels):
+        first = spellings.setdefault(label.casefold(), label)
+        if first != label:
+            return (f"the labels {first!r} and {label!r} differ in case alone, and count apart",)
+    return ()
+
+
+def warn_of_case(slot: Slot, labels: Iterable[str]) -> None:
+    """Log two labels of a slot that differ in case alone."""
+    for warning in find_case_clash(labels):
+        log.warning("%r: %s", slot.name, warning)

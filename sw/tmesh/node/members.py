@@ -1,42 +1,38 @@
 """The members of a swarm as files: a card for each machine, and the swarm file made of them."""
 
 import hashlib
+import logging
 import re
 from collections.abc import Sequence
 from functools import cached_property, partial
 from pathlib import Path
-from typing import Annotated, Self
+from typing import Annotated, Any, Self
 
 import cbor2
 from cryptography.hazmat.primitives.asymmetric.x25519 import X25519PrivateKey, X25519PublicKey
-from pydantic import AfterValidator, Field
+from pydantic import AfterValidator, Field, SerializerFunctionWrapHandler, model_serializer
 
 from tmesh.errors import InvalidCertificate, InvalidInput
-from tmesh.files import read_at_most
-from tmesh.finality import Certificate, Decision, tolerated
-from tmesh.genesis import Genesis, SwarmRules
+from tmesh.files import read_at_most, write_text
+from tmesh.finality import Certificate, Decision, ValueCertificate, tolerated
+from tmesh.finality.slot import SUCCESSION, Slot
+from tmesh.genesis import Genesis, SectionRules, SwarmRules
 from tmesh.ledger import KeySet, Signer
 from tmesh.ledger.keys import NO_SWARM
+from tmesh.node.addresses import check_distinct, check_reachable, checked_address
 from tmesh.settings import Settings, within
+
+log = logging.getLogger("tmesh.node")
 
 #: First in the bytes that a member signs.
 DOMAIN = "tmesh member 1"
 
-#: The resource of a decision about the next members begins with this, before their genesis's id.
-SUCCESSION = "tmesh members "
-
-#: The rules of a new swarm. All members reach each other. So averaging takes few rounds, and an
+#: The rules of *rounds* on nodes. All members reach each other. So averaging is short, and an
 #: agent that passes the frontier test has heard everybody's side, which no later update changes.
 RULES = SwarmRules(k=64, averaging=40, kappa=8, beta=1, early=True)
 
 #: The most bytes of a card, and of a swarm file.
 LARGEST_CARD, LARGEST = 1 << 12, 1 << 26
-
-
-def checked_address(text: str) -> str:
-    """The same `HOST:PORT`. Raises `InvalidInput`."""
-    split_address(text)
-    return text
 
 
 def _hex(size: int, text: str) -> str:
@@ -46,14 +42,6 @@ def _hex(size: int, text: str) -> str:
 
 
 Key = Annotated[str, AfterValidator(partial(_hex, 32))]
-
-
-def split_address(text: str) -> tuple[str, int]:
-    """Host and port of `HOST:PORT`. Raises `InvalidInput`."""
-    host, _, port = text.rpartition(":")
-    if not host or not port.isdecimal() or not 0 < int(port) < 1 << 16:
-        raise InvalidInput(f"address: {text[:80]!r} is not HOST:PORT")
-    return host.removeprefix("[").removesuffix("]"), int(port)
 
 
 class Member(Settings):
@@ -88,20 +76,39 @@ class Member(Settings):
             return cls.model_validate_json(data)
 
 
-class Earlier(Settings):
+class _Charter(Settings):
+    """The fault bound and rules of one genesis."""
+
+    faults: Annotated[int, Field(ge=0)]
+    """Byzantine agents that a quorum tolerates, below a third."""
+    rules: SwarmRules = RULES
+    """Rules of *rounds*, which a swarm without `sections` runs. Any other repeats its `beat` and
+    `f` here, for programs that read them."""
+    sections: SectionRules | None = None
+    """Rules of *sections*."""
+
+    @model_serializer(mode="wrap")
+    def _omit_unused(self, serialise: SerializerFunctionWrapHandler) -> dict[str, Any]:
+        """Keep the files of *rounds* readable for nodes that were not updated."""
+        fields = serialise(self)
+        for key in ("sections", "members"):
+            if not fields.get(key):
+                fields.pop(key, None)
+        return fields
+
+
+class Earlier(_Charter):
     """A genesis that its members replaced."""
 
     keys: Annotated[tuple[Key, ...], Field(strict=False, min_length=1)]
     """Public keys of agents 0 to n − 1."""
-    faults: Annotated[int, Field(ge=0)]
-    """Byzantine agents that its quorum tolerates."""
-    rules: SwarmRules
-    """Rules of its agents."""
+    members: Annotated[tuple[Member, ...], Field(strict=False)] = ()
+    """Their cards, if the next genesis runs *sections*: its members need the leavers' seals."""
     certificate: str = ""
     """Certificate by which its members chose the next one, in hexadecimal digits."""
 
 
-class Swarm(Settings):
+class Swarm(_Charter):
     """All members, in the order of their numbers, with the fault bound and the rules.
 
     A swarm that changed its members has its earlier geneses, too. So certificates stay verifiable,
@@ -110,10 +117,6 @@ class Swarm(Settings):
 
     members: Annotated[tuple[Member, ...], Field(strict=False, min_length=1)]
     """Cards of agents 0 to n − 1."""
-    faults: Annotated[int, Field(ge=0)]
-    """Byzantine agents that a quorum tolerates, below a third."""
-    rules: SwarmRules = RULES
-    """Rules of all agents."""
     earlier: Annotated[tuple[Earlier, ...], Field(strict=False)] = ()
     """Earlier geneses, the first one first."""
 
@@ -122,40 +125,97 @@ class Swarm(Settings):
         cls,
         members: Sequence[Member],
         faults: int | None = None,
-        rules: SwarmRules | None = None,
+        rules: SwarmRules | SectionRules | None = None,
         earlier: Sequence[Earlier] = (),
     ) -> Self:
-        """From cards, in any order; faults: by default the most that can be."""
-        ordered = sorted(members, key=lambda one: one.key)
-        most = tolerated(len(ordered)) if faults is None else faults
-        made = cls(
-            members=tuple(ordered), faults=most, rules=rules or RULES, earlier=tuple(earlier)
+        """Make a swarm from cards in any order. Raises `InvalidInput`.
+
+        faults: by default the most below a third. The type of `rules` chooses the protocol, by
+        default *sections*.
+        """
+        ordered = sorted(members, key=lambda member: member.key)
+        return cls.in_order(ordered, faults, rules, earlier)
+
+    @classmethod
+    def in_order(
+        cls,
+        members: Sequence[Member],
+        faults: int | None = None,
+        rules: SwarmRules | SectionRules | None = None,
+        earlier: Sequence[Earlier] = (),
+    ) -> Self:
+        """Make a swarm like `of`, but number the members in the given order."""
+        sections = None
+        if not isinstance(rules, SwarmRules):
+            sections = rules or SectionRules()
+            rules = RULES.model_copy(update={"beat": sections.beat, "f": sections.f})
+        swarm = cls(
+            members=tuple(members),
+            faults=max(0, tolerated(len(members))) if faults is None else faults,
+            rules=rules,
+            sections=sections,
+            earlier=tuple(earlier),
         )
-        made.check()
-        return made
+        swarm.check()
+        # A swarm with bad addresses must still be able to replace them one by one.
+        known = set(earlier[-1].keys) if earlier else set()
+        taken = {member.address for member in members if member.key in known}
+        added = [member.address for member in members if member.key not in known]
+        for address in added:
+            check_reachable(address)
+        check_distinct([*taken, *added])
+        return swarm
 
     @classmethod
     def load(cls, path: Path) -> Self:
         """From a file. Raises `InvalidInput` with the file and the reason."""
         data = read_at_most(path, LARGEST)
         with within(path):
-            made = cls.model_validate_json(data)
-            made.check()
-        return made
+            return cls.parse(data)
+
+    @classmethod
+    def parse(cls, text: str | bytes) -> Self:
+        """Read and check the text of a swarm file. Raises `InvalidInput`."""
+        swarm = cls.model_validate_json(text)
+        swarm.check()
+        return swarm
+
+    def save(self, path: Path) -> None:
+        """Write the swarm file durably. Raises `FileError`."""
+        write_text(path, self.model_dump_json(indent=2) + "\n")
 
     def successor(
-        self, members: Sequence[Member], faults: int | None = None, rules: SwarmRules | None = None
+        self,
+        members: Sequence[Member],
+        faults: int | None = None,
+        rules: SwarmRules | SectionRules | None = None,
     ) -> Self:
-        """A proposal for the next members. It counts once the present ones have certified it."""
-        keys = tuple(one.key for one in self.members)
-        present = Earlier(keys=keys, faults=self.faults, rules=self.rules)
-        return self.of(members, faults, rules or self.rules, (*self.earlier, present))
+        """Propose the next members. The proposal counts once the present ones have certified it.
+
+        Rules of *sections* move a swarm of *rounds* to that protocol; no way leads back. On
+        *sections*, a newcomer takes a leaver's number and its places in teams.
+        """
+        keys = tuple(member.key for member in self.members)
+        present = Earlier(keys=keys, faults=self.faults, rules=self.rules, sections=self.sections)
+        if self.sections is None and not isinstance(rules, SectionRules):
+            return self.of(members, faults, rules or self.rules, (*self.earlier, present))
+        seated, numbers = seat_members(self.members, members)
+        if self.sections is not None and not isinstance(rules, SectionRules):
+            kept = self.sections.renumber_teams(numbers)
+            if rules is not None:
+                log.warning("rules: of those of rounds, a swarm of sections takes only beat and f")
+                kept = kept.model_copy(update={"beat": rules.beat, "f": rules.f})
+            rules = kept
+        present = present.model_copy(update={"members": self.members})
+        return self.in_order(seated, faults, rules, (*self.earlier, present))
 
     def certified(self, certificate: Certificate) -> Self:
         """The proposal with the certificate of the members before."""
         *earlier, last = self.earlier
         last = last.model_copy(update={"certificate": certificate.encoded.hex()})
-        return self.of(self.members, self.faults, self.rules, (*earlier, last))
+        swarm = self.model_copy(update={"earlier": (*earlier, last)})
+        swarm.check()
+        return swarm
 
     @property
     def proposed(self) -> bool:
@@ -165,45 +225,63 @@ class Swarm(Settings):
     def check(self) -> None:
         """Raise `InvalidInput` for a card that its owner did not sign, for unusable keys, or if the
         members of an earlier genesis did not choose the next one."""
-        keys, probe = self.genesis.keys.within(NO_SWARM), X25519PrivateKey.generate()
-        for number, member in enumerate(self.members):
-            message = _signed(member.link_key, member.address)
-            if not keys.verify(number, message, bytes.fromhex(member.signature)):
-                raise InvalidInput(f"member {member.address}: its owner did not sign this card")
-            try:
-                probe.exchange(X25519PublicKey.from_public_bytes(bytes.fromhex(member.link_key)))
-            except ValueError:  # a point of low order
-                raise InvalidInput(f"member {member.address}: its link key is none") from None
-        following = zip(self.earlier, self.geneses, self.geneses[1:], strict=False)
-        for number, (one, genesis, successor) in enumerate(following):
-            if one.certificate or number < len(self.earlier) - 1:
-                _check_succession(one.certificate, genesis, successor)
+        _check_cards(self.members, self.genesis)
+        for old, genesis, successor in zip(
+            self.earlier, self.geneses, self.geneses[1:], strict=False
+        ):
+            if successor.sections is not None:
+                _check_cards(old.members, genesis)
+            if genesis.sections is not None:
+                genesis.sections.check_successor(successor.sections)
+            if old.certificate or successor is not self.genesis:
+                _check_succession(old.certificate, genesis, successor)
 
     @cached_property
     def geneses(self) -> tuple[Genesis, ...]:
         """All geneses, the present one last. Each names the one before."""
-        found, previous = list[Genesis](), b""
-        now = [one.key for one in self.members], self.faults, self.rules
-        for keys, faults, rules in (*((e.keys, e.faults, e.rules) for e in self.earlier), now):
-            public = KeySet([bytes.fromhex(key) for key in keys])
-            found.append(Genesis(public, faults, rules=rules, previous=previous))
-            previous = found[-1].id
-        return tuple(found)
+        geneses, previous = list[Genesis](), b""
+        all_keys = [*(old.keys for old in self.earlier), [member.key for member in self.members]]
+        for keys, charter in zip(all_keys, [*self.earlier, self], strict=True):
+            public, faults = KeySet([bytes.fromhex(key) for key in keys]), charter.faults
+            genesis = Genesis(
+                public, faults, None, charter.rules, previous, sections=charter.sections
+            )
+            geneses.append(genesis)
+            previous = genesis.id
+        return tuple(geneses)
 
     @property
     def genesis(self) -> Genesis:
         """The members' keys, the fault bound and the rules, which all signatures cover."""
         return self.geneses[-1]
 
+    @property
+    def generation(self) -> int:
+        """The place of the present genesis in `geneses`."""
+        return len(self.earlier)
+
+    @property
+    def root_generation(self) -> int:
+        """The first generation that hands its slots on by seals: the last one of *rounds*, or 0."""
+        return max(0, sum(genesis.sections is None for genesis in self.geneses) - 1)
+
     def verify(self, certificate: Certificate) -> None:
-        """Raise `InvalidCertificate` unless a certificate is final, and its decision is of all
-        members of the present genesis or of an earlier one, with its fault bound."""
+        """Raise `InvalidCertificate` unless a certificate is final, and signed by a quorum of its
+        slot's deciders in the present genesis or an earlier one."""
+        if not certificate.final:
+            raise InvalidCertificate("it is a lock, which is not final")
+        self.find_generation(certificate)
+
+    def find_generation(self, certificate: Certificate) -> int:
+        """Return the generation that signed a lock or certificate. Raises `InvalidCertificate`."""
         errors = list[InvalidCertificate]()
-        for genesis in reversed(self.geneses):
+        for generation, genesis in reversed(list(enumerate(self.geneses))):
             try:
-                return _verify(certificate, genesis)
+                _verify(certificate, genesis)
             except InvalidCertificate as error:
                 errors.append(error)
+            else:
+                return generation
         raise errors[0]
 
     def number(self, key: bytes) -> int:
@@ -214,27 +292,71 @@ class Swarm(Settings):
         raise InvalidInput(f"swarm: none of its {len(self.members)} members has this key")
 
 
+def seat_members(
+    old: Sequence[Member], new: Sequence[Member]
+) -> tuple[list[Member], dict[int, int]]:
+    """Order the next members so that few numbers change, as evidence of frames uses them.
+
+    Newcomers take the seats of leavers, and the last members move into seats that stay empty.
+    Returns the members in order, and the new number of each old seat that is still taken.
+    """
+    cards, old_keys = {member.key: member for member in new}, [member.key for member in old]
+    newcomers = sorted(cards.keys() - set(old_keys))
+    seats = {seat: key for seat, key in enumerate(old_keys) if key in cards}
+    free = [seat for seat in range(len(old) + len(newcomers)) if seat not in seats]
+    seats.update(zip(free, newcomers, strict=False))
+    empty = iter(free[len(newcomers) :])
+    numbers = {seat: seat if seat < len(seats) else next(empty) for seat in sorted(seats)}
+    return [cards[seats[seat]] for seat in sorted(seats, key=numbers.__getitem__)], numbers
+
+
 def succession(genesis: Genesis, successor: Genesis) -> Decision:
-    """The decision of all members of a genesis about the next one."""
+    """The decision of all members of a genesis of *rounds* about one successor."""
     resource = SUCCESSION + successor.id.hex()
     return Decision.of_all(resource.encode(), len(genesis.keys), genesis.faults)
 
 
-def _check_succession(certificate: str, genesis: Genesis, successor: Genesis) -> None:
+def name_reserved_slot(genesis: Genesis) -> Slot:
+    """Return the slot in which a genesis of *sections* chooses the id of its successor."""
+    return Slot(f"{SUCCESSION}after {genesis.id.hex()}")
+
+
+def names_deciders_of(certificate: Certificate, genesis: Genesis) -> bool:
+    """Return whether a certificate names the deciders that a genesis gives its slot."""
+    decision = certificate.decision
+    return (decision.agents, decision.faults) == genesis.find_deciders(decision.resource)
+
+
+def _check_cards(members: Sequence[Member], genesis: Genesis) -> None:
+    keys, probe = genesis.keys.within(NO_SWARM), X25519PrivateKey.generate()
+    if [member.key for member in members] != [keys[agent].hex() for agent in range(len(keys))]:
+        raise InvalidInput("earlier: its cards are not those of its keys")
+    for number, member in enumerate(members):
+        message = _signed(member.link_key, member.address)
+        if not keys.verify(number, message, bytes.fromhex(member.signature)):
+            raise InvalidInput(f"member {member.address}: its owner did not sign this card")
+        try:
+            probe.exchange(X25519PublicKey.from_public_bytes(bytes.fromhex(member.link_key)))
+        except ValueError:  # a point of low order
+            raise InvalidInput(f"member {member.address}: its link key is none") from None
+
+
+def _check_succession(digits: str, genesis: Genesis, successor: Genesis) -> None:
     try:
-        found = Certificate.decode(bytes.fromhex(certificate))
-        _verify(found, genesis)
+        certificate = Certificate.decode(bytes.fromhex(digits))
+        _verify(certificate, genesis)
     except ValueError as error:
         raise InvalidInput(f"earlier: its members did not choose the next ones: {error}") from None
-    if found.decision != succession(genesis, successor) or found.label != "yes":
+    if not isinstance(certificate, ValueCertificate):
+        is_about, value = certificate.decision == succession(genesis, successor), "yes"
+    else:
+        is_about, value = certificate.slot == name_reserved_slot(genesis), successor.id.hex()
+    if not (is_about and certificate.final and certificate.value == value):
         raise InvalidInput("earlier: its members chose others")
 
 
 def _verify(certificate: Certificate, genesis: Genesis) -> None:
-    decision = certificate.decision
-    if not certificate.final:
-        raise InvalidCertificate("it is a lock, which is not final")
-    if not decision.is_of_all(len(genesis.keys), genesis.faults):
+    if not names_deciders_of(certificate, genesis):
         raise InvalidCertificate("its decision is not of all members with their fault bound")
     certificate.verify(genesis.keys)
 

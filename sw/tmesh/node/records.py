@@ -5,11 +5,7 @@ from pathlib import Path
 
 import cbor2
 
-from tmesh.agent.agent import opening
-from tmesh.agent.proof import Proof
-from tmesh.agent.records import Record, RecordKind
-from tmesh.agent.statement import Statement
-from tmesh.finality import Act, Vote
+from tmesh.agent.records import RecordKind
 from tmesh.ledger import journal
 from tmesh.ledger.encoding import array, loaded, octets
 from tmesh.ledger.journal import LARGEST, Journal
@@ -69,43 +65,14 @@ class Records:
         self._new, self._waste = [], 0
 
 
-def stored(path: Path) -> list[Record]:
+def stored(path: Path) -> list[bytes]:
     """The records in a journal, which a node may have open."""
-    return [Record.decode(record) for batch in journal.stored(path) for record in _split(batch)]
-
-
-def described(records: Iterable[Record]) -> Iterator[str]:
-    """A line for each record, for people."""
-    names = dict[bytes, str]()
-    for record in records:
-        match record.kind:
-            case RecordKind.OPENING:
-                decision, z = opening(record)
-                names[record.decision] = decision.name
-                what = f"opening {' '.join(f'{one:+d}' for one in z)}"
-            case RecordKind.VOTES:
-                votes, proof = loaded(record.body, LARGEST)
-                some = [Vote(*vote) for *vote, _ in votes]
-                what = ", ".join(
-                    f"{Act(one.act).name.lower()} epoch {one.epoch}"
-                    + (f" outcome {one.outcome}" if one.act != Act.ENTER else "")
-                    for one in some
-                )
-                what += ", with a proof" if proof else ""
-            case RecordKind.STATEMENT:
-                one = Statement.decode(record.body)
-                opinions = " ".join(f"{z:+d}" for z in one.opinions.z)
-                what = f"statement epoch {one.place.epoch} round {one.round}: {opinions}"
-            case RecordKind.PROOF:
-                proof_ = Proof.decode(record.body)
-                what = f"proof against agent {proof_.author}: {proof_.kind.name.lower()}"
-        yield f"{names.get(record.decision, record.decision.hex()[:16])}: {what}"
+    return [record for batch in journal.stored(path) for record in _split(batch)]
 
 
 def _decision(record: bytes) -> bytes:
-    """The id of a record's decision. A proof counts in all decisions."""
-    decoded = Record.decode(record)
-    return b"" if decoded.kind == RecordKind.PROOF else decoded.decision
+    """The id of a record's decision or slot. A proof of *rounds* counts in all decisions."""
+    return b"" if record[:1] == bytes([RecordKind.PROOF]) else record[1:33]
 
 
 def _batches(records: Iterable[bytes]) -> Iterator[bytes]:

@@ -12,10 +12,11 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from pathlib import Path
 
 from tmesh.errors import InvalidInput, LinkError
-from tmesh.files import named, write_text
+from tmesh.files import named
+from tmesh.genesis import SectionRules, SwarmRules
 from tmesh.node.client import Client
 from tmesh.node.home import CARD, SECRET, SWARM, Home
-from tmesh.node.members import RULES, Member, Swarm
+from tmesh.node.members import Member, Swarm
 from tmesh.node.service import LIFELINE
 
 #: Beat of a swarm on one machine, in seconds, up to `FEW` nodes. More of them share its cores, and
@@ -38,14 +39,18 @@ LOG = "node.log"
 
 
 def folders(
-    folder: Path, nodes: int, port: int, host: Callable[[int], str] = lambda node: "127.0.0.1"
+    folder: Path,
+    nodes: int,
+    port: int,
+    host: Callable[[int], str] = lambda node: "127.0.0.1",
+    rules: SwarmRules | SectionRules | None = None,
 ) -> list[Path]:
     """The folders of a swarm's nodes, which are made if `folder` has none. They listen at ports
     from `port` on, each at its `host`. Raises `InvalidInput` for too many, or if `folder` has
-    another number."""
+    another number. In a new swarm, folder i is agent i, and `rules` replace the default ones."""
     found = sorted(path.parent for path in folder.glob(f"*/{SECRET}"))
     if len(found) == nodes:
-        return found
+        return sorted(found, key=lambda path: len(path.name))
     if found:
         raise InvalidInput(f"{folder}: it has {len(found)} nodes, not {nodes}")
     if not 0 < nodes <= (1 << 16) - port:
@@ -53,10 +58,9 @@ def folders(
     homes = [Home.create(folder / str(one), f"{host(one)}:{port + one}") for one in range(nodes)]
     cards = [Member.load(home.folder / CARD) for home in homes]
     beat = BEAT * max(1.0, nodes / FEW) ** 2
-    swarm = Swarm.of(cards, rules=RULES.model_copy(update={"beat": beat}))
-    text = swarm.model_dump_json(indent=2) + "\n"
+    swarm = Swarm.in_order(cards, rules=rules or SectionRules(beat=beat, delta=5 * beat))
     for home in homes:
-        write_text(home.folder / SWARM, text)
+        swarm.save(home.folder / SWARM)
     return [home.folder for home in homes]
 
 

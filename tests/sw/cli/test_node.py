@@ -1,6 +1,7 @@
 """The commands of a real network, as a user calls them."""
 
 import asyncio
+import contextlib
 import json
 import shutil
 import signal
@@ -11,6 +12,7 @@ from pathlib import Path
 import pytest
 import tmesh
 from tmesh.cli import app, main
+from tmesh.node.members import RULES
 from tmesh.node.testnet import folders
 from tmesh.report.live import DELAY, Case
 from typer.testing import CliRunner
@@ -22,13 +24,15 @@ def call(*arguments: object) -> str:
     """The output of a command that succeeds."""
     shown = CliRunner().invoke(app, [str(one) for one in arguments], catch_exceptions=False)
     assert shown.exit_code == 0, shown.output
-    return shown.output
+    return shown.stdout
 
 
 def test_a_swarm_of_processes_decides_and_anybody_verifies(tmp_path: Path) -> None:
     folder, certificate = tmp_path / "swarm", tmp_path / "pad.cert"
     command = [*TMESH, "testnet", "4", "--folder", str(folder), "--port", "7480"]
-    with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as swarm:
+    with contextlib.ExitStack() as stack:
+        swarm = stack.enter_context(subprocess.Popen(command, stdout=subprocess.PIPE, text=True))
+        stack.callback(swarm.terminate)
         assert swarm.stdout is not None
         assert "4 nodes hear each other" in swarm.stdout.readline()
         for other in "123":
@@ -38,7 +42,7 @@ def test_a_swarm_of_processes_decides_and_anybody_verifies(tmp_path: Path) -> No
         assert call("node", "decide", folder / "2", "pad 3", "east=1", "west=0") == "west\n"
         status = json.loads(call("node", "status", folder / "3"))
         assert status["final"][0]["outcome"] == "west"
-        assert main(["node", "decide", str(folder / "0"), "pad 4", "east=0.7"]) == 2
+        assert main(["node", "decide", str(folder / "0"), "pad 4", "east=-0.7"]) == 2
         swarm.send_signal(signal.SIGINT)
         assert swarm.wait(10) == 0
     shutil.move(folder / "0" / "swarm.json", tmp_path)
@@ -113,7 +117,7 @@ def test_a_testnet_whose_port_is_taken_says_so_and_leaves_no_process(tmp_path: P
 
 def test_a_journal_shows_open_decisions(tmp_path: Path) -> None:
     """Also while the node runs."""
-    *_, folder = folders(tmp_path, 4, 7_520)
+    *_, folder = folders(tmp_path, 4, 7_520, rules=RULES)
 
     async def work() -> str:
         async with tmesh.Node(folder) as node:

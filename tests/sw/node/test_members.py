@@ -7,8 +7,9 @@ import pytest
 from tmesh.errors import FileError, InvalidCertificate, InvalidInput
 from tmesh.finality import Act, Certificate, Decision, Vote
 from tmesh.ledger import Signer
+from tmesh.node.addresses import split_address
 from tmesh.node.home import Home
-from tmesh.node.members import Member, Swarm, _signed, split_address, succession
+from tmesh.node.members import Member, Swarm, _signed, succession
 
 SECRETS = [bytes([number]) * 32 for number in range(4)]
 CARDS = [Member.of(secret, f"10.0.0.{number}:7400") for number, secret in enumerate(SECRETS)]
@@ -132,7 +133,7 @@ def test_the_secret_key_is_the_owners_alone(tmp_path: Path) -> None:
         ("node.toml", 'listen = "0.0.0.0:7400"\nport = 1', "port: "),
         ("node.toml", "listen = ", "Invalid value"),
         ("secret.key", "abc", "not 64 hexadecimal digits"),
-        ("swarm.json", "{}", "members: Field required"),
+        ("swarm.json", "{}", "faults: Field required"),
         ("swarm.json", None, "`tmesh genesis` makes it"),
     ],
 )

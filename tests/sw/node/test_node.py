@@ -205,7 +205,7 @@ def test_members_change_while_decisions_run(tmp_path: Path) -> None:
         # The new machine gets the file of another one.
         (new / SWARM).write_text((folders[0] / SWARM).read_text())
         async with running([*folders[:3], new]) as nodes:
-            later = await asyncio.gather(*(node.decide("pad", WEST) for node in nodes))
+            later = await asyncio.gather(*(node.decide("pad", WEST, 2) for node in nodes))
         latest = Swarm.load(new / SWARM)
         assert {one.label for one in later} == {"west"}
         for certificate in (old, later[0]):
@@ -225,11 +225,11 @@ def test_a_node_that_was_killed_before_it_changed_its_members_does_so_later(
         (new,) = swarm(tmp_path / "b", 1)
         present = Home(folder).swarm
         proposal = present.successor([*present.members, Member.load(new / CARD)])
-        monkeypatch.setattr("tmesh.node.node.FAREWELL", 1e6)
+        monkeypatch.setattr("tmesh.node.rounds_host.FAREWELL", 1e6)
         async with running([folder]) as (node,):
             assert (await node.amend(proposal)).label == "yes"
         assert len(Home(folder).swarm.members) == 1
-        monkeypatch.setattr("tmesh.node.node.FAREWELL", 1)
+        monkeypatch.setattr("tmesh.node.rounds_host.FAREWELL", 1)
         async with running([folder]) as (node,):
             await node.wait()
         assert len(Home(folder).swarm.members) == 2
@@ -240,10 +240,10 @@ def test_a_node_that_was_killed_before_it_changed_its_members_does_so_later(
 def test_bad_evidence_is_refused_and_the_node_stays_usable(tmp_path: Path) -> None:
     async def work() -> None:
         async with running(swarm(tmp_path, 1)) as (node,):
-            with pytest.raises(InvalidInput, match="evidence"):
-                await node.decide("pad", {"east": 0.8, "west": 0.8})
-            with pytest.raises(InvalidInput, match="evidence"):
-                node.believe("pad", {"east": 0.2, "west": 0.9})
+            with pytest.raises(InvalidInput, match="weight of 'west'"):
+                await node.decide("pad", {"east": 0.8, "west": -0.8})
+            with pytest.raises(InvalidInput, match="positive sum"):
+                node.believe("pad", {"east": 0, "west": 0})
             with pytest.raises(InvalidInput, match="for `amend`"):
                 await node.decide("tmesh members " + 64 * "0", {"no": 0.0, "yes": 1.0})
             with pytest.raises(InvalidInput, match="labels"):

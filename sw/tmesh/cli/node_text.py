@@ -1,0 +1,126 @@
+"""Evidence and results of nodes, as words on the command line."""
+
+import json
+import sys
+from pathlib import Path
+from typing import Any
+
+from tmesh.errors import InvalidInput
+from tmesh.files import read_at_most
+from tmesh.finality import Certificate, ValueCertificate
+from tmesh.finality.encoding import BYTES
+from tmesh.fusion import Evidence
+from tmesh.fusion.plain import parse_evidence
+from tmesh.node.client import Client
+from tmesh.node.replies import describe_result
+from tmesh.sections import Provisional
+from tmesh.tables.messages import escape_controls
+
+
+def read_certificate(path: Path) -> Certificate:
+    """Decode the file of a certificate, without verifying it."""
+    return Certificate.decode(read_at_most(path, BYTES))
+
+
+def parse_words(
+    words: list[str],
+    kind: str,
+    tolerance: float,
+    frames: Path | None,
+    one_sided: bool,
+    abstain: bool,
+) -> Evidence | None:
+    """Read evidence from a command's words and options. Raises `InvalidInput`."""
+    for word in words:
+        if word.startswith("--"):
+            raise InvalidInput(f"No such option: {word}")
+    if abstain == bool(words):
+        raise InvalidInput(
+            "evidence: give either evidence, such as east=0.7 west=0.3, or --abstain"
+        )
+    if abstain:
+        return None
+    fields: dict[str, Any] = {"kind": kind, "tolerance_degrees": tolerance, "one_sided": one_sided}
+    if frames is not None:
+        fields["frames"] = describe_result(read_certificate(frames)).get("verdict", "")
+    if kind in ("choice", "frames"):
+        fields["evidence"] = dict(_parse_pair(word, kind) for word in words)
+        if len(fields["evidence"]) < len(words):
+            raise InvalidInput("evidence: it has the same name twice")
+    else:
+        fields["evidence"] = [_parse_number(word) for word in words]
+    return parse_evidence(fields)
+
+
+def _parse_pair(word: str, kind: str) -> tuple[str, float | list[float]]:
+    name, _, text = word.rpartition("=")
+    try:
+        if name:
+            return name, float(text) if kind == "choice" else list(map(float, text.split(",")))
+    except ValueError:
+        pass
+    form = (
+        "OUTCOME=PROBABILITY, and no --kind is given" if kind == "choice" else "NEIGHBOUR=w,x,y,z"
+    )
+    raise InvalidInput(f"evidence: {word!r} is not {form}")
+
+
+def _parse_number(word: str) -> float:
+    try:
+        return float(word)
+    except ValueError:
+        raise InvalidInput(f"evidence: {word!r} is not one number with a decimal point") from None
+
+
+def print_result(result: Certificate | Provisional, as_json: bool, *, named: bool = False) -> None:
+    """Print a result in one line: as JSON, or in the words that `parse_words` reads."""
+    fields = describe_result(result)
+    if as_json:
+        print(json.dumps(fields), flush=True)
+        return
+    line = _format_value(fields.get("own_value") or fields["value"])
+    if isinstance(result, Provisional):
+        line = f"provisional, from {result.witnesses} witnesses: {line}"
+    elif fields["kind"] == "choice":
+        line = result.label
+    print(escape_controls(f"{result.slot.name}: {line}" if named else line), flush=True)
+
+
+def _format_value(value: Any) -> str:
+    if isinstance(value, dict):
+        frames = {agent: ",".join(f"{part:.6f}" for part in q) for agent, q in value.items()}
+        return " ".join(f"{agent}={frame}" for agent, frame in frames.items())
+    if isinstance(value, list):
+        return " ".join(map(str, value))
+    return "inconclusive" if value is None else value
+
+
+def print_notes(certificate: Certificate) -> None:
+    """Tell the caller of `decide` on standard error why it may trust the result less."""
+    if not isinstance(certificate, ValueCertificate):
+        return
+    notes = {
+        "this evidence came too late, and did not count": certificate.late,
+        "the value is not backed: Byzantine members alone could have caused it": (
+            not certificate.verdict.backed
+        ),
+        "the frames are contested: some links were pruned": certificate.verdict.contested,
+        "the provisional value did not stand": certificate.stood is False,
+    }
+    for note in [*certificate.warnings, *filter(notes.get, notes)]:
+        print(f"note: {escape_controls(note)}", file=sys.stderr)
+
+
+def explain_delay(folder: Path) -> str:
+    """Name the likely cause of a missing certificate."""
+    try:
+        status = Client(folder, timeout=1).status()
+    except OSError:
+        return "the node does not answer"
+    if not status["has_quorum"]:
+        cause = f"{status['reachable']} members are reachable, and {status['quorum']} are needed"
+    elif status.get("awaits_seals"):
+        cause = "the node waits for the seals of the members before"
+    else:
+        cause = "a quorum is reachable, so the swarm may wait for more evidence"
+    return f"{cause}; the decision continues"

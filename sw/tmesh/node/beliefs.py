@@ -1,0 +1,67 @@
+"""A node's standing evidence by resource, which outlasts restarts and changes of members."""
+
+import json
+import logging
+from typing import Any
+
+from tmesh.finality.slot import Slot
+from tmesh.fusion import Evidence
+from tmesh.fusion.plain import describe_evidence, parse_evidence
+from tmesh.ledger.journal import Journal
+
+log = logging.getLogger("tmesh.node")
+
+#: Replaced records in the file before it is written again without them.
+WASTE = 1024
+
+
+class Beliefs:
+    """Evidence by resource, in a journal. Each change is on disk when its call returns.
+
+    Evidence that refers to frames names agents by number. It counts only in the genesis with the
+    id `genesis_id`, as a change of members can give a number to another robot.
+    """
+
+    def __init__(self, journal: Journal, genesis_id: bytes) -> None:
+        self._journal, self._genesis = journal, genesis_id.hex()
+        self._records: dict[bytes, dict[str, Any]] = {}
+        self._written = len(journal.records)
+        for record in map(json.loads, journal.records):
+            self._apply(record)
+        journal.records = []
+        for record in list(self._records.values()):
+            uses_numbers = record.get("kind") == "frames" or "frames" in record
+            if uses_numbers and record["genesis"] != self._genesis:
+                log.warning("%r: its belief ends, as it is of the old frames", record["resource"])
+                self.forget(record["resource"])
+
+    def __contains__(self, slot: Slot) -> bool:
+        return slot.resource in self._records
+
+    def find(self, slot: Slot) -> Evidence | None:
+        """Return the evidence for a slot's resource; None if it abstains or has no belief."""
+        return parse_evidence(self._records[slot.resource]) if slot in self else None
+
+    def store(self, resource: str, evidence: Evidence | None) -> None:
+        """Keep evidence for a resource; None abstains. Raises `FileError`."""
+        self._write({"resource": resource, "genesis": self._genesis, **describe_evidence(evidence)})
+
+    def forget(self, resource: str) -> None:
+        """Drop the evidence for a resource. Raises `FileError`."""
+        if Slot(resource) in self:
+            self._write({"resource": resource})
+
+    def _write(self, record: dict[str, Any]) -> None:
+        if self._written > 2 * len(self._records) + WASTE:
+            self._journal.rewrite([json.dumps(kept).encode() for kept in self._records.values()])
+            self._written = len(self._records)
+        self._journal.append(json.dumps(record).encode())
+        self._written += 1
+        self._apply(record)
+
+    def _apply(self, record: dict[str, Any]) -> None:
+        resource = Slot(record["resource"]).resource
+        if "evidence" in record:
+            self._records[resource] = record
+        else:
+            self._records.pop(resource, None)

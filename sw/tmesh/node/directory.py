@@ -1,0 +1,29 @@
+"""The nodes that exchange datagrams, under numbers that outlast changes of members."""
+
+from tmesh.errors import InvalidInput
+from tmesh.node.members import Swarm
+
+
+class Directory:
+    """The present members and the last leavers of a swarm, seen by the owner of a public key.
+
+    A node's *station* is its place in the order in which keys joined. Stations and link keys stay
+    the same across geneses of *sections*, so a node that missed a change can still be told of it.
+    Raises `InvalidInput` if the key is neither a member's nor a leaver's.
+    """
+
+    def __init__(self, swarm: Swarm, public: bytes) -> None:
+        earlier = swarm.earlier[swarm.root_generation :]
+        keys = [key for old in earlier for key in old.keys] + [card.key for card in swarm.members]
+        stations = {key: station for station, key in enumerate(dict.fromkeys(keys))}
+        cards = (*earlier[-1].members, *swarm.members) if earlier else swarm.members
+        #: The id that the keys of all links depend on.
+        self.network_id = swarm.geneses[swarm.root_generation].id
+        #: The cards by station.
+        self.cards = {stations[card.key]: card for card in cards}
+        #: The station of each present member, and the other way round.
+        self.stations = [stations[card.key] for card in swarm.members]
+        self.agents = {station: agent for agent, station in enumerate(self.stations)}
+        self.me = stations.get(public.hex(), -1)
+        if self.me not in self.cards:
+            raise InvalidInput(f"swarm: none of its {len(swarm.members)} members has this key")

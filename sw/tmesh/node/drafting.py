@@ -1,0 +1,78 @@
+"""Drafting a swarm file from cards and a file of rules, as `tmesh genesis` does."""
+
+from collections.abc import Collection, Sequence
+from pathlib import Path
+from typing import Any
+
+from tmesh import checks
+from tmesh.errors import InvalidInput
+from tmesh.genesis import SectionRules, SwarmRules
+from tmesh.node.members import RULES, Member, Swarm, seat_members
+from tmesh.settings import read_toml, within
+
+_ROUNDS_ONLY = SwarmRules.model_fields.keys() - SectionRules.model_fields.keys()
+
+
+def draft_swarm(
+    present: Swarm | None,
+    newcomers: Sequence[Member],
+    leavers: Collection[str],
+    faults: int | None,
+    rules_file: Path | None,
+    protocol: str | None,
+) -> Swarm:
+    """Make a new swarm, or a successor of `present`. Rules that the file omits keep their values.
+
+    `leavers` are addresses. Without a `protocol`, a successor keeps its own, and a new swarm runs
+    *sections* unless the file has a rule that only *rounds* knows. Raises `InvalidInput`.
+    """
+    old = present.members if present else ()
+    for address in set(leavers) - {member.address for member in old}:
+        raise InvalidInput(f"without: no member has {address}")
+    members = [*(member for member in old if member.address not in leavers), *newcomers]
+    if not members:
+        raise InvalidInput("cards: a swarm needs at least one member.json")
+    changes = read_toml(rules_file) if rules_file else {}
+    if protocol is None:
+        runs_rounds = present.sections is None if present else bool(changes.keys() & _ROUNDS_ONLY)
+    else:
+        runs_rounds = checks.choice("protocol", protocol, ("sections", "rounds")) == "rounds"
+    if runs_rounds and present and present.sections:
+        present.sections.check_successor(None)
+    with within(rules_file or Path("rules")):
+        if runs_rounds:
+            kept = (present.rules if present else RULES).model_dump()
+            rules: SwarmRules | SectionRules = SwarmRules(**kept | changes)
+        else:
+            rules = _change_section_rules(present, members, changes)
+    return (
+        present.successor(members, faults, rules) if present else Swarm.of(members, faults, rules)
+    )
+
+
+def _change_section_rules(
+    present: Swarm | None, members: Sequence[Member], changes: dict[str, Any]
+) -> SectionRules:
+    seated, numbers = seat_members(present.members if present else (), members)
+    if present is None:
+        kept = {}
+    elif present.sections is None:
+        kept = {"beat": present.rules.beat, "f": present.rules.f}
+    else:
+        rules = present.sections if "teams" in changes else present.sections.renumber_teams(numbers)
+        kept = rules.model_dump()
+    addresses = [member.address for member in seated]
+    teams = changes.get("teams")
+    for team in teams if isinstance(teams, list) else ():
+        if isinstance(team, dict) and isinstance(team.get("agents"), list):
+            team["agents"] = [_number_agent(agent, addresses) for agent in team["agents"]]
+    return SectionRules(**kept | changes)
+
+
+def _number_agent(agent: object, addresses: list[str]) -> object:
+    """Replace an address by its member's number, which users do not know beforehand."""
+    if not isinstance(agent, str):
+        return agent
+    if agent not in addresses:
+        raise InvalidInput(f"teams: no member has the address {agent}")
+    return addresses.index(agent)

@@ -1,0 +1,41 @@
+"""The head of each message between nodes of *sections*: its subject and generation."""
+
+import enum
+import struct
+from typing import NamedTuple
+
+_HEAD = struct.Struct(">BH")
+
+
+class Subject(enum.IntEnum):
+    """The content of a message. Messages of *rounds* begin with a CBOR array, above all these."""
+
+    GOSSIP = 1  # of the agent
+    CATCH_UP = 2  # of `tmesh.node.catch_up`
+    SWARM = 3  # the swarm file, for a node of an earlier generation
+    PULSE = 4  # the members that the sender hears, and fingerprints of the next three
+    ENDORSEMENTS = 5
+    CANDIDATE = 6
+    LOCKS = 7
+    SEAL_WANTED = 8
+    SEAL_PART = 9
+
+
+class Envelope(NamedTuple):
+    """A message with its head taken apart."""
+
+    subject: int
+    generation: int
+    body: bytes
+
+    def encode(self) -> bytes:
+        """Return its bytes."""
+        return _HEAD.pack(self.subject, self.generation) + self.body
+
+    @classmethod
+    def decode(cls, message: bytes) -> "Envelope":
+        """Invert `encode`. A message of *rounds* gets the subject 0 and the generation −1."""
+        if len(message) < _HEAD.size or not Subject.GOSSIP <= message[0] <= Subject.SEAL_PART:
+            return cls(0, -1, message)
+        subject, generation = _HEAD.unpack_from(message)
+        return cls(subject, generation, message[_HEAD.size :])

@@ -1,0 +1,81 @@
+"""Delivering a node's events to the callers that wait for them. A caller that leaves frees all."""
+
+import asyncio
+import contextlib
+from collections.abc import AsyncGenerator, Hashable, Iterable, Iterator
+from typing import Generic, TypeVar
+
+from tmesh.errors import LinkError
+
+EventT = TypeVar("EventT")
+
+#: Events that a reader may fall behind before it gets an error instead of more.
+BACKLOG = 1 << 16
+
+
+class Subscription(Generic[EventT]):
+    """The unread events of one caller."""
+
+    def __init__(self) -> None:
+        self._queue = asyncio.Queue[EventT | LinkError]()
+        self._has_failed = False
+
+    def put(self, event: EventT | LinkError) -> None:
+        """Queue an event, or the error that ends the subscription."""
+        if self._queue.qsize() >= BACKLOG:
+            event = LinkError(f"the reader fell {BACKLOG:,} events behind")
+        if not self._has_failed:
+            self._queue.put_nowait(event)
+            self._has_failed = isinstance(event, LinkError)
+
+    async def get(self) -> EventT:
+        """Wait for the next event. Raises `LinkError` if the node has stopped."""
+        event = await self._queue.get()
+        if isinstance(event, LinkError):
+            raise event
+        return event
+
+
+class Feed(Generic[EventT]):
+    """Events by key, until the future `stopped` is done."""
+
+    def __init__(self, stopped: asyncio.Future[None]) -> None:
+        self._subscriptions: dict[Hashable, set[Subscription[EventT]]] = {}
+        self._stopped = stopped
+        stopped.add_done_callback(lambda _: self._end_all())
+
+    def publish(self, event: EventT, key: Hashable = None) -> None:
+        """Hand an event to the subscribers of a key."""
+        for subscription in self._subscriptions.get(key, ()):
+            subscription.put(event)
+
+    def publish_to_all(self, event: EventT | LinkError) -> None:
+        """Hand an event to the subscribers of every key."""
+        for subscriptions in self._subscriptions.values():
+            for subscription in subscriptions:
+                subscription.put(event)
+
+    @contextlib.contextmanager
+    def subscribe(self, key: Hashable = None) -> Iterator[Subscription[EventT]]:
+        """Collect the events of a key while the block runs."""
+        subscription = Subscription[EventT]()
+        self._subscriptions.setdefault(key, set()).add(subscription)
+        if self._stopped.done():
+            self._end_all()
+        try:
+            yield subscription
+        finally:
+            self._subscriptions[key].remove(subscription)
+            if not self._subscriptions[key]:
+                del self._subscriptions[key]
+
+    async def stream(self, first: Iterable[EventT] = ()) -> AsyncGenerator[EventT, None]:
+        """Yield `first`, and then each event without a key. Raises `LinkError` at the end."""
+        with self.subscribe() as subscription:
+            for event in list(first):
+                yield event
+            while True:
+                yield await subscription.get()
+
+    def _end_all(self) -> None:
+        self.publish_to_all(LinkError("the node has stopped"))

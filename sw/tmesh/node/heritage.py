@@ -1,0 +1,187 @@
+"""The seals and locks of earlier geneses, which keep each slot at one value across them.
+
+A value is final once q members have committed to it, even if no honest node holds the certificate.
+Any q seals include one of an honest member among them. Its lock, and every later lock, is of that
+value. So a new member stores q seals before it votes, and then proposes the highest lock's value.
+"""
+
+import hashlib
+import logging
+import unicodedata
+from collections import defaultdict
+from pathlib import Path
+from typing import NamedTuple
+
+from tmesh.errors import InvalidInput
+from tmesh.files import read_at_most
+from tmesh.finality import Certificate, ValueCertificate
+from tmesh.finality.slot import Slot
+from tmesh.fusion import KINDS, Choice, Value
+from tmesh.node.archive import Archive
+from tmesh.node.home import SEALS, SWARM, Home, write_nested
+from tmesh.node.journal_reader import read_quorums
+from tmesh.node.seal import MAX_SEAL_BYTES, Estate, Seal
+
+log = logging.getLogger("tmesh.node")
+
+
+class Inherited(NamedTuple):
+    """A lock with its rank: generation, then epoch."""
+
+    rank: tuple[int, int]
+    lock: Certificate
+
+
+def find_seal_folder(home: Home, generation: int) -> Path:
+    """Return the folder of the seals of a generation."""
+    return home.folder / SEALS / home.swarm.geneses[generation].id.hex()[:16]
+
+
+def check_not_sealed(home: Home) -> None:
+    """Raise `InvalidInput` for an old swarm file in a folder whose node has moved on."""
+    if find_seal_folder(home, home.swarm.generation).exists():
+        raise InvalidInput(f"{home.folder / SWARM}: its members were replaced: copy the newest one")
+
+
+class Heritage:
+    """The stored seals of a node, and the highest inherited lock of each open slot."""
+
+    def __init__(self, home: Home, archive: Archive) -> None:
+        self._home, self._swarm, self._archive = home, home.swarm, archive
+        #: The authors of the stored seals of each estate, as a bitmask.
+        self.authors = defaultdict[Estate, int](int)
+        # By slot, and then by decision: *rounds* locks each list of outcomes apart.
+        self._locks: dict[Slot, dict[bytes, Inherited]] = {}
+        self._generations = range(self._swarm.root_generation, self._swarm.generation)
+        self._signers = {
+            g: self._swarm.geneses[g].find_signer(home.secret) for g in self._generations
+        }
+        stored = archive.stored if self._generations else set()
+        for generation in self._generations:
+            for path in find_seal_folder(home, generation).glob("*.seal"):
+                try:
+                    seal = Seal.decode(read_at_most(path, MAX_SEAL_BYTES), self._swarm)
+                except InvalidInput:
+                    log.error("%s: it is damaged; another node will send a seal", path)
+                    continue
+                if seal.keys <= stored:
+                    self._count_seal(seal)
+
+    @property
+    def wanted(self) -> list[Estate]:
+        """The estates that lack seals: all of the last genesis, and any that an own seal awaits."""
+        present = [(self._swarm.generation, prefix) for prefix in self._swarm.genesis.deciders]
+        sources = {self._find_source(estate) for estate in present + self._list_unsealed()}
+        return sorted(source for source in sources if source and not self._has_quorum(source))
+
+    def is_ready(self, prefix: str) -> bool:
+        """Return whether the node has the seals to vote on the resources of a present prefix."""
+        return self._has_quorum(self._find_source((self._swarm.generation, prefix)))
+
+    def sign_seals(self) -> None:
+        """Seal each estate of this node once it knows all that the estate inherited."""
+        for estate in self._list_unsealed():
+            generation, signer = estate[0], self._signers[estate[0]]
+            if signer is None or not self._has_quorum(self._find_source(estate)):
+                continue
+            genesis = self._swarm.geneses[generation]
+            for quorum in read_quorums(self._home.find_journal(genesis), genesis):
+                if quorum.final:
+                    self._archive.add(quorum)
+                else:
+                    self.add_lock(quorum)
+            if self._archive.is_written:
+                locks = [inherited.lock for inherited in self.list_locks()]
+                self.store_seal(Seal.sign(signer, estate, self._archive.stored, locks))
+
+    def store_seal(self, seal: Seal) -> bool:
+        """Store a verified seal if all its certificates are on disk. Return whether it is."""
+        if self.authors[seal.estate] >> seal.author & 1:
+            return True
+        if not seal.keys <= self._archive.stored:
+            return False
+        write_nested(self.find_seal(seal.estate, seal.author), seal.encoded)
+        self._count_seal(seal)
+        return True
+
+    def find_seal(self, estate: Estate, author: int) -> Path:
+        """Return the path of a seal."""
+        generation, prefix = estate
+        team = hashlib.sha256(prefix.encode()).hexdigest()[:16] if prefix else "all"
+        return find_seal_folder(self._home, generation) / f"{team}-{author}.seal"
+
+    def add_lock(self, lock: Certificate) -> None:
+        """Keep a verified lock of an earlier genesis, unless a higher one is known."""
+        if lock.slot.is_reserved:
+            return
+        rank = self._swarm.find_generation(lock), lock.vote.epoch
+        locks = self._locks.setdefault(lock.slot, {})
+        key = b"" if isinstance(lock, ValueCertificate) else lock.decision.id
+        if key not in locks or locks[key].rank < rank:
+            locks[key] = Inherited(rank, lock)
+
+    def list_locks(self) -> list[Inherited]:
+        """Return the locks that no certificate has overtaken."""
+        return [lock for slot in list(self._locks) for lock in self._prune_locks(slot)]
+
+    def find_values(self, slot: Slot) -> list[Value]:
+        """Return the values that earlier geneses leave to a slot.
+
+        A free slot has none. Only *rounds* can leave several, under different lists of outcomes.
+        """
+        quorums = self._archive.find(slot) + [lock for _, lock in self._prune_locks(slot)]
+        for quorum in quorums:
+            if isinstance(quorum, ValueCertificate):
+                return [quorum.verdict]
+        labels = sorted({unicodedata.normalize("NFC", quorum.label) for quorum in quorums})
+        return [Value.from_answer(KINDS["choice"], label, backed=False) for label in labels]
+
+    def find_conflict(self, slot: Slot) -> str | None:
+        """Return why a slot can get no value of *sections*, or None."""
+        labels = [value.result for value in self.find_values(slot) if value.kind == "choice"]
+        if len(labels) > 1:
+            return f"conflict: rounds decided or locked it as {' and as '.join(map(repr, labels))}"
+        if labels and not self._archive.is_final(slot):
+            try:
+                Choice(labels[0])
+            except InvalidInput as error:
+                return f"rounds locked it, but {error}"
+        return None
+
+    def _prune_locks(self, slot: Slot) -> list[Inherited]:
+        locks = self._locks.pop(slot, {})
+        if not locks or slot.id in self._archive:
+            return []
+        for certificate in self._archive.find(slot):
+            locks.pop(certificate.decision.id, None)
+        if locks:
+            self._locks[slot] = locks
+        return list(locks.values())
+
+    def _count_seal(self, seal: Seal) -> None:
+        self.authors[seal.estate] |= 1 << seal.author
+        for lock in seal.locks:
+            self.add_lock(lock)
+
+    def _list_unsealed(self) -> list[Estate]:
+        return [
+            (generation, prefix)
+            for generation, signer in self._signers.items()
+            for prefix, deciders in self._swarm.geneses[generation].deciders.items()
+            if signer
+            and (deciders.members & ~self.authors[generation, prefix]) >> signer.author & 1
+        ]
+
+    def _find_source(self, estate: Estate) -> Estate | None:
+        """Return the estate that another one inherits from, or None for the first."""
+        generation, prefix = estate
+        if generation - 1 not in self._generations:
+            return None
+        has_team = prefix in self._swarm.geneses[generation - 1].deciders
+        return generation - 1, prefix if has_team else ""
+
+    def _has_quorum(self, estate: Estate | None) -> bool:
+        if estate is None:
+            return True
+        deciders = self._swarm.geneses[estate[0]].deciders[estate[1]]
+        return self.authors[estate].bit_count() >= deciders.quorum

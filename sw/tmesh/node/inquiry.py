@@ -1,0 +1,29 @@
+"""A question of another member, as a node's programs see it."""
+
+import dataclasses
+from collections.abc import Mapping
+
+from tmesh.finality.slot import Slot
+from tmesh.fusion.encoding import MAX_AGENTS
+from tmesh.fusion.reports import decode_report
+
+
+@dataclasses.dataclass(frozen=True)
+class Inquiry:
+    """A slot that waits for this node's evidence. Pass `resource` and `number` to `answer`."""
+
+    resource: str
+    number: int
+    #: The kind of the first evidence that the node heard; empty if the asker abstained.
+    kind: str
+    #: The labels of that evidence, if it is a choice.
+    labels: tuple[str, ...]
+
+    @classmethod
+    def of_reports(cls, slot: Slot, reports: Mapping[int, bytes]) -> "Inquiry":
+        """Describe a slot by its checked reports."""
+        decoded = [decode_report(report, author, MAX_AGENTS) for author, report in reports.items()]
+        choices = [report.reading.shares for kind, report in decoded if kind.name == "choice"]
+        kind = decoded[0][0].name if decoded else ""
+        labels = tuple(sorted({label for shares in choices for label in shares}))
+        return cls(slot.resource.decode(errors="replace"), slot.number, kind, labels)

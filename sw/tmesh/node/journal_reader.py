@@ -1,0 +1,72 @@
+"""Reading a node's journal without its agent: for people, and for its seal."""
+
+from collections.abc import Iterable, Iterator
+from pathlib import Path
+
+from tmesh.agent.agent import opening
+from tmesh.agent.proof import Proof
+from tmesh.agent.records import Record, RecordKind
+from tmesh.agent.statement import Statement
+from tmesh.finality import Act, Certificate, Vote
+from tmesh.genesis import Genesis
+from tmesh.ledger.encoding import loaded
+from tmesh.ledger.journal import LARGEST
+from tmesh.node.members import names_deciders_of
+from tmesh.node.records import stored
+from tmesh.sections import SlotCertificate
+from tmesh.sections.records import Content, JournalEntry
+
+
+def read_quorums(path: Path, genesis: Genesis) -> Iterator[Certificate]:
+    """Yield the locks that the agent committed to, and the certificates in its journal."""
+    for data in stored(path) if path.exists() else ():
+        if genesis.sections is not None:
+            entry = JournalEntry.decode(data)
+            if entry.content in (Content.LOCK, Content.CERTIFICATE):
+                yield SlotCertificate.decode(entry.body).to_labelled(genesis)
+        elif (record := Record.decode(data)).kind == RecordKind.VOTES:
+            _, proof = loaded(record.body, LARGEST)
+            if proof and names_deciders_of(quorum := Certificate.decode(proof), genesis):
+                yield quorum
+
+
+def describe_journal(path: Path) -> Iterator[str]:
+    """Yield a line for each record of a journal of either protocol."""
+    records = stored(path)
+    if records and records[0][:1] >= bytes([min(Content)]):
+        return map(_describe_entry, map(JournalEntry.decode, records))
+    return _describe_rounds(map(Record.decode, records))
+
+
+def _describe_entry(entry: JournalEntry) -> str:
+    what = f"{entry.content.name.lower()}, {len(entry.body)} bytes"
+    for (form, epoch), _, body, _ in entry.read_items():
+        what = f"{form.name.lower()}{f' epoch {epoch}' if epoch else ''} {body.hex()[:32]}".strip()
+    return f"{entry.slot.name}: {what}"
+
+
+def _describe_rounds(records: Iterable[Record]) -> Iterator[str]:
+    names = dict[bytes, str]()
+    for record in records:
+        match record.kind:
+            case RecordKind.OPENING:
+                decision, z = opening(record)
+                names[record.decision] = decision.name
+                what = f"opening {' '.join(f'{one:+d}' for one in z)}"
+            case RecordKind.VOTES:
+                votes, proof = loaded(record.body, LARGEST)
+                some = [Vote(*vote) for *vote, _ in votes]
+                what = ", ".join(
+                    f"{Act(one.act).name.lower()} epoch {one.epoch}"
+                    + (f" outcome {one.outcome}" if one.act != Act.ENTER else "")
+                    for one in some
+                )
+                what += ", with a proof" if proof else ""
+            case RecordKind.STATEMENT:
+                one = Statement.decode(record.body)
+                opinions = " ".join(f"{z:+d}" for z in one.opinions.z)
+                what = f"statement epoch {one.place.epoch} round {one.round}: {opinions}"
+            case RecordKind.PROOF:
+                proof_ = Proof.decode(record.body)
+                what = f"proof against agent {proof_.author}: {proof_.kind.name.lower()}"
+        yield f"{names.get(record.decision, record.decision.hex()[:16])}: {what}"

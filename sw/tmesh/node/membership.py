@@ -1,0 +1,133 @@
+"""A node's part in changes of members: approvals before, and seals after. It has no socket."""
+
+import hashlib
+import random
+from collections.abc import Iterator
+
+import cbor2
+
+from tmesh.finality.slot import Slot
+from tmesh.fusion import Evidence, Value, encode_evidence
+from tmesh.ledger.encoding import array, loaded
+from tmesh.node.archive import Archive
+from tmesh.node.envelope import Subject
+from tmesh.node.heritage import Heritage
+from tmesh.node.home import Home
+from tmesh.node.members import Swarm, name_reserved_slot
+from tmesh.node.parts import LARGEST
+from tmesh.node.seal import read_lock
+from tmesh.node.seal_transfer import SealTransfer
+from tmesh.node.successors import RECEIPT, Successors
+from tmesh.sections.mandate import Mandate
+
+#: The inherited locks in one message.
+LOCKS_AT_ONCE = 64
+
+Letter = tuple[Subject, bytes]
+
+
+class Membership(Mandate):
+    """Tells the agent on which slots it may vote, and exchanges what that depends on."""
+
+    def __init__(self, home: Home, archive: Archive) -> None:
+        self._swarm, self._archive = home.swarm, archive
+        self._genesis = self._swarm.genesis
+        #: This node's key in the present genesis; None for a leaver.
+        self.signer = self._genesis.find_signer(home.secret)
+        self.reserved_slot = name_reserved_slot(self._genesis)
+        self.successors, self.heritage = Successors(home), Heritage(home, archive)
+        self.transfer = SealTransfer(self._swarm, self.heritage)
+
+    # The agent's mandate
+
+    def admits_slot(self, slot: Slot) -> bool:
+        if self._archive.is_final(slot) or self.heritage.find_conflict(slot):
+            return False
+        if slot.is_reserved and not (slot == self.reserved_slot and self.successors.candidates):
+            return False
+        return self.heritage.is_ready(self._genesis.find_prefix(slot.resource))
+
+    def admits_report(self, slot: Slot, report: bytes) -> bool:
+        candidates = self.successors.candidates
+        return not slot.is_reserved or any(
+            report == encode_evidence(c.hex(), 0) for c in candidates
+        )
+
+    def find_inherited(self, slot: Slot) -> Value | None:
+        return next(iter(self.heritage.find_values(slot)), None)
+
+    # Progress
+
+    def advance(self) -> None:
+        """Sign and store all that has become possible: seals, the receipt, and candidates."""
+        self.transfer.store_complete()
+        self.heritage.sign_seals()
+        if self.signer is not None:
+            me, all_deciders = self.signer.author, self._genesis.deciders.items()
+            own = [prefix for prefix, deciders in all_deciders if deciders.members >> me & 1]
+            if self._swarm.earlier and all(map(self.heritage.is_ready, own)):
+                self.successors.endorsements.sign(self.signer, RECEIPT)
+            self.successors.nominate(self.signer)
+
+    def list_duties(self) -> Iterator[tuple[Slot, Evidence | None]]:
+        """Yield the slots that the node opens unasked: inherited ones, and the reserved one."""
+        for _, lock in self.heritage.list_locks():
+            yield lock.slot, None
+        if self.successors.candidates:
+            yield self.reserved_slot, min(self.successors.candidates).hex()
+
+    def find_successor(self) -> Swarm | None:
+        """Return the certified next swarm file, once the node has certificate and proposal."""
+        for certificate in self._archive.find(self.reserved_slot):
+            known = self.successors.approved | self.successors.candidates
+            if proposal := known.get(bytes.fromhex(certificate.value)):
+                return proposal.certified(certificate)
+        return None
+
+    @property
+    def may_leave(self) -> bool:
+        """Whether the node is a leaver, and n − f of the swarm and of each team have seals."""
+        receipts = self.successors.endorsements.find_signers(RECEIPT)
+        return self.signer is None and all(
+            (receipts & deciders.members).bit_count() >= deciders.size - deciders.faults
+            for deciders in self._genesis.deciders.values()
+        )
+
+    # Messages
+
+    def take_fingerprints(self) -> list[bytes]:
+        """Return a hash each of the endorsements, the candidates and the inherited locks."""
+        locks = sorted((lock.slot.id, rank) for rank, lock in self.heritage.list_locks())
+        parts = self.successors.endorsements.encode(), sorted(self.successors.candidates), locks
+        return [hashlib.sha256(cbor2.dumps(part)).digest()[:16] for part in parts]
+
+    def answer_fingerprints(self, theirs: object) -> Iterator[Letter]:
+        """Yield each set of which a neighbour has another hash. Raises `InvalidInput`."""
+        pairs = zip(self.take_fingerprints(), array("fingerprints", theirs, 3), strict=True)
+        endorsements_differ, candidates_differ, locks_differ = (
+            own != other for own, other in pairs
+        )
+        if endorsements_differ:
+            yield Subject.ENDORSEMENTS, self.successors.endorsements.encode()
+        if candidates_differ:
+            yield from ((Subject.CANDIDATE, proof) for proof in self.successors.proofs.values())
+        if locks_differ and (locks := [lock.encoded for _, lock in self.heritage.list_locks()]):
+            yield Subject.LOCKS, cbor2.dumps(random.sample(locks, min(len(locks), LOCKS_AT_ONCE)))
+
+    def receive(self, station: int, subject: int, body: bytes) -> list[Letter]:
+        """Handle a message, and return the answers. Raises `InvalidInput`."""
+        match subject:
+            case Subject.ENDORSEMENTS:
+                self.successors.endorsements.merge(body)
+            case Subject.CANDIDATE if body not in self.successors.proofs.values():
+                self.successors.add_candidate(body)
+            case Subject.LOCKS:
+                for lock in array("locks", loaded(body, LARGEST)):
+                    self.heritage.add_lock(read_lock(lock, self._swarm))
+            case Subject.SEAL_WANTED:
+                return [(Subject.SEAL_PART, part) for part in self.transfer.serve_request(body)]
+            case Subject.SEAL_PART:
+                return [
+                    (Subject.SEAL_WANTED, ask) for ask in self.transfer.take_part(station, body)
+                ]
+        return []

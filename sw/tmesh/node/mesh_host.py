@@ -1,0 +1,184 @@
+"""A node in a swarm of *sections*, apart from its votes. A leaver runs this part alone."""
+
+import contextlib
+import dataclasses
+import logging
+from collections.abc import Iterable, Sequence
+from typing import Any, NoReturn
+
+import cbor2
+
+from tmesh.errors import InvalidInput
+from tmesh.finality import Certificate, Decision, ValueCertificate
+from tmesh.fusion import Evidence
+from tmesh.ledger.encoding import array, loaded
+from tmesh.node.envelope import Envelope, Subject
+from tmesh.node.home import Home
+from tmesh.node.host import Host, find_case_clash
+from tmesh.node.members import Swarm
+from tmesh.node.membership import Letter, Membership
+from tmesh.node.parts import LARGEST
+from tmesh.node.reach import Reach
+
+log = logging.getLogger("tmesh.node")
+
+
+class MeshHost(Host):
+    """Exchanges pulses, certificates, seals and swarm files with the neighbours."""
+
+    def __init__(self, home: Home, stack: contextlib.AsyncExitStack) -> None:
+        super().__init__(home, stack)
+        self._membership = Membership(home, self.archive)
+        self._reach = Reach(len(self.swarm.members))
+        # The stations that got the swarm file in this period, and the neighbours at the last look.
+        self._updated, self._met = set[int](), frozenset[int]()
+        self._progress: object = None
+
+    def believe(self, resource: str, evidence: Evidence | None) -> None:
+        refuse_leaver()
+
+    async def decide(self, decision: Decision, evidence: Evidence | None) -> Certificate:
+        refuse_leaver()
+
+    async def amend(self, proposal: Swarm) -> Certificate:
+        refuse_leaver()
+
+    def describe_agent(self) -> dict[str, Any]:
+        return {
+            "protocol": "sections",
+            "open": [],
+            "excluded": [],
+            "refused": self.refused,
+            "statements": 0,
+            "awaits_seals": bool(self._membership.heritage.wanted),
+        }
+
+    def _resume(self) -> None:
+        self.messenger.on_change = lambda: self._run(self._meet_neighbours)
+        self._meet_neighbours()
+
+    def _meet_neighbours(self) -> None:
+        """Greet the nodes that have come into range."""
+        newcomers, self._met = self.messenger.answering - self._met, self.messenger.answering
+        self._send_pulses(newcomers)
+
+    def _keep_up(self) -> None:
+        super()._keep_up()
+        self._updated.clear()
+        self._advance_membership()
+        self._send_pulses(self.messenger.answering)
+
+    def _advance_membership(self) -> None:
+        """Take the next step of a change of members, and tell of it without waiting for a pulse."""
+        membership = self._membership
+        membership.advance()
+        progress = membership.take_fingerprints(), membership.heritage.wanted
+        if progress != self._progress:
+            self._progress = progress
+            self._news.publish_to_all(None)
+            self._send_pulses(self.messenger.answering)
+        if successor := membership.find_successor():
+            for station in self.messenger.answering:
+                self._send(station, Subject.SWARM, successor.model_dump_json().encode())
+            self._succeed(successor)
+        elif membership.may_leave:
+            log.info("this node has left its swarm: the new members have their seals")
+            self.stop(None)
+
+    def _dispatch(self, station: int, message: bytes) -> None:
+        subject, generation, body = Envelope.decode(message)
+        if generation < self.swarm.generation:
+            if station not in self._updated:
+                self._updated.add(station)
+                self._send(station, Subject.SWARM, self.swarm.model_dump_json().encode())
+        elif subject == Subject.SWARM:
+            self._follow_swarm(body)
+        elif generation > self.swarm.generation:
+            pass  # the sender answers this node's next pulse with its swarm file
+        elif subject == Subject.GOSSIP:
+            if station in self.directory.agents:
+                self._hear_gossip(self.directory.agents[station], body)
+        elif subject == Subject.CATCH_UP:
+            self._answer_catch_up(station, body)
+            if self._membership.transfer.awaits_certificates(station):
+                self._release(self.archive.write())
+                self._advance_membership()
+        elif subject == Subject.PULSE:
+            self._hear_pulse(station, body)
+        else:
+            self._send_letters(station, self._membership.receive(station, subject, body))
+            if subject == Subject.SEAL_PART and self._membership.transfer.awaits_certificates(
+                station
+            ):
+                self._send_catch_up(station, self._catch_up.open())
+            self._advance_membership()
+
+    def _hear_gossip(self, agent: int, message: bytes) -> None:
+        """Hand a member's message to the agent, if the node has one."""
+
+    def _hear_pulse(self, station: int, body: bytes) -> None:
+        reachable, fingerprints = array("pulse", loaded(body, LARGEST), 2)
+        if station in self.directory.agents:
+            self._reach.merge(reachable, self._loop.time())
+        self._send_letters(station, self._membership.answer_fingerprints(fingerprints))
+
+    def _send_pulses(self, stations: Iterable[int]) -> None:
+        pulse = cbor2.dumps([self._list_reachable(), self._membership.take_fingerprints()])
+        for station in stations:
+            self._send(station, Subject.PULSE, pulse)
+            for request in self._membership.transfer.build_requests(station):
+                self._send(station, Subject.SEAL_WANTED, request)
+
+    def _send_letters(self, station: int, letters: Iterable[Letter]) -> None:
+        for subject, body in letters:
+            self._send(station, subject, body)
+
+    def _send(self, station: int, subject: Subject, body: bytes) -> None:
+        self.messenger.send(station, Envelope(subject, self.swarm.generation, body).encode())
+
+    def _send_gossip(self, agent: int, message: bytes) -> None:
+        self._send(self.directory.stations[agent], Subject.GOSSIP, message)
+
+    def _send_catch_up(self, station: int, message: bytes) -> None:
+        # A leaver learns no more decisions once its certificates are not needed.
+        if station in self.directory.agents or self._membership.heritage.wanted:
+            self._send(station, Subject.CATCH_UP, message)
+
+    def _evaluate(self, effects: Sequence[Any]) -> Sequence[object]:
+        refuse_leaver()
+
+    def _settle(self, certificate: Certificate) -> None:
+        self._announce(certificate)
+        if certificate.slot == self._membership.reserved_slot:
+            self._advance_membership()
+
+    def _find_final(self, decision: Decision) -> Certificate | None:
+        """Raises `InvalidInput` for a slot in which *rounds* left a conflict."""
+        certificate = next(iter(self.archive.find(decision.slot)), None)
+        if not isinstance(certificate, ValueCertificate):
+            if conflict := self._membership.heritage.find_conflict(decision.slot):
+                raise InvalidInput(f"{decision.name!r}: {conflict}; decide it under another number")
+            return certificate
+        warnings = find_case_clash([*certificate.decision.labels, *decision.labels])
+        labelled = certificate.with_labels(decision.labels) if decision.labels else certificate
+        return dataclasses.replace(labelled, warnings=warnings)
+
+    def _release(self, archived: list[bytes]) -> None:
+        for key in archived:
+            self._records.forget(key)
+
+    def _list_reachable(self) -> list[tuple[int, int, int]]:
+        for station, peer in self.messenger.exchange.peers.items():
+            if station in self.directory.agents and peer.heard is not None:
+                self._reach.note_heard(self.directory.agents[station], peer.heard)
+        return self._reach.list_reachable(self._loop.time())
+
+    def _count_reachable(self) -> int:
+        agents, direct = self.directory.agents, {self.directory.me, *self.messenger.answering}
+        relayed = {agent for agent, *_ in self._list_reachable()}
+        return len(relayed | {agents[station] for station in direct & agents.keys()})
+
+
+def refuse_leaver() -> NoReturn:
+    """Raise `InvalidInput` for a call that only a member can make."""
+    raise InvalidInput("this node has left its swarm, and only hands over its seal")

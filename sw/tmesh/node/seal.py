@@ -1,0 +1,77 @@
+"""A seal: an old member's last word, from which the next genesis learns which slots are taken."""
+
+import dataclasses
+from collections.abc import Iterable
+from typing import Self
+
+import cbor2
+
+from tmesh.errors import InvalidInput
+from tmesh.finality import Certificate
+from tmesh.ledger import Signer
+from tmesh.ledger.encoding import array, loaded, number, octets
+from tmesh.ledger.keys import SIGNATURE_BYTES
+from tmesh.node.members import Swarm
+
+DOMAIN = "tmesh seal 1"
+
+#: The most bytes of a seal, enough for 7 million certificates.
+MAX_SEAL_BYTES = 1 << 28
+
+#: A generation, and the prefix of a team in it; the empty prefix is the whole swarm.
+Estate = tuple[int, str]
+
+
+@dataclasses.dataclass(frozen=True)
+class Seal:
+    """The certificates and locks with which `author` stopped voting in an estate.
+
+    It names certificates by their keys in the archive; nodes fetch them by catching up.
+    """
+
+    estate: Estate
+    author: int
+    keys: frozenset[bytes]
+    locks: tuple[Certificate, ...]
+    encoded: bytes
+
+    @classmethod
+    def sign(
+        cls, signer: Signer, estate: Estate, keys: Iterable[bytes], locks: Iterable[Certificate]
+    ) -> Self:
+        """Sign a seal with the author's key in the estate's genesis."""
+        keys, locks = frozenset(keys), tuple(locks)
+        content = sorted(keys), [lock.encoded for lock in locks]
+        body = cbor2.dumps([DOMAIN, *estate, signer.author, *content])
+        return cls(estate, signer.author, keys, locks, signer.sign(body) + body)
+
+    @classmethod
+    def decode(cls, data: bytes, swarm: Swarm) -> Self:
+        """Read a seal of an earlier genesis, and verify it and its locks. Raises `InvalidInput`."""
+        signature, body = data[:SIGNATURE_BYTES], data[SIGNATURE_BYTES:]
+        fields = array("seal", loaded(body, MAX_SEAL_BYTES), 6)
+        domain, generation, prefix, author, keys, locks = fields
+        estate = read_estate(generation, prefix, swarm)
+        genesis = swarm.geneses[generation]
+        is_decider = genesis.deciders[prefix].members >> number("author", author) & 1
+        if domain != DOMAIN or not is_decider or not genesis.keys.verify(author, body, signature):
+            raise InvalidInput(f"seal: decider {author} did not sign it")
+        locks = tuple(read_lock(lock, swarm) for lock in array("locks", locks))
+        keys = frozenset(octets("key", key, 32) for key in array("keys", keys))
+        return cls(estate, author, keys, locks, data)
+
+
+def read_estate(generation: object, prefix: object, swarm: Swarm) -> Estate:
+    """Check two fields that name a sealed generation and its deciders. Raises `InvalidInput`."""
+    sealed = number("generation", generation, swarm.root_generation, swarm.generation)
+    if not isinstance(prefix, str) or prefix not in swarm.geneses[sealed].deciders:
+        raise InvalidInput("prefix: no team has it")
+    return sealed, prefix
+
+
+def read_lock(data: object, swarm: Swarm) -> Certificate:
+    """Decode and verify a lock of a sealed generation. Raises `InvalidInput`."""
+    lock = Certificate.decode(octets("lock", data))
+    if not swarm.root_generation <= swarm.find_generation(lock) < swarm.generation:
+        raise InvalidInput("lock: it is of no sealed generation")
+    return lock

@@ -1,0 +1,93 @@
+"""Fetching seals from other nodes, part by part: messages without clock or socket."""
+
+import dataclasses
+import random
+from collections.abc import Iterator
+
+import cbor2
+
+from tmesh.errors import InvalidInput
+from tmesh.files import named
+from tmesh.finality.encoding import bits, packed, unpacked
+from tmesh.ledger.encoding import array, loaded, number, octets
+from tmesh.node.heritage import Heritage
+from tmesh.node.members import Swarm
+from tmesh.node.seal import MAX_SEAL_BYTES, Estate, Seal, read_estate
+
+#: The bytes of each part of a seal but the last, which is shorter.
+PART_BYTES = 1 << 15
+
+
+@dataclasses.dataclass
+class _Download:
+    author: int
+    data: bytearray = dataclasses.field(default_factory=bytearray)
+    #: The whole seal, while the archive lacks some of its certificates.
+    seal: Seal | None = None
+
+
+class SealTransfer:
+    """One download for each neighbour and estate, so that a liar stalls only its own."""
+
+    def __init__(self, swarm: Swarm, heritage: Heritage) -> None:
+        self._swarm, self._heritage = swarm, heritage
+        self._downloads: dict[tuple[int, Estate], _Download] = {}
+
+    def store_complete(self) -> None:
+        """Store the seals whose certificates have arrived, and drop needless downloads."""
+        wanted = self._heritage.wanted
+        for key, download in list(self._downloads.items()):
+            if key[1] not in wanted or (download.seal and self._heritage.store_seal(download.seal)):
+                del self._downloads[key]
+
+    def awaits_certificates(self, station: int) -> bool:
+        """Return whether a seal from a neighbour names certificates that the archive lacks."""
+        return any(key[0] == station and download.seal for key, download in self._downloads.items())
+
+    def build_requests(self, station: int) -> Iterator[bytes]:
+        """Yield a request to a neighbour for each wanted estate."""
+        for estate in self._heritage.wanted:
+            yield from self._build_request(station, estate)
+
+    def serve_request(self, request: bytes) -> Iterator[bytes]:
+        """Yield the part that a request asks for, if it is stored. Raises `InvalidInput`."""
+        generation, prefix, authors, offset = array("request", loaded(request, PART_BYTES), 4)
+        estate = read_estate(generation, prefix, self._swarm)
+        if held := list(bits(unpacked("authors", authors) & self._heritage.authors[estate])):
+            author = random.choice(held)  # so that several neighbours send different seals
+            path = self._heritage.find_seal(estate, author)
+            with named(path), path.open("rb") as file:
+                file.seek(number("offset", offset))
+                data = file.read(PART_BYTES)
+            yield cbor2.dumps([*estate, author, offset, data])
+
+    def take_part(self, station: int, part: bytes) -> list[bytes]:
+        """Add a part to its download, and return the next request. Raises `InvalidInput`."""
+        generation, prefix, author, offset, data = array("part", loaded(part, 2 * PART_BYTES), 5)
+        estate = read_estate(generation, prefix, self._swarm)
+        number("author", author, below=len(self._swarm.geneses[generation].keys))
+        number("offset", offset, below=MAX_SEAL_BYTES)
+        if estate not in self._heritage.wanted:
+            return []
+        download = self._downloads.setdefault((station, estate), _Download(author))
+        if download.seal or (author, offset) != (download.author, len(download.data)):
+            return []
+        download.data += octets("part", data, most=PART_BYTES)
+        if len(data) < PART_BYTES:
+            try:
+                download.seal = Seal.decode(bytes(download.data), self._swarm)
+            except InvalidInput:
+                del self._downloads[station, estate]
+                raise
+            self.store_complete()
+        return list(self._build_request(station, estate))
+
+    def _build_request(self, station: int, estate: Estate) -> Iterator[bytes]:
+        download = self._downloads.get((station, estate))
+        if download is None:
+            deciders = self._swarm.geneses[estate[0]].deciders[estate[1]]
+            yield cbor2.dumps(
+                [*estate, packed(deciders.members & ~self._heritage.authors[estate]), 0]
+            )
+        elif download.seal is None:
+            yield cbor2.dumps([*estate, packed(1 << download.author), len(download.data)])

@@ -1,0 +1,273 @@
+"""The host of an agent of *sections*."""
+
+import contextlib
+import dataclasses
+import logging
+import random
+from collections.abc import Iterator, Mapping, Sequence
+from typing import Any
+
+from tmesh.config import CoreConfig
+from tmesh.devices import Device, open_device
+from tmesh.errors import InvalidInput, NotSupported
+from tmesh.finality import Certificate, Decision, ValueCertificate
+from tmesh.finality.encoding import bitmap
+from tmesh.finality.slot import Slot
+from tmesh.fusion import (
+    KINDS,
+    Evidence,
+    Value,
+    check_device,
+    check_report,
+    collapse,
+    encode_evidence,
+)
+from tmesh.node.archive import Archive
+from tmesh.node.feeds import Feed
+from tmesh.node.home import Home
+from tmesh.node.host import warn_of_case
+from tmesh.node.inquiry import Inquiry
+from tmesh.node.members import Swarm
+from tmesh.node.mesh_host import MeshHost
+from tmesh.node.replies import compare_with_evidence
+from tmesh.seam import Persist
+from tmesh.sections import (
+    Asked,
+    Collapse,
+    Excluded,
+    Finalised,
+    Late,
+    Provisional,
+    SectionAgent,
+    SlotCertificate,
+)
+from tmesh.sections.records import Content
+
+log = logging.getLogger("tmesh.node")
+
+#: The first bytes of reports whose collapse takes less time than a switch of threads.
+_LIGHT_CODES = frozenset(kind.code for kind in KINDS.values() if not kind.opcodes)
+
+#: The slots whose last provisional value the node remembers, to say whether it stood.
+KEPT_PROVISIONALS = 1024
+
+
+class SectionsHost(MeshHost):
+    """Decides all kinds, for a present member of its swarm."""
+
+    agent: SectionAgent
+
+    def __init__(self, home: Home, stack: contextlib.AsyncExitStack) -> None:
+        super().__init__(home, stack)
+        self._core = self._choose_core()
+        #: Each slot that comes to wait for this node's evidence.
+        self.inquiries = Feed[Inquiry](self.stopped)
+        self._provisionals: dict[Slot, Value] = {}
+        self._excluded: set[int] = set()
+        self.agent = self._make_agent()
+
+    # Calls
+
+    def believe(self, resource: str, evidence: Evidence | None) -> None:
+        self._check_evidence(evidence)
+        self.beliefs.store(resource, evidence)
+        for asked in self.agent.list_unanswered():
+            if asked.slot in self.beliefs:
+                self.act([asked])
+
+    def answer(self, slot: Slot, evidence: Evidence | None) -> bool:
+        """See `tmesh.Node.answer`."""
+        self._check_evidence(evidence)
+        if self.archive.is_final(slot):
+            return False
+        effects = self.agent.believe(slot, evidence)
+        self.act(effects)
+        return Late(slot) not in effects
+
+    async def decide(self, decision: Decision, evidence: Evidence | None) -> Certificate:
+        self._check_evidence(evidence)
+        slot, has_opened, is_late = decision.slot, False, False
+        with self._news.subscribe(slot) as news:
+            while (certificate := self._find_final(decision)) is None:
+                if not has_opened and self._membership.admits_slot(slot):
+                    effects, has_opened = self.agent.open(slot, evidence), True
+                    is_late = Late(slot) in effects or bool(self._membership.find_inherited(slot))
+                    self.act(effect for effect in effects if effect != Late(slot))
+                is_late |= isinstance(await news.get(), Late)
+        if not isinstance(certificate, ValueCertificate):
+            return certificate
+        is_late = evidence is not None and (is_late or not has_opened)
+        return compare_with_evidence(
+            dataclasses.replace(certificate, late=is_late), evidence, self.agent.me
+        )
+
+    async def find_provisional(self, decision: Decision) -> Provisional | Certificate:
+        """See `tmesh.Node.provisional`."""
+        slot = decision.slot
+        with self._news.subscribe(slot) as news:
+            self.act(self.agent.request_provisional(slot))
+            while (certificate := self._find_final(decision)) is None:
+                if slot.id not in self.agent.instances:
+                    raise InvalidInput(f"{slot.name!r}: it is not open at this node")
+                if isinstance(event := await news.get(), Provisional):
+                    return event
+        return certificate
+
+    async def amend(self, proposal: Swarm) -> Certificate:
+        self._membership.successors.approve(proposal)
+        self._run(self._advance_membership)
+        slot, genesis = self._membership.reserved_slot, self.swarm.genesis
+        certificate = await self.wait_final(Decision(slot.resource, *genesis.deciders[""]))
+        if certificate.value != proposal.genesis.id.hex():
+            raise InvalidInput("swarm: the members chose another proposal")
+        return certificate
+
+    def list_inquiries(self) -> Iterator[Inquiry]:
+        """Yield the slots that wait for this node's evidence."""
+        for asked in self.agent.list_unanswered():
+            yield Inquiry.of_reports(asked.slot, asked.reports)
+
+    def describe_agent(self) -> dict[str, Any]:
+        return super().describe_agent() | {
+            "open": [
+                {
+                    "decision": instance.scope.slot.name,
+                    "epoch": instance.ballot.state.epoch,
+                    "round": 0,
+                    "openings": instance.section.covered.bit_count(),
+                    "witnesses": instance.section.witnesses.bit_count(),
+                }
+                for instance in self.agent.instances.values()
+            ],
+            "excluded": sorted(self._excluded),
+            "refused": self.refused + self.agent.refused,
+            "device": self._core.name,
+        }
+
+    def _check_evidence(self, evidence: Evidence | None) -> None:
+        me = self.agent.me
+        check_report(encode_evidence(evidence, me), me, len(self.swarm.members))
+
+    # The agent
+
+    def _choose_core(self) -> Device:
+        assert self.swarm.sections is not None
+        if self._device is not None:
+            try:
+                for kind in KINDS:
+                    check_device(kind, self._device)
+                return self._device
+            except NotSupported:
+                name = self.home.settings.device
+                log.warning("%s lacks matrices or eigenvectors: `model` fuses the evidence", name)
+        return open_device("model", CoreConfig(f=self.swarm.sections.f))
+
+    def _make_agent(self) -> SectionAgent:
+        genesis, signer, kind = self.swarm.genesis, self.home.signer, self.home.settings.byzantine
+        if not kind:
+            stores: dict[str, Any] = {"records": self._records, "archive": _SlotView(self.archive)}
+            return SectionAgent(genesis, signer, **stores, mandate=self._membership)
+        from tmesh import adversaries
+        from tmesh.adversaries.colluders import COLLUDERS, Collusion, find_colluder
+
+        if kind not in COLLUDERS and kind in adversaries.names():
+            log.warning(
+                "byzantine: %s breaks a rule of rounds; this node is stubborn instead", kind
+            )
+            kind = "stubborn"
+        collusion = Collusion({signer.author: signer}, random.Random())
+        return find_colluder(kind)(genesis, signer.author, collusion)
+
+    def _resume(self) -> None:
+        super()._resume()
+        self.act(self.agent.start())
+
+    def _meet_neighbours(self) -> None:
+        agents = self.directory.agents
+        self.act(
+            self.agent.connect(bitmap(agents[s] for s in self.messenger.answering & agents.keys()))
+        )
+        super()._meet_neighbours()
+
+    def _hear_gossip(self, agent: int, message: bytes) -> None:
+        self.act(self.agent.receive(message, agent))
+
+    def _advance_membership(self) -> None:
+        super()._advance_membership()
+        for slot, evidence in self._membership.list_duties():
+            is_decider = (
+                self.swarm.genesis.find_deciders(slot.resource).members >> self.agent.me & 1
+            )
+            if is_decider and self._membership.admits_slot(slot):
+                self.act(self.agent.open(slot, evidence))
+
+    def _carry_out(self, effect: object) -> None:
+        match effect:
+            case Persist(record) if record[0] == Content.CERTIFICATE:
+                pass  # the archive takes it; after a kill, the journalled commits give it again
+            case Collapse(token, reports) if all(r[0] in _LIGHT_CODES for r in reports.values()):
+                self._effects.extend(self.agent.computed(token, *self._evaluate([effect])))
+            case Collapse():
+                self._queue_for_device(effect)
+            case Finalised(certificate, _, reports):
+                labels = Inquiry.of_reports(certificate.slot, reports).labels
+                labelled = certificate.to_labelled(self.swarm.genesis).with_labels(labels)
+                warn_of_case(certificate.slot, labels)
+                self._settle(labelled)
+            case Asked(slot) if slot in self.beliefs:
+                self._effects.extend(self.agent.believe(slot, self.beliefs.find(slot)))
+            case Asked(slot, reports) if not slot.is_reserved:
+                self.inquiries.publish(Inquiry.of_reports(slot, reports))
+            case Late(slot):
+                self._news.publish(effect, slot)
+            case Provisional(slot, verdict):
+                self._provisionals[slot] = verdict
+                if len(self._provisionals) > KEPT_PROVISIONALS:
+                    del self._provisionals[next(iter(self._provisionals))]
+                self._news.publish(effect, slot)
+            case Excluded(slot, proof):
+                log.warning("%r: agent %d signed two openings", slot.name, proof.author)
+                self._excluded.add(proof.author)
+            case _:
+                super()._carry_out(effect)
+
+    def _evaluate(self, effects: Sequence[Collapse]) -> list[Value]:
+        return [
+            collapse(job.reports, job.agents, job.faults, self._core).verdict for job in effects
+        ]
+
+    def _settle(self, certificate: Certificate) -> None:
+        effects = self.agent.abandon(certificate.slot)
+        if Late(certificate.slot) in effects:  # a caller must hear this before the certificate
+            self._news.publish(Late(certificate.slot), certificate.slot)
+        super()._settle(certificate)
+        self.agent.forget(certificate.slot)
+        self.act(effects)
+
+    def _find_final(self, decision: Decision) -> Certificate | None:
+        certificate = super()._find_final(decision)
+        provisional = self._provisionals.get(decision.slot)
+        if provisional is None or not isinstance(certificate, ValueCertificate):
+            return certificate
+        return dataclasses.replace(
+            certificate, stood=provisional.answer == certificate.verdict.answer
+        )
+
+
+class _SlotView(Mapping[bytes, SlotCertificate]):
+    """The archive as the agent reads it: certificates of *sections* by slot id."""
+
+    def __init__(self, archive: Archive) -> None:
+        self._archive = archive
+
+    def __getitem__(self, slot_id: bytes) -> SlotCertificate:
+        certificate = self._archive.read_intact(slot_id)
+        if not isinstance(certificate, ValueCertificate):
+            raise KeyError(slot_id)
+        return SlotCertificate.from_labelled(certificate)
+
+    def __iter__(self) -> Iterator[bytes]:
+        return (key for key in self._archive if key in self)
+
+    def __len__(self) -> int:
+        return sum(1 for _ in self)

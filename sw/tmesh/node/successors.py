@@ -1,0 +1,120 @@
+"""Signed approvals of successors, and the candidates that a quorum has approved."""
+
+from collections import Counter
+from collections.abc import Mapping
+
+import cbor2
+
+from tmesh.errors import InvalidInput
+from tmesh.files import read_at_most
+from tmesh.finality.encoding import bitmap
+from tmesh.genesis import Genesis
+from tmesh.ledger import Signer
+from tmesh.ledger.encoding import array, loaded, number, octets
+from tmesh.node.home import SUCCESSORS, Home, write_nested
+from tmesh.node.members import Swarm
+from tmesh.node.parts import LARGEST
+
+_DOMAIN = b"tmesh endorsement 1"
+
+#: A member endorses this instead of a successor's id once it has stored its seals.
+RECEIPT = bytes(32)
+
+#: The successors that one member may approve in a genesis.
+MAX_APPROVALS = 16
+
+
+class Endorsements:
+    """The members' signatures of approved successors and of `RECEIPT`, by subject and author."""
+
+    def __init__(self, genesis: Genesis) -> None:
+        self._genesis = genesis
+        self.signatures: dict[bytes, dict[int, bytes]] = {}
+        self._counts = Counter[int]()
+
+    def find_signers(self, subject: bytes) -> int:
+        """Return the bitmask of the members that endorsed a subject."""
+        return bitmap(self.signatures.get(subject, ()))
+
+    def sign(self, signer: Signer, subject: bytes) -> None:
+        """Add this node's endorsement."""
+        if signer.author not in self.signatures.get(subject, ()):
+            self._add(subject, signer.author, signer.sign(_DOMAIN + subject))
+
+    def encode(self) -> bytes:
+        """Return all endorsements. Nodes with the same ones give the same bytes."""
+        return cbor2.dumps(sorted((s, sorted(by.items())) for s, by in self.signatures.items()))
+
+    def merge(self, message: bytes) -> None:
+        """Add the endorsements of another node's `encode`. Raises `InvalidInput`."""
+        for entry in array("endorsements", loaded(message, LARGEST)):
+            subject, pairs = array("endorsement", entry, 2)
+            for author, signature in self.verify(octets("subject", subject, 32), pairs).items():
+                self._add(subject, author, signature)
+
+    def verify(self, subject: bytes, pairs: object) -> dict[int, bytes]:
+        """Return (author, signature) pairs as a dict if all hold. Raises `InvalidInput`."""
+        signed = {}
+        for pair in array("signatures", pairs):
+            author, signature = array("signature", pair, 2)
+            signed[number("author", author)] = octets("signature", signature)
+        if self._genesis.keys.holding(_DOMAIN + subject, signed) != signed:
+            raise InvalidInput("endorsement: a member did not sign it")
+        return signed
+
+    def _add(self, subject: bytes, author: int, signature: bytes) -> None:
+        if self._counts[author] <= MAX_APPROVALS and author not in self.signatures.get(subject, ()):
+            self.signatures.setdefault(subject, {})[author] = signature
+            self._counts[author] += 1
+
+
+class Successors:
+    """The proposals that the user approved, and the candidates, by id. Both are on disk."""
+
+    def __init__(self, home: Home) -> None:
+        self._genesis = home.swarm.genesis
+        self._folder = home.folder / SUCCESSORS / self._genesis.id.hex()[:16]
+        self.endorsements = Endorsements(self._genesis)
+        self.approved = {
+            proposal.genesis.id: proposal
+            for proposal in map(Swarm.load, self._folder.glob("*.json"))
+        }
+        self.candidates: dict[bytes, Swarm] = {}
+        #: The message that proves each candidate: its swarm file, and a quorum's approvals.
+        self.proofs: dict[bytes, bytes] = {}
+        for path in self._folder.glob("*.candidate"):
+            self.add_candidate(read_at_most(path, LARGEST))
+
+    def approve(self, proposal: Swarm) -> None:
+        """Store the user's approval. Raises `InvalidInput` for too many, `FileError`."""
+        successor_id = proposal.genesis.id
+        if len(self.approved.keys() | {successor_id}) > MAX_APPROVALS:
+            raise InvalidInput(f"swarm: this node has approved {MAX_APPROVALS} proposals already")
+        write_nested(
+            self._folder / f"{successor_id.hex()}.json", proposal.model_dump_json(indent=2).encode()
+        )
+        self.approved[successor_id] = proposal
+
+    def nominate(self, signer: Signer) -> None:
+        """Sign the user's approvals, and make a candidate of each proposal with a quorum."""
+        for successor_id in self.approved.keys() - self.candidates.keys():
+            self.endorsements.sign(signer, successor_id)
+            signed = self.endorsements.signatures.get(successor_id, {})
+            if self._is_quorum(signed):
+                text = self.approved[successor_id].model_dump_json().encode()
+                self.add_candidate(cbor2.dumps([text, sorted(signed.items())]))
+
+    def add_candidate(self, proof: bytes) -> None:
+        """Verify and store a candidate. Raises `InvalidInput`."""
+        text, pairs = array("candidate", loaded(proof, LARGEST), 2)
+        proposal = Swarm.parse(octets("swarm", text))
+        successor = proposal.genesis
+        is_approved = self._is_quorum(self.endorsements.verify(successor.id, pairs))
+        if successor.previous != self._genesis.id or not is_approved:
+            raise InvalidInput("candidate: no quorum approved it")
+        if successor.id not in self.candidates:
+            write_nested(self._folder / f"{successor.id.hex()}.candidate", proof)
+            self.candidates[successor.id], self.proofs[successor.id] = proposal, proof
+
+    def _is_quorum(self, signed: Mapping[int, bytes]) -> bool:
+        return len(signed) >= self._genesis.deciders[""].quorum
