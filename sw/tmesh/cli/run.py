@@ -95,7 +95,7 @@ def run(
             print(format_run(result))
     for name, path in (("picture", picture_path), ("page", report)):
         if path is not None:
-            print(f"{name}: {path}")
+            console.print(f"{name}: {path}", markup=False, emoji=False)
     if stopped():
         raise Interrupted(f"these are the results after {result.seconds:.1f} simulated seconds")
 

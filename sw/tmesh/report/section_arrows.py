@@ -89,7 +89,7 @@ def _aim_choices(result: SectionResult, answer: Answer) -> tuple[Arrows, Arrows]
     places: dict[str, FloatArray] = dict(zip(labels, circle, strict=True))
     targets = tuple((quote_cell(label), places[label]) for label in labels[:_MAX_NAMED_LABELS])
     before = {agent: places[label] for agent, label in favourites.items()}
-    after = dict.fromkeys(_list_readers(answer), places[answer.value])
+    after = dict.fromkeys(_list_readers(answer), places[answer.value]) if answer.value else {}
     return (
         Arrows("each agent's favourite", _aim_at_places(result, before), targets),
         Arrows("the certified label", _aim_at_places(result, after), targets),

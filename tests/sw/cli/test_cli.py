@@ -133,7 +133,7 @@ def test_a_missing_compiler_is_one_line_with_its_remedy(
 ) -> None:
     monkeypatch.setenv("PATH", str(tmp_path))
     monkeypatch.setenv("TMESH_CACHE", str(tmp_path / "cache"))
-    assert main(["run"]) == 2
+    assert main(["run", "--device", "verilator"]) == 2
     shown = capsys.readouterr().err
     assert shown == "tmesh: g++ not found; install it (Debian: apt-get install g++)\n"
 

@@ -110,6 +110,13 @@ def test_arrows_scatter_before_and_point_at_the_truth_after() -> None:
         assert np.abs(list(arrows.vectors.values()) - direction.truth[:2]).max() < 0.15
 
 
+@pytest.mark.parametrize("kind", ["choice", "point", "direction", "attitude", "frames"])
+def test_an_undecided_question_has_arrows_only_before(kind: str) -> None:
+    result = tmesh.run(write_swarm(f'question.kind = "{kind}"', SPLIT))
+    before, after = aim_arrows(result, result.answers[0])
+    assert (len(before.vectors), after.vectors, after.caption) == (7, {}, "no certificate")
+
+
 def test_only_shipped_scenarios_fall_back_to_the_model(
     run_command: Command, monkeypatch: pytest.MonkeyPatch
 ) -> None:
