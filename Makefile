@@ -43,6 +43,14 @@ $(VENV)/.fpga: $(VENV)/.done requirements-fpga.lock
 	$(call step,installing place and route,$(PIP) --require-hashes -r requirements-fpga.lock)
 	@touch $@
 
+# DDS for `tmesh ros`, and MuJoCo for the example that flies.
+.PHONY: robots
+robots: $(VENV)/.robots
+
+$(VENV)/.robots: $(VENV)/.done requirements-robots.lock
+	$(call step,installing DDS and MuJoCo,$(PIP) --require-hashes -r requirements-robots.lock)
+	@touch $@
+
 $(VENV)/.docs: $(VENV)/.done requirements-docs.lock
 	$(call step,installing Sphinx,$(PIP) --require-hashes -r requirements-docs.lock)
 	@touch $@
@@ -155,6 +163,7 @@ COMPILE := uv pip compile --quiet --universal --python-version 3.11 --generate-h
 lock:
 	$(COMPILE) --extra dev -o requirements.lock
 	$(COMPILE) --extra fpga -c requirements.lock -o requirements-fpga.lock
+	$(COMPILE) --extra robots -c requirements.lock -o requirements-robots.lock
 	$(COMPILE) --extra docs -c requirements.lock -o requirements-docs.lock
 	$(COMPILE) --extra mutants -c requirements.lock -o requirements-mutants.lock
 
