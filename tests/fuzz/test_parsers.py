@@ -325,7 +325,7 @@ def parsers() -> dict[str, Parser]:
         "content of a datagram": (*contents(), InvalidInput),
         "swarm file": (
             [
-                Swarm.of([Member.of(bytes([one]) * 32, "a:1") for one in range(2)])
+                Swarm.of([Member.of(bytes([n]) * 32, f"a:{n + 1}") for n in range(2)])
                 .model_dump_json()
                 .encode()
             ],

@@ -22,7 +22,11 @@ def genesis(
     ] = None,
     faults: Annotated[
         int | None,
-        typer.Option(min=0, help="Byzantine members to tolerate; default: the most below a third."),
+        typer.Option(
+            min=0,
+            help="Byzantine members to tolerate; default: the most below a third. A successor "
+            "of the same size on sections keeps the present number.",
+        ),
     ] = None,
     rules: Annotated[
         Path | None, typer.Option(help="A TOML file with the rules to change.")
@@ -35,6 +39,7 @@ def genesis(
     """Make the swarm file from the cards of all members, or a proposal for other members."""
     from tmesh.errors import InvalidInput
     from tmesh.node.drafting import draft_swarm
+    from tmesh.node.home import SECRET, SWARM
     from tmesh.node.members import Member, Swarm
     from tmesh.tables.messages import escape_controls
 
@@ -46,6 +51,8 @@ def genesis(
     for source in filter(None, [*(cards or ()), rules]):
         if output.exists() and output.samefile(source):
             raise InvalidInput(f"{output}: it is an input; name another file with --output")
+    if swarm.proposed and output.name == SWARM and output.with_name(SECRET).exists():
+        raise InvalidInput(f"{output}: a node cannot run a proposal; name another --output")
     swarm.save(output)
     print(f"{output}: {len(swarm.members)} members, {swarm.faults} may be Byzantine")
     if swarm.sections is None:

@@ -94,6 +94,13 @@ class KeySet:
         return made
 
     @classmethod
+    def skip_curve_check(cls, keys: Sequence[bytes]) -> Self:
+        """Make a key set without the slow check of each key, to hash it before trusting it."""
+        unchecked = cls(())
+        unchecked._keys = _distinct(keys)
+        return unchecked
+
+    @classmethod
     def simulated(cls, agents: int, seed: int) -> tuple[Self, list[Signer]]:
         """The keys of a simulated swarm, and its signers."""
         signers = [Signer.simulated(author, seed) for author in range(agents)]

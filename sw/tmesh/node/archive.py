@@ -109,9 +109,9 @@ class Archive(Mapping[bytes, Certificate]):
             return None
 
     @property
-    def is_written(self) -> bool:
-        """Whether all certificates are on disk."""
-        return not self._new
+    def is_whole(self) -> bool:
+        """Whether all certificates are on disk, and none is known to be damaged."""
+        return not self._new and not self._damaged
 
     @property
     def stored(self) -> set[bytes]:

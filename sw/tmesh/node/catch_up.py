@@ -12,7 +12,7 @@ import cbor2
 from tmesh.agent.message import LARGEST, VERSION
 from tmesh.errors import InvalidInput
 from tmesh.finality import Certificate
-from tmesh.ledger.encoding import array, loaded, number, octets
+from tmesh.ledger.encoding import array, loaded, number, octets, shown
 from tmesh.node.archive import Archive
 
 #: The most certificates that a node asks for at once, and bytes of them in an answer.
@@ -66,7 +66,7 @@ class CatchUp:
                 if len(self._archive) > before:  # others may be missing
                     yield self.open()
             case _:
-                raise InvalidInput(f"message: there is no kind {kind}")
+                raise InvalidInput(f"message: there is no kind {shown(kind)}")
 
     def _asked(self, body: object) -> Iterator[bytes]:
         """The first of these certificates that fit into a message."""
@@ -74,9 +74,9 @@ class CatchUp:
         for decision in array("wanted", body)[:WANTED]:
             if certificate := self._archive.read_intact(octets("decision", decision, 32)):
                 data = certificate.encoded
-                size += len(data)
-                if size > BYTES:
+                if size and size + len(data) > BYTES:
                     return
+                size += len(data)
                 yield data
 
 

@@ -5,7 +5,7 @@ from tmesh.node.members import Swarm
 
 
 class Directory:
-    """The present members and the last leavers of a swarm, seen by the owner of a public key.
+    """The present members and the leavers whose seals may be needed, seen by the owner of a key.
 
     A node's *station* is its place in the order in which keys joined. Stations and link keys stay
     the same across geneses of *sections*, so a node that missed a change can still be told of it.
@@ -16,7 +16,14 @@ class Directory:
         earlier = swarm.earlier[swarm.root_generation :]
         keys = [key for old in earlier for key in old.keys] + [card.key for card in swarm.members]
         stations = {key: station for station, key in enumerate(dict.fromkeys(keys))}
-        cards = (*earlier[-1].members, *swarm.members) if earlier else swarm.members
+        # The whole swarm needs its seals to change again, but a team may still lack older ones.
+        cards = [
+            old.members[agent]
+            for old in earlier
+            for team in (old.sections.teams if old.sections else ())
+            for agent in team.agents
+        ]
+        cards += (*earlier[-1].members, *swarm.members) if earlier else swarm.members
         #: The id that the keys of all links depend on.
         self.network_id = swarm.geneses[swarm.root_generation].id
         #: The cards by station.

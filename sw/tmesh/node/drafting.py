@@ -39,21 +39,26 @@ def draft_swarm(
         runs_rounds = checks.choice("protocol", protocol, ("sections", "rounds")) == "rounds"
     if runs_rounds and present and present.sections:
         present.sections.check_successor(None)
+    if faults is None and present and not runs_rounds and len(members) == len(old):
+        faults = present.faults
+    seated, numbers = seat_members(old, members)
     with within(rules_file or Path("rules")):
         if runs_rounds:
             kept = (present.rules if present else RULES).model_dump()
             rules: SwarmRules | SectionRules = SwarmRules(**kept | changes)
         else:
-            rules = _change_section_rules(present, members, changes)
+            rules = _change_section_rules(present, seated, numbers, changes)
     return (
         present.successor(members, faults, rules) if present else Swarm.of(members, faults, rules)
     )
 
 
 def _change_section_rules(
-    present: Swarm | None, members: Sequence[Member], changes: dict[str, Any]
+    present: Swarm | None,
+    seated: Sequence[Member],
+    numbers: dict[int, int],
+    changes: dict[str, Any],
 ) -> SectionRules:
-    seated, numbers = seat_members(present.members if present else (), members)
     if present is None:
         kept = {}
     elif present.sections is None:

@@ -90,7 +90,7 @@ class Heritage:
                     self._archive.add(quorum)
                 else:
                     self.add_lock(quorum)
-            if self._archive.is_written:
+            if self._archive.is_whole:  # a seal without a damaged certificate would free its slot
                 locks = [inherited.lock for inherited in self.list_locks()]
                 self.store_seal(Seal.sign(signer, estate, self._archive.stored, locks))
 
@@ -115,8 +115,9 @@ class Heritage:
         if lock.slot.is_reserved:
             return
         rank = self._swarm.find_generation(lock), lock.vote.epoch
-        locks = self._locks.setdefault(lock.slot, {})
-        key = b"" if isinstance(lock, ValueCertificate) else lock.decision.id
+        locks, key = self._locks.setdefault(lock.slot, {}), lock.decision.id
+        if isinstance(lock, ValueCertificate):  # its labels are unsigned, so a liar can pad them
+            lock, key = lock.with_labels(()), b""
         if key not in locks or locks[key].rank < rank:
             locks[key] = Inherited(rank, lock)
 

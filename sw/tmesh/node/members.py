@@ -3,7 +3,7 @@
 import hashlib
 import logging
 import re
-from collections.abc import Sequence
+from collections.abc import Callable, Iterator, Sequence
 from functools import cached_property, partial
 from pathlib import Path
 from typing import Annotated, Any, Self
@@ -34,6 +34,9 @@ RULES = SwarmRules(k=64, averaging=40, kappa=8, beta=1, early=True)
 #: The most bytes of a card, and of a swarm file.
 LARGEST_CARD, LARGEST = 1 << 12, 1 << 26
 
+#: The most letters of an address: a full domain name, and a port.
+LONGEST_ADDRESS = 260
+
 
 def _hex(size: int, text: str) -> str:
     if not re.fullmatch(f"[0-9a-f]{{{2 * size}}}", text):
@@ -51,7 +54,7 @@ class Member(Settings):
     """Ed25519 public key, for statements and votes."""
     link_key: Key
     """X25519 public key, for datagrams."""
-    address: Annotated[str, AfterValidator(checked_address)]
+    address: Annotated[str, Field(max_length=LONGEST_ADDRESS), AfterValidator(checked_address)]
     """`HOST:PORT` at which the other members reach it."""
     signature: Annotated[str, AfterValidator(partial(_hex, 64))]
     """Signature of the other fields."""
@@ -159,6 +162,8 @@ class Swarm(_Charter):
         swarm.check()
         # A swarm with bad addresses must still be able to replace them one by one.
         known = set(earlier[-1].keys) if earlier else set()
+        if earlier and earlier[-1].members:  # a new card of an old key has a new address
+            known = {member.key for member in members if member in earlier[-1].members}
         taken = {member.address for member in members if member.key in known}
         added = [member.address for member in members if member.key not in known]
         for address in added:
@@ -177,6 +182,26 @@ class Swarm(_Charter):
     def parse(cls, text: str | bytes) -> Self:
         """Read and check the text of a swarm file. Raises `InvalidInput`."""
         swarm = cls.model_validate_json(text)
+        swarm.check()
+        return swarm
+
+    def parse_later(self, text: bytes, is_approved: Callable[[bytes], bool] | None = None) -> Self:
+        """Read another node's swarm file, which must continue this one. Raises `InvalidInput`.
+
+        With `is_approved`, which judges the id of a genesis, the file is a proposal. Signatures
+        are verified first, since the check of a liar's thousands of keys would block the node.
+        """
+        swarm = self.model_validate_json(text)
+        chain = swarm._chain_geneses(KeySet.skip_curve_check)
+        if any(next(chain, None) != known for known in self.geneses):
+            raise InvalidInput("swarm: it does not continue the present one")
+        genesis, later = self.genesis, swarm.earlier[self.generation :]
+        if is_approved is None:
+            for old, successor in zip(later, chain, strict=True):
+                _check_succession(old.certificate, genesis, successor)
+                genesis = successor
+        elif len(later) != 1 or not is_approved(next(chain).id):
+            raise InvalidInput("candidate: no quorum approved it")
         swarm.check()
         return swarm
 
@@ -229,7 +254,7 @@ class Swarm(_Charter):
         for old, genesis, successor in zip(
             self.earlier, self.geneses, self.geneses[1:], strict=False
         ):
-            if successor.sections is not None:
+            if successor.sections is not None or old.members:
                 _check_cards(old.members, genesis)
             if genesis.sections is not None:
                 genesis.sections.check_successor(successor.sections)
@@ -239,16 +264,18 @@ class Swarm(_Charter):
     @cached_property
     def geneses(self) -> tuple[Genesis, ...]:
         """All geneses, the present one last. Each names the one before."""
-        geneses, previous = list[Genesis](), b""
+        return tuple(self._chain_geneses(KeySet))
+
+    def _chain_geneses(self, make_keys: Callable[[list[bytes]], KeySet]) -> Iterator[Genesis]:
+        previous = b""
         all_keys = [*(old.keys for old in self.earlier), [member.key for member in self.members]]
         for keys, charter in zip(all_keys, [*self.earlier, self], strict=True):
-            public, faults = KeySet([bytes.fromhex(key) for key in keys]), charter.faults
+            public, faults = make_keys([bytes.fromhex(key) for key in keys]), charter.faults
             genesis = Genesis(
                 public, faults, None, charter.rules, previous, sections=charter.sections
             )
-            geneses.append(genesis)
+            yield genesis
             previous = genesis.id
-        return tuple(geneses)
 
     @property
     def genesis(self) -> Genesis:
@@ -301,6 +328,9 @@ def seat_members(
     Returns the members in order, and the new number of each old seat that is still taken.
     """
     cards, old_keys = {member.key: member for member in new}, [member.key for member in old]
+    for member in new:
+        if cards[member.key] is not member:
+            raise InvalidInput(f"cards: two members have the key of {member.address!r}")
     newcomers = sorted(cards.keys() - set(old_keys))
     seats = {seat: key for seat, key in enumerate(old_keys) if key in cards}
     free = [seat for seat in range(len(old) + len(newcomers)) if seat not in seats]
@@ -344,6 +374,8 @@ def _check_cards(members: Sequence[Member], genesis: Genesis) -> None:
 def _check_succession(digits: str, genesis: Genesis, successor: Genesis) -> None:
     try:
         certificate = Certificate.decode(bytes.fromhex(digits))
+        if len(digits) != 2 * len(certificate.encoded):  # each successor would inherit the padding
+            raise InvalidInput("the certificate has blanks")
         _verify(certificate, genesis)
     except ValueError as error:
         raise InvalidInput(f"earlier: its members did not choose the next ones: {error}") from None

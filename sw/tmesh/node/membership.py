@@ -1,8 +1,9 @@
 """A node's part in changes of members: approvals before, and seals after. It has no socket."""
 
 import hashlib
+import itertools
 import random
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 
 import cbor2
 
@@ -20,8 +21,8 @@ from tmesh.node.seal_transfer import SealTransfer
 from tmesh.node.successors import RECEIPT, Successors
 from tmesh.sections.mandate import Mandate
 
-#: The inherited locks in one message.
-LOCKS_AT_ONCE = 64
+#: The bytes of locks, and of candidates, in the answer to one pulse. A longer one travels alone.
+SAMPLE_BYTES = 1 << 15
 
 Letter = tuple[Subject, bytes]
 
@@ -36,7 +37,8 @@ class Membership(Mandate):
         self.signer = self._genesis.find_signer(home.secret)
         self.reserved_slot = name_reserved_slot(self._genesis)
         self.successors, self.heritage = Successors(home), Heritage(home, archive)
-        self.transfer = SealTransfer(self._swarm, self.heritage)
+        self.transfer = SealTransfer(self._swarm, self.heritage, archive)
+        self._last_inherited: dict[Slot, Value] = {}
 
     # The agent's mandate
 
@@ -54,7 +56,11 @@ class Membership(Mandate):
         )
 
     def find_inherited(self, slot: Slot) -> Value | None:
-        return next(iter(self.heritage.find_values(slot)), None)
+        # A conflict may turn up while the agent's timers run. It must not change the agent's vote.
+        values = self.heritage.find_values(slot)
+        if values and not self.heritage.find_conflict(slot):
+            self._last_inherited[slot] = values[0]
+        return self._last_inherited.get(slot)
 
     # Progress
 
@@ -79,7 +85,8 @@ class Membership(Mandate):
     def find_successor(self) -> Swarm | None:
         """Return the certified next swarm file, once the node has certificate and proposal."""
         for certificate in self._archive.find(self.reserved_slot):
-            known = self.successors.approved | self.successors.candidates
+            # An id covers no addresses, so the user's own copy goes before a relayed one.
+            known = self.successors.candidates | self.successors.approved
             if proposal := known.get(bytes.fromhex(certificate.value)):
                 return proposal.certified(certificate)
         return None
@@ -110,9 +117,10 @@ class Membership(Mandate):
         if endorsements_differ:
             yield Subject.ENDORSEMENTS, self.successors.endorsements.encode()
         if candidates_differ:
-            yield from ((Subject.CANDIDATE, proof) for proof in self.successors.proofs.values())
+            for proof in _draw_sample(self.successors.proofs.values()):
+                yield Subject.CANDIDATE, proof
         if locks_differ and (locks := [lock.encoded for _, lock in self.heritage.list_locks()]):
-            yield Subject.LOCKS, cbor2.dumps(random.sample(locks, min(len(locks), LOCKS_AT_ONCE)))
+            yield Subject.LOCKS, cbor2.dumps(_draw_sample(locks))
 
     def receive(self, station: int, subject: int, body: bytes) -> list[Letter]:
         """Handle a message, and return the answers. Raises `InvalidInput`."""
@@ -131,3 +139,11 @@ class Membership(Mandate):
                     (Subject.SEAL_WANTED, ask) for ask in self.transfer.take_part(station, body)
                 ]
         return []
+
+
+def _draw_sample(encodings: Iterable[bytes]) -> list[bytes]:
+    """Draw as many as fit into `SAMPLE_BYTES`, but at least one; later pulses draw the others."""
+    shuffled = list(encodings)
+    random.shuffle(shuffled)
+    fitting = sum(size <= SAMPLE_BYTES for size in itertools.accumulate(map(len, shuffled)))
+    return shuffled[: max(1, fitting)]

@@ -3,6 +3,7 @@
 import contextlib
 import dataclasses
 import logging
+from collections import Counter
 from collections.abc import Iterable, Sequence
 from typing import Any, NoReturn
 
@@ -12,6 +13,7 @@ from tmesh.errors import InvalidInput
 from tmesh.finality import Certificate, Decision, ValueCertificate
 from tmesh.fusion import Evidence
 from tmesh.ledger.encoding import array, loaded
+from tmesh.node.directory import Directory
 from tmesh.node.envelope import Envelope, Subject
 from tmesh.node.home import Home
 from tmesh.node.host import Host, find_case_clash
@@ -21,6 +23,9 @@ from tmesh.node.parts import LARGEST
 from tmesh.node.reach import Reach
 
 log = logging.getLogger("tmesh.node")
+
+#: A neighbour's pulses that get an answer in one period. A short pulse can ask for a long answer.
+ANSWERED_PULSES = 16
 
 
 class MeshHost(Host):
@@ -32,6 +37,7 @@ class MeshHost(Host):
         self._reach = Reach(len(self.swarm.members))
         # The stations that got the swarm file in this period, and the neighbours at the last look.
         self._updated, self._met = set[int](), frozenset[int]()
+        self._pulses = Counter[int]()
         self._progress: object = None
 
     def believe(self, resource: str, evidence: Evidence | None) -> None:
@@ -65,6 +71,7 @@ class MeshHost(Host):
     def _keep_up(self) -> None:
         super()._keep_up()
         self._updated.clear()
+        self._pulses.clear()
         self._advance_membership()
         self._send_pulses(self.messenger.answering)
 
@@ -84,6 +91,15 @@ class MeshHost(Host):
         elif membership.may_leave:
             log.info("this node has left its swarm: the new members have their seals")
             self.stop(None)
+
+    def _succeed(self, successor: Swarm) -> None:
+        try:
+            Directory(successor, bytes.fromhex(self.directory.cards[self.directory.me].key))
+        except InvalidInput:
+            log.info("this node has left its swarm, whose members have changed again")
+            self.stop(None)
+        else:
+            super()._succeed(successor)
 
     def _dispatch(self, station: int, message: bytes) -> None:
         subject, generation, body = Envelope.decode(message)
@@ -107,9 +123,8 @@ class MeshHost(Host):
             self._hear_pulse(station, body)
         else:
             self._send_letters(station, self._membership.receive(station, subject, body))
-            if subject == Subject.SEAL_PART and self._membership.transfer.awaits_certificates(
-                station
-            ):
+            transfer = self._membership.transfer
+            if subject == Subject.SEAL_PART and transfer.awaits_certificates(station):
                 self._send_catch_up(station, self._catch_up.open())
             self._advance_membership()
 
@@ -120,7 +135,9 @@ class MeshHost(Host):
         reachable, fingerprints = array("pulse", loaded(body, LARGEST), 2)
         if station in self.directory.agents:
             self._reach.merge(reachable, self._loop.time())
-        self._send_letters(station, self._membership.answer_fingerprints(fingerprints))
+        self._pulses[station] += 1
+        if self._pulses[station] <= ANSWERED_PULSES:
+            self._send_letters(station, self._membership.answer_fingerprints(fingerprints))
 
     def _send_pulses(self, stations: Iterable[int]) -> None:
         pulse = cbor2.dumps([self._list_reachable(), self._membership.take_fingerprints()])

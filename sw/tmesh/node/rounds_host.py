@@ -21,6 +21,7 @@ from tmesh.node.envelope import Envelope, Subject
 from tmesh.node.home import NEXT, Home
 from tmesh.node.host import Host, warn_of_case
 from tmesh.node.members import Swarm, succession
+from tmesh.node.successors import check_runnable
 
 log = logging.getLogger("tmesh.node")
 
@@ -53,7 +54,11 @@ class RoundsHost(Host):
         return await self.wait_final(decision)
 
     async def amend(self, proposal: Swarm) -> Certificate:
+        check_runnable(proposal)
         decision = succession(self.swarm.genesis, proposal.genesis)
+        # After a restart, the agent no longer holds a decision that the archive has.
+        if (chosen := self._find_successor()) and chosen.genesis != proposal.genesis:
+            raise InvalidInput("swarm: this node has approved other members already")
         for other in self.agent.deliberations.values():
             rejected = other.certificate is not None and other.certificate.label == "no"
             if other.decision.slot.is_reserved and other.decision != decision and not rejected:
@@ -176,14 +181,19 @@ class RoundsHost(Host):
 
     def _plan_succession(self) -> bool:
         """Change the members soon if the approved proposal is certified. Return whether it is."""
+        if successor := self._find_successor():
+            succeed = partial(self._succeed, successor)
+            self._loop.call_later(FAREWELL * self.swarm.rules.beat, self._run, succeed)
+        return successor is not None
+
+    def _find_successor(self) -> Swarm | None:
+        """Return the approved proposal with its certificate, if it has one."""
         if self._proposal is None:
-            return False
+            return None
         certificate = self._find_final(succession(self.swarm.genesis, self._proposal.genesis))
         if certificate is None or certificate.label != "yes":
-            return False
-        succeed = partial(self._succeed, self._proposal.certified(certificate))
-        self._loop.call_later(FAREWELL * self.swarm.rules.beat, self._run, succeed)
-        return True
+            return None
+        return self._proposal.certified(certificate)
 
 
 def _check_choice(evidence: Evidence | None) -> Mapping[str, float]:

@@ -10,12 +10,17 @@ from tmesh.errors import InvalidInput
 from tmesh.files import named
 from tmesh.finality.encoding import bits, packed, unpacked
 from tmesh.ledger.encoding import array, loaded, number, octets
+from tmesh.node.archive import Archive
 from tmesh.node.heritage import Heritage
 from tmesh.node.members import Swarm
 from tmesh.node.seal import MAX_SEAL_BYTES, Estate, Seal, read_estate
 
 #: The bytes of each part of a seal but the last, which is shorter.
 PART_BYTES = 1 << 15
+
+#: A download may have this many bytes for locks, and this many for each certificate in the archive.
+#: That bounds a liar's seal. An honest one resumes as the node catches up.
+LOCKS_BYTES, KEY_BYTES = 1 << 23, 34
 
 
 @dataclasses.dataclass
@@ -29,8 +34,8 @@ class _Download:
 class SealTransfer:
     """One download for each neighbour and estate, so that a liar stalls only its own."""
 
-    def __init__(self, swarm: Swarm, heritage: Heritage) -> None:
-        self._swarm, self._heritage = swarm, heritage
+    def __init__(self, swarm: Swarm, heritage: Heritage, archive: Archive) -> None:
+        self._swarm, self._heritage, self._archive = swarm, heritage, archive
         self._downloads: dict[tuple[int, Estate], _Download] = {}
 
     def store_complete(self) -> None:
@@ -67,7 +72,8 @@ class SealTransfer:
         estate = read_estate(generation, prefix, self._swarm)
         number("author", author, below=len(self._swarm.geneses[generation].keys))
         number("offset", offset, below=MAX_SEAL_BYTES)
-        if estate not in self._heritage.wanted:
+        room = LOCKS_BYTES + KEY_BYTES * len(self._archive)
+        if offset > room or estate not in self._heritage.wanted:
             return []
         download = self._downloads.setdefault((station, estate), _Download(author))
         if download.seal or (author, offset) != (download.author, len(download.data)):

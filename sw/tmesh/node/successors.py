@@ -1,19 +1,23 @@
 """Signed approvals of successors, and the candidates that a quorum has approved."""
 
+import logging
 from collections import Counter
 from collections.abc import Mapping
 
 import cbor2
 
-from tmesh.errors import InvalidInput
+from tmesh.errors import InvalidInput, NotSupported
 from tmesh.files import read_at_most
 from tmesh.finality.encoding import bitmap
+from tmesh.fusion import ARITHMETIC
 from tmesh.genesis import Genesis
 from tmesh.ledger import Signer
 from tmesh.ledger.encoding import array, loaded, number, octets
 from tmesh.node.home import SUCCESSORS, Home, write_nested
 from tmesh.node.members import Swarm
 from tmesh.node.parts import LARGEST
+
+log = logging.getLogger("tmesh.node")
 
 _DOMAIN = b"tmesh endorsement 1"
 
@@ -22,6 +26,23 @@ RECEIPT = bytes(32)
 
 #: The successors that one member may approve in a genesis.
 MAX_APPROVALS = 16
+
+#: Room beside a proposal in a message: for a certificate, and for each member's signature in it.
+_CERTIFICATE_BYTES, _SIGNER_BYTES = 1024, 130
+
+
+def check_runnable(proposal: Swarm) -> None:
+    """Refuse a proposal that would end the swarm, as no change of members can be taken back.
+
+    Raises `NotSupported` for unknown arithmetic, and `InvalidInput` if nodes could not send it.
+    """
+    if proposal.sections is None:
+        return
+    if proposal.sections.arithmetic != ARITHMETIC:
+        raise NotSupported(f"swarm: this release lacks arithmetic {proposal.sections.arithmetic}")
+    size, signers = len(proposal.model_dump_json().encode()), len(proposal.earlier[-1].keys)
+    if size + _CERTIFICATE_BYTES + signers * _SIGNER_BYTES > LARGEST:
+        raise InvalidInput(f"swarm: with {size} bytes, it is too long for a message between nodes")
 
 
 class Endorsements:
@@ -47,7 +68,9 @@ class Endorsements:
 
     def merge(self, message: bytes) -> None:
         """Add the endorsements of another node's `encode`. Raises `InvalidInput`."""
-        for entry in array("endorsements", loaded(message, LARGEST)):
+        entries = array("endorsements", loaded(message, LARGEST))
+        number("subjects", len(entries), below=(MAX_APPROVALS + 1) * len(self._genesis.keys) + 1)
+        for entry in entries:
             subject, pairs = array("endorsement", entry, 2)
             for author, signature in self.verify(octets("subject", subject, 32), pairs).items():
                 self._add(subject, author, signature)
@@ -72,7 +95,7 @@ class Successors:
     """The proposals that the user approved, and the candidates, by id. Both are on disk."""
 
     def __init__(self, home: Home) -> None:
-        self._genesis = home.swarm.genesis
+        self._swarm, self._genesis = home.swarm, home.swarm.genesis
         self._folder = home.folder / SUCCESSORS / self._genesis.id.hex()[:16]
         self.endorsements = Endorsements(self._genesis)
         self.approved = {
@@ -83,10 +106,14 @@ class Successors:
         #: The message that proves each candidate: its swarm file, and a quorum's approvals.
         self.proofs: dict[bytes, bytes] = {}
         for path in self._folder.glob("*.candidate"):
-            self.add_candidate(read_at_most(path, LARGEST))
+            try:
+                self.add_candidate(read_at_most(path, LARGEST))
+            except InvalidInput:
+                log.error("%s: it is damaged; another node will send it again", path)
 
     def approve(self, proposal: Swarm) -> None:
         """Store the user's approval. Raises `InvalidInput` for too many, `FileError`."""
+        check_runnable(proposal)
         successor_id = proposal.genesis.id
         if len(self.approved.keys() | {successor_id}) > MAX_APPROVALS:
             raise InvalidInput(f"swarm: this node has approved {MAX_APPROVALS} proposals already")
@@ -101,20 +128,25 @@ class Successors:
             self.endorsements.sign(signer, successor_id)
             signed = self.endorsements.signatures.get(successor_id, {})
             if self._is_quorum(signed):
-                text = self.approved[successor_id].model_dump_json().encode()
-                self.add_candidate(cbor2.dumps([text, sorted(signed.items())]))
+                self.add_candidate(_encode_candidate(self.approved[successor_id], signed))
 
     def add_candidate(self, proof: bytes) -> None:
         """Verify and store a candidate. Raises `InvalidInput`."""
         text, pairs = array("candidate", loaded(proof, LARGEST), 2)
-        proposal = Swarm.parse(octets("swarm", text))
+        proposal = self._swarm.parse_later(
+            octets("swarm", text),
+            lambda successor_id: self._is_quorum(self.endorsements.verify(successor_id, pairs)),
+        )
         successor = proposal.genesis
-        is_approved = self._is_quorum(self.endorsements.verify(successor.id, pairs))
-        if successor.previous != self._genesis.id or not is_approved:
-            raise InvalidInput("candidate: no quorum approved it")
         if successor.id not in self.candidates:
+            signed = self.endorsements.verify(successor.id, pairs)
+            proof = _encode_candidate(proposal, signed)  # without the sender's padding
             write_nested(self._folder / f"{successor.id.hex()}.candidate", proof)
             self.candidates[successor.id], self.proofs[successor.id] = proposal, proof
 
     def _is_quorum(self, signed: Mapping[int, bytes]) -> bool:
         return len(signed) >= self._genesis.deciders[""].quorum
+
+
+def _encode_candidate(proposal: Swarm, signed: Mapping[int, bytes]) -> bytes:
+    return cbor2.dumps([proposal.model_dump_json().encode(), sorted(signed.items())])

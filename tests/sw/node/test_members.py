@@ -88,7 +88,7 @@ def test_a_chain_of_ten_geneses_is_checked_offline() -> None:
     for number in range(4, 13):
         genesis = swarm.genesis
         old.append(_decided(swarm, secrets[:number], Decision.of_all(b"pad", number)))
-        proposal = swarm.successor([*swarm.members, Member.of(secrets[number], "a:1")])
+        proposal = swarm.successor([*swarm.members, Member.of(secrets[number], f"a:{number}")])
         assert proposal.proposed
         chosen = succession(genesis, proposal.genesis)
         swarm = proposal.certified(_decided(swarm, secrets[:number], chosen))

@@ -1,0 +1,127 @@
+"""`tmesh genesis` changes only the rules and members that its user names."""
+
+import json
+from pathlib import Path
+
+import pytest
+from tmesh.cli import app
+from tmesh.errors import InvalidInput
+from tmesh.node.members import Member
+from typer.testing import CliRunner
+
+FOUR = "1.json 2.json 3.json 4.json"
+REPLACE = "--replaces swarm.json"
+CRANE = 'teams = [{prefix = "crane/", agents = ["robot2:7400", "robot4:7400"]}]'
+
+
+def write_card(name, owner, address):
+    Path(name).write_text(Member.of(bytes([owner]) * 32, address).model_dump_json())
+
+
+@pytest.fixture(autouse=True)
+def write_cards(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    for owner in range(1, 6):
+        write_card(f"{owner}.json", owner, f"robot{owner}:7400")
+
+
+def run_genesis(arguments, rules="", output=None):
+    """Run the command, and return the fields of the file that it wrote."""
+    Path("rules.toml").write_text(rules)
+    output = output or ("next.json" if REPLACE in arguments else "swarm.json")
+    command = f"genesis {arguments} --output {output}" + " --rules rules.toml" * bool(rules)
+    result = CliRunner().invoke(app, command, catch_exceptions=False)
+    assert result.exit_code == 0, result.output
+    return json.loads(Path(output).read_text())
+
+
+def list_hosts(swarm):
+    return [member["address"].removesuffix(":7400") for member in swarm["members"]]
+
+
+def list_crane_hosts(swarm):
+    return {list_hosts(swarm)[agent] for agent in swarm["sections"]["teams"][0]["agents"]}
+
+
+@pytest.mark.parametrize(
+    ("protocol", "table", "rule"), [("sections", "sections", "witnesses"), ("rounds", "rules", "k")]
+)
+def test_rules_change_only_the_named_keys(protocol, table, rule):
+    defaults = run_genesis(f"{FOUR} --protocol {protocol}")[table]
+    assert run_genesis(f"{FOUR} --protocol {protocol}", f"{rule} = 3")[table] == defaults | {
+        rule: 3
+    }
+    proposal = run_genesis(REPLACE, "beat = 0.7")
+    assert proposal[table] == defaults | {rule: 3, "beat": 0.7}
+    assert ("sections" in proposal) == (protocol == "sections")
+
+
+def test_a_change_of_rules_keeps_the_fault_bound():
+    run_genesis(f"{FOUR} --faults 0")
+    assert run_genesis(REPLACE, "beat = 0.7")["faults"] == 0
+    assert run_genesis(f"5.json {REPLACE}")["faults"] == 1
+
+
+def test_a_swarm_moves_to_sections_with_its_beat_and_never_back():
+    assert "sections" not in run_genesis(FOUR, "kappa = 4\nbeat = 0.7")
+    assert run_genesis(f"{REPLACE} --protocol sections")["sections"]["beat"] == 0.7
+    run_genesis(FOUR)
+    with pytest.raises(InvalidInput, match="cannot go back"):
+        run_genesis(f"{REPLACE} --protocol rounds")
+
+
+def test_teams_name_their_members_by_address():
+    assert list_crane_hosts(run_genesis(FOUR, CRANE)) == {"robot2", "robot4"}
+    other = CRANE.replace("robot4", "robot5")
+    assert list_crane_hosts(run_genesis(f"5.json {REPLACE}", other)) == {"robot2", "robot5"}
+    with pytest.raises(InvalidInput, match="no member has the address robot5"):
+        run_genesis(REPLACE, other)
+
+
+def test_a_newcomer_takes_the_seat_and_the_teams_of_a_leaver_or_a_new_seat():
+    hosts = list_hosts(run_genesis(FOUR, CRANE))
+    assert list_hosts(run_genesis(f"5.json {REPLACE}")) == [*hosts, "robot5"]
+    proposal = run_genesis(f"5.json {REPLACE} --without robot2:7400")
+    assert list_hosts(proposal) == [host.replace("2", "5") for host in hosts]
+    assert list_crane_hosts(proposal) == {"robot5", "robot4"}
+
+
+@pytest.mark.parametrize("seat", range(3))
+def test_the_last_member_fills_an_empty_seat_and_keeps_its_teams(seat):
+    *hosts, last = list_hosts(run_genesis(FOUR, CRANE))
+    leaver, hosts[seat] = hosts[seat], last
+    proposal = run_genesis(f"{REPLACE} --without {leaver}:7400")
+    assert list_hosts(proposal) == hosts
+    assert list_crane_hosts(proposal) == {"robot2", "robot4"} - {leaver}
+
+
+@pytest.mark.parametrize("protocol", ["sections", "rounds"])
+@pytest.mark.parametrize(
+    ("owner", "address", "reason"),
+    [
+        (9, "0.0.0.0:7400", "wildcard"),
+        (9, "ROBOT1:7400", "two members have '"),
+        (1, "robot1:7400", "two members have the key"),
+        (1, "robot9:7400", "two members have the key"),
+    ],
+)
+def test_wildcards_and_duplicates_are_refused(protocol, owner, address, reason):
+    run_genesis(f"{FOUR} --protocol {protocol}")
+    write_card("bad.json", owner, address)
+    for others in (FOUR, REPLACE):
+        with pytest.raises(InvalidInput, match=reason):
+            run_genesis(f"bad.json {others} --protocol {protocol}")
+
+
+def test_a_member_cannot_move_to_a_wildcard():
+    run_genesis(FOUR)
+    write_card("moved.json", 1, "0.0.0.0:7400")
+    with pytest.raises(InvalidInput, match="wildcard"):
+        run_genesis(f"moved.json {REPLACE} --without robot1:7400")
+
+
+def test_a_proposal_does_not_overwrite_the_swarm_file_of_a_node():
+    run_genesis(FOUR)
+    Path("secret.key").touch()
+    with pytest.raises(InvalidInput, match="cannot run a proposal"):
+        run_genesis(REPLACE, output="swarm.json")
