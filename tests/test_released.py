@@ -319,6 +319,41 @@ def test_released_nodes_finish_their_open_decision_with_the_stored_evidence(
     asyncio.run(work())
 
 
+def test_the_released_swarm_moves_to_sections_with_every_certificate(
+    folders: list[Path], expected: Any
+) -> None:
+    resource, outcomes = expected["open"]["resource"], expected["open"]["outcomes"]
+    (archive,) = folders[0].glob("*.certificates")
+    with contextlib.closing(sqlite3.connect(archive)) as database:
+        rows = database.execute("SELECT bytes FROM certificates")
+        certificates = [Certificate.decode(data) for (data,) in rows]
+    run_tmesh("genesis --replaces testnet/0/swarm.json --protocol sections --output next.json")
+    proposal = Path("next.json").read_text(encoding="utf-8")
+    labels = expected["final"] | {resource: outcomes[1]}
+
+    async def move_swarm() -> None:
+        async with run_nodes(folders) as nodes:
+            certificates.append(await nodes[0].final(nodes[0].decision(resource, outcomes)))
+            await asyncio.gather(
+                asyncio.to_thread(run_tmesh, "node amend testnet/0 next.json"),
+                *(ask_socket(folder, "amend", swarm=proposal) for folder in folders[1:]),
+                *(node.wait() for node in nodes),
+            )
+        async with run_nodes(folders) as nodes:
+            points = await asyncio.gather(*(n.decide("meet", tmesh.Point([4, 2])) for n in nodes))
+            assert all(point.value.tolist() == [4, 2] for point in points)
+            assert {old.decision.name for old in certificates} == labels.keys()
+            for old in certificates:
+                name, number = old.decision.resource.decode(), old.decision.number
+                kept = [await node.decide(name, {"up": 1, "down": 0}, number) for node in nodes]
+                assert {certificate.label for certificate in kept} == {labels[old.decision.name]}
+                assert kept[0].encoded == old.encoded
+
+    asyncio.run(move_swarm())
+    output = run_tmesh("verify pad.cert --swarm testnet/0/swarm.json")
+    assert output.splitlines()[0] == expected["certificate"]
+
+
 def read_columns(path: str, columns: list[str]) -> list[list[str]]:
     lines = Path(path).read_text(encoding="utf-8").splitlines()
     return [[row[column] for column in columns] for row in csv.DictReader(lines)]
