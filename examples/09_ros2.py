@@ -1,44 +1,68 @@
-"""Decisions of robots as messages of ROS 2, over Zenoh.
+"""A robot states a point on a ROS 2 topic, and reads the swarm's point from another.
 
-`zenoh-bridge-ros2dds` passes the topic on to ROS 2 machines, where `ros2 topic echo /landing_pad`
-shows it. Here a second Zenoh session stands for the bridge, so the program runs without ROS 2.
+The program starts four nodes, and `tmesh ros` beside the first. It then plays that robot's ROS 2
+software over DDS on loopback, so it runs without ROS 2. `make robots` installs DDS.
 """
 
-import asyncio
-import queue
-import struct
+import argparse
+import subprocess
+import sys
 import tempfile
+import time
 from pathlib import Path
 
 import tmesh
-import zenoh
-from tmesh.node.testnet import folders
+from tmesh.errors import TMeshError
+from tmesh.extras import suggest_install
+from tmesh.node.testnet import folders, running
 
-#: The topic /landing_pad, of the type std_msgs/msg/String.
-TOPIC = "landing_pad"
+try:
+    from tmesh.ros.dds import Participant, take_messages
+    from tmesh.ros.messages import Header, Point, PointStamped, Time, UInt32
+except ModuleNotFoundError as error:
+    sys.exit(f"this example needs {error.name}: {suggest_install('ros')}")
+
+OWN_POINT = [12.0, 4.5, 30.0]
+OTHER_POINTS = [[12.2, 4.4, 30.1], [11.9, 4.6, 29.8], [500.0, 500.0, 500.0]]  # the last is a lie
 
 
-def string(text: str) -> bytes:
-    """A std_msgs/msg/String as the bytes of ROS 2: little-endian CDR."""
-    data = text.encode() + b"\0"
-    return bytes([0, 1, 0, 0]) + struct.pack("<I", len(data)) + data
+def request_point(domain: int) -> PointStamped:
+    """Use the topics as a ROS 2 node would."""
+    dds = Participant(domain)
+    results = dds.create_reader("/tmesh/meet/result", PointStamped)
+    evidence = dds.create_writer("/tmesh/meet/evidence", PointStamped)
+    requests = dds.create_writer("/tmesh/meet/decide", UInt32)
+    deadline = time.monotonic() + 60
+    while time.monotonic() < deadline:
+        # The bridge may still be starting. Repeating a request is harmless: a slot has one value.
+        evidence.write(PointStamped(Header(Time(0, 0), "map"), Point(*OWN_POINT)))
+        requests.write(UInt32(0))
+        dds.await_messages(seconds=0.2)
+        if arrived := take_messages(results):
+            return arrived[-1]
+    sys.exit("the bridge published no result")
 
 
-async def decide(robots: list[Path], topic: zenoh.Publisher) -> None:
-    async with asyncio.TaskGroup() as group, tmesh.Node(robots[0]) as one, tmesh.Node(robots[1]):
-        for number, east in enumerate([0.2, 0.6, 0.9]):
-            evidence = {"east": east, "west": 1 - east}
-            group.create_task(one.decide("landing pad", evidence, number))
-        final = one.watch()
-        for _ in range(3):
-            certificate = await anext(final)
-            topic.put(string(f"{certificate.decision.name}: {certificate.label}"))
+def run_swarm(port: int, domain: int) -> PointStamped:
+    with tempfile.TemporaryDirectory() as place, running(folders(Path(place), 4, port)) as nodes:
+        robot, *others = nodes
+        for folder, point in zip(others, OTHER_POINTS, strict=True):
+            tmesh.Client(folder).believe("meet", tmesh.Point(point))
+        command = [sys.executable, "-m", "tmesh", "ros", robot, "meet=point", f"--domain={domain}"]
+        with subprocess.Popen(command) as bridge:
+            try:
+                return request_point(domain)
+            finally:
+                bridge.terminate()
 
 
 if __name__ == "__main__":
-    with tempfile.TemporaryDirectory() as place, zenoh.open(zenoh.Config()) as session:
-        messages = queue.Queue[bytes]()
-        session.declare_subscriber(TOPIC, lambda sample: messages.put(bytes(sample.payload)))
-        asyncio.run(decide(folders(Path(place), 2, port=7460), session.declare_publisher(TOPIC)))
-        for message in sorted(messages.get(timeout=10) for _ in range(3)):
-            print(message[8:-1].decode())
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("--port", type=int, default=7310, help="the first of four UDP ports")
+    parser.add_argument("--domain", type=int, default=77, help="a ROS 2 domain that no robot uses")
+    options = parser.parse_args()
+    try:
+        result = run_swarm(options.port, options.domain)
+    except TMeshError as error:
+        sys.exit(f"{parser.prog}: {error}")
+    print(f"the swarm meets at {result.point} in the frame {result.header.frame_id}")

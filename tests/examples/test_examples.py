@@ -15,7 +15,11 @@ DATA = {"10_aircraft": "traffic", "11_contacts": "hypergraphx"}
 #: The page that shows what these print.
 PAGE = Path(__file__).parents[2] / "docs" / "real-data.md"
 
-EXAMPLES = sorted((Path(__file__).parents[2] / "examples").glob("*.py"))
+#: test_robots.py runs these.
+ROBOTS = {"09_ros2", "13_landing"}
+
+FOLDER = Path(__file__).parents[2] / "examples"
+EXAMPLES = sorted(path for path in FOLDER.glob("*.py") if path.stem not in ROBOTS)
 
 
 def test_the_cells_of_the_notebook_run(monkeypatch: pytest.MonkeyPatch) -> None:
