@@ -76,7 +76,7 @@ def match_ends(
 
     Returns
     -------
-    All stated links, each with the mean of its statements, and a mask (m,) of those that pass.
+    All stated links, each with the mean of its statements, and a mask (m,) of the matched ones.
     """
     # Both statements of a link in one direction: from the higher agent's frame into the lower's.
     from_below = np.array([author < neighbour for author, neighbour in statements])

@@ -3,7 +3,7 @@
 Frames that explain all links exist exactly if the rotations round each cycle compose to the
 identity: then the cocycle's class in H¹ is trivial. A cycle that stays open has a false link, but
 does not show which. The check therefore searches for the frames that put the fewest *agents* under
-suspicion. Counting links would favour colluders, who can invent links but not agents.
+suspicion. Counting links would favour colluders: they can invent links but not agents.
 """
 
 import hashlib
