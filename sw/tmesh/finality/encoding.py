@@ -17,11 +17,19 @@ def packed(bitmap: int) -> bytes:
 
 def unpacked(name: str, value: Any) -> int:
     """A bitmap from its bytes. Raises ``InvalidInput`` for anything else."""
-    return int.from_bytes(octets(name, value, most=AGENTS // 8), "little")
+    if type(value) is not bytes or len(value) > AGENTS // 8:  # spares nearly all the full check
+        value = octets(name, value, most=AGENTS // 8)
+    return int.from_bytes(value, "little")
 
 
 def bits(bitmap: int) -> Iterator[int]:
     """The places of the ones, ascending."""
+    if 0 <= bitmap < len(_ONES):
+        return iter(_ONES[bitmap])
+    return iter((bitmap.bit_length() - 1,)) if bitmap.bit_count() == 1 else _scan_bits(bitmap)
+
+
+def _scan_bits(bitmap: int) -> Iterator[int]:
     for found in _SOME.finditer(packed(bitmap)):
         first = 8 * found.start()
         for place in _ONES[found[0][0]]:

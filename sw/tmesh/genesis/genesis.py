@@ -96,7 +96,7 @@ class Genesis:
 
     def find_prefix(self, resource: bytes) -> str:
         """Return the longest prefix of a resource that a team owns; empty for the whole swarm."""
-        if resource.startswith(SUCCESSION.encode()):
+        if len(self.deciders) == 1 or resource.startswith(SUCCESSION.encode()):
             return ""
         return max((text for text in self.deciders if resource.startswith(text.encode())), key=len)
 

@@ -9,6 +9,7 @@ from tmesh.fusion import ARITHMETIC, Evidence, Value, check_report, encode_evide
 from tmesh.genesis import Genesis
 from tmesh.ledger import Signer
 from tmesh.seam import Send, SetTimer, Timer
+from tmesh.sections.ballot import VOTES
 from tmesh.sections.certificate import SlotCertificate
 from tmesh.sections.effects import Asked, Finalised, Late, SectionEffect
 from tmesh.sections.instance import Instance
@@ -172,7 +173,7 @@ class SectionAgent:
         slot = entry.slot
         if entry.content == Content.CERTIFICATE:
             self.certificates[slot.id] = SlotCertificate.decode(entry.body)
-        if self.find_certificate(slot) is not None:
+        if self._is_final(slot):
             self._clear_slot(slot)
             return
         self._scope.remember_entry(entry)
@@ -193,9 +194,10 @@ class SectionAgent:
             raise InvalidInput(f"resource: {slot.name!r} belongs to a team without agent {self.me}")
         report = encode_evidence(evidence, self.me)
         check_report(report, self.me, len(self.genesis.keys))
-        is_final, signed = self.find_certificate(slot) is not None, self._find_signed_report(slot)
+        is_final, signed = self._is_final(slot), self._find_signed_report(slot)
         if not is_final and signed is None:
-            self._scope.persist(JournalEntry(content, slot, report))
+            if slot.id not in self.instances:  # otherwise its opening is journalled at once
+                self._scope.persist(JournalEntry(content, slot, report))
             self._beliefs[slot] = report
         elif report and report != signed:
             self._scope.effects.append(Late(slot))
@@ -217,13 +219,10 @@ class SectionAgent:
         if source == self.me or not members >> source & members >> self.me & 1:
             raise InvalidInput("message: it is not between two deciders of its slot")
         self._scope.absent &= ~(1 << source)
-        final = self.find_certificate(slot)
-        if final is not None:
-            if gossip.rank != FINAL:
-                proof = final.encoded if gossip.asks else b""
-                self._reply(source, Gossip(slot, rank=FINAL, certificate=proof))
+        if slot.id not in self.instances and self._is_final(slot):
+            self._answer_straggler(source, gossip)
             return
-        if not self._scope.mandate.admits_slot(slot):
+        if slot.id not in self.instances and not self._scope.mandate.admits_slot(slot):
             return
         instance = self.instances.get(slot.id) or Instance(self._scope, slot)
         try:
@@ -231,6 +230,16 @@ class SectionAgent:
         finally:  # the items before a bad one count
             if slot.id in self.instances:
                 self._advance(instance)
+
+    def _is_final(self, slot: Slot) -> bool:
+        return slot.id in self.certificates or slot.id in self._archive
+
+    def _answer_straggler(self, source: int, gossip: Gossip) -> None:
+        """Say that a slot is final. A sender of fresh votes will most likely see that by itself."""
+        if gossip.asks and gossip.rank != FINAL and (final := self.find_certificate(gossip.slot)):
+            self._reply(source, Gossip(gossip.slot, rank=FINAL, certificate=final.encoded))
+        elif gossip.rank != FINAL and not any(item.topic.form in VOTES for item in gossip.items):
+            self._reply(source, Gossip(gossip.slot, rank=FINAL))
 
     def _absorb(self, instance: Instance, source: int, gossip: Gossip) -> None:
         instance.gather(gossip.items)
@@ -283,6 +292,7 @@ class SectionAgent:
     def _drop_if_unwanted(self, slot: Slot) -> None:
         if slot.id in self.instances and not self._is_wanted(self.instances[slot.id]):
             del self.instances[slot.id]
+            self._scope.young.discard(slot.id)
             self._quotas.release(slot)
 
     def _offer_slot(self, slot: Slot, *, signed: bool) -> None:
@@ -334,6 +344,7 @@ class SectionAgent:
 
     def _clear_slot(self, slot: Slot) -> None:
         self.instances.pop(slot.id, None)
+        self._scope.young.discard(slot.id)
         self._scope.journal.pop(slot.id, None)
         self._beliefs.pop(slot, None)
         self._quotas.release(slot)
@@ -346,7 +357,7 @@ class SectionAgent:
             self._offer_slot(slot, signed=bool(self._queue.withdrawn))
         if self._queue.offered and not self._is_rotating:
             self._is_rotating = True
-            turn = scope.rules.window + TURN_DELTAS * scope.rules.delta
+            turn = scope.rules.window + TURN_DELTAS * scope.rules.delta * scope.slowdown
             scope.effects.append(SetTimer(turn, _ROTATION))
         effects, scope.effects = scope.effects, []
         return effects

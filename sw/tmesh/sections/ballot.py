@@ -25,6 +25,7 @@ from tmesh.sections.records import Content, JournalEntry
 from tmesh.sections.scope import SlotScope
 
 VOTES = (Form.ENTER, Form.ATTEST, Form.COMMIT)
+_ACTS = tuple(Act)
 
 
 class Ballot:
@@ -38,6 +39,7 @@ class Ballot:
         self._rules = ProposalRules(scope.me, *scope.deciders)
         self._signatures: dict[Vote, dict[int, bytes]] = {}
         self._values: dict[int, Value] = {}
+        self._uncounted: dict[Vote, None] = {}
         self.state = State()
         self.best: SlotCertificate | None = None
 
@@ -92,7 +94,7 @@ class Ballot:
     def _store_votes(self, items: Iterable[Item]) -> list[Vote]:
         votes = dict[Vote, None]()
         for (form, epoch), author, digest, signature in items:
-            vote = Vote(Act(form), epoch, int.from_bytes(digest))
+            vote = Vote(_ACTS[form], epoch, int.from_bytes(digest))
             votes[vote] = None
             if form != Form.ENTER:  # entries make no certificate
                 self._signatures.setdefault(vote, {})[author] = signature
@@ -104,6 +106,10 @@ class Ballot:
         self._tally(sorted(votes, reverse=True))
 
     def _tally(self, votes: Iterable[Vote]) -> None:
+        self._uncounted |= dict.fromkeys(votes)
+        if all(map(self._can_wait, self._uncounted)):
+            return
+        votes, self._uncounted = self._uncounted, {}
         for vote in votes:
             if vote.act == Act.ENTER:
                 signers = self._scope.pool.authors.get(Topic(Form.ENTER, vote.epoch), 0)
@@ -112,6 +118,17 @@ class Ballot:
                 if signers.bit_count() >= self._rules.quorum and vote.outcome not in self._values:
                     continue  # a quorum counts only with its value, which a neighbour will send
             self._step(Heard(vote, signers))
+
+    def _can_wait(self, vote: Vote) -> bool:
+        """Spare the rules a vote that triggers none: unanimous in epoch 1, but short of q."""
+        if vote.epoch > 1 or self.state.epoch > 1:
+            return False
+        is_alone = all(
+            other[1:] == vote[1:] for other in (*self._signatures, *dict(self.state.tallies))
+        )
+        return (
+            is_alone and len({self._scope.me, *self._signatures.get(vote, ())}) < self._rules.quorum
+        )
 
     def _step(self, message: Message) -> None:
         self._apply(*self._rules.step(self.state, message))

@@ -2,6 +2,7 @@
 
 import dataclasses
 from collections.abc import Mapping
+from typing import Any
 
 from tmesh.finality.slot import Slot
 from tmesh.fusion import Value
@@ -44,6 +45,11 @@ class Provisional:
     slot: Slot
     verdict: Value
     witnesses: int
+
+    @property
+    def value(self) -> Any:
+        """The label, array, rotation or frames; None if inconclusive."""
+        return self.verdict.result
 
 
 @dataclasses.dataclass(frozen=True)

@@ -128,7 +128,7 @@ class Instance:
 
     def _start_epoch_timers(self, epoch: int) -> None:
         scope, self._timed_epoch = self.scope, epoch
-        seconds = EPOCH_DELTAS * epoch * scope.agent.rules.delta
+        seconds = EPOCH_DELTAS * epoch * scope.agent.rules.delta * scope.agent.slowdown
         scope.call_later(seconds, partial(self.ballot.end_epoch, epoch))
         if find_proposer(scope.slot, scope.deciders.members, epoch) == scope.me:
             # The wait lets every honest agent's lock and openings reach the proposer.

@@ -52,6 +52,8 @@ class Topic(NamedTuple):
     @classmethod
     def read(cls, form: object, epoch: object) -> "Topic":
         """Check two fields of a message. Raises `InvalidInput`."""
+        if type(form) is type(epoch) is int and (topic := _COMMON_TOPICS.get((form, epoch))):
+            return topic
         known = _FORMS[number("form", form, below=len(_FORMS))]
         if known in (Form.OPENING, Form.PROOF):
             return cls(known, number("epoch", epoch, below=1))
@@ -59,6 +61,9 @@ class Topic(NamedTuple):
 
 
 OPENINGS, PROOFS = Topic(Form.OPENING), Topic(Form.PROOF)
+_COMMON_TOPICS: dict[object, Topic] = {
+    topic: topic for topic in (OPENINGS, Topic(Form.ATTEST, 1), Topic(Form.COMMIT, 1))
+}
 
 
 class Item(NamedTuple):

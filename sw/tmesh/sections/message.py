@@ -1,5 +1,6 @@
 """The one message of *sections*: the sender's inventory of a slot, and items for the receiver."""
 
+import functools
 from collections.abc import Mapping
 from typing import NamedTuple
 
@@ -21,6 +22,9 @@ FINGERPRINT_BYTES = 16
 
 #: The rank of an agent with a final certificate, above the epoch of any lock.
 FINAL = NUMBERS
+
+# The messages of a slot share one object, which hashes its id once.
+_intern_slot = functools.lru_cache(maxsize=1024)(Slot)
 
 
 class Gossip(NamedTuple):
@@ -68,7 +72,7 @@ class Gossip(NamedTuple):
             form, epoch, authors = array("inventory", entry, 3)
             inventory[Topic.read(form, epoch)] = unpacked("authors", authors) & everyone
         return cls(
-            Slot(octets("resource", resource), slot_number),
+            _intern_slot(octets("resource", resource), number("number", slot_number)),
             inventory,
             number("rank", rank, below=FINAL + 1),
             unpacked("subscribed", subscribed) & everyone,

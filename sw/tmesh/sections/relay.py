@@ -25,6 +25,9 @@ BATCHING = 1 / 8
 #: Without news, each pause between beats grows by this factor, up to `LONGEST_PAUSE` beats.
 BACKOFF, LONGEST_PAUSE = 1.5, 32
 
+#: A slot counts as load for this many beats.
+YOUNG_BEATS = 4
+
 #: A message takes no further item once its bodies have this many bytes.
 FULL_MESSAGE_BYTES = 1 << 16
 
@@ -62,7 +65,10 @@ class Relay:
         self._missing: Inventory = {}
         self._behind_at: int | None = None
         self._has_asked = self._is_batching = False
-        self._pause, self._beat_timer = 1.0, -1
+        # Whether a neighbour needs items of others. Where all hear each other, none does.
+        self._is_relay = False
+        self._last_sent = Gossip(scope.slot, rank=-1), b""
+        self._beats, self._pause, self._beat_timer = 0, 1.0, -1
 
     @property
     def _rank(self) -> int:
@@ -88,7 +94,10 @@ class Relay:
         peer.holds = dict(gossip.inventory)
         for sent in peer.in_flight:
             _merge(peer.holds, sent)
-        self._subscribe(peer, self._unrouted & _unite(gossip.inventory))
+        if self._unrouted:
+            self._subscribe(peer, self._unrouted & _unite(gossip.inventory))
+        self._is_relay |= bool(gossip.subscribed or gossip.unrouted)
+        peer.due |= gossip.rank != FINAL and bool(self._find_owed(peer))
         if gossip.asks and self._ballot.best is not None and gossip.rank < self._rank:
             self._send(source, certificate=self._ballot.best.encoded)
         if gossip.rank == FINAL > self._rank and not self._has_asked:
@@ -107,16 +116,23 @@ class Relay:
         elif not self._is_batching and self._has_work():
             self._is_batching = True
             self._scope.call_later(BATCHING * self._scope.agent.rules.beat, self._end_batch)
+        if self._beat_timer < 0:
+            self._scope.agent.young.add(self._scope.slot.id)
         if self._beat_timer < 0 or (self._has_news and self._pause > 1):
             self._schedule_beat(1.0)
 
     def finish(self) -> None:
-        """Send the last items, and tell every neighbour that the slot is final."""
+        """Send the last items, and announce the certificate where this agent is a relay.
+
+        A neighbour without subscriptions gets the same commits by other ways, or asks after a beat.
+        """
         for peer in self._peers.values():
-            peer.due = True
+            peer.due = bool(peer.last.subscribed or peer.last.unrouted) or not peer.last.inventory
         self._flush()
 
     def _has_work(self) -> bool:
+        if not self._is_relay:
+            return any(peer.due and peer.last.rank != FINAL for peer in self._peers.values())
         authors = _unite(self._pool.authors)
         return any(
             self._is_due(peer, authors) or self._find_owed(peer) for peer in self._peers.values()
@@ -174,11 +190,13 @@ class Relay:
     ) -> None:
         peer = self._peers[agent]
         peer.due, peer.served = False, True
-        state = self._pool.authors, self._rank, peer.subscribed, self._unrouted
+        state = dict(self._pool.authors), self._rank, peer.subscribed, self._unrouted
         gossip = Gossip(
             self._scope.slot, *state, asks, tuple(items), certificate, fingerprint, ranges
         )
-        self._scope.agent.effects.append(Send(agent, gossip.encode()))
+        if gossip != self._last_sent[0]:  # most neighbours get the same message
+            self._last_sent = gossip, gossip.encode()
+        self._scope.agent.effects.append(Send(agent, self._last_sent[1]))
 
     def _subscribe(self, peer: _Peer, authors: int) -> None:
         peer.subscribed |= authors
@@ -188,10 +206,15 @@ class Relay:
     def _schedule_beat(self, pause: float) -> None:
         scope, self._pause = self._scope, pause
         scope.timers.pop(self._beat_timer, None)
-        self._beat_timer = scope.call_later(pause * scope.agent.rules.beat, self._beat)
+        self._beat_timer = scope.call_later(
+            max(pause, scope.agent.slowdown) * scope.agent.rules.beat, self._beat
+        )
 
     def _beat(self) -> None:
         """Repair losses, and send the inventory to the neighbours that got nothing lately."""
+        self._beats += 1
+        if self._beats == YOUNG_BEATS:
+            self._scope.agent.young.discard(self._scope.slot.id)
         for peer in self._peers.values():
             peer.in_flight = {}, peer.in_flight[0]
             peer.due |= not peer.served

@@ -29,11 +29,21 @@ class AgentScope:
     mandate: Mandate
     #: The bitmask of the members that missed a slot and were not heard since.
     absent: int = 0
+    #: The ids of the slots in their first beats. Slots that merely wait are no load.
+    young: set[bytes] = dataclasses.field(default_factory=set)
     #: The effects of the present call.
     effects: list[SectionEffect] = dataclasses.field(default_factory=list)
     #: The entries of open slots, by slot id. A dropped slot resumes from them.
     journal: dict[bytes, list[JournalEntry]] = dataclasses.field(default_factory=dict)
     timer_numbers: Iterator[int] = dataclasses.field(default_factory=itertools.count)
+
+    @property
+    def slowdown(self) -> int:
+        """The factor by which beats, epochs and turns stretch while many slots run at once.
+
+        Messages queue up then, and taking them for lost would add to the load.
+        """
+        return max(1, len(self.young))
 
     def persist(self, entry: JournalEntry) -> None:
         """Have the host write an entry before all later effects."""
