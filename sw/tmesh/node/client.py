@@ -25,7 +25,7 @@ CONTROL = "control.sock"
 MAX_ADDRESS_BYTES = 103
 
 #: Seconds that a call waits for a node that restarts with other members, and between its tries.
-RESTART_SECONDS, RETRY_SECONDS = 30.0, 0.05
+RESTART_SECONDS, RETRY_SECONDS = 15.0, 0.05
 
 
 @contextlib.contextmanager
@@ -96,7 +96,11 @@ class Client:
 
     def amend(self, swarm: str) -> None:
         """Approve the members of a swarm file, given by its text, and wait for the change."""
-        self._call("amend", swarm=swarm)
+        if "verdict" in self._call("amend", swarm=swarm):
+            # A node of *sections* restarts at once, and the caller's next call should find it.
+            time.sleep(RETRY_SECONDS)
+            with contextlib.suppress(LinkError):
+                self._connect(time.monotonic() + RESTART_SECONDS).close()
 
     def watch(self) -> Iterator[Certificate]:
         """Yield all certificates from now on."""
@@ -118,9 +122,9 @@ class Client:
                 contextlib.suppress(BrokenPipeError, ConnectionResetError, json.JSONDecodeError),
             ):
                 connection.sendall(request)
+                restart_deadline = 0.0
                 for reply in map(json.loads, lines):
                     if "error" not in reply:
-                        restart_deadline = 0.0
                         yield reply
                     elif "restarts" not in reply:
                         raise InvalidInput(reply["error"])

@@ -33,6 +33,9 @@ log = logging.getLogger("tmesh.node")
 #: Seconds between two rounds of upkeep. In each, the node asks one other for missing certificates.
 PERIOD = 1.0
 
+#: While decisions keep ending, two archives always differ. The node then asks this much less often.
+BUSY_PERIODS = 5
+
 
 class Host(abc.ABC):
     """Runs the agent of a folder in the present event loop. `stack` closes its files.
@@ -69,9 +72,10 @@ class Host(abc.ABC):
         self._news = Feed[object](self.stopped)
         self._catch_up = CatchUp(self.archive, self._adopt)
         self._effects = deque[object]()
+        self._outbox: list[tuple[int, bytes]] = []
         self._computing: list[Any] = []
         self._device_task: asyncio.Task[None] | None = None
-        self._turn, self._had_quorum = 0, False
+        self._periods, self._turn, self._had_quorum = 0, 0, False
         stack.push_async_callback(self._close)
 
     def start(self, messenger: Messenger) -> None:
@@ -192,12 +196,20 @@ class Host(abc.ABC):
     def _carry_out(self, effect: object) -> None:
         match effect:
             case Send(to, message):
-                self._records.write()
-                self._send_gossip(to, message)
+                if not self._outbox:
+                    self._loop.call_soon(self._run, self._flush_outbox)
+                self._outbox.append((to, message))
             case Persist(record):
                 self._records.add(record)
             case SetTimer(seconds, timer):
                 self._loop.call_later(seconds, self._run, partial(self.agent.expire, timer))
+
+    def _flush_outbox(self) -> None:
+        """Send the messages of this turn of the event loop, after one write for their records."""
+        self._records.write()
+        outbox, self._outbox = self._outbox, []
+        for agent, message in outbox:
+            self._send_gossip(agent, message)
 
     def _queue_for_device(self, effect: object) -> None:
         self._computing.append(effect)
@@ -236,6 +248,7 @@ class Host(abc.ABC):
 
     def _announce(self, certificate: Certificate) -> None:
         """Archive a certificate, and tell everybody who waits for it."""
+        self._flush_outbox()  # the certificate may hold a vote of this node that is not on disk yet
         if self.archive.add(certificate):
             log.info("%s", escape_controls(f"{certificate.decision.name}: {certificate.label}"))
             self.certificates.publish(certificate)
@@ -255,9 +268,7 @@ class Host(abc.ABC):
 
     def _follow_swarm(self, text: bytes) -> None:
         """Adopt a swarm file that continues the present one. Raises `InvalidInput` for others."""
-        swarm, generation = Swarm.parse(text), self.swarm.generation
-        if swarm.proposed or self.swarm.genesis not in swarm.geneses:
-            raise InvalidInput("swarm: it does not continue the present one")
+        swarm, generation = self.swarm.parse_later(text), self.swarm.generation
         if swarm.generation > generation:
             self._announce(Certificate.decode(bytes.fromhex(swarm.earlier[generation].certificate)))
             self._succeed(swarm)
@@ -272,9 +283,12 @@ class Host(abc.ABC):
         """Archive certificates, compare them with one other node's, and log the quorum."""
         self._loop.call_later(PERIOD, self._run, self._keep_up)
         self._records.write()
-        self._release(self.archive.write())
+        archived = self.archive.write()
+        self._release(archived)
+        self._periods += 1
         peers = [self.messenger.exchange.peers[peer] for peer in sorted(self.messenger.answering)]
-        if peers:
+        is_due = not archived or self._periods % BUSY_PERIODS == 0
+        if any(is_due or peer.returned for peer in peers):
             self._turn += 1
             peer = next((peer for peer in peers if peer.returned), peers[self._turn % len(peers)])
             peer.returned = False

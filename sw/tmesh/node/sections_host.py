@@ -30,7 +30,7 @@ from tmesh.node.inquiry import Inquiry
 from tmesh.node.members import Swarm
 from tmesh.node.mesh_host import MeshHost
 from tmesh.node.replies import compare_with_evidence
-from tmesh.seam import Persist
+from tmesh.seam import Persist, Send
 from tmesh.sections import (
     Asked,
     Collapse,
@@ -190,7 +190,7 @@ class SectionsHost(MeshHost):
         super()._meet_neighbours()
 
     def _hear_gossip(self, agent: int, message: bytes) -> None:
-        self.act(self.agent.receive(message, agent))
+        self._effects.extend(self.agent.receive(message, agent))
 
     def _advance_membership(self) -> None:
         super()._advance_membership()
@@ -203,6 +203,8 @@ class SectionsHost(MeshHost):
 
     def _carry_out(self, effect: object) -> None:
         match effect:
+            case Send():
+                super()._carry_out(effect)
             case Persist(record) if record[0] == Content.CERTIFICATE:
                 pass  # the archive takes it; after a kill, the journalled commits give it again
             case Collapse(token, reports) if all(r[0] in _LIGHT_CODES for r in reports.values()):
@@ -266,8 +268,11 @@ class _SlotView(Mapping[bytes, SlotCertificate]):
             raise KeyError(slot_id)
         return SlotCertificate.from_labelled(certificate)
 
+    def __contains__(self, slot_id: object) -> bool:
+        return slot_id in self._archive
+
     def __iter__(self) -> Iterator[bytes]:
-        return (key for key in self._archive if key in self)
+        return (key for key in self._archive if self.get(key))
 
     def __len__(self) -> int:
         return sum(1 for _ in self)

@@ -20,6 +20,9 @@ log = logging.getLogger("tmesh.node")
 #: Seconds between two looks at overdue datagrams.
 TICK = 0.02
 
+#: Seconds of reading messages in one turn. Their answers share one write to the journal.
+READING = 0.005
+
 #: Bytes of one neighbour's messages that wait to be read. Beyond it the oldest are dropped, and the
 #: agent asks for their content again.
 UNREAD = 1 << 21
@@ -166,14 +169,16 @@ class Messenger:
             self._unread.add(sender, message)
         self.exchange.arrived.clear()
         if self._unread and not self._reading:
-            self._reading = True
-            self._loop.call_soon(self._hand_over)
+            self._hand_over()
 
     def _hand_over(self) -> None:
-        """Read one message, and then let the wire and timers have their turn."""
+        """Read messages for a moment, and then let the wire and timers have their turn."""
+        end = time.perf_counter() + READING
         try:
-            if self._unread:
+            while self._unread:
                 self._unread.read(self._read)
+                if time.perf_counter() > end:
+                    break
         finally:  # an exception in the reader must not leave the node deaf
             self._reading = bool(self._unread)
             if self._reading:

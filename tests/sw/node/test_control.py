@@ -1,0 +1,200 @@
+"""The control socket, as `Client`, the commands and programs in other languages use it."""
+
+import asyncio
+import contextlib
+import json
+import logging
+import socket
+import subprocess
+import threading
+import time
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+
+import numpy as np
+import pytest
+import tmesh
+from tmesh.cli import main
+from tmesh.errors import FileError, LinkError
+from tmesh.genesis import SectionRules
+from tmesh.node import service
+from tmesh.node.home import SETTINGS, Home
+
+from .swarms import EAST, WEST, Air, make_swarm, running, simulated
+
+EXAMPLE = Path(__file__).parents[3] / "examples" / "decide.cpp"
+
+
+def wait_until(condition):
+    deadline = time.monotonic() + 60
+    while not condition():
+        assert time.monotonic() < deadline
+        time.sleep(0.02)
+
+
+@contextlib.contextmanager
+def serving(folders):
+    """Run nodes as `tmesh node start` does, in another thread. Yields their clients."""
+    Air.links, ended = None, threading.Event()
+
+    async def serve():
+        tasks = [asyncio.create_task(service._run_node(folder)) for folder in folders]
+        await asyncio.to_thread(ended.wait)
+        for task in tasks:
+            task.cancel()
+        await asyncio.wait(tasks)
+
+    with ThreadPoolExecutor(1) as thread:
+        thread.submit(asyncio.run, serve())
+        try:
+            wait_until(lambda: all((folder / "control.sock").exists() for folder in folders))
+            yield [tmesh.Client(folder, timeout=60) for folder in folders]
+        finally:
+            ended.set()
+
+
+@pytest.fixture
+def run_command(capsys):
+    def run(*words, status=0):
+        assert main(list(map(str, words))) == status
+        return capsys.readouterr()
+
+    return run
+
+
+def test_commands_decide_every_kind_and_verify_it(tmp_path, run_command):
+    """The second robot is turned by 90° about z."""
+    first, second = folders = make_swarm(tmp_path, 2)
+    frames = tmp_path / "frames.cert"
+
+    def decide(resource, kind, own, other, *options):
+        run_command("node", "believe", second, resource, "--kind", kind, *other, *options)
+        return run_command("node", "decide", first, resource, "--kind", kind, *own, *options).out
+
+    with serving(folders) as clients:
+        assert decide("meet", "point", [3, -4.5], [2, -1]) == "2.0 -4.5\n"
+        decide("align", "frames", ["1=1,0,0,1"], ["0=1,0,0,-1"])
+        run_command("node", "decide", first, "align", "--abstain", "--certificate", frames)
+        wind = decide("wind", "direction", [0, 1, 0], [1, 0, 0], "--frames", frames)
+        deck = decide("deck", "attitude", [1, 0, 0, 0], [1, 0, 0, -1], "--frames", frames)
+        seen = tmesh.Direction([1, 0, 0], frames=clients[1].final("align"))
+        assert clients[1].decide("wind", seen).own_value == pytest.approx([1, 0, 0], abs=2e-3)
+    assert np.array(wind.split(), float) == pytest.approx([0, 1, 0], abs=2e-3)
+    assert np.array(deck.split(), float) == pytest.approx([1, 0, 0, 0], abs=2e-3)
+    shown = json.loads(run_command("verify", frames, "--swarm", first / "swarm.json", "--json").out)
+    assert (shown["kind"], shown["final"], shown["signers"]) == ("frames", True, 2)
+    assert shown["value"]["1"] == pytest.approx([0.5**0.5, 0, 0, -(0.5**0.5)], abs=2e-3)
+
+
+def test_text_stays_text_in_a_folder_with_a_long_name(tmp_path, run_command):
+    (folder,) = folders = make_swarm(tmp_path / ("long" * 30), 1)
+    proof = tmp_path / "bay.cert"
+    with serving(folders):
+        words = "node", "decide", folder, "dock\n00:ab:12", "bay:a:1=0.33", "[b]=0.32"
+        assert run_command(*words, "--certificate", proof).out == "bay:a:1\n"
+        again = run_command(*words, "--json")
+        with pytest.raises(FileError, match="a node runs here already"):
+            asyncio.run(tmesh.Node(folder).__aenter__())
+    assert json.loads(again.out)["late"]
+    assert "too late" in again.err
+    shown = run_command("verify", proof, "--swarm", folder / "swarm.json").out
+    assert shown.splitlines()[0] == "dock\\n00:ab:12: bay:a:1"
+
+
+def test_calls_that_time_out_say_why_and_leave_no_descriptors(tmp_path, run_command):
+    folder, *_ = make_swarm(tmp_path)
+
+    def count_descriptors():
+        return len(list(Path("/dev/fd").iterdir()))
+
+    with serving([folder]) as (client,):
+        shown = run_command("node", "decide", folder, "pad", "east=1", "--timeout", 0.1, status=124)
+        assert "1 members are reachable, and 3 are needed" in shown.err
+        assert run_command("node", "provisional", folder, "pad").out.endswith("1 witnesses: east\n")
+        before, hasty = count_descriptors(), tmesh.Client(folder, timeout=0.002)
+        for _ in range(50):
+            with pytest.raises(TimeoutError):
+                hasty.decide("pad", EAST)
+            with pytest.raises(TimeoutError):
+                next(hasty.watch())
+        client.status()
+        wait_until(lambda: count_descriptors() <= before)
+
+
+def test_a_caller_that_closes_its_sending_side_gets_the_reply(tmp_path, monkeypatch):
+    folders = make_swarm(tmp_path, 2, window=60.0)
+    monkeypatch.chdir(folders[0])
+    with serving(folders) as clients, socket.socket(socket.AF_UNIX) as caller:
+        caller.connect("control.sock")
+        caller.sendall(b'{"decide": {"resource": "pad", "evidence": {"east": 3, "west": 2}}}\n')
+        caller.shutdown(socket.SHUT_WR)
+        inquiry = next(clients[1].questions())
+        assert inquiry.labels == ("east", "west")
+        assert clients[1].answer(inquiry.resource, WEST, np.int64(inquiry.number))
+        with caller.makefile() as replies:
+            assert json.loads(replies.readline())["value"] == "west"
+
+
+def test_a_call_outlasts_a_change_of_members_but_not_its_node(tmp_path):
+    folders = make_swarm(tmp_path, 2, window=600.0)
+    swarm = Home(folders[0]).swarm
+    proposal = swarm.successor(swarm.members, rules=SectionRules(window=0.1)).model_dump_json()
+    with ThreadPoolExecutor(4) as callers, serving(folders) as clients:
+        call = callers.submit(clients[0].decide, "pad", EAST)
+        next(clients[1].questions())
+        list(callers.map(lambda client: client.amend(proposal), clients))
+        assert Home(folders[0]).swarm.find_generation(call.result()) == 1
+        endless = callers.submit(clients[0].decide, "dock", None)
+        wait_until(lambda: "dock" in str(clients[0].status()["open"]))
+    with pytest.raises(LinkError, match="stopped"):
+        endless.result()
+
+
+def test_the_example_in_cpp_compiles_and_decides(tmp_path):
+    program, folders = tmp_path / "decide", make_swarm(tmp_path, 2)
+    flags = "-std=c++17", "-Wall", "-Wextra", "-Werror"
+    subprocess.run(["g++", *flags, "-o", program, EXAMPLE], check=True)
+    with serving(folders) as clients:
+        clients[1].believe("meet", tmesh.Point([11, 5, 31]))
+        command = [program, "control.sock", "12", "4.5", "30"]
+        reply = subprocess.check_output(command, cwd=folders[0], timeout=60)
+    assert json.loads(reply)["value"] == [11, 4.5, 30]
+
+
+@pytest.mark.parametrize(
+    ("words", "reason"),
+    [
+        ("", "give either evidence"),
+        ("a=1 a=2", "the same name twice"),
+        ("a=1 --tiemout 3", "No such option: --tiemout"),
+        ("a=1 --timeout 0", "timeout"),
+        ("--kind point 1,5", "not one number"),
+        ("--kind attitude 1 0 0", "no quaternion"),
+        ("--kind frames left=1,0,0,0", "neighbour's number"),
+        ("--kind colour 1", "kind"),
+    ],
+)
+def test_bad_evidence_gets_one_line(tmp_path, run_command, words, reason):
+    (line,) = run_command(
+        "node", "decide", tmp_path, "pad", *words.split(), status=2
+    ).err.splitlines()
+    assert reason in line
+
+
+@pytest.mark.parametrize(("config", "on_board"), [("default", True), ("icebreaker", False)])
+@simulated
+async def test_a_board_fuses_unless_it_lacks_matrices(
+    tmp_path, monkeypatch, caplog, config, on_board
+):
+    (folder,) = make_swarm(tmp_path, 1)
+    text = (folder / SETTINGS).read_text().replace('device = "model"', 'device = "serial:board"')
+    (folder / SETTINGS).write_text(text)
+    board, commands = tmesh.open_device("model", config), []
+    execute = board._execute
+    monkeypatch.setattr(board, "_execute", lambda *given: commands.append(given) or execute(*given))
+    monkeypatch.setattr("tmesh.node.host.open_device", lambda *_: board)
+    caplog.set_level(logging.WARNING)
+    async with running([folder]) as (node,):
+        result = await node.decide("wind", tmesh.Direction([0, 3, 4]))
+    assert result.value == pytest.approx([0, 0.6, 0.8], abs=1e-3)
+    assert (bool(commands), "`model` fuses" in caplog.text) == (on_board, not on_board)
