@@ -3,6 +3,7 @@
 `make fuzz` tries tens of thousands of inputs of each format; a test run tries a few.
 """
 
+import contextlib
 import gzip
 import os
 import re
@@ -15,6 +16,7 @@ from hypothesis import strategies as st
 from tmesh.errors import InvalidInput
 from tmesh.fusion import check_report, encode_evidence
 from tmesh.tables import ReadOptions, read_questions
+from tmesh.tables.k7 import read_delivery
 
 #: Inputs of each format; `make fuzz` sets it.
 RUNS = int(os.environ.get("TMESH_FUZZ", "50"))
@@ -77,5 +79,18 @@ def test_a_damaged_table_gives_valid_evidence_or_a_refusal(tmp_path: Path, name:
         for question in questions:
             for author, evidence in enumerate(question.evidence):
                 check_report(encode_evidence(evidence, author), author, len(question.names))
+
+    check_file()
+
+
+def test_a_damaged_radio_trace_gives_shares_or_a_refusal(tmp_path: Path) -> None:
+    path = tmp_path / "trace"
+
+    @settings(max_examples=RUNS, database=None, derandomize="TMESH_FUZZ" not in os.environ)
+    @given(damage_sample('{"node_count": 2}\nsrc,dst,channel,pdr\n0,1,26,0.5\n1,0,26,1.0\n'))
+    def check_file(data: bytes) -> None:
+        path.write_bytes(data)
+        with contextlib.suppress(InvalidInput):
+            assert all(0 <= share <= 1 for share in read_delivery(path, 26).values())
 
     check_file()

@@ -9,6 +9,7 @@ import subprocess
 import sys
 import time
 from collections.abc import Callable, Iterator, Mapping, Sequence
+from functools import partial
 from pathlib import Path
 
 from tmesh.errors import InvalidInput, LinkError
@@ -23,7 +24,7 @@ from tmesh.node.service import LIFELINE
 #: each has more messages, so it grows with the square of their number.
 BEAT, FEW = 0.05, 8
 
-#: Seconds until all nodes must hear each other.
+#: Seconds until all nodes must hear each other, and one more for each node.
 DEADLINE = 60.0
 
 #: Seconds that a node gets to answer a command, and to stop before it is killed.
@@ -33,6 +34,9 @@ Process = subprocess.Popen[bytes]
 
 #: Changes the command that runs a member.
 Command = Callable[[int, list[str]], list[str]]
+
+#: Whether a node, given by its place among the folders, should hear an agent.
+InRange = Callable[[int, int], bool]
 
 #: The output of a node, in its folder.
 LOG = "node.log"
@@ -66,7 +70,9 @@ def folders(
 
 @contextlib.contextmanager
 def running(
-    folders: Sequence[Path], command: Command = lambda node, command: command
+    folders: Sequence[Path],
+    command: Command = lambda node, command: command,
+    in_range: InRange = lambda node, peer: True,
 ) -> Iterator[dict[Path, Process]]:
     """Start the node of each folder, wait until all hear each other, and end them with the block.
 
@@ -79,7 +85,7 @@ def running(
         for node, folder in enumerate(folders):
             start = [sys.executable, "-m", "tmesh", "node", "start", str(folder)]
             started[folder] = _start_node(folder, command(node, start))
-        _await_links(started)
+        _await_links(started, in_range)
         yield started
     finally:
         _stop_nodes(list(started.values()))
@@ -124,24 +130,24 @@ def _stop_nodes(processes: Sequence[Process]) -> None:
                 process.kill()
 
 
-def _await_links(started: Mapping[Path, Process]) -> None:
-    """Wait until each node hears all others."""
-    end = time.monotonic() + DEADLINE
-    for folder in started:
-        while problem := _find_problem(folder):
+def _await_links(started: Mapping[Path, Process], in_range: InRange) -> None:
+    """Wait until each node hears all others in its range."""
+    end = time.monotonic() + DEADLINE + len(started)
+    for node, folder in enumerate(started):
+        while problem := _find_problem(folder, partial(in_range, node)):
             _check_alive(started)
             if time.monotonic() > end:
                 raise LinkError(f"{folder}: {problem}")
             time.sleep(0.05)
 
 
-def _find_problem(folder: Path) -> str | None:
+def _find_problem(folder: Path, is_near: Callable[[int], bool]) -> str | None:
     """Return why a node is not ready, or None once it hears all others."""
     peers = _fetch_peers(folder)
     if peers is None:
         return "it does not answer commands"
     for number, peer in peers.items():
-        if not peer["answers"]:
+        if is_near(int(number)) and not peer["answers"]:
             return f"it does not hear peer {number}: {peer['problem']}"
     return None
 

@@ -17,9 +17,12 @@ from typing import Any, NamedTuple
 import numpy as np
 
 from tmesh import checks
+from tmesh.fusion import Attitude, Direction, Evidence, Frames, Point
 from tmesh.node.client import Client
-from tmesh.node.testnet import Process, folders, running
+from tmesh.node.members import RULES
+from tmesh.node.testnet import BEAT, Process, folders, running
 from tmesh.report import etcd, raft
+from tmesh.swarm.sensors import draw_noise, measure_links
 
 #: Nodes of a swarm, if its case says nothing else.
 NODES = 7
@@ -31,7 +34,10 @@ DELAY = 0.005
 EVIDENCE = (0.8, 0.7, 0.4, 0.9, 0.3, 0.6, 0.75)
 
 #: Kinds of Byzantine agents.
-KINDS = ("mute", "equivocate", "stubborn", "deaf")
+KINDS = ("mute", "equivocate", "stubborn", "black-hole")
+
+#: The rules of a case that runs *rounds*.
+ROUNDS_RULES = RULES.model_copy(update={"beat": BEAT})
 
 #: Ports of the first node of each swarm; a system may keep one for a moment.
 PORTS = range(20_000, 30_000, 200)
@@ -47,7 +53,8 @@ class Pauses(NamedTuple):
 @dataclasses.dataclass(frozen=True)
 class Case:
     """One swarm: the loss and delay of its channel, and the kind of its last ⌊(n − 1)/3⌋ nodes.
-    far: the delay of the last node's datagrams, if it is another one. pauses: of that node."""
+    far: the delay of the last node's datagrams, if it is another one. pauses: of that node.
+    kind: of the evidence. rounds: whether it runs that protocol instead of *sections*."""
 
     nodes: int = NODES
     loss: float = 0.0
@@ -55,9 +62,33 @@ class Case:
     delay: float = DELAY
     far: float | None = None
     pauses: Pauses | None = None
+    kind: str = "choice"
+    rounds: bool = False
+
+    @property
+    def honest(self) -> int:
+        """The number of honest nodes, which come first."""
+        return self.nodes - (self.nodes - 1) // 3 if self.byzantine else self.nodes
+
+    def list_evidence(self) -> list[Evidence]:
+        """Return each node's evidence. Measurements have a noise of two units or degrees."""
+        rng, nodes = np.random.default_rng(0), np.arange(self.nodes)
+        match self.kind:
+            case "point":
+                return [Point(row) for row in rng.normal(50, 2, (self.nodes, 3))]
+            case "direction":
+                return [Direction(row) for row in draw_noise(self.nodes, 2, rng).apply([1, 0, 0])]
+            case "attitude":
+                return [Attitude(turn) for turn in draw_noise(self.nodes, 2, rng)]
+            case "frames":
+                bodies, others = draw_noise(self.nodes, 90, rng), [nodes[nodes != n] for n in nodes]
+                return [Frames(links) for links in measure_links(bodies, others, 2, rng)]
+        return [{"no": 1 - yes, "yes": yes} for yes in np.resize(EVIDENCE, self.nodes).tolist()]
 
     def __str__(self) -> str:
         parts = [f"{100 * self.loss:.0f} % lost"]
+        if self.rounds or self.kind != "choice":
+            parts.append("rounds" if self.rounds else self.kind)
         if self.nodes != NODES:
             parts.append(f"{self.nodes} nodes")
         if self.byzantine:
@@ -71,6 +102,8 @@ class Case:
 
 CASES = (
     *(Case(loss=loss) for loss in (0.0, 0.08, 0.2)),
+    Case(rounds=True),
+    *(Case(kind=kind) for kind in ("point", "direction", "attitude", "frames")),
     *(Case(byzantine=kind) for kind in KINDS),
     Case(far=0.1),
     Case(pauses=Pauses(3, 1)),
@@ -90,8 +123,8 @@ def report(decisions: int, only: str) -> list[dict[str, Any]]:
     some = [case for case in CASES if str(case) in names]
     for case, port in zip(some, PORTS, strict=False):
         rows.append(row := measure(case, decisions * NODES // case.nodes or 1, port))
-        figures = (row[key] for key in ("kb_sent", "cpu_ms", "memory_mb"))
-        print(f"| {case} | {_times(row)} | {' | '.join(f'{one:.0f}' for one in figures)} |")
+        costs = f"{row['kb_sent']:.1f} | {row['cpu_ms']:.1f} | {row['memory_mb']:.0f}"
+        print(f"| {case} | {_times(row)} | {costs} |", flush=True)
     for (name, peer), port in zip(peers.items(), PORTS[len(some) :], strict=False):
         if name in names and peer.found():
             rows.append({"case": name, "seconds": peer.writes(NODES, decisions, DELAY, port)})
@@ -102,28 +135,16 @@ def report(decisions: int, only: str) -> list[dict[str, Any]]:
 def measure(case: Case, decisions: int, port: int) -> dict[str, Any]:
     """The seconds until the asking node has each certificate, and the mean costs of a node for a
     decision."""
-    nodes = case.nodes
-    with tempfile.TemporaryDirectory() as place:
-        swarm = folders(Path(place), nodes, port)
-        honest = nodes - (nodes - 1) // 3 if case.byzantine else nodes
-        slow = case.far is not None or case.pauses is not None
-        for number, folder in enumerate(swarm):
-            delay = case.far if case.far is not None and number == nodes - 1 else case.delay
-            channel = f'{{delay = "fixed", minimum = {delay}, spread = 0.0, loss = {case.loss}}}'
-            with (folder / "node.toml").open("a", encoding="utf-8") as settings:
-                settings.write(f"\nchannel = {channel}\n")
-                if number >= honest:
-                    settings.write(f'byzantine = "{case.byzantine}"\n')
-        with running(swarm) as started:
-            for number, folder in enumerate(swarm):
-                yes = EVIDENCE[number % len(EVIDENCE)]
-                Client(folder).believe("slot", {"no": 1 - yes, "yes": yes})
-            asked = swarm[: honest - slow]
-            before = list(_costs(asked))
-            with _pausing(started[swarm[-1]], case.pauses):
-                seconds = list(_decide(asked, decisions))
-            costs = np.subtract(list(_costs(asked)), before).mean(axis=0) / decisions
-            status = Client(swarm[0]).status()
+    evidence, slow = case.list_evidence(), case.far is not None or case.pauses is not None
+    with run_case(case, port) as (swarm, last_process):
+        asked = swarm[: case.honest - slow]
+        if case.kind != "choice":  # the first collapse loads compiled code
+            Client(swarm[0]).decide("slot", evidence[0], decisions)
+        before = read_costs(asked)
+        with _pausing(last_process, case.pauses):
+            seconds = list(_decide(asked, evidence, decisions))
+        costs = np.subtract(read_costs(asked), before).mean(axis=0) / decisions
+        status = Client(swarm[0]).status()
     return {
         "case": str(case),
         "seconds": seconds,
@@ -135,11 +156,29 @@ def measure(case: Case, decisions: int, port: int) -> dict[str, Any]:
     }
 
 
-def _decide(swarm: Sequence[Path], decisions: int) -> Iterator[float]:
+@contextlib.contextmanager
+def run_case(case: Case, port: int) -> Iterator[tuple[list[Path], Process]]:
+    """Run a swarm whose nodes all have evidence for "slot". Yields folders and the last process."""
+    with tempfile.TemporaryDirectory() as place:
+        swarm = folders(Path(place), case.nodes, port, rules=ROUNDS_RULES if case.rounds else None)
+        for number, folder in enumerate(swarm):
+            delay = case.far if case.far is not None and number == case.nodes - 1 else case.delay
+            channel = f'{{delay = "fixed", minimum = {delay}, spread = 0.0, loss = {case.loss}}}'
+            with (folder / "node.toml").open("a", encoding="utf-8") as settings:
+                settings.write(f"\nchannel = {channel}\n")
+                if number >= case.honest:
+                    settings.write(f'byzantine = "{case.byzantine}"\n')
+        with running(swarm) as started:
+            for folder, evidence in zip(swarm, case.list_evidence(), strict=True):
+                Client(folder).believe("slot", evidence)
+            yield swarm, started[swarm[-1]]
+
+
+def _decide(swarm: Sequence[Path], evidence: Sequence[Evidence], decisions: int) -> Iterator[float]:
     """The seconds of each decision; one node after the other asks."""
     for number in range(decisions):
-        start = time.perf_counter()
-        Client(swarm[number % len(swarm)]).decide("slot", {"no": 0.5, "yes": 0.5}, number)
+        node, start = number % len(swarm), time.perf_counter()
+        Client(swarm[node]).decide("slot", evidence[node], number)
         yield time.perf_counter() - start
 
 
@@ -163,10 +202,10 @@ def _pausing(process: Process, pauses: Pauses | None) -> Iterator[None]:
         thread.join()
 
 
-def _costs(swarm: Sequence[Path]) -> Iterator[tuple[float, float, int]]:
-    for folder in swarm:
-        status = Client(folder).status()
-        yield status["sent_bytes"], status["cpu_seconds"], status["statements"]
+def read_costs(swarm: Sequence[Path]) -> list[tuple[float, float, int]]:
+    """Return each node's bytes, processor seconds and statements since its start."""
+    states = [Client(folder).status() for folder in swarm]
+    return [(state["sent_bytes"], state["cpu_seconds"], state["statements"]) for state in states]
 
 
 def _times(row: dict[str, Any]) -> str:

@@ -1,4 +1,4 @@
-"""`tmesh reality`: the same decisions in simulated time and by real processes.
+"""`tmesh reality`: the same decisions of *rounds* in simulated time and by real processes.
 
 Seven nodes have a channel that takes 50 ms, so their computations on shared cores count little. One
 node after another opens a decision, and the time ends when it has the certificate.
@@ -17,7 +17,7 @@ from tmesh.finality import Decision
 from tmesh.network import GilbertElliott, Mesh, Network, Topology
 from tmesh.node.home import Home
 from tmesh.node.testnet import folders
-from tmesh.report.live import EVIDENCE, NODES, Case, measure
+from tmesh.report.live import EVIDENCE, NODES, ROUNDS_RULES, Case, measure
 from tmesh.swarm.simulation import Simulation
 
 DELAY, PORT = 0.05, 27_000
@@ -41,7 +41,7 @@ def report(decisions: int) -> list[dict[str, Any]]:
         port = PORT + 100 * number
         for world, found in (
             ("simulated", simulated(loss, decisions, port)),
-            ("real", measure(Case(loss=loss, delay=DELAY), decisions, port)),
+            ("real", measure(Case(loss=loss, delay=DELAY, rounds=True), decisions, port)),
         ):
             rows.append({"loss": loss, "world": world, **found})
             p50, p95 = np.quantile(found["seconds"], [0.5, 0.95]) * 1e3
@@ -53,7 +53,7 @@ def report(decisions: int) -> list[dict[str, Any]]:
 def simulated(loss: float, decisions: int, port: int) -> dict[str, Any]:
     """The agents of such a swarm, with the same keys and rules, in simulated time."""
     with tempfile.TemporaryDirectory() as place:
-        homes = [Home(folder) for folder in folders(Path(place), NODES, port)]
+        homes = [Home(folder) for folder in folders(Path(place), NODES, port, rules=ROUNDS_RULES)]
         genesis, signers = homes[0].swarm.genesis, [home.signer for home in homes]
     agents = [
         Agent(genesis, signer, partial(_believe, yes))
@@ -80,7 +80,7 @@ def _decide(world: Simulation, agent: int, number: int) -> float:
     """Let an agent open a decision; the seconds until it has the certificate."""
     start, faults = world.network.now, (NODES - 1) // 3
     decision = Decision.of_all(b"slot", NODES, faults, ("no", "yes"), number)
-    world.act(agent, world.agents[agent].open(decision, (0.5, 0.5)))
+    world.act(agent, world.agents[agent].open(decision))
     while world.step(start + PAUSE):
         pass
     return world.decided[agent, decision.id] - start

@@ -65,7 +65,7 @@ def test_cards_become_a_swarm_file(tmp_path: Path) -> None:
 def test_live_measures_honest_and_byzantine_swarms(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    cases = (Case(nodes=4, loss=0.1), Case(nodes=4, byzantine="loud"))
+    cases = (Case(nodes=4, loss=0.1), Case(nodes=4, byzantine="loud", rounds=True))
     monkeypatch.setattr("tmesh.report.live.CASES", cases)
     call("live", "--decisions", 2, "--json", tmp_path / "live.json")
     lossy, loud, *_ = json.loads((tmp_path / "live.json").read_text())

@@ -1,0 +1,45 @@
+"""`tmesh hops`: nodes that reach each other only through relays."""
+
+from pathlib import Path
+from typing import Annotated
+
+import typer
+
+from tmesh.cli.options import JsonPath, check_outputs, write_json
+
+
+def hops(
+    line: Annotated[int, typer.Option(min=2, max=200, help="Nodes of the line.")] = 20,
+    trace: Annotated[
+        Path | None, typer.Option(help="A K7 trace of radios, for one more row.")
+    ] = None,
+    channel: Annotated[int, typer.Option(help="The radio channel of the trace.")] = 26,
+    decisions: Annotated[int, typer.Option(min=1, help="Decisions on each mesh.")] = 10,
+    json_path: JsonPath = None,
+) -> None:
+    """Measure real nodes on a line, on measured radio links, and across an even split.
+
+    It needs Linux and root, for networks between processes of this machine.
+    """
+    import statistics
+
+    import networkx as nx
+
+    from tmesh.experiments import hops as experiment
+
+    check_outputs(json_path)
+    meshes = {"line": experiment.link_perfectly(nx.path_graph(line))}
+    if trace is not None:
+        meshes["trace"] = experiment.read_well_connected(trace, channel)
+    print("| mesh | nodes | diameter | all final, ms, p50 | at most | right, % | kB sent |")
+    print("|---|--:|--:|--:|--:|--:|--:|")
+    rows = {}
+    for name, delivery in meshes.items():
+        rows[name] = row = experiment.measure_mesh(delivery, decisions)
+        times = 1e3 * statistics.median(row["seconds"]), 1e3 * max(row["seconds"])
+        figures = row["nodes"], row["diameter"], *times, 100 * row["right"], row["kb_sent"]
+        print(f"| {name} | {' | '.join(f'{figure:,.0f}' for figure in figures)} |", flush=True)
+    rows["split"] = split = experiment.measure_split()
+    write_json(json_path, rows)
+    print(f"\nSplit 3/3, provisional: {' '.join(split['provisional'])}")
+    print(f"Final, {split['seconds']:.1f} s after healing: {' '.join(split['final'])}")
