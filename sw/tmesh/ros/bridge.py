@@ -102,7 +102,7 @@ class Bridge:
             resource.calls = {n: call for n, call in resource.calls.items() if call.is_alive()}
             if len(resource.requests) + len(resource.calls) >= MAX_WAITING:
                 self._log_warning(f"{resource.name}: request dropped", "too many slots are open")
-            elif request.data not in resource.calls:
+            elif request.data not in resource.calls and request.data not in resource.published:
                 resource.requests.setdefault(request.data, deadline)
         with self._log_refusal(f"{resource.name}: evidence dropped"):
             for message in take_messages(resource.evidence_reader):
