@@ -69,10 +69,14 @@ class Heritage:
 
     @property
     def wanted(self) -> list[Estate]:
-        """The estates that lack seals: all of the last genesis, and any that an own seal awaits."""
-        present = [(self._swarm.generation, prefix) for prefix in self._swarm.genesis.deciders]
-        sources = {self._find_source(estate) for estate in present + self._list_unsealed()}
-        return sorted(source for source in sources if source and not self._has_quorum(source))
+        """The estates that lack seals: of the last genesis, and any that a needed seal awaits."""
+        wanted, unsealed = set[Estate](), self._list_unsealed()
+        for prefix in self._swarm.genesis.deciders:
+            source = self._find_source((self._swarm.generation, prefix))
+            while source and not self._has_quorum(source):
+                wanted.add(source)
+                source = self._find_source(source) if source in unsealed else None
+        return sorted(wanted)
 
     def is_ready(self, prefix: str) -> bool:
         """Return whether the node has the seals to vote on the resources of a present prefix."""

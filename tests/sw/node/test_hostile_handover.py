@@ -18,6 +18,7 @@ from tmesh.node import catch_up, successors
 from tmesh.node.envelope import Envelope, Subject
 from tmesh.node.home import SEALS, SUCCESSORS, Home
 from tmesh.node.members import RULES, Member, Swarm
+from tmesh.node.seal import Seal
 
 from .swarms import EAST, WEST, decide_all, make_folders, make_swarm, running, simulated
 from .test_handover import certify_offline, change_members
@@ -221,6 +222,19 @@ async def test_a_team_gets_the_seal_of_a_leaver_that_missed_two_changes(tmp_path
             await leaver.wait()
         async with running(old[3:]):
             assert (await decide_all(nodes[2:], "crane/jib", WEST))[0].label == "west"
+
+
+@simulated
+async def test_a_member_that_missed_a_genesis_awaits_no_older_seals(tmp_path):
+    """Their holders may all have left."""
+    folders, _ = make_moved_swarm(tmp_path)
+    seals = [Seal.sign(Home(folder).signer, (1, ""), [], []) for folder in folders[1:]]
+    certify_offline(folders, folders, None)
+    async with running(folders[:1]) as (node,):
+        for seal in seals:
+            assert node.status()["awaits_seals"]
+            deliver(node, Subject.SEAL_PART, [1, "", seal.author, 0, seal.encoded])
+        assert not node.status()["awaits_seals"]
 
 
 @simulated
