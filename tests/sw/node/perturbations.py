@@ -1,41 +1,56 @@
-"""Nodes that are killed, cut off, copied, and out of disk, in simulated time.
+"""Nodes that are killed, cut off, copied and out of disk while they decide and change members.
 
 All but the clock is the program that runs on robots: sockets, files and keys. After the
-perturbations the network is whole, and every honest node must get every certificate.
-`python tests/sw/node/perturbations.py RUNS` writes build/perturbations.json.
+perturbations the network is whole, and every honest member must get every certificate.
+`python -m tests.sw.node.perturbations RUNS [FIRST_SEED]` writes build/perturbations.json.
 """
 
 import asyncio
-import collections
 import contextlib
+import dataclasses
+import errno
 import json
 import logging
 import os
 import random
+import secrets
 import selectors
 import shutil
 import socket
 import sys
 import tempfile
-from collections.abc import Iterator
+import time
+from collections import Counter
+from collections.abc import Callable
 from pathlib import Path
 from typing import Any, ClassVar
 from unittest import mock
 
 import numpy as np
-from tmesh.errors import TMeshError
+from tmesh.agent import Agent
+from tmesh.errors import InvalidInput, LinkError
+from tmesh.finality import ValueCertificate
+from tmesh.fusion import Point
+from tmesh.genesis import SectionRules, Team
+from tmesh.ledger import Signer
 from tmesh.ledger.journal import Journal
 from tmesh.network import GilbertElliott, Medium
-from tmesh.node.home import Home
+from tmesh.node.home import CARD, SETTINGS, SWARM, Home
+from tmesh.node.members import RULES, Member, Swarm
 from tmesh.node.node import Node
-from tmesh.node.testnet import folders
+from tmesh.sections import SectionAgent
 
-#: Simulated seconds of perturbations, and until all certificates must exist afterwards.
-TROUBLE, PATIENCE = 4.0, 400.0
+from .slot_oracle import Council, SlotOracle
 
-#: Faults that count against f. The others may happen to each honest node.
-FAULTS = ("twin", "restored", "torn", "stubborn", "equivocate", "mute", "deaf", "loud")
-EVENTS = ("kill", "cut", "full")
+#: Simulated seconds of each spell of perturbations, and of the longest wait after it.
+TROUBLE, PATIENCE = 1.0, 120.0
+
+#: Faults that count against f: of the machine, lies in both protocols, and lies of *sections*.
+MISHAPS, LIES = ("twin", "twin", "restored", "torn"), ("stubborn", "equivocate", "mute")
+SECTION_LIES = ("evidence", "black-hole", "garbage", "selective", "censor", "hide-lock")
+
+SECTION_RULES = SectionRules(window=0.5, delta=0.1, beat=0.1)
+CHANNEL = 'channel = {model = "cuts", minimum = 0.002, spread = 0.003, loss = 0.05}'
 
 
 class Clock(asyncio.SelectorEventLoop):
@@ -69,7 +84,7 @@ class Cuts(GilbertElliott):
     apart: ClassVar[set[int]] = set()
 
     def open(self, rng: np.random.Generator) -> Medium:
-        medium = super().open(np.random.default_rng(0))
+        medium = super().open(np.random.default_rng(random.getrandbits(32)))
 
         class Cut:
             def transmit(self, source: int, target: int) -> list[float]:
@@ -80,189 +95,385 @@ class Cuts(GilbertElliott):
         return Cut()
 
 
-class Swarm:
-    """One run: its folders, its running nodes by place, and the places of faulty ones."""
+class Killed(Exception):
+    """Ends a node in the middle of a step."""
 
-    def __init__(self, place: Path, seed: int, port: int) -> None:
-        self.rng = random.Random(seed)
-        count = self.rng.randint(4, 7)
-        self.folders = folders(place, count, port)
-        for folder in self.folders:
-            with (folder / "node.toml").open("a") as settings:
-                channel = 'model = "cuts", minimum = 0.002, spread = 0.003, loss = 0.05'
-                settings.write(f"\nchannel = {{{channel}}}\n")
-        faulty = self.rng.sample(range(count), self.rng.randint(0, (count - 1) // 3))
-        self.faults = {one: self.rng.choice(FAULTS) for one in faulty}
-        self.honest = [one for one in range(count) if one not in self.faults]
-        self.nodes: dict[int, Node] = {}
-        self.twins: list[Node] = []
-        self.happened = collections.Counter(self.faults.values())
-        self.decisions = range(self.rng.randint(1, 3))
-        self.port = port + count
-        for one, fault in self.faults.items():
-            if fault not in ("twin", "restored", "torn"):
-                with (self.folders[one] / "node.toml").open("a") as settings:
-                    settings.write(f'byzantine = "{fault}"\n')
 
-    async def start(self, one: int) -> None:
-        self.nodes[one] = await Node(self.folders[one]).__aenter__()
+@dataclasses.dataclass(eq=False)
+class Machine:
+    """A folder, and the node that runs in it at present."""
 
-    async def kill(self, one: int) -> None:
-        """End a node at once: unsent messages and unwritten records are lost."""
-        node = self.nodes.pop(one, None)
-        if node is not None:
-            await crash(node)
+    number: int
+    folder: Path
+    card: Member
+    fault: str = ""
+    node: Node | None = None
+    #: The resources that it has a result of, each with the generation that gave it.
+    answered: set[tuple[str, int]] = dataclasses.field(default_factory=set)
+    has_left: bool = False
 
-    def evidence(self, one: int) -> dict[str, float]:
-        east = 0.8 if one % 3 else 0.3
-        return {"east": east, "west": 1 - east}
+    @property
+    def key(self) -> bytes:
+        return bytes.fromhex(self.card.key)
 
-    async def trouble(self) -> None:
-        """Decisions are opened while things happen."""
-        loop, opened = asyncio.get_running_loop(), iter(self.decisions)
+
+class Run:
+    """One swarm's life. `breaches` lists its broken promises, and `happened` counts its events."""
+
+    def __init__(self, place: Path, seed: int, stack: contextlib.ExitStack) -> None:
+        self.place, self.rng, self.stack = place, random.Random(seed), stack
+        self.oracle, self.breaches, self.happened = SlotOracle(), list[str](), Counter[str]()
+        self.machines, self.tasks = list[Machine](), list[asyncio.Task[None]]()
+        self.resources, self.proposals = list[str](), list[Swarm]()
+        #: Resources whose votes stop arriving before a certificate, by the bytes that name them.
+        self.starved: dict[bytes, str] = {}
+        self.is_disk_full = False
+        self.changes = self.rng.choice([0, 1, 1, 1, 2])
+        #: The swarm file of each generation.
+        self.swarms = [self.make_swarm()]
+
+    # Machines
+
+    def make_machine(self) -> Machine:
+        number = len(self.machines)
+        # An address for each process and machine, so that a restart finds its port free.
+        with socket.socket(type=socket.SOCK_DGRAM) as probe:
+            probe.bind((f"127.{1 + os.getpid() % 250}.0.{1 + number}", 0))
+            address, folder = "{}:{}".format(*probe.getsockname()), self.place / str(number)
+        with mock.patch.object(secrets, "token_hex", lambda size: self.rng.randbytes(size).hex()):
+            Home.create(folder, address)
+        (folder / SETTINGS).write_text(f'listen = "{address}"\n{CHANNEL}\n')
+        self.machines.append(Machine(number, folder, Member.load(folder / CARD)))
+        return self.machines[-1]
+
+    def make_swarm(self) -> Swarm:
+        rng, rules = self.rng, SECTION_RULES
+        machines = [self.make_machine() for _ in range(rng.choice([4, 4, 4, 4, 4, 4, 5, 5, 5, 7]))]
+        runs_rounds = self.changes > 0 and rng.random() < 0.3
+        for machine in rng.sample(machines, (len(machines) - 1) // 3 * (rng.random() < 0.7)):
+            machine.fault = rng.choice(MISHAPS + LIES + (() if runs_rounds else SECTION_LIES))
+            self.happened[machine.fault] += 1
+            self.oracle.faulty.add(machine.key)
+            if machine.fault not in MISHAPS:
+                with (machine.folder / SETTINGS).open("a") as settings:
+                    settings.write(f'byzantine = "{machine.fault}"\n')
+        if not runs_rounds and rng.random() < 0.25:
+            agents = rng.sample([machine.number for machine in machines if not machine.fault], 3)
+            rules = rules.model_copy(update={"teams": (Team(prefix="crane/", agents=agents),)})
+            self.happened["team"] += 1
+        self.happened["start on rounds"] += runs_rounds
+        cards = [machine.card for machine in machines]
+        return Swarm.in_order(cards, rules=RULES if runs_rounds else rules)
+
+    def start_newcomers(self) -> None:
+        """Give the newest swarm file to the members that have none, as their users would."""
+        for machine in list(self.machines):
+            if machine.card in self.swarms[-1].members and not (machine.folder / SWARM).exists():
+                copies = (
+                    [machine, self.make_twin(machine)] if machine.fault == "twin" else [machine]
+                )
+                for copy in copies:
+                    (copy.folder / SWARM).write_text(self.swarms[-1].model_dump_json())
+                    self.tasks.append(asyncio.create_task(self.supervise_node(copy)))
+
+    def make_twin(self, machine: Machine) -> Machine:
+        twin = self.make_machine()
+        shutil.copy(machine.folder / "secret.key", twin.folder)
+        twin.card, twin.fault = machine.card, "copy"
+        return twin
+
+    async def supervise_node(self, machine: Machine) -> None:
+        """Start a node again whenever it ends, until it has left its swarm."""
+        while not machine.has_left:
+            try:
+                await self.run_node(machine)
+            except Exception as error:
+                if not (was_planted(error) or machine.fault):
+                    self.breaches.append(f"stopped: machine {machine.number}: {error!r}")
+                    return
+                damage_journal(machine)
+                await asyncio.sleep(self.rng.expovariate(4))
+
+    async def run_node(self, machine: Machine) -> None:
+        node = machine.node = await Node(machine.folder).__aenter__()
+        swarm, user = node._home.swarm, asyncio.create_task(self.play_user(machine, node))
+        if swarm.generation == len(self.swarms):
+            self.swarms.append(swarm)
+        elif swarm.genesis != self.swarms[swarm.generation].genesis:
+            self.breaches.append(f"two successors: generation {swarm.generation}")
+        try:
+            await node.wait()
+            machine.has_left = not node.succeeded
+        except Exception:
+            node._host.archive._new.clear()  # kill -9 leaves no time to write them
+            raise
+        finally:
+            user.cancel()
+            machine.node = None
+            for agent in () if machine.fault else node._host.describe_agent()["excluded"]:
+                self.happened["exclusion"] += 1
+                if swarm.genesis.keys[agent] not in self.oracle.faulty:
+                    self.breaches.append(f"excluded: honest agent {agent}")
+            await node._stack.aclose()
+
+    # Users
+
+    async def play_user(self, machine: Machine, node: Node) -> None:
+        """Ask for each resource and approve each proposal, in any order and at any time."""
+        swarm, begun = node._home.swarm, list[str | Swarm]()
+        async with asyncio.TaskGroup() as calls:
+            while node.agent is not None:
+                await asyncio.sleep(self.rng.expovariate(8))
+                errands = [r for r in self.resources if machine.key in find_council(swarm, r).keys]
+                errands += [p for p in self.proposals if p.genesis.previous == swarm.genesis.id]
+                if errands := [errand for errand in errands if errand not in begun]:
+                    begun.append(self.rng.choice(errands))
+                    calls.create_task(self.run_errand(machine, node, begun[-1]))
+
+    async def run_errand(self, machine: Machine, node: Node, errand: str | Swarm) -> None:
+        try:
+            if isinstance(errand, Swarm):
+                await node.amend(errand)
+            else:
+                await self.decide_resource(machine, node, errand)
+        except Exception as error:
+            has_lost = isinstance(error, InvalidInput) and "chose another" in str(error)
+            if not has_lost and not isinstance(error, LinkError):
+                node._host.stop(error)
+
+    async def decide_resource(self, machine: Machine, node: Node, resource: str) -> None:
+        swarm = node._home.swarm
+        evidence = draw_evidence(machine, resource, swarm.generation)
+        if swarm.sections is None:
+            if isinstance(evidence, tuple):
+                return
+            decision_id = node.decision(resource, evidence).id
+            self.oracle.note_decision(decision_id, resource, sorted(evidence))
+            if resource.encode() in self.starved:
+                self.starved[decision_id] = resource
+        self.oracle.note_evidence(machine.key, swarm.genesis.id, resource, evidence)
+        stated = Point(evidence) if isinstance(evidence, tuple) else evidence
+        certificate = await node.decide(resource, stated)
+        value = certificate.value
+        result = tuple(value.tolist()) if isinstance(value, np.ndarray) else value
+        encoded = certificate.verdict.encoded if isinstance(certificate, ValueCertificate) else None
+        self.oracle.note_result(resource, result, encoded)
+        machine.answered.add((resource, swarm.generation))
+
+    def add_resource(self) -> None:
+        rng, rules = self.rng, self.swarms[-1].sections
+        prefix = "crane/" if rules and rules.teams and rng.random() < 0.5 else ""
+        kind = rng.choice(["choice", "point"]) if rules else "choice"
+        self.resources.append(resource := f"{prefix}{kind} {len(self.resources)}")
+        self.happened[kind] += 1
+        if rng.random() < 0.6:
+            self.starved[resource.encode()] = resource
+
+    def propose_members(self) -> None:
+        """Draw a successor that tolerates as many faults as the present swarm."""
+        swarm = self.swarms[-1]
+        changes = {"join": (0, 1), "swap": (1, 1), "swap most": (3, 3), "new rules": (0, 0)}
+        if len(swarm.members) > 3 * swarm.faults + 1:
+            changes |= {"leave": (1, 0), "shrink": (2, 1)}
+        change = self.rng.choice(list(changes))
+        self.happened[change] += 1
+        leavers, newcomers = changes[change]
+        cards = self.rng.sample(swarm.members, len(swarm.members) - leavers)
+        cards += [self.make_machine().card for _ in range(newcomers)]
+        rules = None if swarm.sections else SECTION_RULES
+        if change == "new rules":
+            rules = (swarm.sections or rules).model_copy(update={"window": self.rng.random()})
+        self.proposals.append(swarm.successor(cards, swarm.faults, rules))
+
+    # Perturbations
+
+    def wrap_method(self, owner: Any, name: str, wrapper: Callable[..., Any]) -> None:
+        original = getattr(owner, name)
+        patch = mock.patch.object(owner, name, lambda *given: wrapper(original, *given))
+        self.stack.enter_context(patch)
+
+    def watch_signature(self, sign: Any, signer: Signer, body: bytes) -> bytes:
+        signature = sign(signer, body)
+        self.oracle.note_signature(signer.public, signer.swarm, body, signature)
+        return signature
+
+    def append_record(self, append: Any, journal: Journal, record: bytes) -> None:
+        if self.is_disk_full:
+            self.happened["full disk"] += 1
+            raise OSError(errno.ENOSPC, "no space")
+        append(journal, record)
+        self.oracle.note_record(record)
+
+    def replace_file(self, replace: Any, new: Path, target: Path) -> None:
+        """Kill a node just before or after it stores an approval, candidate, swarm file or seal."""
+        is_fatal = target.name not in (CARD, SETTINGS) and self.rng.random() < 0.05
+        if not is_fatal or self.rng.random() < 0.5:
+            replace(new, target)
+        if is_fatal:
+            self.happened["kill at a file"] += 1
+            raise Killed
+
+    def deliver_gossip(self, receive: Any, agent: Any, message: bytes, source: int) -> Any:
+        """Starve a slot once it may be final, so that the next genesis inherits only locks."""
+        genesis = self.swarms[0].genesis if isinstance(agent, Agent) else agent.genesis
+        for name, resource in self.starved.items():
+            for swarm in self.swarms[: self.changes] if name in message else ():
+                is_present = swarm.genesis == genesis
+                if is_present and self.oracle.list_committed(
+                    resource, find_council(swarm, resource)
+                ):
+                    return []
+        return receive(agent, message, source)
+
+    async def make_trouble(self) -> None:
+        rng, loop = self.rng, asyncio.get_running_loop()
         end = loop.time() + TROUBLE
         while loop.time() < end:
-            await asyncio.sleep(self.rng.expovariate(4))
-            number = next(opened, None)
-            if number is not None:
-                self.ask(self.rng.choice(self.honest), number)
-            if self.rng.random() < 0.5:
-                await self.fault()
-            else:
-                await self.perturb(self.rng.choice(self.honest))
-
-    def ask(self, one: int, number: int) -> None:
-        """Open a decision at a node, if it runs."""
-        node = self.nodes.get(one)
-        if node is not None:
-            task = asyncio.ensure_future(node.decide("pad", self.evidence(one), number))
-            task.add_done_callback(lambda done: done.cancelled() or done.exception())
-
-    async def perturb(self, one: int) -> None:
-        event = self.rng.choice(EVENTS)
-        self.happened[event] += 1
-        if event == "cut":
-            Cuts.apart = {other for other in range(len(self.folders)) if self.rng.random() < 0.4}
-        elif event == "kill":
-            await self.kill(one)
-            await asyncio.sleep(self.rng.expovariate(4))
-            await self.start(one)
-        elif one in self.nodes:
-            with mock.patch.object(Journal, "append", side_effect=OSError(28, "no space")):
-                await asyncio.sleep(0.02)  # every node that writes now stops
-            for other, node in list(self.nodes.items()):
-                if node._host.stopped.done():
-                    await self.kill(other)
-                    await self.start(other)
-
-    async def fault(self) -> None:
-        """A faulty machine: two with one key, an old journal, or one that lost a record."""
-        for one, fault in self.faults.items():
-            folder = self.folders[one]
-            journal, old = Home(folder).journal, folder / "old"
-            if fault == "restored" and one in self.nodes:
-                await self.kill(one)
-                if old.exists():
-                    shutil.copy(old, journal)
-                else:
-                    shutil.copy(journal, old)
-                await self.start(one)
-            elif fault == "torn" and one in self.nodes:
-                await self.kill(one)
-                data = journal.read_bytes()
-                journal.write_bytes(data[: max(40, len(data) - 50)])
-                await self.start(one)
-            elif fault == "twin" and not self.twins:
-                twin = folder.with_name("twin")
-                shutil.copytree(folder, twin, ignore=shutil.ignore_patterns("*.lock", "*.sock"))
-                text = (twin / "node.toml").read_text()
-                port = Node(folder)._home.settings.listen
-                (twin / "node.toml").write_text(text.replace(port, f"127.0.0.1:{self.port}"))
-                self.twins.append(await Node(twin).__aenter__())
-
-    async def play(self) -> dict[str, Any]:
-        """The whole run."""
-        for one in range(len(self.folders)):
-            await self.start(one)
-        await self.trouble()
+            await asyncio.sleep(rng.expovariate(3))
+            self.start_newcomers()
+            event, running = rng.random(), [machine for machine in self.machines if machine.node]
+            if event < 0.3:
+                self.happened["cut"] += 1
+                Cuts.apart = {
+                    station for station in range(len(self.machines)) if rng.random() < 0.3
+                }
+            elif event < 0.5:
+                self.is_disk_full = True
+                await asyncio.sleep(0.03)
+                self.is_disk_full = False
+            elif running:
+                self.happened["kill"] += 1
+                frail = [machine for machine in running if machine.fault in ("restored", "torn")]
+                for machine in (rng.choice(running), *frail):
+                    machine.node._host.stop(Killed())
         Cuts.apart = set()
-        for one in self.honest:
-            if one not in self.nodes:
-                await self.start(one)
-        begin = asyncio.get_running_loop().time()
-        outcomes, ended = dict[int, set[str]](), True
-        try:
-            async with asyncio.timeout(PATIENCE):
-                for number in self.decisions:
-                    asked, *others = (self.nodes[one] for one in self.honest)
-                    waits = [asked.decide("pad", self.evidence(self.honest[0]), number)]
-                    decision = asked.decision("pad", self.evidence(0), number)
-                    waits += [one.final(decision) for one in others]
-                    outcomes[number] = {one.label for one in await asyncio.gather(*waits)}
-        except TimeoutError:
-            ended = False
-        seconds = asyncio.get_running_loop().time() - begin
-        excluded = set().union(*(self.nodes[one]._host.agent.proofs for one in self.honest))
-        numbers = {one: self.nodes[one]._host.agent.me for one in self.honest}
-        for one in [*self.nodes]:
-            await self.kill(one)
-        for node in self.twins:
-            await crash(node)
-        return {
-            "ended": ended,
-            "conflicts": sum(len(some) > 1 for some in outcomes.values()),
-            "honest_excluded": len(excluded & set(numbers.values())),
-            "excluded": len(excluded),
-            "seconds": round(seconds, 3),
-            "happened": dict(self.happened),
-        }
+
+    # The course of a run
+
+    async def await_goal(self, goal: str, is_reached: Callable[[], bool]) -> None:
+        loop = asyncio.get_running_loop()
+        end = loop.time() + PATIENCE
+        while not is_reached() and not self.breaches:
+            await asyncio.sleep(0.1)
+            if loop.time() > end:
+                self.breaches.append(f"stalled: {goal}")
+        self.start_newcomers()
+
+    def has_all_results(self) -> bool:
+        swarm = self.swarms[-1]
+        return all(
+            machine.fault or (resource, swarm.generation) in machine.answered
+            for resource in self.resources
+            for machine in self.machines
+            if machine.key in find_council(swarm, resource).keys
+        )
+
+    def have_leavers_ended(self) -> bool:
+        """Tell whether the last change's leavers have ended. Older ones may never hear of it."""
+        leavers = set(self.swarms[-2:][0].members) - set(self.swarms[-1].members)
+        return all(m.fault or m.has_left for m in self.machines if m.card in leavers)
+
+    async def play_life(self) -> None:
+        self.wrap_method(Signer, "sign", self.watch_signature)
+        self.wrap_method(Journal, "append", self.append_record)
+        self.wrap_method(Path, "replace", self.replace_file)
+        for protocol in (Agent, SectionAgent):
+            self.wrap_method(protocol, "receive", self.deliver_gossip)
+        self.start_newcomers()
+        self.add_resource()
+        for _ in range(self.changes):
+            await self.change_members()
+        self.add_resource()
+        await self.make_trouble()
+        await self.await_goal("certificates", self.has_all_results)
+        await self.await_goal("leavers", self.have_leavers_ended)
+        for task in self.tasks:
+            task.cancel()
+        await asyncio.wait(self.tasks)
+        self.happened["two changes"] += self.changes == 2
+        for resource in self.resources:
+            councils = [find_council(swarm, resource) for swarm in self.swarms]
+            self.breaches += self.oracle.find_breaches(resource, councils)
+            commits = sum(bool(self.oracle.list_committed(resource, c)) for c in councils)
+            self.happened["inherited lock"] += commits > 1
+
+    async def change_members(self) -> None:
+        present = self.swarms[-1]
+        self.add_resource()
+        trouble = asyncio.create_task(self.make_trouble())
+        await asyncio.sleep(self.rng.uniform(0, TROUBLE))
+        self.propose_members()
+        if present.sections and self.rng.random() < 0.4:
+            self.happened["rival"] += 1
+            self.propose_members()
+        await trouble
+        await self.await_goal("change of members", lambda: self.swarms[-1] is not present)
 
 
-async def crash(node: Node) -> None:
-    """End a node as `kill -9` does."""
-    node._host.stop(None)
-    await node._stack.aclose()
+def find_council(swarm: Swarm, resource: str) -> Council:
+    cards, faults = swarm.members, swarm.faults
+    if resource.startswith("crane/"):
+        cards, faults = [cards[agent] for agent in swarm.sections.teams[0].agents], 0
+    keys = frozenset(bytes.fromhex(card.key) for card in cards)
+    return Council(swarm.genesis.id, keys, faults, swarm.sections is None)
 
 
-def play(seed: int, port: int = 30_000) -> dict[str, Any]:
-    """One run in simulated time. A disk that takes a millisecond for each record would only take
-    real time, and no power fails here."""
-    clock = Clock()
-    with (
-        tempfile.TemporaryDirectory() as place,
-        mock.patch.object(os, "fsync"),
-        contextlib.closing(clock),
-    ):
-        asyncio.set_event_loop(clock)
-        return clock.run_until_complete(Swarm(Path(place), seed, port).play())
+def draw_evidence(machine: Machine, resource: str, generation: int) -> Any:
+    """Draw evidence that no other generation could give, so that a second value shows."""
+    rng = random.Random(f"{machine.card.key} {machine.number} {resource}")
+    if "point" in resource:
+        return tuple(generation + rng.random() + 100 * bool(machine.fault) for _ in range(2))
+    # No sum of up to nine of these ties, so rounding decides nothing.
+    east = rng.choice([0.11, 0.41, 0.61, 0.81])
+    return {f"east {generation}": east, f"west {generation}": 1 - east}
 
 
-def failures(results: dict[int, dict[str, Any]]) -> Iterator[int]:
-    """Seeds of runs that broke a promise."""
-    for seed, one in results.items():
-        if one["conflicts"] or one["honest_excluded"] or not one["ended"]:
-            yield seed
+def was_planted(error: Exception) -> bool:
+    return isinstance(error, Killed) or getattr(error, "errno", None) == errno.ENOSPC
+
+
+def damage_journal(machine: Machine) -> None:
+    """Give a faulty machine an old journal, or one that lost its last record."""
+    for journal in machine.folder.glob("*.journal"):
+        backup = journal.with_suffix(".backup")
+        if machine.fault == "restored":
+            shutil.copy(*((backup, journal) if backup.exists() else (journal, backup)))
+        elif machine.fault == "torn":
+            data = journal.read_bytes()
+            journal.write_bytes(data[: max(40, len(data) - 50)])
+
+
+def play_run(seed: int) -> dict[str, Any]:
+    """Play one run in simulated time. No power fails, so it syncs no journal."""
+    with contextlib.ExitStack() as stack:
+        stack.callback(random.setstate, random.getstate())
+        random.seed(seed)
+        place = Path(stack.enter_context(tempfile.TemporaryDirectory()))
+        stack.enter_context(mock.patch.object(os, "fsync"))
+        run = Run(place, seed, stack)
+        with asyncio.Runner(loop_factory=Clock) as runner:
+            runner.run(run.play_life())
+            seconds = round(runner.get_loop().time(), 1)
+    return {"breaches": run.breaches, "seconds": seconds, "happened": +run.happened}
 
 
 def main() -> int:
-    """Try many seeds, and print those that fail."""
+    """Try many seeds, and print the failing ones."""
     logging.disable()
     runs, first = int(sys.argv[1]), int(sys.argv[2]) if len(sys.argv) > 2 else 0
-    results = dict[int, dict[str, Any]]()
+    results, began = dict[int, dict[str, Any]](), time.process_time()
     for seed in range(first, first + runs):
-        try:
-            results[seed] = play(seed, 30_000 + 20 * (seed % 500))
-        except TMeshError as error:
-            raise SystemExit(f"seed {seed}: {error}") from error
-        if not (seed + 1) % 50:
-            print(f"{seed + 1 - first} runs", flush=True)
-    happened = sum(
-        (collections.Counter(one["happened"]) for one in results.values()), collections.Counter()
-    )
-    bad = list(failures(results))
-    seconds = sorted(one["seconds"] for one in results.values())
+        results[seed] = play_run(seed)
+        if results[seed]["breaches"]:
+            print(f"seed {seed}: {json.dumps(results[seed])}", flush=True)
+        if not len(results) % 50:
+            print(f"{len(results)} runs", flush=True)
+    happened = sum((result["happened"] for result in results.values()), Counter())
+    bad = [seed for seed, result in results.items() if result["breaches"]]
+    seconds = sorted(result["seconds"] for result in results.values())
     print(f"{runs} runs, {len(bad)} broke a promise: seeds {bad[:20]}")
-    print(f"seconds until all certificates, p50 {seconds[runs // 2]}, most {seconds[-1]}")
+    print(f"simulated seconds of a run: p50 {seconds[runs // 2]}, most {seconds[-1]}")
+    print(f"processor seconds of a run: {(time.process_time() - began) / runs:.2f}")
     print(", ".join(f"{name} {count}" for name, count in sorted(happened.items())))
     Path("build").mkdir(exist_ok=True)
     Path("build/perturbations.json").write_text(json.dumps(results, indent=1) + "\n")

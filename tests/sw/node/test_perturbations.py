@@ -1,19 +1,29 @@
-"""A few of the runs that `make perturbations` tries by the thousand."""
+"""A few of the runs that `make perturbations` tries, and faults planted for its oracle."""
 
 import pytest
+from tmesh.fusion import point
+from tmesh.node.heritage import Heritage
+from tmesh.node.membership import Membership
 
-from .perturbations import failures, play
+from .perturbations import play_run
+
+#: The function that each fault replaces, its stand-in, and the breach that must follow.
+PLANTED = {
+    "no seals": (Heritage, "_has_quorum", lambda *_: True, "two values"),
+    "no inherited lock": (Membership, "find_inherited", lambda *_: None, "two values"),
+    "highest point": (point.statistics, "median_low", max, "against the evidence"),
+}
 
 
-@pytest.mark.parametrize("seed", range(8))
-def test_perturbed_nodes_agree_and_exclude_no_honest_one(seed: int) -> None:
-    assert list(failures({seed: play(seed, 30_000 + 20 * seed)})) == []
+@pytest.mark.parametrize("seed", range(3))
+def test_perturbed_nodes_keep_their_promises(seed):
+    assert play_run(seed)["breaches"] == []
 
 
-def test_nodes_that_lie_are_excluded() -> None:
-    """The property above could also hold for nodes that exclude nobody."""
-    end = play(11, 30_200)
-    assert (end["happened"]["loud"], end["happened"]["stubborn"]) == (1, 1)
-    # A stubborn node lies in rounds alone, and some decisions need none.
-    assert end["excluded"] in (1, 2)
-    assert end["honest_excluded"] == 0
+@pytest.mark.parametrize("fault", PLANTED)
+def test_the_oracle_catches_a_planted_fault(fault, monkeypatch):
+    *patch, expected = PLANTED[fault]
+    monkeypatch.setattr(*patch)
+    if fault == "no seals":
+        monkeypatch.setattr(Heritage, "sign_seals", lambda _: None)
+    assert any(expected in breach for seed in range(40) for breach in play_run(seed)["breaches"])
