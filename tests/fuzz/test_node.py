@@ -1,0 +1,234 @@
+"""The parsers of a node raise only declared errors, and no message or command stops a node."""
+
+import asyncio
+import contextlib
+import json
+import os
+from functools import partial
+from unittest import mock
+
+import cbor2
+import pytest
+import tmesh
+from hypothesis import HealthCheck, given, settings
+from hypothesis import strategies as st
+from tmesh.agent.message import VERSION
+from tmesh.errors import InvalidInput, TMeshError
+from tmesh.finality import Certificate
+from tmesh.fusion import encode_evidence
+from tmesh.fusion.plain import parse_evidence
+from tmesh.genesis import SectionRules, Team
+from tmesh.ledger import Reconciler
+from tmesh.node.control import Control
+from tmesh.node.envelope import Envelope, Subject
+from tmesh.node.home import Home
+from tmesh.node.members import RULES, Swarm
+from tmesh.node.seal import Seal
+from tmesh.sections import Slot, SlotCertificate
+from tmesh.sections.items import OPENINGS, Form, Topic, sign_item
+from tmesh.sections.message import Gossip
+
+from ..sw.node.swarms import InlineClock, make_swarm
+from ..sw.node.test_handover import certify_offline
+from ..sw.node.test_hostile_handover import sign_approvals, sign_rounds_lock
+from .test_parsers import BOMBS, RUNS, inputs, limited
+
+#: `make fuzz` sets the number of inputs. Without it, a few keep this file working.
+EXAMPLES = RUNS if "TMESH_FUZZ" in os.environ else 20
+
+EVIDENCE = [
+    {"evidence": {"east": 0.7, "west": 0.3}},
+    {"kind": "point", "evidence": [1, 2.5]},
+    {"kind": "direction", "evidence": [1, 0, 0], "tolerance_degrees": 8, "frames": None},
+    {"kind": "attitude", "evidence": [1, 0, 0, 0]},
+    {"kind": "frames", "evidence": {"1": [1, 0, 0, 0]}, "one_sided": True},
+]
+ODD_VALUES = [
+    None,
+    True,
+    -1,
+    1 << 32,
+    10**400,
+    1e308,
+    float("nan"),
+    "",
+    "\ud800",
+    "00",
+    [],
+    {},
+    [[]],
+]
+
+
+def list_mutants(tree, values):
+    """Yield copies of a tree in which one node is replaced by one of `values`."""
+    yield from values
+    if isinstance(tree, list | dict):
+        for place in range(len(tree)) if isinstance(tree, list) else tree:
+            for mutant in list_mutants(tree[place], values):
+                copy = tree.copy()
+                copy[place] = mutant
+                yield copy
+
+
+def list_odd_encodings(data):
+    """Return JSON or a CBOR array with an odd value in each place in turn."""
+    if data.startswith(b"{"):
+        return [json.dumps(tree).encode() for tree in list_mutants(json.loads(data), ODD_VALUES)]
+    if 0x80 <= data[0] < 0x98:
+        values = [None, True, -1, 1 << 20_000, "", b"", [], {}]
+        return [cbor2.dumps(tree) for tree in list_mutants(cbor2.loads(data), values)]
+    return [data]
+
+
+class Bench:
+    """Node 0 of a swarm with a team. It has the swarm's seals, and awaits the team's."""
+
+    def __init__(self, place, runner, stack):
+        self.runner, self.folders = runner, make_swarm(place / "sections", rules=RULES)
+        self.rounds_lock = sign_rounds_lock(self.list_signers(), b"old", ("a", "b"))
+        certify_offline(
+            self.folders, self.folders, SectionRules(teams=[Team(prefix="c/", agents=(1,))])
+        )
+        self.old_signers = self.list_signers()
+        certify_offline(self.folders, self.folders, None)
+        self.swarm = Home(self.folders[0]).swarm
+        self.node = self.start_node(self.folders[0], stack)
+        self.rounds_node = self.start_node(make_swarm(place / "rounds", rules=RULES)[0], stack)
+        for signer in self.old_signers[1:]:
+            part = [1, "", signer.author, 0, Seal.sign(signer, (1, ""), [], []).encoded]
+            self.deliver_body(Subject.SEAL_PART, cbor2.dumps(part))
+
+    def list_signers(self):
+        return [Home(folder).signer for folder in self.folders]
+
+    def start_node(self, folder, stack):
+        node = tmesh.Node(folder)
+        # No other member runs, so no datagram needs to leave.
+        node._make_wire = lambda: mock.Mock(open=mock.AsyncMock())
+        self.runner.run(node.__aenter__())
+        stack.callback(lambda: self.runner.run(node.__aexit__()))
+        return node
+
+    def sign_quorum(self, form, resource, evidence):
+        slot, topic, value = Slot(resource), Topic(form, 1), tmesh.fuse([evidence]).verdict
+        signed = {
+            s.author: sign_item(s, slot, topic, value.digest).signature for s in self.old_signers
+        }
+        return SlotCertificate.assemble(slot, topic, value, signed).to_labelled(self.swarm.genesis)
+
+    def check_nodes(self):
+        self.runner.run(asyncio.sleep(0.002))
+        for node in (self.node, self.rounds_node):
+            assert not node._host.stopped.done(), node._host.stopped.result()
+
+    def deliver_message(self, message):
+        for node in (self.node, self.rounds_node):
+            self.runner.get_loop().call_soon(node._host.read, 1, message)
+        self.check_nodes()
+
+    def deliver_body(self, subject, body):
+        self.deliver_message(Envelope(subject, self.swarm.generation, body).encode())
+
+    def send_line(self, line):
+        async def await_reply(node):
+            with contextlib.suppress(TMeshError, TimeoutError):
+                replies = Control(node, self.folders[0])._answer(line)
+                async with asyncio.timeout(0.001), contextlib.aclosing(replies):
+                    json.dumps(await anext(replies))
+
+        for node in (self.node, self.rounds_node):
+            self.runner.run(await_reply(node))
+        self.check_nodes()
+
+    def read_signed_seal(self, body):
+        Seal.decode(self.old_signers[1].sign(body) + body, self.swarm)
+
+    def list_targets(self):
+        """Return the valid inputs and the reader of each target."""
+        swarm, proposal = self.swarm, self.swarm.successor(self.swarm.members)
+        text, proposed = swarm.model_dump_json().encode(), proposal.model_dump_json()
+        locks = [self.rounds_lock, self.sign_quorum(Form.ATTEST, "locked", "east")]
+        results = {"dock": "east", "meet": tmesh.Point([1]), "void": None}
+        finals = [self.sign_quorum(Form.COMMIT, *result).encoded for result in results.items()]
+        seal = Seal.sign(self.old_signers[1], (1, "c/"), [bytes(32)], locks).encoded
+        approvals = sign_approvals(self.folders, proposal)
+        opening = sign_item(self.list_signers()[1], Slot("pad"), OPENINGS, encode_evidence("a", 1))
+        catch_up = {4: Reconciler([bytes(32)]).open(), 5: [Slot("dock").id], 6: finals}
+        trees = {
+            Subject.CATCH_UP: [[VERSION, *message] for message in catch_up.items()],
+            Subject.PULSE: [[[[2, 5, 0]], [bytes(16)] * 3]],
+            Subject.ENDORSEMENTS: [[[proposal.genesis.id, approvals]]],
+            Subject.CANDIDATE: [[proposed.encode(), approvals]],
+            Subject.LOCKS: [[lock.encoded for lock in locks]],
+            Subject.SEAL_WANTED: [[1, "", b"\x0f", 0]],
+            Subject.SEAL_PART: [[1, "c/", 1, 0, seal]],
+        }
+        bodies = {subject: list(map(cbor2.dumps, valid)) for subject, valid in trees.items()}
+        bodies[Subject.SWARM] = [text]
+        bodies[Subject.GOSSIP] = [Gossip(Slot("pad"), items=(opening,)).encode()]
+        calls = ("believe", "decide", "answer")
+        commands = [{c: {"resource": "pad", "number": 1, **e}} for c in calls for e in EVIDENCE]
+        commands += [
+            {c: {"resource": "pad", "number": 1}} for c in ("final", "provisional", "forget")
+        ]
+        commands += [
+            {"status": {}},
+            {"watch": {}},
+            {"questions": {}},
+            {"amend": {"swarm": proposed}},
+        ]
+        envelopes = [Envelope(s, swarm.generation, bodies[s][0]).encode() for s in Subject]
+        return {
+            **{s.name: (bodies[s], partial(self.deliver_body, s)) for s in Subject},
+            "envelope": (envelopes, self.deliver_message),
+            "control line": ([json.dumps(c).encode() for c in commands], self.send_line),
+            "signed seal": ([seal[64:]], self.read_signed_seal),
+            "value certificate": (finals, lambda data: swarm.verify(Certificate.decode(data))),
+            "swarm file": ([text], Swarm.parse),
+            "evidence": ([json.dumps(fields).encode() for fields in EVIDENCE], read_evidence),
+        }
+
+
+def read_evidence(data):
+    try:
+        fields = json.loads(data)
+    except ValueError:
+        return
+    if isinstance(fields, dict) and "evidence" in fields:
+        encode_evidence(parse_evidence(fields), 0)
+
+
+@pytest.fixture(scope="module")
+def bench(tmp_path_factory):
+    with asyncio.Runner(loop_factory=InlineClock) as runner, contextlib.ExitStack() as stack:
+        yield Bench(tmp_path_factory.mktemp("nodes"), runner, stack)
+
+
+PARSERS = ["signed seal", "value certificate", "swarm file", "evidence"]
+
+
+@pytest.mark.parametrize("name", [*PARSERS, *Subject.__members__, "envelope", "control line"])
+def test_hostile_bytes_raise_only_declared_errors_and_stop_no_node(bench, name):
+    (valid, read), host = bench.list_targets()[name], bench.node._host
+    declared = [InvalidInput] if name in PARSERS else []
+
+    def try_input(data):
+        host._membership.transfer._downloads.clear()  # a finished download ignores further parts
+        with limited(), contextlib.suppress(*declared):
+            read(data)
+
+    refused = host.describe_agent()["refused"]
+    for data in valid:
+        read(data)
+    assert host.describe_agent()["refused"] == refused
+    odd = [mutant for data in valid for mutant in list_odd_encodings(data)]
+    for data in [*BOMBS.values(), *(odd if "TMESH_FUZZ" in os.environ else ())]:
+        try_input(data)
+    settings(
+        max_examples=EXAMPLES,
+        derandomize="TMESH_FUZZ" not in os.environ,
+        database=None,
+        deadline=None,
+        suppress_health_check=list(HealthCheck),
+    )(given(inputs(valid) | st.sampled_from(odd))(try_input))()
