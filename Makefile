@@ -10,7 +10,7 @@ PYTEST := $(RUN) PYTHONWARNINGS=error $(BIN)/python -m pytest -n $(WORKERS)
 
 # Figures and checks that are commands of `tmesh`, too: `make growth ARGS="--seed 1"`, and
 # `.venv/bin/tmesh growth --help` for all options.
-REPORTS := accuracy area arena asic bench claims convergence doctor exclusions exports growth link live oracles outage protocols reality scale sim \
+REPORTS := accuracy area arena asic bench claims convergence doctor exclusions exports growth hops link live oracles outage overload protocols reality scale sim \
   start swarms ties vectors
 ARGS ?=
 
@@ -144,7 +144,7 @@ schedules: setup
 # Nodes that are killed, cut off, copied and out of disk: SWARMS runs in simulated time.
 SWARMS ?= 1000
 perturbations: setup
-	$(BIN)/python tests/sw/node/perturbations.py $(SWARMS)
+	$(BIN)/python -m tests.sw.node.perturbations $(SWARMS)
 
 # Schedules of four agents for ROUNDS rounds in which at most LATE messages are late.
 ROUNDS ?= 3

@@ -23,14 +23,17 @@ from tmesh.cli.fuse import fuse
 from tmesh.cli.fusion import fusion
 from tmesh.cli.genesis import genesis
 from tmesh.cli.growth import growth
+from tmesh.cli.hops import hops
 from tmesh.cli.journal import journal
 from tmesh.cli.link import link
 from tmesh.cli.live import live
 from tmesh.cli.node import node
 from tmesh.cli.oracles import oracles
 from tmesh.cli.outage import outage
+from tmesh.cli.overload import overload
 from tmesh.cli.protocols import protocols
 from tmesh.cli.reality import reality
+from tmesh.cli.ros import ros
 from tmesh.cli.run import run
 from tmesh.cli.scale import scale
 from tmesh.cli.sim import sim
@@ -48,11 +51,12 @@ from tmesh.errors import InvalidInput
 COMMANDS: dict[str, tuple[Callable[..., object], ...]] = {
     "Simulated swarm": (run, arena, campaign),
     "Your measurements": (fuse,),
-    "Real network": (genesis, testnet, verify),
+    "Real network": (genesis, testnet, verify, ros),
     "Core and boards": (board, bitstream, verilog, asic, doctor),
     "Figures of the core": (bench, growth, start, accuracy, convergence, area, timing, boards),
-    "Figures of the swarm": (protocols, live, outage, reality, swarms, exclusions, ties, scale),
+    "Figures of the swarm": (protocols, swarms, exclusions, ties, scale),
     "Figures of fusion": (fusion,),
+    "Figures of nodes": (live, overload, hops, outage, reality),
     "Checks": (sim, exports, link, oracles, claims, vectors),
 }
 
