@@ -48,8 +48,8 @@ log = logging.getLogger("tmesh.node")
 #: The first bytes of reports whose collapse takes less time than a switch of threads.
 _LIGHT_CODES = frozenset(kind.code for kind in KINDS.values() if not kind.opcodes)
 
-#: The slots whose last provisional value the node remembers, to say whether it stood.
-KEPT_PROVISIONALS = 1024
+#: The slots for which the node remembers its report and provisional value, for `late` and `stood`.
+REMEMBERED_SLOTS = 1024
 
 
 class SectionsHost(MeshHost):
@@ -63,13 +63,14 @@ class SectionsHost(MeshHost):
         #: Each slot that comes to wait for this node's evidence.
         self.inquiries = Feed[Inquiry](self.stopped)
         self._provisionals: dict[Slot, Value] = {}
+        self._own_reports: dict[Slot, bytes | None] = {}
         self._excluded: set[int] = set()
         self.agent = self._make_agent()
 
     # Calls
 
     def believe(self, resource: str, evidence: Evidence | None) -> None:
-        self._check_evidence(evidence)
+        self._encode_evidence(evidence)
         self.beliefs.store(resource, evidence)
         for asked in self.agent.list_unanswered():
             if asked.slot in self.beliefs:
@@ -77,7 +78,7 @@ class SectionsHost(MeshHost):
 
     def answer(self, slot: Slot, evidence: Evidence | None) -> bool:
         """See `tmesh.Node.answer`."""
-        self._check_evidence(evidence)
+        self._encode_evidence(evidence)
         if self.archive.is_final(slot):
             return False
         effects = self.agent.believe(slot, evidence)
@@ -85,18 +86,17 @@ class SectionsHost(MeshHost):
         return Late(slot) not in effects
 
     async def decide(self, decision: Decision, evidence: Evidence | None) -> Certificate:
-        self._check_evidence(evidence)
-        slot, has_opened, is_late = decision.slot, False, False
+        slot, report = decision.slot, self._encode_evidence(evidence)
+        has_opened = False
         with self._news.subscribe(slot) as news:
             while (certificate := self._find_final(decision)) is None:
                 if not has_opened and self._membership.admits_slot(slot):
-                    effects, has_opened = self.agent.open(slot, evidence), True
-                    is_late = Late(slot) in effects or bool(self._membership.find_inherited(slot))
-                    self.act(effect for effect in effects if effect != Late(slot))
-                is_late |= isinstance(await news.get(), Late)
+                    has_opened = True
+                    self.act(self.agent.open(slot, evidence))
+                await news.get()
         if not isinstance(certificate, ValueCertificate):
             return certificate
-        is_late = evidence is not None and (is_late or not has_opened)
+        is_late = evidence is not None and self._own_reports.get(slot) != report
         return compare_with_evidence(
             dataclasses.replace(certificate, late=is_late), evidence, self.agent.me
         )
@@ -144,9 +144,15 @@ class SectionsHost(MeshHost):
             "device": self._core.name,
         }
 
-    def _check_evidence(self, evidence: Evidence | None) -> None:
-        me = self.agent.me
-        check_report(encode_evidence(evidence, me), me, len(self.swarm.members))
+    def _encode_evidence(self, evidence: Evidence | None) -> bytes:
+        """Return the report of some evidence. Raises `InvalidInput` if others would refuse it."""
+        report = encode_evidence(evidence, self.agent.me)
+        check_report(report, self.agent.me, len(self.swarm.members))
+        return report
+
+    def _note_own_report(self, slot: Slot, reports: Mapping[int, bytes]) -> None:
+        if self._membership.find_inherited(slot) is None:  # no evidence changes an inherited value
+            _remember(self._own_reports, slot, reports.get(self.agent.me))
 
     # The agent
 
@@ -215,17 +221,14 @@ class SectionsHost(MeshHost):
                 labels = Inquiry.of_reports(certificate.slot, reports).labels
                 labelled = certificate.to_labelled(self.swarm.genesis).with_labels(labels)
                 warn_of_case(certificate.slot, labels)
+                self._note_own_report(certificate.slot, reports)
                 self._settle(labelled)
             case Asked(slot) if slot in self.beliefs:
                 self._effects.extend(self.agent.believe(slot, self.beliefs.find(slot)))
             case Asked(slot, reports) if not slot.is_reserved:
                 self.inquiries.publish(Inquiry.of_reports(slot, reports))
-            case Late(slot):
-                self._news.publish(effect, slot)
             case Provisional(slot, verdict):
-                self._provisionals[slot] = verdict
-                if len(self._provisionals) > KEPT_PROVISIONALS:
-                    del self._provisionals[next(iter(self._provisionals))]
+                _remember(self._provisionals, slot, verdict)
                 self._news.publish(effect, slot)
             case Excluded(slot, proof):
                 log.warning("%r: agent %d signed two openings", slot.name, proof.author)
@@ -239,9 +242,9 @@ class SectionsHost(MeshHost):
         ]
 
     def _settle(self, certificate: Certificate) -> None:
+        if instance := self.agent.instances.get(certificate.slot.id):
+            self._note_own_report(certificate.slot, instance.section.reports)
         effects = self.agent.abandon(certificate.slot)
-        if Late(certificate.slot) in effects:  # a caller must hear this before the certificate
-            self._news.publish(Late(certificate.slot), certificate.slot)
         super()._settle(certificate)
         self.agent.forget(certificate.slot)
         self.act(effects)
@@ -254,6 +257,12 @@ class SectionsHost(MeshHost):
         return dataclasses.replace(
             certificate, stood=provisional.answer == certificate.verdict.answer
         )
+
+
+def _remember(recent: dict[Slot, Any], slot: Slot, fact: object) -> None:
+    recent[slot] = fact
+    if len(recent) > REMEMBERED_SLOTS:
+        del recent[next(iter(recent))]
 
 
 class _SlotView(Mapping[bytes, SlotCertificate]):

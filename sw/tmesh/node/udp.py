@@ -107,7 +107,7 @@ class UdpWire:
         host, port = self._local
         if host not in _COUNTERPARTS:
             advice = f'the IP versions differ: set listen = "[::]:{port}" in node.toml'
-            raise OSError(errno.EAFNOSUPPORT, advice)
+            raise LinkError(errno.EAFNOSUPPORT, advice)
         return self._bind_socket((_COUNTERPARTS[host], port))
 
     async def _track_name(self, peer: Peer, name: str) -> None:

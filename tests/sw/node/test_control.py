@@ -92,7 +92,8 @@ def test_text_stays_text_in_a_folder_with_a_long_name(tmp_path, run_command):
     with serving(folders):
         words = "node", "decide", folder, "dock\n00:ab:12", "bay:a:1=0.33", "[b]=0.32"
         assert run_command(*words, "--certificate", proof).out == "bay:a:1\n"
-        again = run_command(*words, "--json")
+        assert not json.loads(run_command(*words, "--json").out)["late"]  # a mere repetition
+        again = run_command(*words, "c=0.9", "--json")
         with pytest.raises(FileError, match="a node runs here already"):
             asyncio.run(tmesh.Node(folder).__aenter__())
     assert json.loads(again.out)["late"]
