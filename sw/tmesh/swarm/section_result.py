@@ -11,6 +11,7 @@ from scipy.spatial.transform import Rotation
 from tmesh.config import CoreConfig
 from tmesh.devices import open_device
 from tmesh.fusion import Evidence, Fused, Value, collapse, states
+from tmesh.fusion.plain import to_plain
 from tmesh.genesis import Genesis, SectionRules
 from tmesh.numeric import BoolArray, FloatArray
 from tmesh.sections import SlotCertificate
@@ -220,12 +221,3 @@ class SectionResult:
     def to_json(self) -> str:
         """Return `to_dict` as JSON."""
         return json.dumps(self.to_dict(), indent=2)
-
-
-def to_plain(result: Any) -> Any:
-    """Convert a value's result for JSON. A rotation becomes its quaternion [w, x, y, z]."""
-    if isinstance(result, Mapping):
-        return {str(agent): to_plain(frame) for agent, frame in result.items()}
-    if isinstance(result, Rotation):
-        return result.as_quat(canonical=True, scalar_first=True).tolist()
-    return result.tolist() if isinstance(result, np.ndarray) else result
