@@ -139,10 +139,9 @@ def test_a_measurement_stores_its_rows_and_commit_and_spares_other_tables(
 @pytest.mark.slow
 def test_the_readme_shows_the_result_of_the_shipped_scenario() -> None:
     """All devices give the same bits, and so the same result."""
-    readme = (ROOT / "README.md").read_text(encoding="utf-8")
-    found = CliRunner().invoke(app, ["run", "--device", "model"]).output.splitlines()
-    shown = [line[4:] for line in readme.partition("    64 agents on")[2].splitlines()[1:11]]
-    assert [line.split() for line in shown] == [line.split() for line in found[1:11]]
+    printed = CliRunner().invoke(app, ["run", "frames", "--device", "model"]).stdout.splitlines()
+    shown = TEXTS["README.md"].partition("The result begins like this:\n\n")[2].splitlines()
+    assert [line.split() for line in shown[:8]] == [line.split() for line in printed[:8]]
 
 
 def test_the_table_of_mutants_has_the_results(monkeypatch: pytest.MonkeyPatch) -> None:

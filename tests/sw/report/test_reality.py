@@ -7,7 +7,7 @@ from tmesh.report.reality import report
 
 @pytest.mark.slow
 def test_real_processes_are_like_simulated_ones() -> None:
-    """docs/network.md states these bands. A busy machine makes real processes slower."""
+    """docs/node-figures.md states these bands. A busy machine makes real processes slower."""
     rows = report(20)
     for simulated, real in zip(rows[::2], rows[1::2], strict=True):
         for key in ("statements", "kb_sent"):
