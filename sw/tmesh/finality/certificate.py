@@ -86,10 +86,7 @@ class Decision:
     @cached_property
     def slot(self) -> Slot:
         """Its resource, normalised if it is text, and its number."""
-        try:
-            return Slot(self.resource.decode(), self.number)
-        except ValueError:
-            return Slot(self.resource, self.number)
+        return Slot(self.resource, self.number).normalise()
 
     @property
     def fields(self) -> list[object]:

@@ -47,6 +47,13 @@ class Slot:
         """Return the bytes that the author of an item signs, after the id of its swarm."""
         return b"tmesh item 1" + self.id + bytes([form]) + epoch.to_bytes(4) + body_hash
 
+    def normalise(self) -> "Slot":
+        """Return the slot that a user means by this resource, if it is text."""
+        try:
+            return Slot(self.resource.decode(), self.number)
+        except ValueError:
+            return self
+
     @property
     def is_reserved(self) -> bool:
         """Whether the slot decides about the next members."""

@@ -7,7 +7,7 @@ from tmesh.agent.agent import opening
 from tmesh.agent.proof import Proof
 from tmesh.agent.records import Record, RecordKind
 from tmesh.agent.statement import Statement
-from tmesh.finality import Act, Certificate, Vote
+from tmesh.finality import Act, Certificate
 from tmesh.genesis import Genesis
 from tmesh.ledger.encoding import loaded
 from tmesh.ledger.journal import LARGEST
@@ -52,20 +52,19 @@ def _describe_rounds(records: Iterable[Record]) -> Iterator[str]:
             case RecordKind.OPENING:
                 decision, z = opening(record)
                 names[record.decision] = decision.name
-                what = f"opening {' '.join(f'{one:+d}' for one in z)}"
+                what = f"opening {' '.join(f'{opinion:+d}' for opinion in z)}"
             case RecordKind.VOTES:
                 votes, proof = loaded(record.body, LARGEST)
-                some = [Vote(*vote) for *vote, _ in votes]
                 what = ", ".join(
-                    f"{Act(one.act).name.lower()} epoch {one.epoch}"
-                    + (f" outcome {one.outcome}" if one.act != Act.ENTER else "")
-                    for one in some
+                    f"{Act(act).name.lower()} epoch {epoch}"
+                    + (f" outcome {outcome}" if act != Act.ENTER else "")
+                    for act, epoch, outcome, _ in votes
                 )
                 what += ", with a proof" if proof else ""
             case RecordKind.STATEMENT:
-                one = Statement.decode(record.body)
-                opinions = " ".join(f"{z:+d}" for z in one.opinions.z)
-                what = f"statement epoch {one.place.epoch} round {one.round}: {opinions}"
+                said = Statement.decode(record.body)
+                opinions = " ".join(f"{z:+d}" for z in said.opinions.z)
+                what = f"statement epoch {said.place.epoch} round {said.round}: {opinions}"
             case RecordKind.PROOF:
                 proof_ = Proof.decode(record.body)
                 what = f"proof against agent {proof_.author}: {proof_.kind.name.lower()}"

@@ -43,6 +43,8 @@ class Membership(Mandate):
     # The agent's mandate
 
     def admits_slot(self, slot: Slot) -> bool:
+        if slot != slot.normalise():  # its certificate would read like that of another slot
+            return False
         if self._archive.is_final(slot) or self.heritage.find_conflict(slot):
             return False
         if slot.is_reserved and not (slot == self.reserved_slot and self.successors.candidates):

@@ -64,6 +64,7 @@ class SectionsHost(MeshHost):
         self.inquiries = Feed[Inquiry](self.stopped)
         self._provisionals: dict[Slot, Value] = {}
         self._own_reports: dict[Slot, bytes | None] = {}
+        self._opened_duties: set[Slot] = set()
         self._excluded: set[int] = set()
         self.agent = self._make_agent()
 
@@ -201,15 +202,14 @@ class SectionsHost(MeshHost):
     def _advance_membership(self) -> None:
         super()._advance_membership()
         for slot, evidence in self._membership.list_duties():
-            is_decider = (
-                self.swarm.genesis.find_deciders(slot.resource).members >> self.agent.me & 1
-            )
-            if is_decider and self._membership.admits_slot(slot):
-                self.act(self.agent.open(slot, evidence))
+            if slot not in self._opened_duties and self._membership.admits_slot(slot):
+                self._opened_duties.add(slot)
+                if self.swarm.genesis.find_deciders(slot.resource).members >> self.agent.me & 1:
+                    self.act(self.agent.open(slot, evidence))
 
     def _carry_out(self, effect: object) -> None:
         match effect:
-            case Send():
+            case Send():  # most effects, so it comes first
                 super()._carry_out(effect)
             case Persist(record) if record[0] == Content.CERTIFICATE:
                 pass  # the archive takes it; after a kill, the journalled commits give it again

@@ -92,9 +92,11 @@ def running(
 
 
 def watch(started: Mapping[Path, Process]) -> None:
-    """Wait until a node stops. Raises `LinkError` with the cause."""
-    os.waitid(os.P_ALL, 0, os.WEXITED | os.WNOWAIT)
-    _check_alive(started)
+    """Wait until a node fails, and raise `LinkError` with the cause. A leaver may end quietly."""
+    while started:
+        os.waitid(os.P_ALL, 0, os.WEXITED | os.WNOWAIT)
+        started = {folder: node for folder, node in started.items() if node.poll() != 0}
+        _check_alive(started)
 
 
 def _start_node(folder: Path, command: list[str]) -> Process:

@@ -10,6 +10,7 @@ import tmesh
 from scipy.spatial.transform import Rotation
 from tmesh.errors import InvalidCertificate, InvalidInput, NotSupported
 from tmesh.finality import Certificate
+from tmesh.finality.slot import Slot
 from tmesh.genesis import Team
 from tmesh.node.home import Home
 from tmesh.node.inquiry import Inquiry
@@ -220,3 +221,13 @@ async def test_rounds_keeps_a_final_slot_and_names_the_way_to_other_kinds(tmp_pa
             await nodes[0].decide("meet", tmesh.Point([1]))
         with pytest.raises(NotSupported, match="--protocol sections"):
             nodes[0].questions()
+
+
+@simulated
+async def test_a_member_gets_no_second_value_under_another_spelling(tmp_path):
+    async with running(make_swarm(tmp_path)) as nodes:
+        await decide_all(nodes, "Brücke", EAST)
+        rogue = nodes[3]._host
+        rogue.act(rogue.agent.open(Slot(unicodedata.normalize("NFD", "Brücke").encode()), WEST))
+        await asyncio.sleep(10)
+        assert nodes[0].status()["final"] == [{"decision": "Brücke", "outcome": "east"}]
