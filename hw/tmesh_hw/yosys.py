@@ -9,6 +9,7 @@ import tempfile
 from pathlib import Path
 
 from tmesh.errors import NotSupported, ToolError
+from tmesh.extras import suggest_install
 
 _RUN = """
 import sys
@@ -42,7 +43,7 @@ def find_pyosys() -> Path:
     """The folder of Yosys's wheel, without loading it."""
     package = importlib.util.find_spec("pyosys")
     if package is None or package.origin is None:
-        raise NotSupported("Yosys is missing: pip install 'tmesh[hw]'")
+        raise NotSupported(f"Yosys is missing: {suggest_install('hw')}")
     return Path(package.origin).parent
 
 

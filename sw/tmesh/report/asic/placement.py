@@ -9,6 +9,7 @@ from importlib.util import find_spec
 import numpy as np
 
 from tmesh.errors import ToolError
+from tmesh.extras import suggest_install
 from tmesh.numeric import FloatArray
 from tmesh.report.asic.netlist import Netlist
 
@@ -22,7 +23,7 @@ FULL, EFFORT = 0.7, 3
 def find_placer() -> None:
     """Raise `ToolError` without coloquinte."""
     if find_spec("coloquinte") is None:
-        raise ToolError("coloquinte is missing: pip install 'tmesh[asic]'")
+        raise ToolError(f"coloquinte is missing: {suggest_install('asic')}")
 
 
 def place(netlist: Netlist) -> FloatArray:
