@@ -65,7 +65,7 @@ run: setup
 
 # The software in about a minute. Every folder of tests/sw runs unless LONG_TESTS names it, so a new
 # folder needs no entry. SAMPLE_TESTS stand in for the long folders.
-LONG_TESTS := agent campaigns cli devices finality ledger node protocols report swarm transport
+LONG_TESTS := agent campaigns cli devices finality ledger node protocols report ros swarm transport
 SAMPLE_TESTS := agent/test_favourite agent/test_source finality/test_certificate ledger/test_journal node/test_deciders
 QUICK_TESTS := $(filter-out $(LONG_TESTS:%=tests/sw/%/),$(sort $(dir $(wildcard tests/sw/*/test_*.py)))) \
   $(SAMPLE_TESTS:%=tests/sw/%.py) tests/sw/test_*.py tests/test_*.py

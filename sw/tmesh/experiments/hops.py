@@ -79,7 +79,8 @@ def read_well_connected(trace: Path, channel: int) -> Delivery:
     parts = list(nx.connected_components(find_good_links(delivery)))
     if not parts:
         raise InvalidInput(f"{trace}: no link delivers half of its frames both ways")
-    numbers = {radio: number for number, radio in enumerate(sorted(max(parts, key=len)))}
+    largest = max(parts, key=len)
+    numbers = {radio: number for number, radio in enumerate(sorted(largest))}
     inside = (link for link in delivery if set(link) <= numbers.keys())
     return {(numbers[a], numbers[b]): delivery[a, b] for a, b in inside}
 
