@@ -123,6 +123,10 @@ class Ballot:
         """Spare the rules a vote that triggers none: unanimous in epoch 1, but short of q."""
         if vote.epoch > 1 or self.state.epoch > 1:
             return False
+        if not self.state.timed:  # any n − f voters start the clock, whichever vote each sent
+            voters, deciders = set[int]().union(*self._signatures.values()), self._scope.deciders
+            if len(voters) >= deciders.size - deciders.faults:
+                return False
         is_alone = all(
             other[1:] == vote[1:] for other in (*self._signatures, *dict(self.state.tallies))
         )
