@@ -1,0 +1,42 @@
+"""A host writes the records of a turn before it sends the turn's messages."""
+
+import asyncio
+import errno
+import os
+from unittest import mock
+
+from tmesh.ledger import journal
+from tmesh.node.records import stored
+from tmesh.seam import Persist, Send
+
+from .swarms import make_swarm, running, simulated
+
+RECORDS = [b"a" * 40, b"b" * 40]
+
+
+@simulated
+async def test_the_messages_of_a_turn_leave_in_order_after_a_single_write(tmp_path):
+    async with running(make_swarm(tmp_path, 1)) as (node,):
+        host, sent = node._host, []
+        host._send_gossip = lambda *message: sent.append((*message, stored(host.home.journal)))
+        host.act([Persist(RECORDS[0]), Send(2, b"first")])
+        host.act([Persist(RECORDS[1]), Send(1, b"second")])
+        await asyncio.sleep(0)
+        host.act([Send(1, b"next")])
+        await asyncio.sleep(0)
+        assert sent == [(2, b"first", RECORDS), (1, b"second", RECORDS), (1, b"next", RECORDS)]
+        assert len(journal.stored(host.home.journal)) == 1
+
+
+@simulated
+async def test_a_failed_write_stops_the_host_before_it_sends(tmp_path):
+    async with running(make_swarm(tmp_path, 1)) as (node,):
+        host = node._host
+        host._send_gossip = mock.Mock()
+        with mock.patch.object(os, "fsync", side_effect=OSError(errno.ENOSPC, "disk full")):
+            host.act([Persist(RECORDS[0]), Send(1, b"vote")])
+            await asyncio.sleep(0)
+        host.act([Send(1, b"later")])
+        await asyncio.sleep(2)
+        assert host.stopped.exception().errno == errno.ENOSPC
+        host._send_gossip.assert_not_called()
