@@ -6,10 +6,10 @@ from typing import Any
 import pytest
 from tmesh.fusion import encode_evidence
 from tmesh.seam import Send, SetTimer
-from tmesh.sections import SectionAgent, Slot
+from tmesh.sections import SectionAgent, Slot, SlotCertificate
 from tmesh.sections.ballot import Ballot
-from tmesh.sections.effects import Collapse, Late
-from tmesh.sections.items import OPENINGS, Form, Topic
+from tmesh.sections.effects import Collapse, Excluded, Late
+from tmesh.sections.items import OPENINGS, Form, Topic, prove_fraud
 from tmesh.sections.mandate import Mandate
 from tmesh.sections.message import FINAL, Gossip
 
@@ -176,3 +176,34 @@ def test_unanimous_votes_reach_the_rules_only_near_a_quorum() -> None:
     for author, signers in ((1, []), (2, [0b110])):
         swarm.inject_gossip(author, 0, swarm.sign_item(author, ATTEST, make_value(EAST).digest))
         assert [mask for _, mask in agent.instances[PAD.id].ballot.state.tallies] == signers
+
+
+def test_only_the_first_neighbour_with_a_certificate_is_asked_at_once() -> None:
+    _, agent = make_agent()
+    agent.open(PAD, EAST)
+    hint = Gossip(PAD, rank=FINAL).encode()
+    assert read_sent(agent.receive(hint, 1))[1].asks
+    assert not read_sent(agent.receive(hint, 2))
+
+
+@pytest.mark.parametrize(("present", "waits"), [((1, 2, 3), True), ((1, 2), False)])
+def test_only_a_member_that_missed_a_slot_loses_its_window(present: Any, waits: bool) -> None:
+    swarm = Swarm(scripted=(1, 2, 3), window=2, delta=0.25)
+    for slot, authors, end in ((Slot("dock"), present, 3), (PAD, (1, 2), 4)):
+        swarm.open_slot([WEST], slot)
+        swarm.inject_gossip(1, 0, *(swarm.sign_opening(a, EAST, slot) for a in authors), slot=slot)
+        swarm.run_until(end)
+    assert len(swarm.list_effects(0, Collapse)) == (1 if waits else 2)
+
+
+def test_a_proof_of_fraud_may_come_before_any_opening() -> None:
+    swarm, _ = make_agent()
+    proof = prove_fraud(swarm.sign_opening(3, EAST), swarm.sign_opening(3, WEST))
+    swarm.inject_gossip(1, 0, proof)
+    assert swarm.list_effects(0, Excluded) == [Excluded(PAD, proof)]
+
+
+def test_a_certificate_survives_the_form_that_nodes_hand_out() -> None:
+    swarm, _ = make_agent()
+    final = swarm.sign_certificate((0, 2, 3), Topic(Form.COMMIT, 5), make_value(EAST))
+    assert SlotCertificate.from_labelled(final.to_labelled(swarm.genesis)).encoded == final.encoded

@@ -1,0 +1,118 @@
+"""The edges of a node's checks: approvals, swarm files, ports, devices and callers that leave."""
+
+import asyncio
+import contextlib
+import http.client
+import socket
+
+import pytest
+import tmesh
+from tmesh.errors import InvalidInput
+from tmesh.finality import Act, Certificate, Decision, Vote
+from tmesh.genesis import SectionRules
+from tmesh.node import control, host, successors
+from tmesh.node.addresses import split_address
+from tmesh.node.archive import Archive
+from tmesh.node.heritage import Heritage
+from tmesh.node.home import SETTINGS, Home
+from tmesh.node.members import RULES
+from tmesh.node.node import Node
+
+from .links import find_free_port
+from .swarms import make_swarm, simulated
+
+
+def propose(swarm, window=1.0):
+    return swarm.successor(swarm.members, rules=SectionRules(window=window))
+
+
+def test_a_node_approves_proposals_up_to_its_limit(tmp_path, monkeypatch):
+    monkeypatch.setattr(successors, "MAX_APPROVALS", 2)
+    home = Home(*make_swarm(tmp_path, 1))
+    store = successors.Successors(home)
+    for window in (1.0, 2.0, 1.0):
+        store.approve(propose(home.swarm, window))
+    with pytest.raises(InvalidInput, match="2 proposals already"):
+        store.approve(propose(home.swarm, 3.0))
+
+
+def test_three_approvals_of_four_make_a_candidate(tmp_path):
+    homes = [Home(folder) for folder in make_swarm(tmp_path)]
+    store = successors.Successors(homes[0])
+    store.approve(propose(homes[0].swarm))
+    for home, candidates in zip(homes[:3], (0, 0, 1), strict=True):
+        store.nominate(home.signer)
+        assert len(store.candidates) == candidates
+
+
+def test_only_the_last_change_of_members_may_lack_its_certificate(tmp_path):
+    proposal = propose(Home(*make_swarm(tmp_path, 1)).swarm)
+    proposal.check()
+    with pytest.raises(InvalidInput, match="did not choose"):
+        propose(proposal).check()
+
+
+def test_a_port_has_16_bits():
+    assert split_address("127.0.0.1:65535") == ("127.0.0.1", 65535)
+    with pytest.raises(InvalidInput, match="HOST:PORT"):
+        split_address("127.0.0.1:65536")
+
+
+def test_an_archive_names_a_missing_key(tmp_path):
+    home = Home(*make_swarm(tmp_path, 1))
+    archive = Archive(home.archive, home.swarm)
+    with contextlib.closing(archive), pytest.raises(KeyError, match="missing"):
+        archive[b"missing"]
+
+
+def test_a_lock_of_rounds_is_inherited_as_a_choice_without_backing(tmp_path):
+    home = Home(*make_swarm(tmp_path, 1, RULES))
+    decision, vote = Decision(b"pad", 1, 0, ("east", "west")), Vote(Act.ATTEST, 1, 1)
+    with contextlib.closing(Archive(home.archive, home.swarm)) as archive:
+        heritage = Heritage(home, archive)
+        heritage.add_lock(Certificate.of(decision, vote, {0: decision.sign(home.signer, vote)}))
+        (value,) = heritage.find_values(decision.slot)
+    assert (value.result, value.backed) == ("west", False)
+
+
+@simulated
+async def test_a_node_refuses_lanes_with_other_fraction_bits(tmp_path, monkeypatch):
+    (folder,) = make_swarm(tmp_path, 1, f=9)
+    settings = folder / SETTINGS
+    settings.write_text(settings.read_text().replace('device = "model"', 'device = "verilator"'))
+    monkeypatch.setattr(host, "open_device", lambda *_: tmesh.open_device("model"))
+    with pytest.raises(InvalidInput, match="fraction bits, the swarm 9"):
+        async with Node(folder):
+            pass
+
+
+@simulated
+async def test_a_call_ends_only_once_its_caller_has_closed_both_directions():
+    near, far = socket.socketpair()
+    reader, writer = await asyncio.open_connection(sock=near)
+    call = asyncio.Future()
+    with contextlib.closing(writer):
+        watch = asyncio.create_task(control._cancel_on_hang_up(call, reader, writer))
+        with far:
+            far.shutdown(socket.SHUT_WR)
+            await asyncio.sleep(5)
+            assert not call.done()
+        await watch
+    assert call.cancelled()
+
+
+def test_a_node_serves_metrics_at_the_address_of_its_settings(tmp_path):
+    (folder,), port = make_swarm(tmp_path, 1), find_free_port(socket.SOCK_STREAM)
+    with (folder / SETTINGS).open("a") as settings:
+        settings.write(f'metrics = "127.0.0.1:{port}"\n')
+
+    def scrape():
+        with contextlib.closing(http.client.HTTPConnection("127.0.0.1", port, 60)) as connection:
+            connection.request("GET", "/metrics")
+            return connection.getresponse().read()
+
+    async def serve():
+        async with Node(folder):
+            return await asyncio.to_thread(scrape)
+
+    assert b"\ntmesh_certificates_total 0.0\n" in asyncio.run(serve())
