@@ -132,8 +132,8 @@ def decide(
     if certificate is not None:
         with replacing(certificate) as new:
             new.write_bytes(result.encoded)
-    print_result(result, as_json)
     print_notes(result)
+    print_result(result, as_json, own_frame=frames is not None)
 
 
 @node.command()
@@ -164,8 +164,9 @@ def amend(
 @node.command()
 def watch(folder: Folder, as_json: AsJson = False) -> None:
     """Print each decision of a running node when it becomes final, until Ctrl-C."""
-    from tmesh.cli.node_text import print_result
+    from tmesh.cli.node_text import print_notes, print_result
     from tmesh.node.client import Client
 
     for certificate in Client(folder).watch():
         print_result(certificate, as_json, named=True)
+        print_notes(certificate)

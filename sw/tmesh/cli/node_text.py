@@ -72,15 +72,23 @@ def _parse_number(word: str) -> float:
         raise InvalidInput(f"evidence: {word!r} is not one number with a decimal point") from None
 
 
-def print_result(result: Certificate | Provisional, as_json: bool, *, named: bool = False) -> None:
+def print_result(
+    result: Certificate | Provisional,
+    as_json: bool,
+    *,
+    named: bool = False,
+    own_frame: bool = False,
+) -> None:
     """Print a result in one line: as JSON, or in the words that `parse_words` reads."""
     fields = describe_result(result)
     if as_json:
         print(json.dumps(fields), flush=True)
         return
-    line = _format_value(fields.get("own_value") or fields["value"])
+    if own_frame and fields["value"] is not None and not fields.get("own_value"):
+        raise InvalidInput("frames: the result refers to no frames that include this robot")
+    line = _format_value(fields["own_value" if own_frame else "value"])
     if isinstance(result, Provisional):
-        line = f"provisional, from {result.witnesses} witnesses: {line}"
+        line = f"provisional, witnesses {result.witnesses}: {line}"
     elif fields["kind"] == "choice":
         line = result.label
     print(escape_controls(f"{result.slot.name}: {line}" if named else line), flush=True)
@@ -96,12 +104,12 @@ def _format_value(value: Any) -> str:
 
 
 def print_notes(certificate: Certificate) -> None:
-    """Tell the caller of `decide` on standard error why it may trust the result less."""
+    """Say on standard error why a result deserves less trust."""
     if not isinstance(certificate, ValueCertificate):
         return
     notes = {
         "this evidence came too late, and did not count": certificate.late,
-        "the value is not backed: Byzantine members alone could have caused it": (
+        "the value is not backed: it has too few witnesses to outweigh liars": (
             not certificate.verdict.backed
         ),
         "the frames are contested: some links were pruned": certificate.verdict.contested,

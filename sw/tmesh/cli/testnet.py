@@ -20,16 +20,22 @@ def testnet(
     import signal
     import tempfile
 
+    from tmesh.errors import InvalidInput
     from tmesh.node.service import list_stop_signals
-    from tmesh.node.testnet import folders, running, watch
+    from tmesh.node.testnet import find_members, folders, running, watch
 
     for number in list_stop_signals():  # scripts start it with Ctrl-C ignored
         signal.signal(number, signal.default_int_handler)
     with contextlib.suppress(KeyboardInterrupt), tempfile.TemporaryDirectory() as new:
         place = folder or Path(new)
-        with running(folders(place, nodes, port)) as started:
-            console.print(f"{nodes} nodes hear each other. In another terminal:", highlight=False)
+        members = find_members(folders(place, nodes, port))
+        if not members:
+            raise InvalidInput(f"{place}: all its nodes have left their swarm")
+        with running(list(members), in_range=lambda _, peer: peer in members.values()) as started:
+            console.print(
+                f"{len(members)} nodes hear each other. In another terminal:", highlight=False
+            )
             evidence = "east=0.7 west=0.3 --certificate pad3.cert"
-            example = f"tmesh node decide {place}/0 'landing pad 3' {evidence}"
+            example = f"tmesh node decide {next(iter(members))} 'landing pad 3' {evidence}"
             console.print(f"  {example}", markup=False, highlight=False, soft_wrap=True)
             watch(started)

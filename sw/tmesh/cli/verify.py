@@ -14,12 +14,19 @@ def verify(
     as_json: AsJson = False,
 ) -> None:
     """Check a certificate with the swarm file alone, and print the outcome."""
-    from tmesh.cli.node_text import print_result, read_certificate
+    from tmesh.cli.node_text import print_notes, print_result, read_certificate
+    from tmesh.errors import InvalidCertificate
     from tmesh.node.members import Swarm
 
     members, result = Swarm.load(swarm), read_certificate(certificate)
-    members.verify(result)
+    try:
+        members.verify(result)
+    except InvalidCertificate as error:
+        raise InvalidCertificate(
+            f"{error}: it is false, or {swarm} is old or of another swarm"
+        ) from None
     print_result(result, as_json, named=True)
     if not as_json:
         deciders = result.decision.agents.bit_count()
         print(f"{result.signers.bit_count()} of {deciders} members signed it")
+        print_notes(result)

@@ -282,7 +282,7 @@ class ValueCertificate(Certificate):
     late: bool = dataclasses.field(default=False, compare=False)
     #: Whether the node's last provisional result was the final one; None without any.
     stood: bool | None = dataclasses.field(default=None, compare=False)
-    #: The result in the caller's own frame, if its evidence had `frames`.
+    #: The result in this robot's frame, if the witnesses referred to frames that include it.
     own_value: Any = dataclasses.field(default=None, compare=False)
     warnings: tuple[str, ...] = dataclasses.field(default=(), compare=False)
 

@@ -81,10 +81,10 @@ def parse_evidence(fields: Mapping[str, Any]) -> Evidence | None:
     if kind == "direction":
         return Direction(data, tolerance, frames)
     if kind == "attitude":
-        return Attitude(_parse_rotation(data), tolerance, frames)
+        return Attitude(parse_rotation(data), tolerance, frames)
     if not isinstance(data, dict) or not all(key.isdecimal() and len(key) < 9 for key in data):
         raise InvalidInput("evidence: frames need a quaternion for each neighbour's number")
-    links = {int(neighbour): _parse_rotation(link) for neighbour, link in data.items()}
+    links = {int(neighbour): parse_rotation(link) for neighbour, link in data.items()}
     return Frames(links, tolerance, fields.get("one_sided", False))
 
 
@@ -95,7 +95,8 @@ def _parse_frames(digits: Any) -> Value:
         raise InvalidInput("frames: it is not the `verdict` of a decision of frames") from None
 
 
-def _parse_rotation(data: object) -> Any:
+def parse_rotation(data: object) -> Any:
+    """Return the SciPy rotation of a quaternion [w, x, y, z]. Raises `InvalidInput`."""
     from scipy.spatial.transform import Rotation
 
     quaternion = checks.reals("evidence", data)

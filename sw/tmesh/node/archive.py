@@ -36,6 +36,7 @@ class Archive(Mapping[bytes, Certificate]):
         self._keys, self._damaged = dict[bytes, None](), set[bytes]()
         # A slot of *rounds* can have a certificate for each list of outcomes.
         self._rounds_keys: dict[bytes, tuple[bytes, ...]] = {}
+        self._frames_keys: dict[bytes, bytes] = {}
         self._reconciler: Reconciler | None = None
         with self._named(), contextlib.ExitStack() as stack:
             self._file = sqlite3.connect(path, OPENING_PATIENCE, isolation_level=None)
@@ -100,6 +101,11 @@ class Archive(Mapping[bytes, Certificate]):
         """Return a slot's intact certificates: one of *sections*, or else any of *rounds*."""
         keys = [slot.id] if slot.id in self._keys else self._rounds_keys.get(slot.id, ())
         return list(filter(None, map(self.read_intact, keys)))
+
+    def find_frames(self, digest: bytes) -> ValueCertificate | None:
+        """Return the last certificate of the frames with this digest, or None."""
+        certificate = self.read_intact(self._frames_keys.get(digest, b""))
+        return certificate if isinstance(certificate, ValueCertificate) else None
 
     def read_intact(self, key: bytes) -> Certificate | None:
         """Return the certificate with a key, or None if it is missing or damaged."""
@@ -177,6 +183,8 @@ class Archive(Mapping[bytes, Certificate]):
         if not isinstance(certificate, ValueCertificate):
             siblings = self._rounds_keys.get(certificate.slot.id, ())
             self._rounds_keys[certificate.slot.id] = tuple(dict.fromkeys([*siblings, key]))
+        elif certificate.verdict.kind == "frames":
+            self._frames_keys[certificate.verdict.digest] = key
 
     def _index_row(self, key: bytes, data: bytes) -> None:
         """Index a stored row. Signatures wait for the first read, to keep a start quick."""

@@ -11,11 +11,11 @@ from typing import Any
 
 from tmesh import checks
 from tmesh.errors import InvalidInput, LinkError
-from tmesh.finality import Certificate, ValueCertificate
+from tmesh.finality import Certificate
 from tmesh.fusion import Evidence
 from tmesh.fusion.plain import describe_evidence
 from tmesh.node.inquiry import Inquiry
-from tmesh.node.replies import compare_with_evidence, parse_certificate, parse_provisional
+from tmesh.node.replies import parse_certificate, parse_provisional
 from tmesh.sections import Provisional
 
 #: The node's socket, in its folder.
@@ -70,10 +70,7 @@ class Client:
     def decide(self, resource: str, evidence: Evidence | None, number: int = 0) -> Certificate:
         """State this robot's evidence, and wait for the swarm's certificate."""
         reply = self._call("decide", **_name_slot(resource, number), **describe_evidence(evidence))
-        certificate = parse_certificate(reply)
-        if isinstance(certificate, ValueCertificate) and reply["own_value"] is not None:
-            return compare_with_evidence(certificate, evidence, reply["agent"])
-        return certificate
+        return parse_certificate(reply)
 
     def final(self, resource: str, number: int = 0) -> Certificate:
         """Wait for the certificate of a slot, without stating evidence."""
@@ -96,15 +93,22 @@ class Client:
 
     def amend(self, swarm: str) -> None:
         """Approve the members of a swarm file, given by its text, and wait for the change."""
-        if "verdict" in self._call("amend", swarm=swarm):
-            # A node of *sections* restarts at once, and the caller's next call should find it.
-            time.sleep(RETRY_SECONDS)
-            with contextlib.suppress(LinkError):
-                self._connect(time.monotonic() + RESTART_SECONDS).close()
+        reply = self._call("amend", swarm=swarm)
+        if json.loads(swarm).get("sections") and reply["value"] != "no":
+            self._await_swarm(reply["successor"])
 
     def watch(self) -> Iterator[Certificate]:
         """Yield all certificates from now on."""
         yield from map(parse_certificate, self._stream("watch"))
+
+    def _await_swarm(self, swarm_id: str) -> None:
+        """Give the node time to restart in the next genesis, where the next call expects it."""
+        deadline = time.monotonic() + RESTART_SECONDS
+        while time.monotonic() < deadline:
+            with contextlib.suppress(LinkError):
+                if self.status()["swarm"] == swarm_id:
+                    return
+            time.sleep(RETRY_SECONDS)
 
     def _call(self, command: str, **arguments: object) -> dict[str, Any]:
         with contextlib.closing(self._stream(command, **arguments)) as replies:

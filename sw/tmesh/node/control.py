@@ -6,6 +6,7 @@ Only the user who owns the folder can open the socket. docs/control.md lists the
 import asyncio
 import contextlib
 import dataclasses
+import difflib
 import json
 import select
 import socket
@@ -28,6 +29,20 @@ HANG_UP_POLL = 1.0
 
 #: Seconds in which callers get their last replies when the node ends.
 GRACE = 0.2
+
+_EVIDENCE_OPTIONS = ("kind", "tolerance_degrees", "frames", "one_sided")
+
+#: The required and the optional arguments of each command.
+_ARGUMENTS: dict[str, tuple[tuple[str, ...], tuple[str, ...]]] = {
+    "decide": (("resource", "evidence"), ("number", *_EVIDENCE_OPTIONS)),
+    "answer": (("resource", "evidence"), ("number", *_EVIDENCE_OPTIONS)),
+    "believe": (("resource", "evidence"), _EVIDENCE_OPTIONS),
+    "forget": (("resource",), ()),
+    "final": (("resource",), ("number",)),
+    "provisional": (("resource",), ("number",)),
+    "amend": (("swarm",), ()),
+    **dict.fromkeys(("status", "watch", "questions"), ((), ())),
+}
 
 
 class Control:
@@ -89,6 +104,7 @@ class Control:
             command = json.loads(line)
         except (ValueError, RecursionError) as error:
             raise InvalidInput(f"control: the line is not JSON: {error}") from None
+        _check_arguments(command)
         match command:
             case {"status": _}:
                 yield node.status()
@@ -100,7 +116,7 @@ class Control:
                 yield {}
             case {"decide": {"resource": str(name), "evidence": _} as fields}:
                 result = await node.decide(name, parse_evidence(fields), fields.get("number", 0))
-                yield {"agent": node.agent, **describe_result(result)}
+                yield describe_result(result)
             case {"answer": {"resource": str(name), "evidence": _} as fields}:
                 in_time = node.answer(name, parse_evidence(fields), fields.get("number", 0))
                 yield {"late": not in_time}
@@ -110,7 +126,9 @@ class Control:
             case {"provisional": {"resource": str(name)} as fields}:
                 yield describe_result(await node.provisional(name, fields.get("number", 0)))
             case {"amend": {"swarm": str(text)}}:
-                yield describe_result(await node.amend(Swarm.parse(text)))
+                proposal = Swarm.parse(text)
+                result = await node.amend(proposal)
+                yield {"successor": proposal.genesis.id.hex(), **describe_result(result)}
             case {"watch": _}:
                 async with contextlib.aclosing(node.watch()) as certificates:
                     async for certificate in certificates:
@@ -120,7 +138,27 @@ class Control:
                     async for inquiry in inquiries:
                         yield dataclasses.asdict(inquiry)
             case _:
-                raise InvalidInput("control: this command is unknown, or lacks an argument")
+                raise InvalidInput("control: `resource` and `swarm` must be text")
+
+
+def _check_arguments(command: object) -> None:
+    """Raise `InvalidInput` for a missing or misspelt argument, which could spend the wrong slot.
+
+    Other keys pass, as programs may attach their own.
+    """
+    if not isinstance(command, dict) or not command.keys() & _ARGUMENTS.keys():
+        raise InvalidInput(f"control: this command is unknown; use {', '.join(_ARGUMENTS)}")
+    for name in command.keys() & _ARGUMENTS.keys():
+        required, optional = _ARGUMENTS[name]
+        given = command[name] if isinstance(command[name], dict) else {}
+        strangers = [key.casefold() for key in given if key not in required + optional]
+        for key in required + optional:
+            if key in required and key not in given:
+                raise InvalidInput(f"{name}: `{key}` is missing")
+            if key not in given and (
+                near := difflib.get_close_matches(key, strangers, cutoff=0.68)
+            ):
+                raise InvalidInput(f"{name}: {near[0]!r} is no argument; did you mean `{key}`?")
 
 
 async def _cancel_on_hang_up(

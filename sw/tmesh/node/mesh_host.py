@@ -134,7 +134,8 @@ class MeshHost(Host):
     def _hear_pulse(self, station: int, body: bytes) -> None:
         reachable, fingerprints = array("pulse", loaded(body, LARGEST), 2)
         if station in self.directory.agents:
-            self._reach.merge(reachable, self._loop.time())
+            neighbours = len(self.messenger.answering & self.directory.agents.keys())
+            self._reach.merge(reachable, self._loop.time(), neighbours)
         self._pulses[station] += 1
         if self._pulses[station] <= ANSWERED_PULSES:
             self._send_letters(station, self._membership.answer_fingerprints(fingerprints))

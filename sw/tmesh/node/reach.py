@@ -33,11 +33,13 @@ class Reach:
             if now - time < PATIENCE + PATIENCE_PER_RELAY * relays
         ]
 
-    def merge(self, entries: object, now: float) -> None:
-        """Add a neighbour's `list_reachable`. Raises `InvalidInput`."""
+    def merge(self, entries: object, now: float, neighbours: int) -> None:
+        """Add the `list_reachable` of one of the node's `neighbours`. Raises `InvalidInput`."""
         for entry in array("reachable", entries):
             agent, tenths, relays = array("reachable", entry, 3)
             known = self._heard.get(number("agent", agent, below=self._agents))
             time = now - number("silence", tenths) / 10
-            if known is None or time > known[0] + MIN_GAIN:
-                self._heard[agent] = time, min(number("relays", relays) + 1, self._agents)
+            # A longer way would pass a member twice. On slow links such hearsay looks fresh.
+            is_possible = number("relays", relays) + 1 < self._agents - neighbours
+            if is_possible and (known is None or time > known[0] + MIN_GAIN):
+                self._heard[agent] = time, relays + 1

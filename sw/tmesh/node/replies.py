@@ -1,38 +1,16 @@
-"""A node's results for its callers: notes on their evidence, and the JSON of the control socket."""
+"""A node's results as the JSON of the control socket."""
 
 import dataclasses
 from collections.abc import Mapping
 from typing import Any
 
-from tmesh.errors import InvalidInput
+import numpy as np
+
 from tmesh.finality import Certificate, ValueCertificate
 from tmesh.finality.slot import Slot
-from tmesh.fusion import Evidence, Value
-from tmesh.fusion.plain import describe_evidence, describe_value, to_plain
+from tmesh.fusion import Value
+from tmesh.fusion.plain import describe_value, parse_rotation, to_plain
 from tmesh.sections import Provisional
-
-
-def compare_with_evidence(
-    certificate: ValueCertificate, evidence: Evidence | None, agent: int
-) -> ValueCertificate:
-    """Add the result in the caller's frame, or a warning if the swarm answered another question."""
-    if evidence is None:
-        return certificate
-    verdict, stated = certificate.verdict, describe_evidence(evidence)
-    kind, frames = stated.get("kind", "choice"), getattr(evidence, "frames", None)
-    if verdict.kind != kind:
-        cause = f"the value is of the kind {verdict.kind or 'none'}, not {kind}"
-    elif kind == "point" and len(verdict.result) != len(stated["evidence"]):
-        cause = f"most witnesses stated {len(verdict.result)} coordinates"
-    elif frames is None:
-        return certificate
-    else:
-        try:
-            return dataclasses.replace(certificate, own_value=verdict.in_frame(frames, agent))
-        except InvalidInput:
-            cause = "most witnesses referred to other frames"
-    warnings = (*certificate.warnings, f"{cause}, so this evidence did not count")
-    return dataclasses.replace(certificate, warnings=tuple(dict.fromkeys(warnings)))
 
 
 def describe_result(result: Certificate | Provisional) -> dict[str, Any]:
@@ -56,12 +34,17 @@ def describe_result(result: Certificate | Provisional) -> dict[str, Any]:
 
 
 def parse_certificate(fields: Mapping[str, Any]) -> Certificate:
-    """Invert `describe_result` for a certificate, but for its `own_value`."""
+    """Invert `describe_result` for a certificate."""
     certificate = Certificate.decode(bytes.fromhex(fields["certificate"]))
     if not isinstance(certificate, ValueCertificate):
         return certificate
     late, stood, warnings = fields["late"], fields["stood"], tuple(fields["warnings"])
-    return dataclasses.replace(certificate, late=late, stood=stood, warnings=warnings)
+    own_value = fields["own_value"]
+    if own_value is not None:
+        own_value = parse_rotation(own_value) if len(own_value) == 4 else np.array(own_value)
+    return dataclasses.replace(
+        certificate, late=late, stood=stood, warnings=warnings, own_value=own_value
+    )
 
 
 def parse_provisional(fields: Mapping[str, Any]) -> Provisional:

@@ -29,7 +29,7 @@ from tmesh.node.host import warn_of_case
 from tmesh.node.inquiry import Inquiry
 from tmesh.node.members import Swarm
 from tmesh.node.mesh_host import MeshHost
-from tmesh.node.replies import compare_with_evidence
+from tmesh.node.own_frame import OwnFrame, find_mismatch
 from tmesh.seam import Persist, Send
 from tmesh.sections import (
     Asked,
@@ -67,6 +67,7 @@ class SectionsHost(MeshHost):
         self._opened_duties: set[Slot] = set()
         self._excluded: set[int] = set()
         self.agent = self._make_agent()
+        self._own_frame = OwnFrame(self.swarm, self.archive, self.agent.me)
 
     # Calls
 
@@ -98,9 +99,10 @@ class SectionsHost(MeshHost):
         if not isinstance(certificate, ValueCertificate):
             return certificate
         is_late = evidence is not None and self._own_reports.get(slot) != report
-        return compare_with_evidence(
-            dataclasses.replace(certificate, late=is_late), evidence, self.agent.me
-        )
+        warnings = certificate.warnings + find_mismatch(certificate.verdict, evidence)
+        if certificate.own_value is None:  # the frames of the evidence may not be in the archive
+            certificate = self._own_frame.localise(certificate, evidence)
+        return dataclasses.replace(certificate, late=is_late, warnings=warnings)
 
     async def find_provisional(self, decision: Decision) -> Provisional | Certificate:
         """See `tmesh.Node.provisional`."""
@@ -147,6 +149,7 @@ class SectionsHost(MeshHost):
 
     def _encode_evidence(self, evidence: Evidence | None) -> bytes:
         """Return the report of some evidence. Raises `InvalidInput` if others would refuse it."""
+        self._own_frame.check_evidence(evidence)
         report = encode_evidence(evidence, self.agent.me)
         check_report(report, self.agent.me, len(self.swarm.members))
         return report
@@ -245,18 +248,20 @@ class SectionsHost(MeshHost):
         if instance := self.agent.instances.get(certificate.slot.id):
             self._note_own_report(certificate.slot, instance.section.reports)
         effects = self.agent.abandon(certificate.slot)
+        if isinstance(certificate, ValueCertificate):
+            certificate = self._own_frame.localise(certificate)
         super()._settle(certificate)
         self.agent.forget(certificate.slot)
         self.act(effects)
 
     def _find_final(self, decision: Decision) -> Certificate | None:
         certificate = super()._find_final(decision)
-        provisional = self._provisionals.get(decision.slot)
-        if provisional is None or not isinstance(certificate, ValueCertificate):
+        if not isinstance(certificate, ValueCertificate):
             return certificate
-        return dataclasses.replace(
-            certificate, stood=provisional.answer == certificate.verdict.answer
-        )
+        if provisional := self._provisionals.get(decision.slot):
+            stood = provisional.answer == certificate.verdict.answer
+            certificate = dataclasses.replace(certificate, stood=stood)
+        return self._own_frame.localise(certificate)
 
 
 def _remember(recent: dict[Slot, Any], slot: Slot, fact: object) -> None:

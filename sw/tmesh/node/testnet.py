@@ -68,6 +68,15 @@ def folders(
     return [home.folder for home in homes]
 
 
+def find_members(folders: Sequence[Path]) -> dict[Path, int]:
+    """Return the agent number of each folder whose node has not left the swarm."""
+    homes = {folder: Home(folder) for folder in folders}
+    signers = {
+        folder: home.swarm.genesis.find_signer(home.secret) for folder, home in homes.items()
+    }
+    return {folder: signer.author for folder, signer in signers.items() if signer is not None}
+
+
 @contextlib.contextmanager
 def running(
     folders: Sequence[Path],

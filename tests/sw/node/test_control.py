@@ -15,7 +15,7 @@ import numpy as np
 import pytest
 import tmesh
 from tmesh.cli import main
-from tmesh.errors import FileError, LinkError
+from tmesh.errors import FileError, InvalidInput, LinkError
 from tmesh.genesis import SectionRules
 from tmesh.node import service
 from tmesh.node.home import SETTINGS, Home
@@ -79,6 +79,14 @@ def test_commands_decide_every_kind_and_verify_it(tmp_path, run_command):
         deck = decide("deck", "attitude", [1, 0, 0, 0], [1, 0, 0, -1], "--frames", frames)
         seen = tmesh.Direction([1, 0, 0], frames=clients[1].final("align"))
         assert clients[1].decide("wind", seen).own_value == pytest.approx([1, 0, 0], abs=2e-3)
+        blind = run_command("node", "decide", second, "wind", "--abstain", "--frames", frames).out
+        forgetful = clients[1].decide("wind", tmesh.Direction([1, 0, 0]))
+        with pytest.raises(InvalidInput, match="did you mean `number`"):
+            clients[0]._call("decide", resource="pad", evidence="east", numbr=1)
+        with pytest.raises(InvalidInput, match="`evidence` is missing"):
+            clients[0]._call("decide", resource="pad")
+    assert np.array(blind.split(), float) == pytest.approx([1, 0, 0], abs=2e-3)
+    assert "in their common frame" in forgetful.warnings[0]
     assert np.array(wind.split(), float) == pytest.approx([0, 1, 0], abs=2e-3)
     assert np.array(deck.split(), float) == pytest.approx([1, 0, 0, 0], abs=2e-3)
     shown = json.loads(run_command("verify", frames, "--swarm", first / "swarm.json", "--json").out)
@@ -111,7 +119,7 @@ def test_calls_that_time_out_say_why_and_leave_no_descriptors(tmp_path, run_comm
     with serving([folder]) as (client,):
         shown = run_command("node", "decide", folder, "pad", "east=1", "--timeout", 0.1, status=124)
         assert "1 members are reachable, and 3 are needed" in shown.err
-        assert run_command("node", "provisional", folder, "pad").out.endswith("1 witnesses: east\n")
+        assert run_command("node", "provisional", folder, "pad").out.endswith("witnesses 1: east\n")
         before, hasty = count_descriptors(), tmesh.Client(folder, timeout=0.002)
         for _ in range(50):
             with pytest.raises(TimeoutError):

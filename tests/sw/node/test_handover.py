@@ -6,6 +6,7 @@ import shutil
 
 import pytest
 import tmesh
+from scipy.spatial.transform import Rotation
 from tmesh.errors import InvalidInput
 from tmesh.finality import Act, Certificate, Vote
 from tmesh.finality.rules import Rules
@@ -15,6 +16,7 @@ from tmesh.node.archive import Archive
 from tmesh.node.home import SWARM, Home
 from tmesh.node.members import RULES, name_reserved_slot, succession
 from tmesh.node.node import Node
+from tmesh.node.testnet import find_members
 from tmesh.sections import SlotCertificate
 from tmesh.sections.items import Form, Topic, sign_item
 
@@ -188,3 +190,21 @@ async def test_two_old_certificates_of_one_slot_are_reported(tmp_path):
             InvalidInput, match="conflict: rounds decided or locked it as 'a' and as 'b'"
         ):
             await nodes[0].decide("pad", EAST)
+
+
+@simulated
+async def test_a_newcomer_does_not_get_the_frame_of_the_leaver(tmp_path):
+    old = make_swarm(tmp_path / "old")
+    new = [*old[:3], *make_folders(tmp_path / "new", 1)]
+    ring = [{j % 4: Rotation.identity() for j in (i - 1, i + 1)} for i in range(4)]
+    async with running(old) as nodes:
+        frames, *_ = await decide_all(nodes, "align", list(map(tmesh.Frames, ring)))
+        await change_members(nodes, new)
+    assert list(find_members(old)) == old[:3]
+    wind = tmesh.Direction([1, 0, 0], frames=frames)
+    async with running(new) as nodes:
+        results = await decide_all(nodes, "wind", [wind, wind, None, None])
+        with pytest.raises(InvalidInput, match="decide frames again"):
+            await nodes[3].decide("wind", wind)
+    assert results[2].own_value == pytest.approx([1, 0, 0], abs=1e-3)
+    assert results[3].own_value is None

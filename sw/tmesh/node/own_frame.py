@@ -1,0 +1,66 @@
+"""This robot's frame in certified frames, and warnings for evidence that asked another question."""
+
+import contextlib
+import dataclasses
+
+from tmesh.errors import InvalidInput
+from tmesh.finality import ValueCertificate
+from tmesh.fusion import Evidence, Value
+from tmesh.fusion.plain import describe_evidence
+from tmesh.node.archive import Archive
+from tmesh.node.members import Swarm
+
+
+class OwnFrame:
+    """Relates evidence and results to the frame of the member with the number `agent`."""
+
+    def __init__(self, swarm: Swarm, archive: Archive, agent: int) -> None:
+        self._swarm, self._archive, self._agent = swarm, archive, agent
+
+    def check_evidence(self, evidence: Evidence | None) -> None:
+        """Raise `InvalidInput` for evidence in frames where another robot had this number."""
+        frames = getattr(evidence, "frames", None)
+        if frames is not None and self._is_of_another_robot(frames):
+            raise InvalidInput("frames: they are of the members before; decide frames again")
+
+    def localise(
+        self, certificate: ValueCertificate, evidence: Evidence | None = None
+    ) -> ValueCertificate:
+        """Set `own_value` if the result is in a common frame, and this robot has a frame in it."""
+        certified = self._archive.find_frames(_get_frames_digest(certificate.verdict))
+        frames = certified.verdict if certified else getattr(evidence, "frames", None)
+        if frames is not None and not self._is_of_another_robot(frames):
+            with contextlib.suppress(InvalidInput):
+                own_value = certificate.verdict.in_frame(frames, self._agent)
+                return dataclasses.replace(certificate, own_value=own_value)
+        return certificate
+
+    def _is_of_another_robot(self, frames: Value) -> bool:
+        certified = self._archive.find_frames(frames.digest) if self._swarm.earlier else None
+        if certified is None:
+            return False
+        keys, me = self._swarm.geneses[self._swarm.find_generation(certified)].keys, self._agent
+        return me >= len(keys) or keys[me] != self._swarm.genesis.keys[me]
+
+
+def find_mismatch(verdict: Value, evidence: Evidence | None) -> tuple[str, ...]:
+    """Return a warning if most witnesses asked another question than some evidence."""
+    if evidence is None:
+        return ()
+    stated, frames = describe_evidence(evidence), getattr(evidence, "frames", None)
+    kind = stated.get("kind", "choice")
+    if verdict.kind != kind:
+        cause = f"the value is of the kind {verdict.kind or 'none'}, not {kind}"
+    elif kind == "point" and len(verdict.result) != len(stated["evidence"]):
+        cause = f"most witnesses stated {len(verdict.result)} coordinates"
+    elif _get_frames_digest(verdict) == (frames.digest if frames else b""):
+        return ()
+    elif frames is None:
+        cause = "most witnesses referred to frames, and the value is in their common frame"
+    else:
+        cause = "most witnesses did not refer to these frames"
+    return (f"{cause}; this evidence did not count",)
+
+
+def _get_frames_digest(verdict: Value) -> bytes:
+    return getattr(verdict.answer, "frames_digest", b"")
