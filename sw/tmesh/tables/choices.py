@@ -8,7 +8,7 @@ from tmesh.fusion.choice import MAX_LABEL_BYTES
 from tmesh.tables.ids import SPLIT_THE_ROWS, assign_rows, note_similar_names, read_name
 from tmesh.tables.layouts import Form, Layout
 from tmesh.tables.messages import blame_line, quote_cell
-from tmesh.tables.numbers import MISSING, check_decimal_marks, parse_number, read_number
+from tmesh.tables.numbers import MISSING, check_decimal_marks, parse_share, read_number
 from tmesh.tables.table import Column, Row, Table, list_titles
 
 #: Each agent's weights by label, or None if it abstains.
@@ -80,7 +80,7 @@ def _drop_text_columns(table: Table, layout: Layout) -> Layout:
     """Leave out columns without any number, such as remarks, if probabilities remain."""
     numeric, textual = list[Column](), list[Column]()
     for column in layout.values:
-        numbers = (parse_number(row.cells[column.position]) for row in table.rows)
+        numbers = (parse_share(row.cells[column.position]) for row in table.rows)
         (textual if all(number is None for number in numbers) else numeric).append(column)
     if len(numeric) < 2 or not textual:
         return layout
@@ -137,7 +137,8 @@ def _read_weights(table: Table, rows: Sequence[Row], layout: Layout) -> dict[str
 
 
 def _read_weight(table: Table, row: Row, column: Column) -> float:
-    weight = read_number(table, row, column)
+    share = parse_share(row.cells[column.position])
+    weight = read_number(table, row, column) if share is None else share
     if weight < 0:
         cause = f"the weight {weight:g} in column {quote_cell(column.title)} is negative"
         raise table.blame_row(row, cause, "write 0 or more")
@@ -157,14 +158,17 @@ def _read_distribution(
     weights = {}
     for column in columns:
         cell = row.cells[column.position]
-        weight = parse_number(cell)
+        weight = parse_share(cell)
         if weight is None or weight < 0:
             cause = f"{quote_cell(cell)} in column {quote_cell(column.title)} is no probability"
             raise table.blame_row(row, cause, fix)
         weights[column.title] = weight
     total = sum(weights.values())
     slack = min(_ROUNDING * len(columns), _MAX_SLACK)
-    if not any(abs(total / whole - 1) <= slack for whole in (1, 100)):
-        cause = f"as probabilities, {list_titles(columns)} sum to {total:g}, not 1 or 100"
+    in_percent = any(row.cells[column.position].endswith("%") for column in columns)
+    wholes = (1,) if in_percent else (1, 100)
+    if not any(abs(total / whole - 1) <= slack for whole in wholes):
+        mismatch = f"{100 * total:g}%, not 100%" if in_percent else f"{total:g}, not 1 or 100"
+        cause = f"as probabilities, {list_titles(columns)} sum to {mismatch}"
         raise table.blame_row(row, cause, fix)
     return {label: weight / total for label, weight in weights.items()}

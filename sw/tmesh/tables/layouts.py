@@ -7,7 +7,7 @@ from enum import Enum, auto
 from typing import NamedTuple
 
 from tmesh.tables.messages import quote_cell
-from tmesh.tables.numbers import parse_number
+from tmesh.tables.numbers import parse_share
 from tmesh.tables.table import Column, Table, list_titles
 
 KINDS = ("choice", "point", "direction", "attitude", "frames")
@@ -188,7 +188,7 @@ def _use_all_columns(table: Table, kind: str | None, agent: Column | None) -> La
 def _check_own_titles(table: Table) -> None:
     """Refuse titles that repeat, or that are really the first row of data."""
     titles = [column.title for column in table.columns]
-    numbers = [parse_number(title) for title in titles]
+    numbers = [parse_share(title) for title in titles]
     # pandas numbers its columns from 0, and people number theirs from 1.
     counting = any(numbers == list(range(start, start + len(titles))) for start in (0, 1))
     if None not in numbers and not counting:

@@ -1,10 +1,11 @@
 """Evidence for a point, a direction or an attitude: a row for each agent."""
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 
 from tmesh.fusion import Attitude, Direction, Evidence, Point
 from tmesh.tables.ids import assign_rows
 from tmesh.tables.layouts import Form, Layout
+from tmesh.tables.longitudes import unwrap_longitudes
 from tmesh.tables.numbers import read_numbers
 from tmesh.tables.rotations import read_rotation
 from tmesh.tables.table import Row, Table
@@ -15,7 +16,32 @@ def read_measurements(
 ) -> dict[str, Evidence | None]:
     """Read each agent's measurement, or None if its cells are missing. Raises `InvalidInput`."""
     rows = assign_rows(table, layout.agent)
-    return {name: _read_row(table, row, layout, tolerance_degrees) for name, row in rows.items()}
+    reports = {name: _read_row(table, row, layout, tolerance_degrees) for name, row in rows.items()}
+    for axis, column in enumerate(layout.values):
+        # Without a latitude beside it, a column named `long` may be a length.
+        if column.key in ("longitude", "lon", "lng") or (
+            layout.form is Form.GEOGRAPHIC and axis == 1
+        ):
+            reports.update(_unwrap_points(table, reports, axis))
+    return reports
+
+
+def _unwrap_points(
+    table: Table, reports: Mapping[str, Evidence | None], axis: int
+) -> dict[str, Point]:
+    """Return replacements for the points whose longitude lies across a wrap-around."""
+    points = {
+        name: point.coordinates for name, point in reports.items() if isinstance(point, Point)
+    }
+    longitudes = unwrap_longitudes([point[axis] for point in points.values()])
+    shifted = {
+        name: Point([*point[:axis], longitude, *point[axis + 1 :]])
+        for (name, point), longitude in zip(points.items(), longitudes, strict=True)
+        if longitude != point[axis]
+    }
+    if shifted:
+        table.add_note("the longitudes wrap around, so those on the far side are shifted by 360°")
+    return shifted
 
 
 def _read_row(table: Table, row: Row, layout: Layout, tolerance_degrees: float) -> Evidence | None:

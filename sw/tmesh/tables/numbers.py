@@ -25,6 +25,12 @@ def parse_number(cell: str) -> float | None:
     return number if math.isfinite(number) else None
 
 
+def parse_share(cell: str) -> float | None:
+    """Return the number or percentage in a cell, or None. As in a spreadsheet, 70% is 0.7."""
+    number = parse_number(cell.removesuffix("%").rstrip())
+    return number / 100 if number is not None and cell.endswith("%") else number
+
+
 def read_number(table: Table, row: Row, column: Column) -> float:
     """Read a cell that must be a number. Raises `InvalidInput`."""
     cell = table.require_cell(row, column)

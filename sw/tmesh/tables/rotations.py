@@ -1,6 +1,7 @@
 """Rotations in a row: a unit quaternion, or roll, pitch and yaw."""
 
 import math
+from collections.abc import Sequence
 from dataclasses import replace
 
 from scipy.spatial.transform import Rotation
@@ -46,13 +47,33 @@ def settle_angle_unit(table: Table, layout: Layout, given: str | None) -> Layout
 
 
 def _infer_angle_unit(table: Table, layout: Layout) -> str:
-    cells = (row.cells[column.position] for row in table.rows for column in layout.values)
-    largest = max(abs(parse_number(cell) or 0) for cell in cells)
-    unit, other = ("degrees", "radians") if largest > _FULL_TURN else ("radians", "degrees")
+    """Infer radians if no angle exceeds a full turn, and degrees if a majority's angles do."""
+    rows, sizes = [], []
+    for row in table.rows:
+        angles = (parse_number(row.cells[column.position]) for column in layout.values)
+        if magnitudes := [abs(angle) for angle in angles if angle is not None]:
+            rows.append(row)
+            sizes.append(max(magnitudes))
+    large_rows = [row for row, size in zip(rows, sizes, strict=True) if size > _FULL_TURN]
+    if large_rows and not _is_majority(layout, large_rows, rows):
+        cause = "the unit is unclear: this row has an angle over 2π, but no majority does"
+        fix = "give --angles radians or --angles degrees (in a scenario, question.angles)"
+        raise table.blame_row(large_rows[0], cause, fix)
+    largest = max(sizes, default=0)
+    unit, other = ("degrees", "radians") if large_rows else ("radians", "degrees")
     table.add_note(
         f"angles are read as {unit}, as the largest is {largest:.4g}; if not, use --angles {other}"
     )
     return unit
+
+
+def _is_majority(layout: Layout, part: Sequence[Row], whole: Sequence[Row]) -> bool:
+    """Check for most rows and most agents, as a single agent may write any number of rows."""
+
+    def count_agents(rows: Sequence[Row]) -> int:
+        return len({row.cells[layout.agent.position] for row in rows} if layout.agent else rows)
+
+    return 2 * len(part) > len(whole) and 2 * count_agents(part) > count_agents(whole)
 
 
 def read_rotation(table: Table, row: Row, layout: Layout) -> Rotation | None:

@@ -7,7 +7,7 @@ from typing import Any
 
 import pytest
 from tmesh.errors import InvalidInput
-from tmesh.fusion import Direction, Point
+from tmesh.fusion import Direction, Point, fuse
 from tmesh.tables import EvidenceTable, ReadOptions, read_evidence, read_questions
 
 Read = Callable[..., EvidenceTable]
@@ -95,7 +95,7 @@ def test_a_quarter_turn_of_yaw_takes_x_to_y(read: Read, text: str) -> None:
     [
         ("yaw_deg\n2\n", {}),
         ("yaw\n2\n", {"angles": "degrees"}),
-        ("time,yaw\n0,2\n1,170\n", {"where": {"time": "0"}}),
+        ("time,yaw\n0,2\n1,170\n2,171\n", {"where": {"time": "0"}}),
     ],
 )
 def test_a_small_angle_can_be_in_degrees(read: Read, text: str, options: dict) -> None:
@@ -181,7 +181,7 @@ REFUSALS = {
     "line 2: the quaternion has length 2": ("w,x,y,z\n1,1,1,1\n", {}),
     "line 2: .* give --one-sided": ("i,j,yaw\n0,1,0\n", {}),
     "line 2: agent '0' is linked to itself": ("i,j,yaw\n0,0,0\n", {}),
-    "line 4: this link differs by 40.0° .* line 2": ("i,j,yaw\n0,1,0\n1,0,0\n0,1,40\n", {}),
+    "line 4: this link differs by 40.0° .* line 2": ("i,j,yaw_deg\n0,1,0\n1,0,0\n0,1,40\n", {}),
     "line 1: the graph has no edges": ("VERTEX_SE2 0 0 0 0\n", {}),
     "line 2: EDGE_SE2 takes 11 numbers, not 5": ("# cut short\nEDGE_SE2 0 1 0 0 0.1", {}),
     "line 1: the angle 'nan'": (f"EDGE_SE2 0 1 0 0 nan {SE2_INFORMATION}\n", {}),
@@ -193,3 +193,57 @@ def test_an_ambiguous_or_bad_table_is_refused_with_its_line(read: Read, message:
     text, options = REFUSALS[message]
     with pytest.raises(InvalidInput, match=message):
         read(text, **options)
+
+
+@pytest.mark.parametrize(
+    ("longitudes", "median", "is_shifted"),
+    [
+        ([179.9999, -179.9999, 179.9998, -179.9998, 3], 179.9999, True),
+        ([179.9999, -179.9999, 179.9998, -179.9998, -3], -179.9999, True),
+        ([359.9, 0.1, 359.8, 0.2, 170], 0.1, True),
+        ([-100.1, 259.8, -100.3, 259.6, 3], 259.8, True),
+        ([-179.7, -179.8, -179.9, 179.9], -179.9, True),
+        ([-0.1, 0.1, 0.2, 179.9, -179.9], 0.1, False),
+    ],
+)
+def test_longitudes_are_unwrapped_around_the_majority(
+    read: Read, longitudes: list[float], median: float, is_shifted: bool
+) -> None:
+    table = read("lat,lon\nNA,NA\n" + "".join(f"-17,{value}\n" for value in longitudes))
+    assert list(fuse(table.evidence).value) == [-17, median]
+    assert any("wrap around" in note for note in table.notes) == is_shifted
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        "robot,yaw\na,1.5\nb,1.51\nc,1.49\nd,90\n",
+        "yaw\n1.5\n90\n",
+        "i,j,yaw\n0,1,90\n0,2,90\n0,3,90\n1,0,1\n2,0,1\n",  # one agent wrote most rows
+    ],
+)
+def test_a_minority_does_not_decide_the_unit_of_angles(read: Read, text: str) -> None:
+    with pytest.raises(InvalidInput, match=r"the unit is unclear.*--angles"):
+        read(text)
+    assert read(text, angles="radians").evidence
+
+
+def test_abstentions_have_no_say_in_the_unit_of_angles(read: Read) -> None:
+    assert "read as degrees" in read("yaw\n90\n91\n1\nNA\nNA\n").notes[0]
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        "robot,east,west,remark\na,75%,25%,sure\n",
+        "robot;east;west\na;75,0\u00a0%;25,0 %\n",
+        "robot,label,weight\na,east,75%\na,west,0.25\n",
+    ],
+)
+def test_a_percentage_is_a_hundredth(read: Read, text: str) -> None:
+    assert read(text).evidence == [{"east": 0.75, "west": 0.25}]
+
+
+def test_percentages_must_sum_to_a_hundred(read: Read) -> None:
+    with pytest.raises(InvalidInput, match="sum to 1%, not 100%"):
+        read("robot,east,west\na,0.7%,0.3%\n")
