@@ -64,8 +64,7 @@ def run_note(row: Mapping[str, float], limit: float, elapsed: float) -> str:
     if not row["time"]:
         return "starting"
     rate = row["time"] / max(elapsed, 1e-3)
-    left = max(0.0, limit - row["time"]) / rate
-    pace = f"{rate:.2g} × real time, limit in {left:,.0f} s"
+    pace = f"{row['time']:,.3f} s simulated (at most {limit:g}), {rate:.2g} × real time"
     if "openings" in row:  # a run of *sections*
         return f"{row['openings']:.0%} of the openings, {pace}"
     phase = "voting" if row["settled"] >= 0.5 else "averaging"

@@ -41,8 +41,8 @@ def test_ctrl_c_ends_a_run_and_shows_what_is_there(
     ("time", "settled", "note"),
     [
         (0, 0, "starting"),
-        (1, 0.1, "averaging, 3 excluded, 0.1 × real time, limit in 90 s"),
-        (2, 0.5, "voting, 3 excluded, 0.2 × real time, limit in 40 s"),
+        (1, 0.1, "averaging, 3 excluded, 1.000 s simulated (at most 10), 0.1 × real time"),
+        (2, 0.5, "voting, 3 excluded, 2.000 s simulated (at most 10), 0.2 × real time"),
     ],
 )
 def test_a_run_shows_its_phase_and_its_pace(time: float, settled: float, note: str) -> None:
