@@ -52,6 +52,7 @@ def run(
     from tmesh import swarm
     from tmesh.config import core_config
     from tmesh.devices import open_device
+    from tmesh.report.plurals import format_count
     from tmesh.report.section_summary import format_run
     from tmesh.report.table import summary
     from tmesh.report.watch import run_note, watched
@@ -66,8 +67,8 @@ def run(
     _check_drawing(chosen, picture_path, report)
     if chosen.faulty > chosen.declared:
         notes.print(
-            f"tmesh: {chosen.faulty} Byzantine agents, but the quorum tolerates {chosen.declared}: "
-            "conflicting certificates are possible"
+            f"tmesh: {format_count(chosen.faulty, 'Byzantine agent')}, "
+            f"but the quorum tolerates {chosen.declared}: conflicting certificates are possible"
         )
     core = core_config(chosen.config)
     with (

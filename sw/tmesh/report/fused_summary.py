@@ -10,6 +10,7 @@ from rich.cells import cell_len, set_cell_size
 from scipy.spatial.transform import Rotation
 
 from tmesh.report.fused_records import Record
+from tmesh.report.plurals import format_count
 from tmesh.tables.messages import escape_controls
 
 #: The rows of a table, and the pruned agents or links, that the terminal shows.
@@ -60,7 +61,7 @@ def _summarise_groups(kind: str, components: Sequence[str], records: Sequence[Re
 
 def _list_facts(kind: str, record: Record) -> list[tuple[str, str]]:
     facts = [
-        ("witnesses", f"{record['witnesses']:,} of {record['agents']:,} agents"),
+        ("witnesses", f"{record['witnesses']:,} of {format_count(record['agents'], 'agent')}"),
         ("backed", "yes" if record["backed"] else "no"),
     ]
     if kind == "frames":

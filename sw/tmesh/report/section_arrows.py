@@ -17,6 +17,9 @@ _X_AXIS = (1.0, 0.0, 0.0)
 #: The map is the unit square. Labels stand on a circle around it, and the most popular get a name.
 _CENTRE, _LABEL_RADIUS, _MAX_NAMED_LABELS = 0.5, 0.68, 8
 
+#: Points stay this near to the centre, clear of agents that stand on a ring.
+_POINT_RADIUS = 0.3
+
 
 @dataclasses.dataclass(frozen=True)
 class Arrows:
@@ -27,6 +30,8 @@ class Arrows:
     vectors: dict[int, FloatArray]
     #: The places that the arrows point at, each with its name.
     targets: tuple[tuple[str, FloatArray], ...] = ()
+    #: For a point, each agent's opinion as a place on the map.
+    points: dict[int, FloatArray] = dataclasses.field(default_factory=dict)
 
 
 def aim_arrows(result: SectionResult, answer: Answer) -> tuple[Arrows, Arrows]:
@@ -102,12 +107,12 @@ def _aim_points(result: SectionResult, answer: Answer) -> tuple[Arrows, Arrows]:
     final = answer.value if answer.value is not None else next(iter(reported), [0.0])
     points = np.array([[*point, 0.0][:2] for point in [*reported, final]])
     offsets = points - np.median(points, axis=0)
-    *places, winner = _CENTRE + offsets / (2 * np.abs(offsets).max() or 1)
-    before = _aim_at_places(result, dict(zip(answer.stated, places, strict=True)))
-    after = _aim_at_places(result, dict.fromkeys(_list_readers(answer), winner))
+    *places, winner = _CENTRE + _POINT_RADIUS * (offsets / (np.hypot(*offsets.T).max() or 1))
+    before = dict(zip(answer.stated, places, strict=True))
+    after = dict.fromkeys(_list_readers(answer), winner)
     return (
-        Arrows("the reported points, rescaled", before, tuple(("", place) for place in places)),
-        Arrows("the certified point", after, (("", winner),)),
+        Arrows("the reported points, rescaled", _aim_at_places(result, before), points=before),
+        Arrows("the certified point", _aim_at_places(result, after), points=after),
     )
 
 

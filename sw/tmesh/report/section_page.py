@@ -19,6 +19,18 @@ from tmesh.settings import as_toml
 from tmesh.swarm import Answer, Scenario, SectionResult
 from tmesh.tables.messages import escape_controls
 
+_SYMBOL_CAPTIONS = {
+    "honest agent": "Blue dots are honest agents.",
+    "Byzantine agent": "Orange squares are Byzantine agents.",
+    "excluded by proof": "A cross marks an agent that a fraud proof excluded.",
+    "pruned report": "The collapse pruned the reports with a red ring.",
+    "pruned link": "The collapse pruned the dashed red links.",
+    "reported point": "Hollow stars show up to two coordinates of the reported points, rescaled.",
+    "certified point": "The black star is the certified point.",
+    "agent to its point": "A dotted line joins each agent to its point.",
+    "link": "Pale lines are links.",
+}
+
 
 def save_page(result: SectionResult, scenario: Scenario, path: Path) -> None:
     """Write the page of a run."""
@@ -27,7 +39,7 @@ def save_page(result: SectionResult, scenario: Scenario, path: Path) -> None:
         title=escape(section_summary.state_outcome(result)),
         caveats="".join(f"<p>{escape(text)}</p>" for text in section_summary.list_caveats(result)),
         answers="\n".join(_render_answer(result, answer) for answer in result.answers),
-        progress=_render_panel(partial(section_picture.draw_progress, result)),
+        progress=_embed_figure(_draw_figure(partial(section_picture.draw_progress, result))),
         costs=_render_table(section_summary.list_swarm_rows(result)),
         suspects=_render_suspects(result),
         version=version("tmesh"),
@@ -42,11 +54,19 @@ def _render_answer(result: SectionResult, answer: Answer) -> str:
     if certificate := answer.certificate:
         epoch = f"s of simulated time, in epoch {certificate.epoch}"
         digest = f"bytes, for the value with digest {certificate.verdict.digest.hex()[:16]}…"
-        rows.append(("final after", f"{max(answer.decided_at.values()):,.2f}", epoch))
+        rows.append(("final after", f"{max(answer.decided_at.values()):,.3f}", epoch))
         rows.append(("certificate", f"{len(certificate.encoded):,}", digest))
-    panels = "".join(map(_render_panel, section_picture.list_panels(result, answer)))
-    heading = f"<h2>{kind.capitalize()}</h2>"
-    return f'{heading}<div class="row">{panels}</div>{_render_table(rows)}{_render_pruned(answer)}'
+    figures = [_draw_figure(panel) for panel in section_picture.list_panels(result, answer)]
+    panels = "".join(map(_embed_figure, figures))
+    return (
+        f'<h2>{kind.capitalize()}</h2><div class="row">{panels}</div>'
+        f"{_explain_symbols(figures)}{_render_table(rows)}{_render_pruned(answer)}"
+    )
+
+
+def _explain_symbols(figures: Iterable[Figure]) -> str:
+    symbols = (name for figure in figures for name in section_picture.list_symbols(figure))
+    return f"<p>{' '.join(_SYMBOL_CAPTIONS[name] for name in dict.fromkeys(symbols))}</p>"
 
 
 def _render_pruned(answer: Answer) -> str:
@@ -57,12 +77,17 @@ def _render_pruned(answer: Answer) -> str:
         text = "Pruned links: " + ", ".join(f"{names[i]}–{names[j]}" for i, j in pruned)
     else:
         text = "Agents with a pruned report: " + ", ".join(names[agent] for agent in pruned)
-    return f"<p>{escape(escape_controls(text))}.</p>"
+    reason = "Pruning excludes no agent, because a bad sensor looks like a lie."
+    return f"<p>{escape(escape_controls(text))}. {reason}</p>"
 
 
 def _render_suspects(result: SectionResult) -> str:
     rows = [
-        (f"agent {liar.agent}, {liar.kind}", f"{liar.proven_by:,}", "honest agents hold a proof")
+        (
+            f"agent {liar.agent}, {liar.kind}",
+            f"{liar.proven_by:,}",
+            "honest agent holds a proof" if liar.proven_by == 1 else "honest agents hold a proof",
+        )
         for liar in result.suspects
     ]
     return f"<h2>Byzantine agents</h2>{_render_table(rows)}" if rows else ""
@@ -73,12 +98,18 @@ def _render_table(rows: Iterable[Sequence[str]]) -> str:
     return f"<table>{''.join(f'<tr>{line}</tr>' for line in lines)}</table>"
 
 
-def _render_panel(draw_panel: section_picture.Panel) -> str:
-    """Embed a panel as a separate image, so that panels can wrap on a narrow screen."""
-    svg, inches = io.BytesIO(), section_picture.PANEL_INCHES
-    with section_picture.apply_style(), rc_context({"svg.hashsalt": "tmesh"}):
+def _draw_figure(draw_panel: section_picture.Panel) -> Figure:
+    inches = section_picture.PANEL_INCHES
+    with section_picture.apply_style():
         figure = Figure((inches, inches), layout="constrained")
-        draw_panel(axes := figure.subplots())
+        draw_panel(figure.subplots())
+    return figure
+
+
+def _embed_figure(figure: Figure) -> str:
+    """Embed a panel as a separate image, so that panels can wrap on a narrow screen."""
+    svg, [axes] = io.BytesIO(), figure.axes
+    with section_picture.apply_style(), rc_context({"svg.hashsalt": "tmesh"}):
         figure.savefig(svg, format="svg", metadata={"Date": None})
     source = f"data:image/svg+xml;base64,{base64.b64encode(svg.getvalue()).decode()}"
     return f'<img alt="{escape(axes.get_title("left"))}" src="{source}">'

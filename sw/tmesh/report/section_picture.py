@@ -36,6 +36,9 @@ _SYMBOLS: dict[str, dict[str, Any]] = {
     "excluded by proof": {"color": "black", "marker": "x", "markersize": 7, "linestyle": ""},
     "pruned report": {"color": _RED, "marker": "o", "markersize": 11, "mfc": "none", "ls": ""},
     "pruned link": {"color": _RED, "linewidth": 1.1, "linestyle": "--", "zorder": 1.5},
+    "reported point": {"color": _GREY, "marker": "*", "markersize": 9, "mfc": "white", "ls": ""},
+    "certified point": {"color": "black", "marker": "*", "markersize": 11, "linestyle": ""},
+    "agent to its point": {"color": _GREY, "linewidth": 0.8, "linestyle": ":", "zorder": 1.5},
     "link": {"color": "#d9dde1", "linewidth": 0.6, "zorder": 1},
 }
 
@@ -66,10 +69,15 @@ def save_picture(result: SectionResult, path: Path) -> None:
                 draw_panel(axes)
         title = textwrap.fill(state_outcome(result), 85, max_lines=3)
         figure.suptitle(title, fontsize=13, fontweight="bold")
-        used = {line.get_label() for axes in figure.axes for line in axes.lines}
-        legend = [Line2D([], [], label=name, **_SYMBOLS[name]) for name in _SYMBOLS if name in used]
-        figure.legend(handles=legend, loc="outside lower center", ncols=len(legend))
+        legend = [Line2D([], [], label=name, **_SYMBOLS[name]) for name in list_symbols(figure)]
+        figure.legend(handles=legend, loc="outside lower center", ncols=min(len(legend), 7))
         write(figure, path)
+
+
+def list_symbols(figure: Figure) -> list[str]:
+    """Name the symbols that appear on a figure's maps."""
+    used = {line.get_label() for axes in figure.axes for line in axes.lines}
+    return [name for name in _SYMBOLS if name in used]
 
 
 @contextlib.contextmanager
@@ -100,15 +108,20 @@ def draw_progress(result: SectionResult, axes: Axes) -> None:
     spans = [(start, min(end, times[-1])) for start, end in result.partitions if start < times[-1]]
     for number, span in enumerate(spans):
         axes.axvspan(*span, color="0.92", label=None if number else "partition")
-    axes.set(title="Held by the honest agents", xlabel="simulated time, s", ylim=(-0.02, 1.02))
+    axes.set_title("Held by the honest agents", pad=20)
+    axes.set_xlim(left=0)
+    axes.xaxis.set_major_locator(MaxNLocator(4, steps=[1, 2, 5, 10]))
+    axes.set(xlabel="simulated time, s", ylim=(-0.02, 1.02))
     axes.yaxis.set_major_formatter(PercentFormatter(1))
-    axes.legend(frameon=True, framealpha=1, edgecolor="white")
+    # The lines may cross any corner, so the legend stands above the plot.
+    axes.legend(loc=(0, 1.01), ncols=3, borderpad=0, handlelength=1, columnspacing=0.8)
 
 
 def _draw_before(result: SectionResult, answer: Answer, arrows: Arrows, axes: Axes) -> None:
     axes.set_title(f"{answer.question.kind.capitalize()}, before:\n{arrows.caption}")
     _draw_links(axes, result.positions, result.links, "link")
     _draw_agents(axes, result, arrows)
+    _draw_points(axes, result.positions, arrows, "reported point")
 
 
 def _draw_after(result: SectionResult, answer: Answer, arrows: Arrows, axes: Axes) -> None:
@@ -116,6 +129,7 @@ def _draw_after(result: SectionResult, answer: Answer, arrows: Arrows, axes: Axe
     error = f" error {answer.error:,.2f} {answer.unit}" if answer.error and answer.unit else ""
     axes.set_title(f"{kind.capitalize()}, after:{error}\n{arrows.caption}")
     _draw_agents(axes, result, arrows)
+    _draw_points(axes, places, arrows, "certified point")
     _draw_symbols(axes, places[result.excluded], "excluded by proof")
     if fused and kind == "frames":
         _draw_links(axes, places, fused.links, "link")
@@ -135,13 +149,17 @@ def _draw_agents(axes: Axes, result: SectionResult, arrows: Arrows) -> None:
         colours = [_ORANGE if result.byzantine[agent] else _BLUE for agent in agents]
         axes.quiver(*places[agents].T, *vectors.T, color=colours, zorder=3, **_ARROW)
     for name, (x, y) in arrows.targets:
-        if name:
-            axes.text(x, y, name, ha="center", va="center", bbox={"fc": "white", "ec": _GREY})
-        else:
-            axes.plot(x, y, "*", color=_GREY)
-    margin = 0.25 if any(name for name, _ in arrows.targets) else length
+        axes.text(x, y, name, ha="center", va="center", bbox={"fc": "white", "ec": _GREY})
+    margin = 0.25 if arrows.targets else length
     axes.set(xlim=(-margin, 1 + margin), ylim=(-margin, 1 + margin), aspect="equal")
     axes.set_axis_off()
+
+
+def _draw_points(axes: Axes, places: FloatArray, arrows: Arrows, symbol: str) -> None:
+    """Tie each point to its agent, as the point may lie nearer to another agent."""
+    ties = [(places[agent], point, (np.nan, np.nan)) for agent, point in arrows.points.items()]
+    _draw_symbols(axes, np.array([end for tie in ties for end in tie]), "agent to its point")
+    _draw_symbols(axes, np.array(list(arrows.points.values())), symbol)
 
 
 def _draw_links(axes: Axes, places: FloatArray, links: Sequence[Any], symbol: str) -> None:

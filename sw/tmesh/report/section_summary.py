@@ -9,6 +9,7 @@ from collections.abc import Iterator
 from tmesh.fusion import Value
 from tmesh.report.fused_records import convert_value, name_components
 from tmesh.report.fused_summary import describe_value
+from tmesh.report.plurals import format_count, inflect_noun
 from tmesh.swarm.section_result import Answer, SectionResult
 from tmesh.tables.messages import escape_controls
 
@@ -55,8 +56,9 @@ def state_outcome(result: SectionResult) -> str:
             break
         holders, value = len(answer.decided_at), _name_value(answer, answer.certificate.verdict)
         subject = f"All {honest:,}" if holders == honest else f"Only {holders:,} of {honest:,}"
+        subject = "The only honest agent" if honest == 1 else f"{subject} honest agents"
         continues = holders == previous_holders
-        text += f", then {value}" if continues else f". {subject} honest agents certified {value}"
+        text += f", then {value}" if continues else f". {subject} certified {value}"
         previous_holders = holders
     return escape_controls(f"{text.removeprefix('. ')}.")
 
@@ -77,37 +79,44 @@ def list_answer_rows(answer: Answer) -> list[Row]:
     pruned = len(fused.pruned)
     if kind == "frames":
         contested = ", so the frames are contested" if fused.contested else ""
-        unit = f"of {pruned + len(fused.links):,} links{contested}"
-        unmatched = f"{len(fused.unmatched):,}", "links that the other end omits or contradicts"
+        unit = f"of {format_count(pruned + len(fused.links), 'link')}{contested}"
+        links = inflect_noun(len(fused.unmatched), "link")
+        unmatched = f"{len(fused.unmatched):,}", f"{links} that the other end omits or contradicts"
         if not (pruned or fused.links):
             return [*rows, ("frames: unmatched", *unmatched)]
         return [*rows, ("frames: pruned", f"{pruned:,}", unit)]
     if kind in ("direction", "attitude"):
-        return [*rows, (f"{kind}: pruned", f"{pruned:,}", f"of {fused.witnesses:,} reports")]
-    return [*rows, (f"{kind}: witnesses", f"{fused.witnesses:,}", "agents with evidence")]
+        return [
+            *rows,
+            (f"{kind}: pruned", f"{pruned:,}", f"of {format_count(fused.witnesses, 'report')}"),
+        ]
+    agents = inflect_noun(fused.witnesses, "agent")
+    return [*rows, (f"{kind}: witnesses", f"{fused.witnesses:,}", f"{agents} with evidence")]
 
 
 def list_swarm_rows(result: SectionResult) -> list[Row]:
     """List the Byzantine agents, and the costs on the radio and on the core."""
     agents, proven = len(result.byzantine), len(result.excluded)
     proofs = f"; {proven:,} excluded by a fraud proof" if result.suspects else ""
-    messages = f"kB per agent, in {result.messages / agents:,.0f} messages"
+    messages = f"kB per agent, in {format_count(round(result.messages / agents), 'message')}"
     rows = [
-        ("Byzantine", f"{len(result.suspects):,}", f"of {agents:,} agents{proofs}"),
+        ("Byzantine", f"{len(result.suspects):,}", f"of {format_count(agents, 'agent')}{proofs}"),
         ("simulated time", f"{result.seconds:,.3f}", f"s, with seed {result.seed}"),
         ("sent", f"{result.bytes / agents / 1e3:,.1f}", messages),
         ("collapses", f"{result.collapses:,}", "requested by all agents"),
         (
             "distinct sections",
             f"{result.sections:,}",
-            "sections; the simulator collapses each once",
+            f"{inflect_noun(result.sections, 'section')}; the simulator collapses each once",
         ),
     ]
     device = result.device.partition(":")[0]
     if not any(result.operations.values()):
         return [*rows, ("core", "0", f"operations on {device}")]
     for block, count in result.operations.items():
-        rows.append((_BLOCK_NAMES[block], f"{count:,}", f"operations on {device}"))
+        rows.append(
+            (_BLOCK_NAMES[block], f"{count:,}", f"{inflect_noun(count, 'operation')} on {device}")
+        )
     if result.cycles and result.clock_hz:
         time = f"{1e3 * result.cycles / result.clock_hz:,.2f} ms at {result.clock_hz / 1e6:g} MHz"
         rows.append(("core time", f"{result.cycles:,}", f"cycles, or {time} (assumed)"))
@@ -168,7 +177,7 @@ def _describe_estimates(answer: Answer) -> Iterator[str]:
             + endings[estimate.stood]
         )
     if others := largest[_MAX_ESTIMATES:]:
-        yield f"--json lists {len(others):,} more provisional values."
+        yield f"--json lists {format_count(len(others), 'more provisional value')}."
 
 
 def _name_value(answer: Answer, value: Value) -> str:
@@ -176,6 +185,8 @@ def _name_value(answer: Answer, value: Value) -> str:
     if value.result is None:
         return f"that the {kind} {'are' if kind == 'frames' else 'is'} inconclusive"
     if kind == "frames":
-        return f"a common frame for {len(value.result):,} of {len(table.names):,} agents"
+        return (
+            f"a common frame for {len(value.result):,} of {format_count(len(table.names), 'agent')}"
+        )
     plain = convert_value(table, value.result)
     return f"the {kind} {describe_value(kind, name_components(table), plain)}"

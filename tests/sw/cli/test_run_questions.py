@@ -10,11 +10,13 @@ import numpy as np
 import pandas as pd
 import pytest
 import tmesh
+from matplotlib.figure import Figure
 from tmesh.cli import main
 from tmesh.experiments.cells import encode_cell
 from tmesh.experiments.questions import compare_errors
 from tmesh.report.protocols import Comparison, play
 from tmesh.report.section_arrows import aim_arrows
+from tmesh.report.section_picture import PANEL_INCHES, apply_style, draw_progress
 from tmesh.report.study import Study
 from tmesh.swarm import Scenario
 
@@ -99,6 +101,38 @@ def test_a_label_stays_text_and_the_page_repeats_its_run(run_command: Command) -
     assert "<script" not in page + Path("run.svg").read_text(encoding="utf-8")
     Path("again.toml").write_text(html.unescape(re.findall("<pre>(.*)</pre>", page, re.S)[0]))
     assert Scenario.load("again.toml") == scenario
+
+
+def test_a_count_of_1_has_a_singular_noun(run_command: Command) -> None:
+    Path("site.csv").write_text("x,y\n1,2\n" + "NA,NA\n" * 6)
+    write_swarm('question = {kind = "point", file = "site.csv"}')
+    assert not re.search(r" 1 +[a-z]+s\b", run_command("run swarm.toml"))
+    write_swarm('question.kind = "point"')
+    assert " 1  section;" in run_command("run swarm.toml")
+
+
+def test_a_scenario_unwraps_longitudes(run_command: Command) -> None:
+    Path("site.csv").write_text("lat,lon\n" + "-17,179.9\n-17,-179.9\n" * 3 + "-17,3\n")
+    write_swarm('question = {kind = "point", file = "site.csv"}')
+    assert "lon 179.9." in run_command("run swarm.toml")
+
+
+def test_the_page_explains_exactly_the_marks_that_it_shows(run_command: Command) -> None:
+    write_swarm('question.kind = "point"')
+    run_command("run swarm.toml --report run.html")
+    page = Path("run.html").read_text(encoding="utf-8")
+    assert all(mark in page for mark in ("Hollow stars", "black star", "dotted line"))
+    assert not any(mark in page for mark in ("Orange squares", "A cross", " red "))
+    assert float(re.findall(r"final after</td><td>([\d.]+)", page)[0]) > 0
+
+
+def test_the_labels_and_legend_of_a_short_run_cover_nothing() -> None:
+    with apply_style():
+        figure = Figure((PANEL_INCHES, PANEL_INCHES), layout="constrained")
+        draw_progress(tmesh.run(write_swarm('question.kind = "point"')), axes := figure.subplots())
+        figure.draw_without_rendering()
+    boxes = [part.get_window_extent() for part in (axes, axes.legend_, *axes.get_xticklabels())]
+    assert all(box.count_overlaps(boxes) == 1 for box in boxes)
 
 
 def test_arrows_scatter_before_and_point_at_the_truth_after() -> None:
