@@ -320,8 +320,9 @@ def test_released_nodes_finish_their_open_decision_with_the_stored_evidence(
 
 
 def test_the_released_swarm_moves_to_sections_with_every_certificate(
-    folders: list[Path], expected: Any
+    folders: list[Path], expected: Any, monkeypatch: pytest.MonkeyPatch
 ) -> None:
+    monkeypatch.setattr("tmesh.node.client.RESTART_SECONDS", 0)  # the test restarts them later
     resource, outcomes = expected["open"]["resource"], expected["open"]["outcomes"]
     (archive,) = folders[0].glob("*.certificates")
     with contextlib.closing(sqlite3.connect(archive)) as database:
