@@ -1,8 +1,7 @@
-"""The edges of a node's checks: approvals, swarm files, ports, devices and callers that leave."""
+"""The edges of a node's checks: approvals, swarm files, devices and callers that leave."""
 
 import asyncio
 import contextlib
-import http.client
 import socket
 
 import pytest
@@ -11,14 +10,12 @@ from tmesh.errors import InvalidInput
 from tmesh.finality import Act, Certificate, Decision, Vote
 from tmesh.genesis import SectionRules
 from tmesh.node import control, host, successors
-from tmesh.node.addresses import split_address
 from tmesh.node.archive import Archive
 from tmesh.node.heritage import Heritage
 from tmesh.node.home import SETTINGS, Home
 from tmesh.node.members import RULES
 from tmesh.node.node import Node
 
-from .links import find_free_port
 from .swarms import make_swarm, simulated
 
 
@@ -50,12 +47,6 @@ def test_only_the_last_change_of_members_may_lack_its_certificate(tmp_path):
     proposal.check()
     with pytest.raises(InvalidInput, match="did not choose"):
         propose(proposal).check()
-
-
-def test_a_port_has_16_bits():
-    assert split_address("127.0.0.1:65535") == ("127.0.0.1", 65535)
-    with pytest.raises(InvalidInput, match="HOST:PORT"):
-        split_address("127.0.0.1:65536")
 
 
 def test_an_archive_names_a_missing_key(tmp_path):
@@ -99,20 +90,3 @@ async def test_a_call_ends_only_once_its_caller_has_closed_both_directions():
             assert not call.done()
         await watch
     assert call.cancelled()
-
-
-def test_a_node_serves_metrics_at_the_address_of_its_settings(tmp_path):
-    (folder,), port = make_swarm(tmp_path, 1), find_free_port(socket.SOCK_STREAM)
-    with (folder / SETTINGS).open("a") as settings:
-        settings.write(f'metrics = "127.0.0.1:{port}"\n')
-
-    def scrape():
-        with contextlib.closing(http.client.HTTPConnection("127.0.0.1", port, 60)) as connection:
-            connection.request("GET", "/metrics")
-            return connection.getresponse().read()
-
-    async def serve():
-        async with Node(folder):
-            return await asyncio.to_thread(scrape)
-
-    assert b"\ntmesh_certificates_total 0.0\n" in asyncio.run(serve())
