@@ -28,19 +28,44 @@ TEXT = re.compile(r'f?"[^"]*"')
 
 @dataclasses.dataclass(frozen=True)
 class Package:
-    """files: patterns below sw. tests: the package's own ones. wider: tests of its users."""
+    """files: patterns below sw. tests: the package's own ones. wider: tests of its users.
+
+    skipped: parts of the names of own tests that are slow or start a process.
+    spared: files without mutants.
+    """
 
     files: str
     tests: tuple[str, ...]
     wider: tuple[str, ...] = ()
+    skipped: tuple[str, ...] = ()
+    spared: tuple[str, ...] = ()
 
+
+#: A mutant may send to any address that its test knows. These tests give nodes loopback addresses
+#: only. Zenoh, processes and the perturbation runs stay out.
+NODE_TESTS = (
+    "archive",
+    "control",
+    "deciders",
+    "decisions",
+    "exchange",
+    "feeds",
+    "handover",
+    "health",
+    "hostile_handover",
+    "limits",
+    "members",
+    "outbox",
+    "session",
+    "storage",
+)
 
 PACKAGES = {
     "finality": Package("tmesh/finality/*", ("tests/sw/finality",), ("tests/sw/agent",)),
     "ledger": Package("tmesh/ledger/*", ("tests/sw/ledger",), ("tests/sw/finality",)),
     "genesis": Package("tmesh/genesis/*", ("tests/sw/genesis",), ("tests/sw/agent",)),
     "agent": Package("tmesh/agent/*", ("tests/sw/agent",)),
-    "sheaf": Package("tmesh/sheaf/*", ("tests/sw/sheaf/test_sheaf.py",)),
+    "sheaf": Package("tmesh/sheaf/*", ("tests/sw/sheaf", "tests/sw/fusion/test_frames.py")),
     "transport": Package("tmesh/transport/*", ("tests/sw/transport/test_link.py",)),
     "golden": Package(
         "tmesh/golden/*",
@@ -48,14 +73,41 @@ PACKAGES = {
             "tests/hw/blocks/test_blocks.py",
             "tests/sw/golden",
             "tests/sw/devices/test_resident.py",
+            "tests/sw/fusion/test_same_bits.py",
         ),
         (
+            "tests/sw/fusion/test_frames.py",
+            "tests/sw/fusion/test_interference.py",
             "tests/sw/devices/test_devices.py",
             "tests/hw/eigen/test_eigen.py",
             "tests/sim/test_accuracy.py",
         ),
+        skipped=("verilated_core_gives_the_bits_of_the_model",),
     ),
     "numeric": Package("tmesh/numeric/*", ("tests/sw/numeric",)),
+    "sections": Package("tmesh/sections/*", ("tests/sw/sections",), skipped=("test_schedules",)),
+    "fusion": Package(
+        "tmesh/fusion/*",
+        ("tests/sw/fusion",),
+        skipped=(
+            "verilated_core",
+            "test_measurements",
+            "loads_no_device",
+        ),
+    ),
+    "node": Package(
+        "tmesh/node/*",
+        tuple(f"tests/sw/node/test_{name}.py" for name in NODE_TESTS),
+        skipped=(
+            "example_in_cpp",
+            "many_decisions_at_once",
+            "even_split_gives_provisional_values",
+            "idle_link_that_loses_half",
+            "neighbours_relay_along_a_line",
+            "strangers_inherit_a_value",
+        ),
+        spared=("tmesh/node/zenoh.py", "tmesh/node/testnet.py"),
+    ),
 }
 
 
@@ -118,12 +170,16 @@ def _stage(name: str) -> Path:
     without = shutil.ignore_patterns("__pycache__", "test_source.py")
     for source, target in (("sw/tmesh", "tmesh"), ("tests", "tests"), ("docs", "docs")):
         shutil.copytree(ROOT / source, stage / target, ignore=without)
+    selection = list(package.tests)
+    if package.skipped:
+        selection += ["-k", f"not ({' or '.join(package.skipped)})"]
     settings = {
         "source_paths": ["tmesh"],
         "only_mutate": [package.files],
+        "do_not_mutate": list(package.spared),
         "also_copy": ["docs", "conftest.py"],
         "disable_mutation_types": ["string"],
-        "pytest_add_cli_args_test_selection": list(package.tests),
+        "pytest_add_cli_args_test_selection": selection,
         "timeout_multiplier": 4.0,
     }
     lines = [f"{key} = {json.dumps(value)}" for key, value in settings.items()]
@@ -139,7 +195,8 @@ def _mutmut(stage: Path, *arguments: str) -> None:
     command = [str(Path(sys.executable).with_name("mutmut")), *arguments]
     with (stage / "mutmut.log").open("w", encoding="utf-8") as log:
         subprocess.run(command, cwd=stage, stdout=log, stderr=log, check=False)
-    if "failed to collect stats" in (stage / "mutmut.log").read_text(encoding="utf-8"):
+    output = (stage / "mutmut.log").read_text(encoding="utf-8")
+    if "failed to collect stats" in output or "Failed to run clean test" in output:
         raise ToolError(f"a test fails without a mutant; see {stage / 'mutmut.log'}")
 
 
