@@ -102,6 +102,12 @@ class Membership(Mandate):
             for deciders in self._genesis.deciders.values()
         )
 
+    @property
+    def has_all_receipts(self) -> bool:
+        """Whether every present member has its seals."""
+        receipts = self.successors.endorsements.find_signers(RECEIPT)
+        return receipts == self._genesis.deciders[""].members
+
     # Messages
 
     def take_fingerprints(self) -> list[bytes]:

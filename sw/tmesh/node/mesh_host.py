@@ -3,6 +3,7 @@
 import contextlib
 import dataclasses
 import logging
+import math
 from collections import Counter
 from collections.abc import Iterable, Sequence
 from typing import Any, NoReturn
@@ -27,6 +28,10 @@ log = logging.getLogger("tmesh.node")
 #: A neighbour's pulses that get an answer in one period. A short pulse can ask for a long answer.
 ANSWERED_PULSES = 16
 
+#: Seconds that a leaver waits for the last receipts. A member that missed the change may know only
+#: leavers, and needs the swarm file from one of them.
+LINGER = 30.0
+
 
 class MeshHost(Host):
     """Exchanges pulses, certificates, seals and swarm files with the neighbours."""
@@ -39,6 +44,7 @@ class MeshHost(Host):
         self._updated, self._met = set[int](), frozenset[int]()
         self._pulses = Counter[int]()
         self._progress: object = None
+        self._leaves_at = math.inf
 
     def believe(self, resource: str, evidence: Evidence | None) -> None:
         refuse_leaver()
@@ -89,8 +95,10 @@ class MeshHost(Host):
                 self._send(station, Subject.SWARM, successor.model_dump_json().encode())
             self._succeed(successor)
         elif membership.may_leave:
-            log.info("this node has left its swarm: the new members have their seals")
-            self.stop(None)
+            self._leaves_at = min(self._leaves_at, self._loop.time() + LINGER)
+            if membership.has_all_receipts or self._loop.time() >= self._leaves_at:
+                log.info("this node has left its swarm: the new members have their seals")
+                self.stop(None)
 
     def _succeed(self, successor: Swarm) -> None:
         try:

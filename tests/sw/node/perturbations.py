@@ -357,6 +357,7 @@ class Run:
             await asyncio.sleep(0.1)
             if loop.time() > end:
                 self.breaches.append(f"stalled: {goal}")
+                self.breaches += [describe_machine(m) for m in self.machines if m.node]
         self.start_newcomers()
 
     def has_all_results(self) -> bool:
@@ -408,6 +409,13 @@ class Run:
             self.propose_members()
         await trouble
         await self.await_goal("change of members", lambda: self.swarms[-1] is not present)
+
+
+def describe_machine(machine: Machine) -> str:
+    """Describe a running node, as real sockets keep a stall from repeating with its seed."""
+    status, generation = machine.node.status(), machine.node._home.swarm.generation
+    facts = {key: status.get(key) for key in ("agent", "reachable", "awaits_seals", "open")}
+    return f"machine {machine.number} {machine.fault} in generation {generation}: {facts}"
 
 
 def find_council(swarm: Swarm, resource: str) -> Council:

@@ -208,3 +208,16 @@ async def test_a_newcomer_does_not_get_the_frame_of_the_leaver(tmp_path):
             await nodes[3].decide("wind", wind)
     assert results[2].own_value == pytest.approx([1, 0, 0], abs=1e-3)
     assert results[3].own_value is None
+
+
+@simulated
+async def test_leavers_wait_a_while_for_a_member_that_knows_only_them(tmp_path):
+    old = make_swarm(tmp_path / "old")
+    new = [old[3], *make_folders(tmp_path / "new", 3)]
+    async with running(old[:3]) as nodes:
+        await change_members(nodes, new)
+    async with running(old[:3] + new[1:]):
+        await asyncio.sleep(10)
+        async with running(old[3:]) as (straggler,):
+            await asyncio.wait_for(straggler.wait(), 10)
+    assert Home(old[3]).swarm.generation == 1
