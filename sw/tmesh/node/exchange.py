@@ -26,6 +26,9 @@ PROBE = 0.075
 #: Seconds between hellos to a lost peer: `RETRY` at first, `SLOW_RETRY` after `EAGER_HELLOS`.
 RETRY, SLOW_RETRY, EAGER_HELLOS = 0.5, 1.5, 60
 
+#: Seconds between two looks at the lost peers.
+SEARCH = 0.25
+
 #: A peer may send this many bytes per second, and this many at once. More is dropped. Parts that it
 #: asks for count, too.
 RATE, BURST = 4e6, 4e6
@@ -122,6 +125,7 @@ class Exchange:
         self, me: int, secret: X25519PrivateKey, keys: Mapping[int, bytes], swarm: bytes
     ) -> None:
         self.me, run = me, secrets.token_bytes(RUN_BYTES)
+        self._next_search = -math.inf
         self.peers = {
             peer: Peer(peer, Session(me, peer, _shared(secret, key), swarm, run))
             for peer, key in keys.items()
@@ -156,14 +160,22 @@ class Exchange:
         return self._take(peer, content, source, now)
 
     def tick(self, now: float) -> list[Datagram]:
-        """Everything that is due. Call it a few times in each twentieth of a second."""
+        """Everything that is due. Call it ten times a second, and more often while `is_urgent`."""
         datagrams = list[Datagram]()
-        for peer in self.peers.values():
+        peers = [self.peers[number] for number in sorted(self.answering)]
+        if now >= self._next_search:  # in a wide mesh, most peers are out of range
+            peers, self._next_search = list(self.peers.values()), now + SEARCH
+        for peer in peers:
             if not peer.is_answering(now):
                 self.answering.discard(peer.number)
             datagrams += self._send_due_hellos(peer, now)
             datagrams += _sealed(peer, peer.receiver.questions(now))
         return datagrams
+
+    def is_urgent(self) -> bool:
+        """Tell whether a part of a message is missing, or a peer is about to be lost."""
+        peers = (self.peers[number] for number in self.answering)
+        return any(peer.receiver.is_waiting or peer.unanswered for peer in peers)
 
     def _mark_heard(self, peer: Peer, now: float) -> None:
         peer.returned |= not peer.is_answering(now)

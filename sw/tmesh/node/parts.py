@@ -88,6 +88,11 @@ class Receiver:
         self._partial: OrderedDict[int, _Partial] = OrderedDict()
         self._complete: deque[int] = deque(maxlen=4 * KEPT)
 
+    @property
+    def is_waiting(self) -> bool:
+        """Whether a message lacks parts."""
+        return bool(self._partial)
+
     def take(self, content: bytes, now: float) -> bytes | None:
         """Act on a whole message or a part; the message that it completes, if it does."""
         if content[:1] == WHOLE:

@@ -200,6 +200,7 @@ class SectionsHost(MeshHost):
         super()._meet_neighbours()
 
     def _hear_gossip(self, agent: int, message: bytes) -> None:
+        self.agent.note_lag(self.messenger.lag)
         self._effects.extend(self.agent.receive(message, agent))
 
     def _advance_membership(self) -> None:

@@ -20,6 +20,12 @@ log = logging.getLogger("tmesh.node")
 #: Seconds between two looks at overdue datagrams.
 TICK = 0.02
 
+#: The same while no part is missing and no peer is about to be lost.
+IDLE_TICK = 0.1
+
+#: The weight of each tick in `Messenger.lag`, and the most seconds that one tick counts.
+LAG_WEIGHT, MAX_LAG = 0.3, 0.5
+
 #: Seconds of reading messages in one turn. Their answers share one write to the journal.
 READING = 0.005
 
@@ -126,6 +132,8 @@ class Messenger:
         self._medium = None if channel is None else channel.open(np.random.default_rng())
         self._wire, self._read = wire, read
         self._unread, self._reading = Unread(), False
+        #: The mean seconds by which the event loop is late, as other work holds the processor.
+        self.lag = 0.0
         #: The peers that were heard in the last `SILENCE` seconds.
         self.answering: frozenset[int] = frozenset()
         #: Called after `answering` changes, and before a new peer's first message is read.
@@ -138,7 +146,7 @@ class Messenger:
     async def __aenter__(self) -> Self:
         self._loop = asyncio.get_running_loop()
         await self._wire.open(self.exchange, self._receive)
-        self._opened = self._loop.time()
+        self._opened = self._tick_due = self._loop.time()
         self._tick()
         return self
 
@@ -185,8 +193,10 @@ class Messenger:
                 self._loop.call_soon(self._hand_over)
 
     def _tick(self) -> None:
-        self._ticking = self._loop.call_later(TICK, self._tick)
         now = self._loop.time()
+        self.lag += LAG_WEIGHT * (min(max(0.0, now - self._tick_due), MAX_LAG) - self.lag)
+        self._tick_due = now + (TICK if self.exchange.is_urgent() else IDLE_TICK)
+        self._ticking = self._loop.call_at(self._tick_due, self._tick)
         self._transmit(self.exchange.tick(now))
         if self.exchange.answering != self.answering:
             self._announce_change()

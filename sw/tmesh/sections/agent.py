@@ -141,6 +141,10 @@ class SectionAgent:
             instance.relay.spread()
         return self._take_effects()
 
+    def note_lag(self, seconds: float) -> None:
+        """Tell the agent how long inputs wait for the host's processor, so that it backs off."""
+        self._scope.lag = seconds
+
     def list_unanswered(self) -> list[Asked]:
         """Return the held slots in which the agent can still state evidence."""
         sections = {instance.scope.slot: instance.section for instance in self.instances.values()}

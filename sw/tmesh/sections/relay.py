@@ -115,7 +115,8 @@ class Relay:
             self._flush()
         elif not self._is_batching and self._has_work():
             self._is_batching = True
-            self._scope.call_later(BATCHING * self._scope.agent.rules.beat, self._end_batch)
+            agent = self._scope.agent
+            self._scope.call_later(max(BATCHING * agent.rules.beat, agent.lag), self._end_batch)
         if self._beat_timer < 0:
             self._scope.agent.young.add(self._scope.slot.id)
         if self._beat_timer < 0 or (self._has_news and self._pause > 1):

@@ -16,6 +16,10 @@ from tmesh.sections.mandate import Mandate
 from tmesh.sections.pool import Pool
 from tmesh.sections.records import JournalEntry
 
+#: A beat lasts at least this many times the host's lag. A request and its answer each wait for
+#: the sender's timer and the receiver's queue, and lags vary.
+LAGS_PER_BEAT = 12
+
 
 @dataclasses.dataclass
 class AgentScope:
@@ -31,6 +35,8 @@ class AgentScope:
     absent: int = 0
     #: The ids of the slots in their first beats. Slots that merely wait are no load.
     young: set[bytes] = dataclasses.field(default_factory=set)
+    #: The seconds by which the host is behind with messages and timers.
+    lag: float = 0.0
     #: The effects of the present call.
     effects: list[SectionEffect] = dataclasses.field(default_factory=list)
     #: The entries of open slots, by slot id. A dropped slot resumes from them.
@@ -38,12 +44,12 @@ class AgentScope:
     timer_numbers: Iterator[int] = dataclasses.field(default_factory=itertools.count)
 
     @property
-    def slowdown(self) -> int:
-        """The factor by which beats, epochs and turns stretch while many slots run at once.
+    def slowdown(self) -> float:
+        """The factor by which beats, epochs and turns stretch under many slots or a slow host.
 
         Messages queue up then, and taking them for lost would add to the load.
         """
-        return max(1, len(self.young))
+        return max(1, len(self.young), LAGS_PER_BEAT * self.lag / self.rules.beat)
 
     def persist(self, entry: JournalEntry) -> None:
         """Have the host write an entry before all later effects."""

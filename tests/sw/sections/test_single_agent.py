@@ -207,3 +207,10 @@ def test_a_certificate_survives_the_form_that_nodes_hand_out() -> None:
     swarm, _ = make_agent()
     final = swarm.sign_certificate((0, 2, 3), Topic(Form.COMMIT, 5), make_value(EAST))
     assert SlotCertificate.from_labelled(final.to_labelled(swarm.genesis)).encoded == final.encoded
+
+
+@pytest.mark.parametrize(("lag", "beat"), [(0.01, 1), (0.5, 6)])
+def test_the_beat_stretches_on_a_host_that_lags(lag: float, beat: int) -> None:
+    _, agent = make_agent()
+    agent.note_lag(lag)
+    assert min(list_timers(agent.open(PAD, EAST))) == beat
