@@ -108,4 +108,5 @@ def test_delivery_and_delay_are_within_a_fifth_of_ns3s(case):
     theirs = json.loads(compare.FIGURES.read_text(encoding="utf-8"))[str(case)]
     ours = compare.run_medium(case)
     assert ours == pytest.approx(theirs, rel=0.2)
-    assert compare.format_row(case, ours, theirs) in PAGE.read_text(encoding="utf-8")
+    if case.load == 80:  # the page shows only the heavier load
+        assert compare.format_row(case, ours, theirs) in PAGE.read_text(encoding="utf-8")
