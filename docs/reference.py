@@ -85,7 +85,7 @@ def campaign() -> Iterator[str]:
     yield "A line of the results has the varied values, `seed`, and these columns:\n"
     yield from (f"- `{name}`: {text}." for name, text in METRICS.items())
     yield "\nWith a `[question]`, `rounds` and `generations` are empty, and `followed` means that"
-    yield "every answer with a truth is [right](../swarm.md#results). Each question adds these"
+    yield "every answer with a truth is [right](../swarm.md#questions). Each question adds these"
     yield "columns. Those of `[question.then]` begin with `then.`, such as `then.error`:\n"
     yield from (f"- `{name}`: {text}." for name, text in QUESTION_METRICS.items())
 
