@@ -32,7 +32,7 @@ def test_reports_have_the_specified_bytes(evidence: object, expected: str) -> No
 @pytest.mark.parametrize(
     ("report", "reason"),
     [
-        ("06", "no kind has the code 6"),
+        ("ff", "no kind has the code 255"),
         ("01 00", "number of labels"),
         ("01 8100 0130 ffff", "padded"),
         ("01 ffffffff01", "longer than 4 bytes"),
