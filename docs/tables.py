@@ -1,11 +1,11 @@
 """Measured tables of the pages: `make tables` measures them again.
 
-In a page, an indented command such as `tmesh area` stands directly before a table with rows that
-it prints. The page chooses the rows and the titles. docs/tables.json stores the rows of each
-command with the commit that was measured. A test fails while a page shows other rows.
+In a page, an indented command such as `tmesh measure area` stands directly before a table with
+rows that it prints. The page chooses the rows and the titles. docs/tables.json stores the rows of
+each command with the commit that was measured. A test fails while a page shows other rows.
 
-Each argument selects commands: `area` all tables of `tmesh area`, `"tmesh area"` exactly that
-command, and any other text the commands that contain it.
+Each argument selects commands: `area` all tables of `tmesh measure area`, `"tmesh measure area"`
+exactly that command, and any other text the commands that contain it.
 """
 
 import json
@@ -92,15 +92,20 @@ def replace_rows(text: str, rows: dict[str, list[str]]) -> str:
     return TABLE.sub(replace_table, text)
 
 
+def name_command(command: str) -> str:
+    """Return the name of a command, without `tmesh` and without its group."""
+    return next(word for word in command.split() if word not in ("tmesh", "measure", "check"))
+
+
 def select_commands(commands: Collection[str], selectors: Sequence[str]) -> list[str]:
     """Return the commands that any selector names, or all of them without a selector."""
     selected = set[str]()
     for selector in selectors:
         # Whole names go first: `start` must not also measure a command with `--restart`.
-        matches = [command for command in commands if selector in (command, command.split()[1])]
+        matches = [command for command in commands if selector in (command, name_command(command))]
         matches = matches or [command for command in commands if selector in command]
         if not matches:
-            names = ", ".join(sorted({command.split()[1] for command in commands}))
+            names = ", ".join(sorted(set(map(name_command, commands))))
             raise InvalidInput(f"no table's command contains {selector!r}; pages have {names}")
         selected.update(matches)
     return [command for command in commands if command in selected or not selectors]

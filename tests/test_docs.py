@@ -98,11 +98,11 @@ def test_pages_show_the_stored_rows_of_measured_tables() -> None:
 
 
 def test_a_name_or_a_part_of_a_command_selects_its_table() -> None:
-    commands = ["tmesh start", "tmesh start --cold", "tmesh run --restart 3"]
+    commands = ["tmesh measure start", "tmesh measure start --cold", "tmesh run --restart 3"]
     select_commands = TABLES["select_commands"]
     assert select_commands(commands, []) == commands
     assert select_commands(commands, ["start"]) == commands[:2]
-    assert select_commands(commands, ["tmesh start"]) == commands[:1]
+    assert select_commands(commands, ["tmesh measure start"]) == commands[:1]
     assert select_commands(commands, ["restart 3", "--cold"]) == commands[1:]
     with pytest.raises(InvalidInput, match="contains 'area'; pages have run, start"):
         select_commands(commands, ["area"])
@@ -150,9 +150,10 @@ def test_the_table_of_mutants_has_the_results(monkeypatch: pytest.MonkeyPatch) -
     table = runpy.run_path(str(ROOT / "tests/mutants/table.py"))
     text = table["PAGE"].read_text(encoding="utf-8")
     results = json.loads(table["KEPT"].read_text(encoding="utf-8"))
-    assert table["updated"](text, results) == text
-    for name, one in results.items():
-        assert f"| `{name}` | {one['seed']} |" in text
+    assert table["replace_rows"](text, results) == text
+    rows = text.partition(table["TITLES"])[2].partition("\n\n")[0].splitlines()
+    shown = sum(int(row.split("|")[2].replace(",", "")) for row in rows)
+    assert shown == sum(result["drawn"] for result in results.values())
 
 
 def test_sources_name_only_pages_that_exist() -> None:

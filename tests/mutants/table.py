@@ -1,39 +1,47 @@
-"""Adds the last results of `make mutants` to docs/mutants.json and docs/mutants.md.
+"""Adds the last results of `make mutants` to docs/mutants.json and docs/verification.md.
 
-Survivors that equivalent.toml has by now are not counted.
+Survivors that equivalent.toml has by now are not counted. Run it at the commit that was measured.
 """
 
 import json
 import re
+import runpy
 from pathlib import Path
+from typing import Any
 
+from blocks import BLOCKS
 from equivalent import judged
 from tmesh.files import write_text
 
 ROOT = Path(__file__).parents[2]
-KEPT, PAGE = ROOT / "docs" / "mutants.json", ROOT / "docs" / "mutants.md"
+KEPT, PAGE = ROOT / "docs" / "mutants.json", ROOT / "docs" / "verification.md"
+TITLES = "| subject | mutants | noticed | % |\n|---|--:|--:|--:|\n"
 
 
-def updated(page: str, results: dict[str, dict[str, int]]) -> str:
-    """The page with the rows of these results."""
-    for name, one in results.items():
-        share = 100 * one["noticed"] // one["drawn"]
-        figures = f"{one['seed']} | {one['drawn']} | {one['noticed']} | {share}"
-        page = re.sub(rf"^\| `{name}` \|.*$", f"| `{name}` | {figures} |", page, flags=re.MULTILINE)
-    return page
+def replace_rows(page: str, results: dict[str, dict[str, Any]]) -> str:
+    """Return the page with one row for all blocks of gateware, and one for each package."""
+    gateware = [result for name, result in results.items() if name in BLOCKS]
+    subjects = {f"{len(gateware)} blocks of gateware": gateware}
+    subjects |= {f"`{name}`": [result] for name, result in results.items() if name not in BLOCKS}
+    table = TITLES
+    for subject, runs in subjects.items():
+        drawn, noticed = (sum(run[key] for run in runs) for key in ("drawn", "noticed"))
+        table += f"| {subject} | {drawn:,} | {noticed:,} | {100 * noticed // drawn} |\n"
+    return re.sub(re.escape(TITLES) + r"(?:\|.*\n)*", table, page)
 
 
 def main() -> None:
     """Update both files."""
     kept = json.loads(KEPT.read_text(encoding="utf-8"))
     last = json.loads((ROOT / "build" / "mutants.json").read_text(encoding="utf-8"))
-    for name, found in last.items():
-        equal = sum(judged(name, survivor) for survivor in found["survivors"])
-        drawn = found["drawn"] - equal
-        noticed = found["drawn"] - len(found["survivors"])
-        kept[name] = {"seed": found["seed"], "drawn": drawn, "noticed": noticed}
+    commit = runpy.run_path(str(ROOT / "docs" / "tables.py"))["describe_commit"](ROOT)
+    for name, run in last.items():
+        equal = sum(judged(name, survivor) for survivor in run["survivors"])
+        drawn = run["drawn"] - equal
+        noticed = run["drawn"] - len(run["survivors"])
+        kept[name] = {"seed": run["seed"], "drawn": drawn, "noticed": noticed, "commit": commit}
     write_text(KEPT, json.dumps(kept, indent=1) + "\n")
-    write_text(PAGE, updated(PAGE.read_text(encoding="utf-8"), kept))
+    write_text(PAGE, replace_rows(PAGE.read_text(encoding="utf-8"), kept))
 
 
 if __name__ == "__main__":

@@ -1,4 +1,4 @@
-"""The page of proofs lists all of them, and no other."""
+"""The page of verification lists all proofs, and no other."""
 
 import re
 from pathlib import Path
@@ -7,7 +7,7 @@ HERE = Path(__file__).parent
 
 
 def test_the_page_lists_every_proof() -> None:
-    page = (HERE.parents[1] / "docs" / "proofs.md").read_text("utf-8")
+    page = (HERE.parents[1] / "docs" / "verification.md").read_text("utf-8")
     found = set()
     for file in HERE.glob("test_*.py"):
         for name, body in re.findall(

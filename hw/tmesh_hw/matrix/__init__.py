@@ -4,7 +4,7 @@
 `EntrywiseMac`, `EntrywisePartialTrace`. `Core` puts an eigensolver beside it.
 
 `Kronecker`, `OperatorMac` and `PartialTrace` take whole matrices, one a transaction. They are for
-other designs. docs/two-body-datapath.md describes both.
+other designs.
 """
 
 from .core import Core, core_layouts
