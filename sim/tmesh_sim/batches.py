@@ -41,7 +41,7 @@ ENGINES = {
 }
 
 #: Blocks that take commands; the latency depends on the command.
-COMMANDED = ("core", "engine", "microcoded_engine", "sweep_unit")
+COMMANDED = ("core", "engine", "microcoded_engine", "sweep_unit", "spectra_port")
 
 
 def transactions(name: str) -> int:

@@ -2,10 +2,14 @@
 
 from typing import Any
 
+import numpy as np
 from amaranth import Array, Module, Mux, Signal
 from amaranth.lib import data, stream, wiring
 from amaranth.lib.wiring import In, Out
+from tmesh.config import CoreConfig
 from tmesh.numeric import IntArray
+from tmesh_hw.blocks import Queue
+from tmesh_hw.engine.spectra_port import SpectraPort
 from tmesh_hw.matrix import EntrywisePartialTrace
 from tmesh_hw.matrix.entrywise_mac import ORDER, UPPER
 from tmesh_hw.numbers import matrix
@@ -56,4 +60,61 @@ class WholeTraces(wiring.Component):
             at = [ORDER[n] for n in range(unit, beats * self._units, self._units)]
             entries = Array(self.i.payload.x[p][q].as_value() for p, q in at)
             m.d.comb += traces.i.payload.x[unit].as_value().eq(entries[beat])
+        return m
+
+
+class EchoedSpectra(wiring.Component):
+    """A small `SpectraPort` with a checksum for an eigensolver, so that a bench fills it quickly.
+
+    A packet is one word with the count of matrices less one, and a body. Its reply is the verdict,
+    twice. A packet without a body is another command, and gets the last verdict again.
+    """
+
+    def __init__(self, *, f: int) -> None:
+        self.config = CoreConfig(f=f, link=64 if f == 16 else 32)
+        self.port = port = SpectraPort(config=self.config, batch=8)
+        super().__init__({"i": In(port.o.signature), "o": Out(port.o.signature)})
+
+    def model(self, triangles: IntArray) -> IntArray:
+        """Return the checksums (m, 6) of matrices (m, 16); a negative last number is the flag."""
+        sums = np.bitwise_xor.reduce(triangles[:, :-1].reshape(-1, 3, 5), axis=1)
+        return np.column_stack([sums ^ triangles[:, -1:], triangles[:, -1] < 0])
+
+    def elaborate(self, platform: Any) -> Module:
+        m = Module()
+        m.submodules.port = port = self.port
+        m.submodules.solver = solver = Queue(port.i_results.payload.shape(), depth=4)
+        m.submodules.replies = replies = Queue(port.o.payload.shape(), depth=8)
+        wiring.connect(m, solver.o, port.i_results)
+        wiring.connect(m, replies.o, port.i_replies)
+        wiring.connect(m, port.o, wiring.flipped(self.o))
+        x, result, second = port.o_matrices.payload, solver.i.payload, Signal()
+        m.d.comb += [
+            *(result.numbers[k].eq(x[k] ^ x[k + 5] ^ x[k + 10] ^ x[15]) for k in range(5)),
+            result.saturated.eq(x[15] < 0),
+            solver.i.valid.eq(port.o_matrices.valid),
+            port.o_matrices.ready.eq(solver.i.ready),
+            port.start.last.eq(self.i.payload.data),
+            port.i.valid.eq(self.i.valid),
+            port.i.payload.eq(self.i.payload),
+            replies.i.payload.data.eq(port.o_verdict.payload),
+            replies.i.payload.last.eq(second),
+        ]
+        with m.FSM():
+            with m.State("HEADER"):
+                m.d.comb += self.i.ready.eq(1)
+                with m.If(self.i.valid & self.i.payload.last):
+                    m.next = "REPLY"
+                with m.Elif(self.i.valid):
+                    m.d.comb += port.start.valid.eq(1)
+                    m.next = "BODY"
+            with m.State("BODY"):
+                m.d.comb += [self.i.ready.eq(port.i.ready), port.o_verdict.ready.eq(self.o.ready)]
+                with m.If(~port.busy):
+                    m.next = "REPLY"
+            with m.State("REPLY"), m.If(replies.i.ready):
+                m.d.comb += [replies.i.valid.eq(1), port.queued.eq(second)]
+                m.d.sync += second.eq(~second)
+                with m.If(second):
+                    m.next = "HEADER"
         return m

@@ -9,7 +9,7 @@ from tmesh.config import CoreConfig
 from tmesh.golden import fixed, fractions, pauli
 from tmesh.golden.engine import EngineModel, Words
 from tmesh.isa import packets
-from tmesh.isa.commands import ROUNDS, SWEEPS, Command
+from tmesh.isa.commands import ROUNDS, Command, Unit
 from tmesh.isa.identity import PARTS
 from tmesh.isa.opcodes import Opcode
 from tmesh.isa.packets import Counter
@@ -156,7 +156,7 @@ def list_refused(config: CoreConfig) -> Iterator[tuple[int, int, IntArray]]:
     """Each command with a wrong argument, and with a body too short, too long or too large."""
     parts = config.link // packets.INTEGER
     for command in Command:
-        if command in SWEEPS and not config.links:
+        if command.spec.unit in (Unit.SWEEPS, Unit.SPECTRA) and not config.links:
             continue
         spec = command.spec
         body = np.zeros(spec.integers or parts * spec.has_body, dtype=np.int64)

@@ -43,7 +43,8 @@ from tmesh_hw.resident import PatientLane
 from tmesh_hw.rounds.auditor import MOST, Auditor
 from tmesh_hw.sweeps import SweepUnit
 
-from tmesh_sim.bench_adapters import WholeTraces
+from tmesh_sim import spectra_packets
+from tmesh_sim.bench_adapters import EchoedSpectra, WholeTraces
 from tmesh_sim.engine_packets import DIGEST, engine_config, sections
 from tmesh_sim.payload_rows import rows
 from tmesh_sim.sweep_commands import draw_rows, sweep_config
@@ -95,6 +96,7 @@ def build(name: str, f: int, lanes: int) -> Any:
         "queue": lambda: Queue(data.StructLayout({"x": matrix(2, f + 2)}), depth=8),
         "pauli_lane": lambda: PatientLane(f=f),
         "sweep_unit": lambda: SweepUnit(config=sweep_config(f)),
+        "spectra_port": lambda: EchoedSpectra(f=f),
         "engine": lambda: Engine(config=engine_config(f, lanes), digest=DIGEST),
         "microcoded_engine": lambda: MicrocodedEngine(
             config=dataclasses.replace(engine_config(f, lanes), microcoded=True), digest=DIGEST
@@ -134,6 +136,7 @@ BLOCKS = {
     "queue": False,
     "pauli_lane": False,
     "sweep_unit": False,
+    "spectra_port": False,
     "engine": True,
     "microcoded_engine": False,
 }
@@ -645,6 +648,7 @@ _VECTORS: dict[str, Callable[[Any, np.random.Generator, int], Vectors]] = {
     "queue": _unchanged,
     "pauli_lane": _pauli_lane,
     "sweep_unit": lambda dut, rng, n: draw_rows(dut.config, rng, n),
+    "spectra_port": spectra_packets.draw_rows,
     "engine": _engine,
     "microcoded_engine": _engine,
 }

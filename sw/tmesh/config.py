@@ -151,7 +151,14 @@ CONFIGS = {
     "ulx3s-85f": CoreConfig(gossip_lanes=1, iterative=False, clock_hz=100e6),
     "ulx3s-85f-gossip": CoreConfig(lanes=0, gossip_lanes=3, link=128, cordics=0, clock_hz=87.5e6),
     "ecpix5": CoreConfig(
-        lanes=1, agents=1024, links=8192, rounds=0, cordics=2, iterative=False, clock_hz=60e6
+        lanes=1,
+        agents=1024,
+        links=8192,
+        rounds=0,
+        cordics=2,
+        iterative=False,
+        clock_hz=60e6,
+        arithmetic=2,
     ),
     "ulx3s-25f": CoreConfig(
         f=14,

@@ -53,6 +53,7 @@ OTHERS = (
 PRESET = "(commands|replies|waited|blocked)"
 PARTS = {
     "interlock": ("engine", r".*\binterlock\."),
+    "spectra_port": ("spectra_port", r".*\bport\."),
     "axi_top": ("microcoded_engine", rf"(?!.*\bengine\.|.*-port Q .*-wire {PRESET} )"),
     **{name: (name, OTHERS) for name in ("gossip", "jacobi_4", "real_jacobi", "core", "engine")},
 }

@@ -12,7 +12,9 @@ from tmesh.errors import InvalidInput
 from tmesh.isa import packets
 from tmesh.isa.commands import ROUNDS, SWEEPS, Command, Unit
 from tmesh.isa.identity import identity
+from tmesh.isa.opcodes import Opcode
 from tmesh.isa.packets import INTEGER, Counter, Status
+from tmesh.isa.spectra import TRIANGLE
 
 from tmesh_hw.engine.body import BodyReader
 from tmesh_hw.engine.counters import Counters
@@ -20,6 +22,7 @@ from tmesh_hw.engine.decoder import Decoder
 from tmesh_hw.engine.matrix_port import MatrixPort
 from tmesh_hw.engine.operators import Operators
 from tmesh_hw.engine.packet_io import BundleReader, ReplyWriter
+from tmesh_hw.engine.spectra_port import SpectraPort
 from tmesh_hw.layouts import word_layout
 from tmesh_hw.numbers import onehot_mux
 from tmesh_hw.resident import Resident
@@ -56,6 +59,7 @@ class Parts:
     rounds: Rounds | None
     matrices: MatrixPort | None
     sweeps: SweepUnit | None
+    spectra: SpectraPort | None
     status: Any = dataclasses.field(default_factory=lambda: Signal(Status, name="status"))
     ended: Any = dataclasses.field(default_factory=lambda: Signal(name="ended"))
     streams: Any = dataclasses.field(default_factory=lambda: Signal(name="streams"))
@@ -74,6 +78,7 @@ class Engine(wiring.Component):
     last one used is loaded first, in 96 cycles. `Rounds` of agents overlap with those after them,
     and so do commands of `MatrixPort`. All other commands wait for them, and take a cycle for each
     of their words and a few more. A SWEEP lasts until `SweepUnit` has written its last qubit.
+    During a SPECTRA, `SpectraPort` has the `MatrixPort` for itself.
 
     Parameters
     ----------
@@ -102,7 +107,7 @@ class Engine(wiring.Component):
         parts = self._parts(m, platform)
         header, words = parts.decoder.o.payload, parts.decoder.body
         wiring.connect(m, wiring.flipped(self.i), parts.decoder.i)
-        wiring.connect(m, parts.replies.o, wiring.flipped(self.o))
+        wiring.connect(m, (parts.spectra or parts.replies).o, wiring.flipped(self.o))
         m.d.comb += [
             parts.body.i.valid.eq(words.valid),
             parts.body.i.payload.eq(words.payload),
@@ -121,6 +126,8 @@ class Engine(wiring.Component):
             self._connect_matrices(m, parts, parts.matrices)
         if parts.sweeps:
             self._connect_sweeps(m, parts, parts.sweeps)
+        if parts.spectra and parts.matrices:
+            self._connect_spectra(m, parts, parts.spectra, parts.matrices)
         return m
 
     def _parts(self, m: Module, platform: Any) -> Parts:
@@ -142,6 +149,7 @@ class Engine(wiring.Component):
             rounds=Rounds(config=config) if config.rounds else None,
             matrices=MatrixPort(config=config) if config.lanes else None,
             sweeps=SweepUnit(config=config) if config.links else None,
+            spectra=SpectraPort(config=config) if Unit.SPECTRA.available(config) else None,
         )
         for name, part in vars(parts).items():
             if isinstance(part, StateParts):
@@ -207,7 +215,9 @@ class Engine(wiring.Component):
             saturations += rounds.saturates
             steps |= {Counter.ROUNDS: rounds.counts, Counter.WAITED: rounds.waits}
         if matrices:
-            saturations += matrices.saturates
+            # A refused SPECTRA must change nothing, so its results carry their flags alone.
+            spectra, saturates = parts.spectra, matrices.saturates
+            saturations += saturates & ~spectra.busy if spectra else saturates
         steps[Counter.SATURATIONS] = saturations
         m.d.comb += [parts.counters.steps[counter.name].eq(n) for counter, n in steps.items()]
         m.d.comb += parts.counters.number.eq(parts.decoder.o.payload.argument)
@@ -238,6 +248,8 @@ class Engine(wiring.Component):
                 self._stream_bundles(m, parts, parts.states)
             if parts.sweeps:
                 self._await_sweeps(m, parts, parts.sweeps)
+            if parts.spectra:
+                self._await_spectra(m, parts, parts.spectra)
             if parts.rounds:
                 with m.State("ROUND"):
                     m.d.comb += [
@@ -276,6 +288,10 @@ class Engine(wiring.Component):
                 with m.If(states.operators.holds):
                     m.d.sync += parts.streams.eq(1)
                     m.next = "BUNDLES"
+        if parts.spectra:
+            with m.Elif(command[Command.SPECTRA.name]):
+                m.d.comb += parts.spectra.start.valid.eq(1)
+                m.next = "SPECTRA"
         with m.Elif(header.payload.ended):
             if states:
                 m.d.sync += parts.reads.eq(command[Command.READ_STATE.name])
@@ -329,6 +345,17 @@ class Engine(wiring.Component):
             ]
             m.next = "REPLY"
 
+    def _await_spectra(self, m: Module, parts: Parts, spectra: SpectraPort) -> None:
+        """Hand the body of a SPECTRA to its port, and wait for the verdict."""
+        words, verdict = parts.decoder.body, spectra.o_verdict
+        with m.State("SPECTRA"):
+            m.d.comb += [words.ready.eq(spectra.i.ready), verdict.ready.eq(1)]
+            with m.If(verdict.valid):
+                m.d.sync += parts.status.eq(
+                    Mux(verdict.payload.whole, Status.OK, Status.BAD_LENGTH)
+                )
+                m.next = "REPLY"
+
     def _execute(self, m: Module, parts: Parts) -> None:
         """Commands that are neither bundles nor rounds. The packet has ended; a MATRIX is answered
         later, by `MatrixPort`."""
@@ -380,6 +407,10 @@ class Engine(wiring.Component):
             qubit, stored = Signal(answer.body.shape()), parts.sweeps.o.payload.qubit
             m.d.comb += [qubit[n].eq(stored[name]) for n, name in enumerate(QUBIT)]
             unit_bodies[Command.READ_QUBIT] = qubit.as_value()
+        if parts.spectra:
+            verdict = parts.spectra.o_verdict.payload
+            is_answered = header.command[Command.SPECTRA.name] & (parts.status == Status.OK)
+            flags |= Mux(is_answered & verdict.saturated, packets.SATURATED, 0)
         groups = identity(self.config, self.digest)
         known = Array(Cat(Const(value, INTEGER) for value in group) for group in groups)
         description, value = (
@@ -435,7 +466,7 @@ class Engine(wiring.Component):
             Cat(command.command.u, command.command.x).eq(parts.body.integers.as_value()),
             replies.i.payload.results.eq(matrices.o.payload.results),
         ]
-        with m.If(~matrices.idle):
+        with m.If(~(matrices.idle | parts.spectra.busy) if parts.spectra else ~matrices.idle):
             m.d.comb += [
                 replies.i.payload.reply.eq(matrices.o.payload.reply),
                 replies.i.payload.long.eq(1),
@@ -455,6 +486,34 @@ class Engine(wiring.Component):
         ]
         with m.If(parts.decoder.o.ready):
             m.d.sync += parts.skipped.eq(0)
+
+    def _connect_spectra(
+        self, m: Module, parts: Parts, spectra: SpectraPort, matrices: MatrixPort
+    ) -> None:
+        """Lend `matrices` to a SPECTRA, and lead all replies through its port."""
+        words, replies, answer = parts.decoder.body, parts.replies, matrices.o.payload
+        command, result = matrices.i.payload.command, spectra.i_results.payload
+        wiring.connect(m, replies.o, spectra.i_replies)
+        m.d.comb += [
+            spectra.start.last.eq(parts.decoder.o.payload.argument),
+            spectra.i.valid.eq(words.valid),
+            spectra.i.payload.eq(words.payload),
+            spectra.queued.eq(replies.i.valid & replies.i.ready),
+            spectra.o_matrices.ready.eq(matrices.i.ready),
+            spectra.i_results.valid.eq(matrices.o.valid & spectra.busy),
+            result.numbers.eq(Cat(answer.results[:4], answer.reply.body[1][: self.config.f + 2])),
+            result.saturated.eq(answer.reply.flags == packets.SATURATED),
+        ]
+        with m.If(spectra.busy):
+            m.d.comb += [
+                matrices.i.valid.eq(spectra.o_matrices.valid),
+                matrices.o.ready.eq(spectra.i_results.ready),
+                command.opcode.eq(Opcode.EIGENVALUES_4),
+            ]
+            # The solver reads no other number of X.
+            for number, (row, column, part) in enumerate(TRIANGLE):
+                entry = command.x[row][column]["im" if part else "re"]
+                m.d.comb += entry.eq(spectra.o_matrices.payload[number])
 
 
 def _is_for(command: data.View, unit: Unit) -> Value:

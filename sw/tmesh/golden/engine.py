@@ -10,8 +10,9 @@ import numpy.typing as npt
 from tmesh.config import CoreConfig
 from tmesh.errors import InvalidInput
 from tmesh.golden import fixed, fractions, pauli
+from tmesh.golden.spectra import pack_records, solve_triangles, unpack_records
 from tmesh.golden.sweep_unit import SweepUnitModel
-from tmesh.isa import packets
+from tmesh.isa import packets, spectra
 from tmesh.isa.commands import SWEEPS, Argument, Command
 from tmesh.isa.identity import identity
 from tmesh.isa.opcodes import Opcode
@@ -84,6 +85,8 @@ class EngineModel:
             return self._gossip(argument, body, reply)
         if command == Command.AUDIT:
             return self._audit(packets.fields(packets.ROUND, argument), body, reply)
+        if command == Command.SPECTRA:
+            return self._solve_spectra(argument + 1, body)
         if spec.stream:
             return self._round(command, place, body, reply)
         if body.size != spec.integers:
@@ -123,6 +126,16 @@ class EngineModel:
         self._saturated = bool(result.saturated[0])
         self.counters[Counter.SATURATIONS] += int(self._saturated)
         return Status.VANISHED if result.vanished[0] else Status.OK
+
+    def _solve_spectra(self, count: int, body: Words) -> Status:
+        """Answer a SPECTRA. Each result has its own flag, so no counter changes."""
+        config, numbers = self.config, len(spectra.TRIANGLE)
+        if body.size != count * spectra.count_integers(numbers, config):
+            return Status.BAD_LENGTH
+        results = solve_triangles(unpack_records(body.reshape(count, -1), numbers, config), config)
+        self._results = pack_records(results, config).reshape(-1).astype(np.int64)
+        self._saturated = bool(results[:, -1].any())
+        return Status.OK
 
     def _gossip(self, number: int, body: Words, reply: npt.NDArray[np.void]) -> Status:
         lanes, link = self.config.gossip_lanes, self.config.link

@@ -9,7 +9,7 @@ from typing import Any
 import numpy as np
 
 from tmesh.config import CoreConfig
-from tmesh.isa import identity, packets
+from tmesh.isa import identity, packets, spectra
 from tmesh.isa.opcodes import Opcode
 from tmesh.isa.packets import Counter
 
@@ -31,6 +31,7 @@ class Argument(enum.Enum):
     QUBIT = "agent·3 + axis"
     LINK = "link"
     SWEEP = "sweep"
+    LAST_MATRIX = "matrices − 1"
 
     @property
     def selects(self) -> bool:
@@ -49,6 +50,7 @@ class Argument(enum.Enum):
             Argument.QUBIT: config.agents * packets.AXES,
             Argument.LINK: config.links,
             Argument.SWEEP: packets.COUPLINGS,
+            Argument.LAST_MATRIX: spectra.BATCH,
         }[self]
 
     def exists(self, argument: Any, config: CoreConfig) -> Any:
@@ -73,6 +75,7 @@ class Stream(enum.Enum):
     BUNDLES = "bundles"
     ROUND = "round, addresses"
     OPINIONS = "own z, cited z, claimed z"
+    TRIANGLES = "packed upper triangles"
 
 
 class Unit(enum.Enum):
@@ -87,6 +90,7 @@ class Unit(enum.Enum):
     MATRICES = enum.auto()
     STATES = enum.auto()
     SWEEPS = enum.auto()
+    SPECTRA = enum.auto()
 
     def available(self, config: CoreConfig) -> bool:
         """Whether an engine of this configuration has the unit."""
@@ -96,6 +100,7 @@ class Unit(enum.Enum):
             Unit.MATRICES: config.lanes,
             Unit.STATES: config.gossip_lanes,
             Unit.SWEEPS: config.links,
+            Unit.SPECTRA: config.links * config.cordics,
         }
         return sizes[self] > 0
 
@@ -253,6 +258,13 @@ class Command(enum.IntEnum):
         body=_body(u=_MATRIX, x=_MATRIX),
         reply=_reply(weight=_NUMBER, entropy=_NUMBER),
         unit=Unit.MATRICES,
+    )
+    SPECTRA = CommandSpec(
+        code=0x31,
+        effect="eigenvalues and entropy of many 4×4 matrices",
+        argument=Argument.LAST_MATRIX,
+        stream=Stream.TRIANGLES,
+        unit=Unit.SPECTRA,
     )
     READ_QUBIT = CommandSpec(
         code=0x40,

@@ -72,7 +72,10 @@ class Status(Described):
     UNKNOWN_COMMAND = 1, "no such command"
     BAD_VERSION = 2, "the packet is of another version"
     BAD_LENGTH = 3, "more or fewer words than the command has"
-    BAD_ADDRESS = 4, "no such agent, operator, row, counter, operation, qubit, link or sweep"
+    BAD_ADDRESS = (
+        4,
+        "no such agent, operator, row, counter, operation, qubit, link, sweep or matrix",
+    )
     BAD_VALUE = 5, "a number beyond the format, or a round of the wrong size"
     VANISHED = 6, "the weight is below 2⁻⁸"
 

@@ -22,6 +22,7 @@ SWARM = Scenario(
     question={"kind": "frames", "then": {"kind": "direction", "then": {"kind": "attitude"}}},
     byzantine={"evidence": 1},
     seconds=1,
+    rules={"arithmetic": 2},
 )
 
 
@@ -56,26 +57,27 @@ def list_certificates(result: SectionResult) -> list[bytes]:
 
 @pytest.fixture(scope="module")
 def expected() -> SectionResult:
-    result = tmesh.run(SWARM, ModelDevice())
+    result = tmesh.run(SWARM, ModelDevice("ecpix5"))
     assert [answer.right for answer in result.answers] == [True] * 3
-    for device in (BlockwiseModel(), SweepUnitDevice()):
+    for device in (BlockwiseModel("ecpix5"), SweepUnitDevice()):
         assert list_certificates(tmesh.run(SWARM, device)) == list_certificates(result)
     return result
 
 
-@pytest.mark.parametrize("config", ["default", "ecpix5"])
-def test_verilator_gives_the_certificates_of_the_model(
-    expected: SectionResult, config: str
-) -> None:
-    result = tmesh.run(SWARM.varied(device="verilator", config=config))
+@pytest.mark.parametrize(("config", "arithmetic"), [("default", 1), ("ecpix5", 2)])
+def test_verilator_gives_the_certificates_of_the_model(config: str, arithmetic: int) -> None:
+    swarm = SWARM.varied(config=config, rules={"arithmetic": arithmetic})
+    result, expected = (tmesh.run(swarm.varied(device=name)) for name in ("verilator", "model"))
     assert list_certificates(result) == list_certificates(expected)
     assert result.cycles > result.operations["mac"] > 0
 
 
 @pytest.mark.slow
-def test_the_simulated_board_gives_the_certificates_of_the_model(expected: SectionResult) -> None:
+def test_the_simulated_board_gives_the_certificates_of_the_model() -> None:
+    swarm = SWARM.varied(config="board", rules={"arithmetic": 1})
+    expected = tmesh.run(swarm.varied(device="model"))
     with SimulatedBoard() as board:
-        result = tmesh.run(SWARM.varied(device=f"serial:{board.path}", config="board"))
+        result = tmesh.run(swarm.varied(device=f"serial:{board.path}"))
     assert list_certificates(result) == list_certificates(expected)
 
 
@@ -115,7 +117,7 @@ def test_a_fault_in_any_block_changes_the_frames(
                 patch.setattr(module, name, lambda *args, **keys: damage(block(*args, **keys)))
                 return super()._execute(*operands)
 
-    result = tmesh.run(SWARM, FaultyModel())
+    result = tmesh.run(SWARM, FaultyModel("ecpix5"))
     assert result.certificates[0].verdict != expected.certificates[0].verdict
 
 

@@ -1,0 +1,193 @@
+"""The command SPECTRA: packed matrices to the eigensolver, and its results behind the reply."""
+
+from typing import Any
+
+from amaranth import Module, Signal, Value, signed
+from amaranth.lib import data, stream, wiring
+from amaranth.lib.fifo import SyncFIFOBuffered
+from amaranth.lib.wiring import In, Out
+from tmesh import checks
+from tmesh.config import CoreConfig
+from tmesh.isa import spectra
+
+from tmesh_hw.blocks import Queue, StreamRegister
+from tmesh_hw.layouts import word_layout
+
+#: More replies than `ReplyWriter` can hold.
+MAX_REPLIES = 16
+
+
+class SpectraPort(wiring.Component):
+    """Unpacks the records of `tmesh.isa.spectra`, and appends their results to the reply.
+
+    A reply starts with its status, which depends on the length of the packet. So the results wait
+    in a block memory until the packet has ended, and those of a bad packet are discarded. The next
+    command may start while the results leave.
+
+    Parameters
+    ----------
+    config: the core configuration. batch: the most matrices of a packet.
+
+    Members
+    -------
+    start: ``{last, valid: 1}``: a body of ``last + 1`` matrices begins; not while `busy`.
+    busy: High from the cycle after `start` until the verdict is taken.
+    i: Stream of the body's words. All words up to the end of the packet are taken.
+    o_matrices: Stream of 16 × signed(f+2), in the order of `tmesh.isa.spectra.TRIANGLE`.
+    i_results: Stream of ``{numbers: 5 × signed(f+2), saturated: 1}``, one for each matrix.
+    o_verdict: Stream of ``{whole: 1, saturated: 1}``: the length was right; a result saturated.
+       The next reply that is queued belongs to this command.
+    queued: A reply starts its way to `i_replies`. High for one cycle, and never while `busy`.
+    i_replies, o: Streams of the words of all replies, without and with the results.
+
+    Timing: a matrix takes a cycle for each of its words and one more. Replies pass in one cycle.
+    """
+
+    def __init__(self, *, config: CoreConfig, batch: int = spectra.BATCH) -> None:
+        self.config, self.batch = config, checks.integer("batch", batch, 2, spectra.BATCH)
+        number, word = signed(config.f + 2), stream.Signature(word_layout(config.link))
+        numbers = data.ArrayLayout(number, spectra.RESULT_NUMBERS - 1)
+        result = data.StructLayout({"numbers": numbers, "saturated": 1})
+        super().__init__(
+            {
+                "start": In(data.StructLayout({"last": range(batch), "valid": 1})),
+                "busy": Out(1),
+                "i": In(word),
+                "o_matrices": Out(
+                    stream.Signature(data.ArrayLayout(number, len(spectra.TRIANGLE)))
+                ),
+                "i_results": In(stream.Signature(result)),
+                "o_verdict": Out(stream.Signature(data.StructLayout({"whole": 1, "saturated": 1}))),
+                "queued": In(1),
+                "i_replies": In(word),
+                "o": Out(word),
+            }
+        )
+
+    def elaborate(self, platform: Any) -> Module:
+        m = Module()
+        width = len(self.i_results.payload.as_value())
+        m.submodules.store = store = SyncFIFOBuffered(width=width, depth=self.batch + 1)
+        # Counts of this command's matrices and results, and of the last command's unsent results.
+        offered, stored, unsent = (
+            Signal(range(self.batch + 1), name=name) for name in ("offered", "stored", "unsent")
+        )
+        self._store_results(m, store, stored)
+        earlier_replies = self._append_results(m, store, unsent)
+        # A matrix that is taken in this cycle is not in `offered` yet.
+        settled = Signal()
+        m.d.sync += settled.eq(
+            (offered == stored) & (earlier_replies == 0) & (unsent == 0) & ~self.o_matrices.valid
+        )
+        verdict, turn, last = self.o_verdict, self._capture_words(m), Signal.like(self.start.last)
+        with m.FSM():
+            with m.State("IDLE"), m.If(self.start.valid):
+                m.d.sync += [self.busy.eq(1), turn.eq(1), last.eq(self.start.last)]
+                m.d.sync += [offered.eq(0), stored.eq(0), verdict.payload.eq(0)]
+                m.next = "READ"
+            self._read_matrices(m, turn, offered, last)
+            with m.State("SETTLE"), m.If(settled):
+                m.next = "DISCARD"
+            with m.State("DISCARD"):
+                with m.If(verdict.payload.whole | (store.level == 0)):
+                    m.next = "VERDICT"
+                with m.Else():
+                    m.d.comb += store.r_en.eq(1)
+            with m.State("VERDICT"):
+                m.d.comb += verdict.valid.eq(1)
+                with m.If(verdict.ready):
+                    m.d.sync += self.busy.eq(0)
+                    with m.If(verdict.payload.whole):
+                        m.d.sync += unsent.eq(stored)
+                    m.next = "IDLE"
+        return m
+
+    def _capture_words(self, m: Module) -> Signal:
+        """Add the registers of a matrix. Return their enables, one bit for each word."""
+        link, words = self.config.link, spectra.count_words(len(spectra.TRIANGLE), self.config)
+        turn, record = Signal(words), Signal(words * link, reset_less=True)
+        for place in range(words):
+            with m.If(turn[place]):
+                m.d.sync += record.word_select(place, link).eq(self.i.payload.data)
+        m.d.comb += self.o_matrices.payload.eq(record)
+        return turn
+
+    def _read_matrices(self, m: Module, turn: Signal, offered: Signal, last: Signal) -> None:
+        """Add the states that take the body. They end in SETTLE."""
+        word, is_last, ended = self.i.payload, Signal(), Signal()
+        with m.State("READ"):
+            m.d.comb += self.i.ready.eq(1)
+            m.d.sync += [is_last.eq(offered == last), ended.eq(word.last)]
+            with m.If(self.i.valid):
+                m.d.sync += turn.eq(turn << 1)
+                with m.If(turn[-1]):
+                    m.next = "OFFER"
+                with m.Elif(word.last):
+                    m.next = "SETTLE"
+        with m.State("OFFER"):
+            m.d.comb += self.o_matrices.valid.eq(1)
+            with m.If(self.o_matrices.ready):
+                m.d.sync += [
+                    turn.eq(1),
+                    offered.eq(offered + 1),
+                    self.o_verdict.payload.whole.eq(ended & is_last),
+                ]
+                with m.If(ended):
+                    m.next = "SETTLE"
+                with m.Elif(is_last):
+                    m.next = "SKIP"
+                with m.Else():
+                    m.next = "READ"
+        with m.State("SKIP"):
+            m.d.comb += self.i.ready.eq(1)
+            with m.If(self.i.valid & word.last):
+                m.next = "SETTLE"
+
+    def _store_results(self, m: Module, store: SyncFIFOBuffered, stored: Signal) -> None:
+        """Write results to the memory, through a register: the eigensolver may be far away."""
+        m.submodules.entry = entry = StreamRegister(self.i_results.payload.shape())
+        wiring.connect(m, wiring.flipped(self.i_results), entry.i)
+        m.d.comb += [
+            store.w_data.eq(entry.o.payload),
+            store.w_en.eq(entry.o.valid),
+            entry.o.ready.eq(store.w_rdy),
+        ]
+        with m.If(entry.o.valid & entry.o.ready):
+            m.d.sync += stored.eq(stored + 1)
+            with m.If(entry.o.payload.saturated):
+                m.d.sync += self.o_verdict.payload.saturated.eq(1)
+
+    def _append_results(self, m: Module, store: SyncFIFOBuffered, unsent: Signal) -> Value:
+        """Pass replies on, and extend the one that ends while results are `unsent`.
+
+        Returns the number of replies that are queued and have not passed yet.
+        """
+        m.submodules.queue = queue = Queue(self.o.payload.shape(), depth=8)
+        wiring.connect(m, queue.o, wiring.flipped(self.o))
+        replies, out, link = self.i_replies, queue.i, self.config.link
+        words = spectra.count_words(spectra.RESULT_NUMBERS, self.config)
+        record, place = Signal(words * link), Signal(range(words))
+        appending, waiting = Signal(), Signal(range(MAX_REPLIES))
+        passes = replies.valid & replies.ready & replies.payload.last
+        m.d.comb += record.eq(store.r_data)
+        m.d.sync += waiting.eq(waiting + self.queued - passes)
+        with m.If(appending):
+            m.d.comb += [
+                out.valid.eq(store.r_rdy),
+                out.payload.data.eq(record.word_select(place, link)),
+                out.payload.last.eq((unsent == 1) & (place == words - 1)),
+            ]
+            with m.If(out.valid & out.ready):
+                m.d.sync += [place.eq(place + 1), appending.eq(~out.payload.last)]
+                with m.If(place == words - 1):
+                    m.d.comb += store.r_en.eq(1)
+                    m.d.sync += [place.eq(0), unsent.eq(unsent - 1)]
+        with m.Else():
+            m.d.comb += [
+                out.valid.eq(replies.valid),
+                replies.ready.eq(out.ready),
+                out.payload.data.eq(replies.payload.data),
+                out.payload.last.eq(replies.payload.last & (unsent == 0)),
+            ]
+            m.d.sync += appending.eq(passes & (unsent != 0))
+        return waiting

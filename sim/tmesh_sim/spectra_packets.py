@@ -1,0 +1,57 @@
+"""Good and bad bodies of SPECTRA, for the engine and for the bench of its port."""
+
+from collections.abc import Iterator
+
+import numpy as np
+from tmesh.config import CoreConfig
+from tmesh.golden.spectra import Records, pack_records, unpack_records
+from tmesh.isa import spectra
+from tmesh.isa.packets import INTEGER
+from tmesh.numeric import IntArray
+
+from tmesh_sim.bench_adapters import EchoedSpectra
+
+#: The numbers of a matrix.
+NUMBERS = len(spectra.TRIANGLE)
+
+
+def draw_bodies(
+    config: CoreConfig, rng: np.random.Generator, batch: int
+) -> Iterator[tuple[int, Records]]:
+    """Yield counts of matrices with bodies of random bits, (words, link/32).
+
+    Good bodies alternate with those that are too short or too long. Each call has the same sizes.
+    """
+    words = spectra.count_words(NUMBERS, config)
+    wrong = [(1, -1), (1, 1), (2, -words), (batch, -1), (batch, 2 * words + 1), (3, 1 - 3 * words)]
+    for bad, good in zip(wrong, (batch, 1, batch, 2, batch - 1, 3), strict=True):
+        for count, excess in (bad, (good, 0), (good, 0)):
+            shape = (count * words + excess, config.link // INTEGER)
+            yield count, rng.integers(1 << INTEGER, size=shape, dtype=np.uint32)
+
+
+def draw_rows(dut: EchoedSpectra, rng: np.random.Generator, n: int) -> tuple[IntArray, IntArray]:
+    """Return about `n` rows of words in, and their rows of words out, in four equal parts."""
+    config, parts = dut.config, dut.config.link // INTEGER
+    sent, expected = list[IntArray](), list[IntArray]()
+    for _ in range(4 * max(1, n // 2000)):
+        for count, body in draw_bodies(config, rng, dut.port.batch):
+            words = spectra.count_words(NUMBERS, config)
+            records = body[: min(count, len(body) // words) * words].reshape(-1, words * parts)
+            results = dut.model(unpack_records(records, NUMBERS, config))
+            is_whole = len(body) == count * words
+            reply = np.zeros((2, parts), dtype=np.int64)
+            reply[:, 0] = is_whole + 2 * results[:, -1].any()
+            header = np.pad([[count - 1]], [(0, 0), (0, parts - 1)])
+            appended = [pack_records(results, config).reshape(-1, parts)] if is_whole else []
+            sent.append(_mark_end(header, body))
+            expected.append(_mark_end(reply, *appended))
+            for _ in range(count % 3):
+                sent.append(_mark_end(header))
+                expected.append(_mark_end(reply))
+    return np.concatenate(sent), np.concatenate(expected)
+
+
+def _mark_end(*pieces: IntArray | Records) -> IntArray:
+    words = np.concatenate(pieces).astype(np.int64)
+    return np.column_stack([words, np.arange(len(words)) == len(words) - 1])

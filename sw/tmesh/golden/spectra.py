@@ -1,0 +1,37 @@
+"""The command SPECTRA in integers: the records of `tmesh.isa.spectra`, bit by bit."""
+
+import numpy as np
+import numpy.typing as npt
+
+from tmesh.config import CoreConfig
+from tmesh.golden import fixed
+from tmesh.isa import spectra
+from tmesh.isa.opcodes import Opcode
+from tmesh.isa.packets import INTEGER
+from tmesh.numeric import IntArray
+
+Records = npt.NDArray[np.uint32]
+
+
+def pack_records(numbers: IntArray, config: CoreConfig) -> Records:
+    """Pack rows of numbers (m, k) into records, (m, 32-bit integers)."""
+    width, count = config.f + 2, numbers.shape[1]
+    bits = np.zeros((len(numbers), INTEGER * spectra.count_integers(count, config)), np.uint8)
+    bits[:, : count * width] = (numbers[..., None] >> np.arange(width) & 1).reshape(len(bits), -1)
+    return np.packbits(bits, axis=1, bitorder="little").view(np.uint32)
+
+
+def unpack_records(records: Records, count: int, config: CoreConfig) -> IntArray:
+    """Return the first `count` numbers of each record, (m, count)."""
+    width = config.f + 2
+    bits = np.unpackbits(records.view(np.uint8), axis=1, bitorder="little")
+    weights = np.append(1 << np.arange(width - 1), -1 << (width - 1))
+    return np.asarray(bits[:, : count * width].reshape(-1, count, width) @ weights)
+
+
+def solve_triangles(triangles: IntArray, config: CoreConfig) -> IntArray:
+    """Compute the numbers of the results (m, 6) from those of the matrices (m, 16)."""
+    x = np.zeros((len(triangles), 4, 4, 2), dtype=np.int64)
+    x[:, *np.transpose(spectra.TRIANGLE)] = triangles
+    reply = fixed.execute(Opcode.EIGENVALUES_4, x, x, config.f, config.arithmetic)
+    return np.column_stack([reply.values, reply.entropy, reply.saturated])
