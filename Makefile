@@ -66,8 +66,8 @@ run: setup
 
 # The software in about a minute. Every folder of tests/sw runs unless LONG_TESTS names it, so a new
 # folder needs no entry. SAMPLE_TESTS stand in for the long folders.
-LONG_TESTS := agent campaigns cli devices finality ledger node protocols report ros swarm transport
-SAMPLE_TESTS := agent/test_favourite agent/test_source finality/test_certificate ledger/test_journal node/test_deciders
+LONG_TESTS := agent campaigns cli devices experiments finality ledger link node protocols report ros swarm
+SAMPLE_TESTS := agent/test_favourite agent/test_source finality/test_certificate node/test_deciders
 QUICK_TESTS := $(filter-out $(LONG_TESTS:%=tests/sw/%/),$(sort $(dir $(wildcard tests/sw/*/test_*.py)))) \
   $(SAMPLE_TESTS:%=tests/sw/%.py) tests/sw/test_*.py tests/test_*.py
 quick: setup
@@ -164,7 +164,7 @@ fuzz: setup
 LOWEST := build/lowest
 TESTS ?= $(addprefix tests/sw/,cli/test_help.py cli/test_genesis.py cli/test_campaign_files.py cli/test_fuse.py \
   campaigns/test_failures.py swarm/test_unused.py report/test_bands.py report/test_page.py fusion/test_same_bits.py \
-  ledger/test_keys.py node/test_health.py node/test_zenoh.py transport/test_link.py)
+  wire/test_keys.py node/test_health.py node/test_zenoh.py link/test_link.py)
 lowest:
 	uv venv --quiet --clear --python $(PYTHON) $(LOWEST)
 	uv pip install --quiet --python $(LOWEST) --resolution lowest-direct -r pyproject.toml --extra dev --extra robots --editable .

@@ -10,16 +10,16 @@ from typing import Any
 
 from pydantic.fields import FieldInfo
 from tmesh.cli import app
-from tmesh.experiments.questions import QUESTION_METRICS
 from tmesh.genesis import SectionRules, SwarmRules
 from tmesh.network import Partition, Topology
 from tmesh.network.channel import GilbertElliott
 from tmesh.node.home import NodeSettings
-from tmesh.report.study import METRICS, Study
 from tmesh.settings import Settings
 from tmesh.swarm.conflict_sets import Subset
 from tmesh.swarm.question import Question
 from tmesh.swarm.scenario import Scenario
+from tmesh.swarm.studies.measures import QUESTION_METRICS
+from tmesh.swarm.studies.study import METRICS, Study
 from typer.main import get_command
 
 #: Tables of a scenario file by the titles of their sections.

@@ -2,7 +2,7 @@
 
 from pathlib import Path
 
-from tmesh.blocks import block
+from tmesh_hw.catalogue import block
 from tmesh_hw.ip import block_design, write
 
 text = "eigensolver f=16 n=4 cordics=4"  # 4×4 matrices; 2 and 8 are possible, too

@@ -45,6 +45,37 @@ def test_no_module_imports_itself_through_others() -> None:
     assert [some for some in nx.strongly_connected_components(graph) if len(some) > 1] == []
 
 
+#: The rooms, from the bottom up. Any other module is a helper at the bottom.
+LAYERS = (
+    "numeric isa golden link devices tmesh_hw tmesh_sim monogamy",
+    "sheaf fusion tables",
+    "wire storage ledger",
+    "genesis finality",
+    "agent sections evaluator",
+    "network adversaries swarm campaigns protocols",
+    "node ros",
+    "report",
+    "experiments",
+    "compat cli __main__ tmesh",
+)
+
+
+def find_layer(module: str) -> int:
+    room = module.removeprefix("tmesh.").partition(".")[0]
+    return next((level for level, rooms in enumerate(LAYERS) if room in rooms.split()), 0)
+
+
+def test_no_module_imports_a_higher_layer() -> None:
+    upwards = {
+        (name, other)
+        for name, path in MODULES.items()
+        for other in imported(name, path)
+        if other in MODULES and other != "tmesh" and find_layer(other) > find_layer(name)
+    }
+    # A scenario is an entry point: it accepts the keys of earlier releases.
+    assert upwards == {("tmesh.swarm.scenario", "tmesh.compat.scenario_keys")}
+
+
 HEAVY = "numba networkx pydantic cryptography matplotlib scipy amaranth"
 
 

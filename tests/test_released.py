@@ -25,20 +25,22 @@ import pytest
 import tmesh
 from tmesh.campaigns import Store
 from tmesh.cli import app
-from tmesh.experiments.variation import Steps
 from tmesh.finality import Certificate
 from tmesh.genesis import SwarmRules
 from tmesh.network import GilbertElliott
 from tmesh.node.control import Control
 from tmesh.node.home import NodeSettings
 from tmesh.node.members import Member, Swarm
-from tmesh.report.study import Study
 from tmesh.report.tidy import load_runs
+from tmesh.swarm.studies.study import Study
+from tmesh.swarm.studies.variation import Steps
 from typer.main import get_command
 from typer.testing import CliRunner
 
 ROOT = Path(__file__).parents[1]
 RELEASES = ["28025b9"]
+
+pytestmark = pytest.mark.filterwarnings("ignore::tmesh.compat.deprecation.Deprecated")
 
 #: The class that reads each kind of table in surface.json.
 SETTINGS = {

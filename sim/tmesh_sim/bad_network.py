@@ -16,7 +16,7 @@ LONGEST_DELAY = 3e-3
 
 
 class BadNetwork:
-    """A `tmesh.transport.Transport` of datagrams; each kind of fault has the chance `rate`.
+    """A `tmesh.link.Transport` of datagrams; each kind of fault has the chance `rate`.
 
     hertz: the board's clock. `now` is the simulated time. `faults` counts faults by kind; `sent`
     and `received` list the datagrams of the host.
@@ -35,7 +35,7 @@ class BadNetwork:
         self.sent, self.received = list[bytes](), list[bytes]()
 
     def write(self, data: bytes) -> None:
-        """See `tmesh.transport.Transport`."""
+        """See `tmesh.link.Transport`."""
         self.sent.append(data)
         self._carry(data, self._outward)
 

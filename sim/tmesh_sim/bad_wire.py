@@ -11,7 +11,7 @@ import numpy.typing as npt
 from tmesh.config import core_config
 from tmesh.devices import Device, open_device
 from tmesh.devices.link import LinkDevice
-from tmesh.transport import Link
+from tmesh.link import Link
 from tmesh_hw.digest import build_digest
 from tmesh_hw.export import simulation_verilog
 from tmesh_hw.link import LinkedEngine
@@ -25,7 +25,7 @@ from tmesh_sim.loopback import Loopback
 
 
 class BadWire:
-    """A `tmesh.transport.Transport` to a simulated board: each byte is changed in a bit, lost, and
+    """A `tmesh.link.Transport` to a simulated board: each byte is changed in a bit, lost, and
     followed by another with chance `rate` each, and as often what follows comes later."""
 
     def __init__(self, board: VerilatedBytes, rate: float, seed: int) -> None:
@@ -36,14 +36,14 @@ class BadWire:
         self.there = self.back = 0
 
     def write(self, data: bytes) -> None:
-        """See `tmesh.transport.Transport`."""
+        """See `tmesh.link.Transport`."""
         self.there += len(data)
         # Frame by frame, so that a seed's faults do not depend on how the host batches its writes.
         for frame in re.findall(rb"\0*[^\0]+\0?|\0+", data):
             self._outward += self._spoiled(frame)
 
     def read(self) -> bytes:
-        """See `tmesh.transport.Transport`."""
+        """See `tmesh.link.Transport`."""
         now = len(self._outward) if self._punctual(self._outward) else len(self._outward) // 2
         taken, came = self._board.clock(self._outward[:now])
         self._outward = self._outward[taken:]

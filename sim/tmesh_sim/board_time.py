@@ -11,7 +11,7 @@ from tmesh.config import CoreConfig
 from tmesh.devices import Device
 from tmesh.devices.link import DatagramDevice
 from tmesh.isa import datagrams
-from tmesh.transport import Transport, UdpTransport
+from tmesh.link import Transport, UdpTransport
 
 from tmesh_sim.bad_network import BadNetwork
 from tmesh_sim.ethernet_board import SimulatedEthernetBoard

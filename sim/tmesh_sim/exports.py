@@ -11,9 +11,9 @@ from functools import partial
 from pathlib import Path
 
 from amaranth.hdl import UnusedElaboratable
-from tmesh.blocks import block
 from tmesh.config import CONFIGS
 from tmesh_hw import yosys
+from tmesh_hw.catalogue import block
 from tmesh_hw.eigen import HermitianJacobi
 from tmesh_hw.engine import component
 from tmesh_hw.export import verilog

@@ -9,7 +9,7 @@ import numpy as np
 from cobs import cobs
 from tmesh.isa import frames
 from tmesh.isa.frames import Kind
-from tmesh.transport import Frame, Link, decode, encode
+from tmesh.link import Frame, Link, decode, encode
 
 from tmesh_sim.bad_wire import loopback_board, looped_back, packets
 from tmesh_sim.board import VerilatedBytes
@@ -78,7 +78,7 @@ def _of_no_kind(frame: Frame) -> bytes:
 
 
 class Noise:
-    """A `tmesh.transport.Transport` to a simulated board: every frame comes whole, but after bad
+    """A `tmesh.link.Transport` to a simulated board: every frame comes whole, but after bad
     ones made of it, and of nothing; `inputs` counts them, there and back."""
 
     def __init__(self, board: VerilatedBytes, seed: int) -> None:
@@ -88,7 +88,7 @@ class Noise:
         self.inputs = [0, 0]
 
     def write(self, data: bytes) -> None:
-        """See `tmesh.transport.Transport`."""
+        """See `tmesh.link.Transport`."""
         data = self._among_bad(data, 0)
         came = b""
         while data:
@@ -97,7 +97,7 @@ class Noise:
         self._rest += came
 
     def read(self) -> bytes:
-        """See `tmesh.transport.Transport`."""
+        """See `tmesh.link.Transport`."""
         _, came = self._board.clock(b"")
         whole, end, self._rest = (self._rest + came).rpartition(b"\0")
         return self._among_bad(whole + end, 1)

@@ -1,6 +1,7 @@
 """All that the release e2e02b9 exported, or named on its pages, exists and takes its arguments."""
 
 import importlib
+import itertools
 import os
 import pkgutil
 import re
@@ -110,6 +111,8 @@ def test_a_row_leads_to_a_present_place_with_a_warning(old, new):
     with warnings.catch_warnings(action="error", category=Deprecated):  # no row leads to another
         target = pkgutil.resolve_name(new)
     if ":" not in old:
+        for child in itertools.islice(pkgutil.iter_modules(getattr(target, "__path__", [])), 1):
+            importlib.import_module(f"{new}.{child.name}")  # a package may export nothing itself
         name = next(name for name in vars(target) if name[0] != "_")
         old, target = f"{old}:{name}", getattr(target, name)
     with pytest.warns(Deprecated, match=re.escape(old.replace(":", ".")) + " is deprecated: use"):
@@ -117,12 +120,12 @@ def test_a_row_leads_to_a_present_place_with_a_warning(old, new):
 
 
 def test_a_moved_package_takes_its_modules_and_unknown_names_stay_errors():
-    from tmesh.link.framing import Frame
+    from tmesh.transport.framing import Frame
 
-    assert Frame is importlib.import_module("tmesh.transport.framing").Frame
-    with pytest.raises(ModuleNotFoundError, match=r"tmesh\.link\.nothing"):
-        importlib.import_module("tmesh.link.nothing")
-    for module in ("tmesh", "tmesh.link", "tmesh.swarm"):
+    assert Frame is importlib.import_module("tmesh.link.framing").Frame
+    with pytest.raises(ModuleNotFoundError, match=r"tmesh\.transport\.nothing"):
+        importlib.import_module("tmesh.transport.nothing")
+    for module in ("tmesh", "tmesh.transport", "tmesh.swarm"):
         with pytest.raises(AttributeError, match=f"'{module}' has no attribute 'nothing'"):
             pkgutil.resolve_name(f"{module}:nothing")
 
@@ -132,7 +135,7 @@ def test_a_new_process_gets_old_names_in_any_order_and_sees_the_warning():
         "from tmesh_hw.engine.microcode.instruction import Flow\n"
         "from tmesh.swarm.run import run\n"
         "from tmesh.swarm.genesis import Genesis\n"
-        "from tmesh.link import *\n"
+        "from tmesh.transport import *\n"
         "from tmesh.swarm import *\n"
         "import tmesh\n"
         "assert tmesh.swarm.run is tmesh.run is run\n"
@@ -142,7 +145,7 @@ def test_a_new_process_gets_old_names_in_any_order_and_sees_the_warning():
     )
     process = run_python("old.py")
     assert process.stdout == "Link sweep Opcode\n", process.stderr
-    assert "old.py:4: Deprecated: tmesh.link.Link is deprecated: use tmesh.tra" in process.stderr
+    assert "old.py:4: Deprecated: tmesh.transport.Link is deprecated: use tmesh" in process.stderr
 
 
 @pytest.mark.parametrize("module", SCRIPTS)

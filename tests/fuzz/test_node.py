@@ -19,7 +19,6 @@ from tmesh.finality import Certificate
 from tmesh.fusion import encode_evidence
 from tmesh.fusion.plain import parse_evidence
 from tmesh.genesis import SectionRules, Team
-from tmesh.ledger import Reconciler
 from tmesh.node import multicast
 from tmesh.node.control import Control
 from tmesh.node.envelope import Envelope, Subject
@@ -31,6 +30,7 @@ from tmesh.sections import Slot, SlotCertificate
 from tmesh.sections.frame import encode_frames
 from tmesh.sections.items import OPENINGS, Form, Topic, sign_item
 from tmesh.sections.message import Gossip
+from tmesh.wire.reconciliation import Reconciler
 
 from ..sw.node.swarms import InlineClock, make_swarm
 from ..sw.node.test_handover import certify_offline

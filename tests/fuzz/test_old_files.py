@@ -10,8 +10,8 @@ from hypothesis import strategies as st
 from tmesh.compat.library_files import describe_library_journal, verify_library_file
 from tmesh.compat.states_file import read_bloch_vectors
 from tmesh.errors import InvalidInput
-from tmesh.ledger import Journal
-from tmesh.ledger.journal import stored
+from tmesh.storage import Journal
+from tmesh.storage.journal import stored
 
 #: Inputs of each format; `make fuzz` sets it.
 RUNS = int(os.environ.get("TMESH_FUZZ", "30"))

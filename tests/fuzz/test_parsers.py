@@ -48,15 +48,18 @@ from tmesh.finality import Act, Certificate, Decision, Summary, Vote, Voter, pac
 from tmesh.genesis import Genesis, SwarmRules
 from tmesh.isa import packets
 from tmesh.isa.frames import Kind as FrameKind
-from tmesh.ledger import Equivocation, Event, Journal, KeySet, Kind, Ledger, Reconciler
+from tmesh.ledger import Equivocation, Event, Kind, Ledger
+from tmesh.link import Decoder, Frame, encode
+from tmesh.link.framing import Header, append_crc
+from tmesh.link.udp import decode_datagram, encode_datagrams
 from tmesh.node.exchange import Exchange
 from tmesh.node.members import Member, Swarm, link_key
 from tmesh.node.parts import WHOLE, Receiver, Sender
-from tmesh.report.study import Study
+from tmesh.storage import Journal
 from tmesh.swarm import Scenario, tables
-from tmesh.transport import Decoder, Frame, encode
-from tmesh.transport.framing import Header, append_crc
-from tmesh.transport.udp import decode_datagram, encode_datagrams
+from tmesh.swarm.studies.study import Study
+from tmesh.wire import KeySet
+from tmesh.wire.reconciliation import Reconciler
 
 #: Inputs of each parser; `make fuzz` sets it.
 RUNS = int(os.environ.get("TMESH_FUZZ", "150"))

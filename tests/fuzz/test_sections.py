@@ -9,7 +9,6 @@ from hypothesis import HealthCheck, given, settings
 from tmesh.errors import InvalidInput
 from tmesh.fusion import Point
 from tmesh.genesis import Genesis
-from tmesh.ledger import Reconciler
 from tmesh.sections import SlotCertificate
 from tmesh.sections.fragments import Reassembly, split_frame
 from tmesh.sections.frame import decode_frame, encode_frames
@@ -18,6 +17,7 @@ from tmesh.sections.message import Gossip
 from tmesh.sections.notes import Aggregate, Tally, decode_note
 from tmesh.sections.proposal import decode_proposal, encode_proposal, find_proposer
 from tmesh.sections.records import JournalEntry
+from tmesh.wire.reconciliation import Reconciler
 from tmesh.wire.vote_keys import load_bls
 
 from ..sw.sections.harness import PAD, RadioSwarm, Swarm

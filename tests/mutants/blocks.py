@@ -18,7 +18,7 @@ from amaranth.back import rtlil
 from amaranth.hdl import Assert
 from equivalent import judged
 from tmesh.errors import SimulationError, ToolError
-from tmesh.transport import LinkError
+from tmesh.link import LinkError
 from tmesh_hw import ip, yosys
 from tmesh_hw.export import TOP, StreamTop, to_rtlil
 from tmesh_sim.bad_wire import KNOWN, carry

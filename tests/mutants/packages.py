@@ -62,11 +62,13 @@ NODE_TESTS = (
 
 PACKAGES = {
     "finality": Package("tmesh/finality/*", ("tests/sw/finality",), ("tests/sw/agent",)),
-    "ledger": Package("tmesh/ledger/*", ("tests/sw/ledger",), ("tests/sw/finality",)),
+    "ledger": Package("tmesh/ledger/*", ("tests/sw/ledger",)),
+    "wire": Package("tmesh/wire/*", ("tests/sw/wire", "tests/sw/ledger"), ("tests/sw/finality",)),
+    "storage": Package("tmesh/storage/*", ("tests/sw/storage",), ("tests/sw/ledger",)),
     "genesis": Package("tmesh/genesis/*", ("tests/sw/genesis",), ("tests/sw/agent",)),
     "agent": Package("tmesh/agent/*", ("tests/sw/agent",)),
     "sheaf": Package("tmesh/sheaf/*", ("tests/sw/sheaf", "tests/sw/fusion/test_frames.py")),
-    "transport": Package("tmesh/transport/*", ("tests/sw/transport/test_link.py",)),
+    "transport": Package("tmesh/link/*", ("tests/sw/link/test_link.py",)),
     "golden": Package(
         "tmesh/golden/*",
         (

@@ -20,10 +20,10 @@ from tmesh.devices.link import SerialDevice
 from tmesh.errors import EngineError
 from tmesh.isa.frames import Kind
 from tmesh.isa.packets import VERSION
+from tmesh.link import Decoder, Frame, encode
 from tmesh.node.home import SETTINGS, SWARM
 from tmesh.node.members import RULES, Swarm
 from tmesh.node.testnet import folders
-from tmesh.transport import Decoder, Frame, encode
 from tmesh_sim import bad_wire
 from tmesh_sim.board import SimulatedBoard
 from typer.testing import CliRunner

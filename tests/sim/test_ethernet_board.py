@@ -6,7 +6,7 @@ import tmesh
 from tmesh.config import CoreConfig
 from tmesh.devices.link import UdpDevice
 from tmesh.golden.reference import partial_swap
-from tmesh.transport import UdpTransport
+from tmesh.link import UdpTransport
 from tmesh_sim.ethernet_board import SimulatedEthernetBoard
 
 #: The smallest engine with words of 64 bits.

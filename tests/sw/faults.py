@@ -16,7 +16,7 @@ from pathlib import Path
 from typing import Any, Generic, TypeVar
 
 import pytest
-from tmesh.ledger import Journal
+from tmesh.storage import Journal
 
 Agent = TypeVar("Agent")
 

@@ -23,7 +23,7 @@ from tmesh.monogamy import concurrence, residual_tangle, support
 from tmesh.numeric import Q, round_shift, saturate
 from tmesh.sheaf import CellularSheaf, Incidence
 from tmesh.swarm import Scenario, linear
-from tmesh.swarm.course import decide
+from tmesh.swarm.round_model.course import decide
 
 from . import hostile
 

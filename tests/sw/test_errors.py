@@ -14,7 +14,7 @@ SOURCES = [path for part in ("sw", "hw", "sim") for path in sorted((ROOT / part)
 OTHERS = {"AssertionError", "AttributeError", "KeyError", "SystemExit", "TypeError"}
 
 #: Where a built-in one is raised to become another error in the same file.
-CAUGHT = {("sw/tmesh/ledger/journal.py", "OSError")}
+CAUGHT = {("sw/tmesh/storage/journal.py", "OSError")}
 
 
 def test_no_file_raises_a_bare_built_in_exception() -> None:

@@ -9,9 +9,9 @@ from tmesh import plugins
 from tmesh.adversaries import kind
 from tmesh.cli import main
 from tmesh.errors import SimulationError
-from tmesh.experiments.cells import decode_cell, encode_cell, list_inputs, open_cell
 from tmesh.network import GilbertElliott
 from tmesh.swarm import Scenario
+from tmesh.swarm.studies.cells import decode_cell, encode_cell, list_inputs, open_cell
 
 PLUGIN = """\
 import sys

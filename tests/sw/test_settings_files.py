@@ -6,9 +6,9 @@ import pytest
 from tmesh.errors import InvalidInput
 from tmesh.node.home import Home
 from tmesh.node.members import Member, Swarm
-from tmesh.report.study import Study
 from tmesh.settings import as_toml
 from tmesh.swarm import Scenario
+from tmesh.swarm.studies.study import Study
 
 CARD = Member.of(bytes(32), "10.0.0.1:7400")
 SWARM = Swarm.of([CARD])

@@ -15,9 +15,9 @@ import matplotlib.pyplot as plt
 import numpy as np
 import tmesh
 from tmesh.errors import ToolError
+from tmesh.figures import write
 from tmesh.files import write_text
 from tmesh.golden.reference import partial_swap
-from tmesh.report.picture import write
 
 from tmesh_hw.boards.board import BOARDS, Board, board
 from tmesh_hw.boards.build import Bitstream, build, route

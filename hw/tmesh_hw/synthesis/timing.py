@@ -19,8 +19,8 @@ from amaranth.back import rtlil
 from amaranth.lib import wiring
 from tmesh.config import CoreConfig
 from tmesh.errors import ToolError
+from tmesh.figures import write
 from tmesh.files import write_text
-from tmesh.report.picture import write
 
 from tmesh_hw import yosys
 from tmesh_hw.eigen import HermitianJacobi

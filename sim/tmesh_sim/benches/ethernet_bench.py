@@ -19,7 +19,7 @@ from cocotb.task import bridge, resume
 from cocotb.triggers import Timer, with_timeout
 from cocotbext.eth import GmiiFrame, RgmiiSink, RgmiiSource
 from tmesh.isa import datagrams
-from tmesh.transport import DatagramLink
+from tmesh.link import DatagramLink
 from tmesh_hw.ethernet.udp_core import TX_DELAY
 
 from tmesh_sim.bad_wire import looped_back, packets
@@ -33,7 +33,7 @@ HOST_MAC, HOST_PORT = bytes.fromhex("020000000007"), 40_123
 
 
 class Host:
-    """A computer on the board's cable, and a `tmesh.transport.Transport` of datagrams.
+    """A computer on the board's cable, and a `tmesh.link.Transport` of datagrams.
 
     `damaged` numbers the datagrams to the board that get a wrong bit behind their frame check.
     """
@@ -105,7 +105,7 @@ class Host:
         return await self.receive(microseconds)
 
     def read(self) -> bytes:
-        """See `tmesh.transport.Transport`."""
+        """See `tmesh.link.Transport`."""
         if (datagram := resume(self.receive)(5)) is None:
             return b""
         assert (datagram.sport, datagram.dport) == (datagrams.PORT, HOST_PORT)
@@ -113,7 +113,7 @@ class Host:
         return bytes(datagram.data)
 
     def write(self, data: bytes) -> None:
-        """See `tmesh.transport.Transport`."""
+        """See `tmesh.link.Transport`."""
         resume(self._write)(data)
 
     async def _write(self, data: bytes) -> None:
@@ -121,7 +121,7 @@ class Host:
         self.send_ip(udp, damaged=next(self._numbers) in self.damaged)
 
     def close(self) -> None:
-        """See `tmesh.transport.Transport`."""
+        """See `tmesh.link.Transport`."""
 
     async def carry(self, count: int) -> float:
         """Connect, send `count` words through the loop, and return the seconds that they took."""

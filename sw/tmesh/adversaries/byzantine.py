@@ -17,7 +17,7 @@ from tmesh.agent.stage import Stage
 from tmesh.agent.statement import Place, Statement
 from tmesh.finality import Decision
 from tmesh.genesis import Genesis
-from tmesh.ledger import Signer
+from tmesh.wire import Signer
 
 #: How an agent makes the list of its next statement.
 Listen = Callable[[int], list[int] | None]

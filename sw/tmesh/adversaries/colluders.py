@@ -12,13 +12,13 @@ from tmesh.adversaries.tampering import TamperingStation
 from tmesh.finality.encoding import bitmap, bits
 from tmesh.fusion import Evidence, Value, encode_evidence
 from tmesh.genesis import Genesis
-from tmesh.ledger import Signer
 from tmesh.seam import Send, SetTimer, Timer
 from tmesh.sections import SectionAgent, SectionEffect, Slot, SlotCertificate
 from tmesh.sections.items import DIGEST_BYTES, OPENINGS, Form, Item, Topic, sign_item
 from tmesh.sections.message import Gossip
 from tmesh.sections.notes import Aggregate, Tally, decode_note
 from tmesh.sections.proposal import encode_proposal
+from tmesh.wire import Signer
 
 
 @dataclasses.dataclass

@@ -5,11 +5,11 @@ from collections.abc import Callable, Iterable, Sequence
 from tmesh.errors import InvalidInput
 from tmesh.finality.encoding import bits
 from tmesh.genesis import Genesis
-from tmesh.ledger import Signer
 from tmesh.seam import Broadcast, Send
 from tmesh.sections.frame import FRAME_TAG
 from tmesh.sections.message import Gossip
 from tmesh.sections.station import Station
+from tmesh.wire import Signer
 
 
 class TamperingStation(Station):

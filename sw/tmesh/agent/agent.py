@@ -16,8 +16,8 @@ from tmesh.errors import InvalidInput, InvalidProof
 from tmesh.finality import Certificate, Decision, tolerated
 from tmesh.finality.encoding import bits
 from tmesh.genesis import Genesis, SwarmRules
-from tmesh.ledger import Signer
-from tmesh.ledger.encoding import array, loaded, number
+from tmesh.wire import Signer
+from tmesh.wire.encoding import array, loaded, number
 
 #: Decisions that one agent opens for another at the same time.
 OPEN = 64

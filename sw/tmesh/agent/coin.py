@@ -16,7 +16,7 @@ from tmesh.agent.draw import Draw
 from tmesh.agent.opinion import Opinions
 from tmesh.finality.encoding import packed
 from tmesh.genesis import SwarmRules
-from tmesh.ledger import KeySet, Signer
+from tmesh.wire import KeySet, Signer
 
 #: The start of the bytes that a coin signs. Not on air.
 DOMAIN = b"tmesh coin 1"

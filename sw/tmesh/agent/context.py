@@ -12,7 +12,7 @@ from tmesh.agent.records import Record, RecordKind
 from tmesh.errors import InvalidProof
 from tmesh.finality.encoding import bitmap, bits
 from tmesh.genesis import Genesis
-from tmesh.ledger import Signer
+from tmesh.wire import Signer
 
 #: Verdicts and entries are forgotten, all together, beyond this number.
 REMEMBERED = 1 << 16

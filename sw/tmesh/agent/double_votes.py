@@ -4,7 +4,7 @@ from collections.abc import Iterator
 
 from tmesh.finality import Act, Decision, Signed, Vote
 from tmesh.finality.rules import HORIZON
-from tmesh.ledger import KeySet
+from tmesh.wire import KeySet
 
 
 class DoubleVotes:

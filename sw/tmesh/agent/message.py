@@ -17,7 +17,7 @@ from tmesh.errors import InvalidInput
 from tmesh.finality import Decision, Signed, Summary, pack, unpack
 from tmesh.finality.encoding import AGENTS, packed, unpacked
 from tmesh.finality.voter import NO_VOTES
-from tmesh.ledger.encoding import array, decoded_once, loaded, number, octets
+from tmesh.wire.encoding import array, decoded_once, loaded, number, octets
 
 #: The version of all messages.
 VERSION = 1

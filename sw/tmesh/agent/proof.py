@@ -23,7 +23,7 @@ from tmesh.agent.step import PlaceRules
 from tmesh.errors import InvalidInput, InvalidProof
 from tmesh.finality import Decision, Signed, pack, unpack
 from tmesh.genesis import Genesis
-from tmesh.ledger.encoding import array, check_version, loaded, number, octets
+from tmesh.wire.encoding import array, check_version, loaded, number, octets
 
 #: First in the bytes of a proof.
 DOMAIN = "tmesh proof 1"

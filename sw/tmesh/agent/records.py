@@ -4,7 +4,7 @@ import enum
 from typing import NamedTuple
 
 from tmesh.errors import InvalidInput
-from tmesh.ledger.encoding import octets
+from tmesh.wire.encoding import octets
 
 _HEAD = 33
 

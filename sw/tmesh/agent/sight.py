@@ -9,7 +9,7 @@ from typing import NamedTuple
 
 from tmesh.errors import InvalidInput
 from tmesh.finality.encoding import AGENTS, packed, unpacked
-from tmesh.ledger.encoding import array, number
+from tmesh.wire.encoding import array, number
 
 #: The most rounds back.
 HORIZON = 32

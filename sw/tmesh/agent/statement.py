@@ -14,9 +14,9 @@ from tmesh.agent.opinion import Opinions
 from tmesh.agent.sight import Sight, fields, read
 from tmesh.errors import InvalidInput
 from tmesh.finality.encoding import AGENTS, packed, unpacked
-from tmesh.ledger import KeySet, Signer
-from tmesh.ledger.encoding import array, decoded_once, loaded, number, octets
-from tmesh.ledger.keys import SIGNATURE_BYTES
+from tmesh.wire import KeySet, Signer
+from tmesh.wire.encoding import array, decoded_once, loaded, number, octets
+from tmesh.wire.keys import SIGNATURE_BYTES
 
 #: The start of the signed bytes, so that no signature is valid elsewhere. Not on air.
 DOMAIN = b"tmesh statement 1"

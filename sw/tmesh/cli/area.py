@@ -24,10 +24,9 @@ def area(
     json_path: JsonPath = None,
 ) -> None:
     """Count the ECP5 cells of each configuration, before place and route."""
+    from tmesh_hw.catalogue import block
     from tmesh_hw.synthesis import area
     from tmesh_hw.synthesis import families as others
-
-    from tmesh.blocks import block
 
     check_outputs(json_path)
     found = others.report({name: block(name) for name in BLOCKS}) if families else area.report()

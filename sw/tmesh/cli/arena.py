@@ -64,10 +64,10 @@ def arena(
     from tmesh.adversaries import names
     from tmesh.campaigns import Store
     from tmesh.compat.adapter import translate_kind
-    from tmesh.experiments.cells import list_inputs
-    from tmesh.report import arena as measure
+    from tmesh.experiments import arena as measure
     from tmesh.report.watch import counted
     from tmesh.swarm import Scenario
+    from tmesh.swarm.studies.cells import list_inputs
 
     base = Scenario.default() if scenario is None else Scenario.find(scenario)
     if base.question is not None:

@@ -25,7 +25,7 @@ def asic(
 
     Cells are proven to follow their source. PDK_ROOT names a checkout of IHP-Open-PDK.
     """
-    from tmesh.report.asic.report import BLOCKS, layouts, report
+    from tmesh_hw.asic.report import BLOCKS, layouts, report
 
     if layout is not None:
         print(*layouts(blocks or BLOCKS, layout), sep="\n")

@@ -35,9 +35,9 @@ def campaign(
     import dataclasses
 
     from tmesh.campaigns import Store
-    from tmesh.report.study import Runs, Study, check_picture
     from tmesh.report.tidy import check_runs, load_runs, write_runs
     from tmesh.report.watch import counted, peak_memory
+    from tmesh.swarm.studies.study import Runs, Study
 
     plan, kept = Study.load(study), study.with_suffix(".jsonl")
     results = output or study.with_suffix(".csv")
@@ -47,8 +47,8 @@ def campaign(
     if output is None:
         _check_holds_results(results)
     if picture is not None:
-        from tmesh.report.bands import plot
-        from tmesh.report.picture import write
+        from tmesh.figures import write
+        from tmesh.report.bands import check_picture, plot
 
         metric = metric or ("error" if plan.list_question_columns() else "rounds")
         check_picture(plan, metric, picture)

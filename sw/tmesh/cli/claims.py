@@ -5,7 +5,7 @@ from tmesh.cli.options import JsonPath, Seed, Seeds, check_outputs, write_json
 
 def claims(seeds: Seeds = 10, seed: Seed = 0, json_path: JsonPath = None) -> None:
     """Test three promises of quantum-inspired consensus: see docs/claims.md."""
-    from tmesh.report.claims import cohomology, collapse, superposition
+    from tmesh.experiments.claims import cohomology, collapse, superposition
 
     check_outputs(json_path)
     tables = superposition(), collapse(range(seed, seed + seeds)), cohomology()

@@ -7,7 +7,7 @@ from tmesh.cli.options import JsonPath, check_outputs, write_json
 
 def exclusions(json_path: JsonPath = Path("build/exclusions.json")) -> None:
     """Count the messages until all honest agents hold the proof of a lie."""
-    from tmesh.report.exclusions import report
+    from tmesh.experiments.exclusions import report
 
     check_outputs(json_path)
     write_json(json_path, report())

@@ -14,7 +14,7 @@ def growth(
     json_path: JsonPath = None,
 ) -> None:
     """Measure resident operations as agents, events and lanes grow."""
-    from tmesh.report.growth import report
+    from tmesh.experiments.growth import report
 
     check_outputs(picture, json_path)
     write_json(json_path, report(seed, picture))

@@ -15,7 +15,7 @@ def live(
 ) -> None:
     """Measure decisions of real processes over UDP, and writes to etcd and PySyncObj if they are
     installed."""
-    from tmesh.report.live import report
+    from tmesh.experiments.live import report
 
     check_outputs(json_path)
     write_json(json_path, report(decisions, only))

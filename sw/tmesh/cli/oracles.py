@@ -8,7 +8,7 @@ def oracles() -> None:
 
     The status is 1 if a known figure is outside of the interval.
     """
-    from tmesh.report.oracles import HEAD, ORACLES, measured, row
+    from tmesh.experiments.oracles import HEAD, ORACLES, measured, row
 
     typer.echo(HEAD)
     failed = False

@@ -10,7 +10,7 @@ def outage(json_path: JsonPath = Path("build/outage.json")) -> None:
 
     It needs Linux and root, for networks between processes of this machine.
     """
-    from tmesh.report.outage import report
+    from tmesh.experiments.outage import report
 
     check_outputs(json_path)
     write_json(json_path, report())

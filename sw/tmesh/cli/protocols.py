@@ -49,12 +49,12 @@ def protocols(
     """
     import dataclasses
 
-    from tmesh.experiments.cells import list_inputs
+    from tmesh.experiments import protocols as report
     from tmesh.network import Topology
-    from tmesh.report import protocols as report
     from tmesh.report.tidy import check_runs, write_runs
     from tmesh.swarm import Scenario
     from tmesh.swarm.limits import check_message_limits
+    from tmesh.swarm.studies.cells import list_inputs
 
     chosen = None if scenario is None else Scenario.find(scenario)
     outputs = {"--output": output, "--json": json_path, "--picture": picture}
@@ -96,9 +96,9 @@ def _refuse_options(context: typer.Context, *names: str) -> None:
 
 def _compare_errors(scenario: "Scenario", seeds: int, output: Path, json_path: Path | None) -> None:
     from tmesh.campaigns import Store
+    from tmesh.experiments.protocols import RUNS
     from tmesh.experiments.questions import plan_comparison
     from tmesh.report.error_table import format_errors
-    from tmesh.report.protocols import RUNS
     from tmesh.report.tidy import write_runs
     from tmesh.report.watch import counted
 

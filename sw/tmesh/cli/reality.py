@@ -13,7 +13,7 @@ def reality(
     json_path: JsonPath = Path("build/reality.json"),
 ) -> None:
     """Make the same decisions in simulated time and by real processes."""
-    from tmesh.report.reality import report
+    from tmesh.experiments.reality import report
 
     check_outputs(json_path)
     write_json(json_path, report(decisions))

@@ -59,11 +59,11 @@ def run(
     """Run a swarm until every honest agent holds its certificates."""
     from tmesh import swarm
     from tmesh.devices import choose_config, open_device
-    from tmesh.experiments.cells import list_inputs
     from tmesh.report.plurals import format_count
     from tmesh.report.section_summary import format_run
     from tmesh.report.table import summary
     from tmesh.report.watch import run_note, watched
+    from tmesh.swarm.studies.cells import list_inputs
 
     if report is not None and _is_folder(report):
         report /= "index.html"
@@ -135,7 +135,7 @@ def _check_drawing(scenario: "Scenario", picture: Path | None, page: Path | None
         require_package("matplotlib" if scenario.question else "plotly", "plot", "--report")
     if picture is not None:
         require_package("matplotlib", "plot", "--picture")
-        from tmesh.report.picture import check_suffix  # Matplotlib writes to the home folder
+        from tmesh.figures import check_suffix  # Matplotlib writes to the home folder
 
         check_suffix(picture)
 

@@ -17,7 +17,7 @@ def swarms(
     build/swarms.jsonl keeps finished runs, so the same command continues. A seed takes about
     five minutes of a processor core.
     """
-    from tmesh.report.swarms import RUNS, report
+    from tmesh.experiments.swarms import RUNS, report
 
     check_outputs(json_path)
     with resumable(RUNS):

@@ -7,7 +7,7 @@ from tmesh.cli.options import JsonPath, check_outputs, write_json
 
 def ties(json_path: JsonPath = Path("build/ties.json")) -> None:
     """Count the epochs until a certificate when half of the agents start for each outcome."""
-    from tmesh.report.ties import report
+    from tmesh.experiments.ties import report
 
     check_outputs(json_path)
     write_json(json_path, report())

@@ -15,7 +15,7 @@ def timing(
         bool, typer.Option("--missing", help="Leave out designs that are in the report.")
     ] = False,
     report: Annotated[Path, typer.Option(help="Figures to update.")] = Path(
-        "sw/tmesh/report/routed.json"
+        "sw/tmesh/experiments/routed.json"
     ),
     picture: Annotated[Path, typer.Option(help="Picture to write.")] = Path("docs/routed.svg"),
 ) -> None:

@@ -29,10 +29,9 @@ def verilog(
     ] = False,
 ) -> None:
     """Write the engine or a block as Verilog with AXI ports, and files for other tools."""
+    from tmesh_hw import catalogue as blocks
     from tmesh_hw import ip
     from tmesh_hw.ip import package
-
-    from tmesh import blocks
 
     if tables:
         print(package.tables())

@@ -17,11 +17,13 @@ from tmesh.finality import Certificate, Vote
 from tmesh.finality.certificate import FIRST_CERTIFICATE
 from tmesh.finality.encoding import BYTES
 from tmesh.finality.voter import read_record
-from tmesh.ledger import Equivocation, Event, Journal, KeySet, Ledger
-from tmesh.ledger.encoding import array, loaded, number
-from tmesh.ledger.journal import stored
+from tmesh.ledger import Equivocation, Event, Ledger
 from tmesh.ledger.ledger import decode_batch
 from tmesh.settings import within
+from tmesh.storage import Journal
+from tmesh.storage.journal import stored
+from tmesh.wire import KeySet
+from tmesh.wire.encoding import array, loaded, number
 
 #: The most agents of simulated keys, as in a scenario.
 MAX_AGENTS = 1 << 16

@@ -4,13 +4,14 @@
 #: covers its names and submodules, unless these have their own rows.
 MOVED = {
     # Numbers, commands and models
+    "tmesh.blocks": "tmesh_hw.catalogue",
     "tmesh.devices.checks": "tmesh.devices.operands",
+    "tmesh.devices.evaluator": "tmesh.evaluator",
     "tmesh.doctor": "tmesh.cli.findings",
     "tmesh.frames": "tmesh.isa.frames",
     "tmesh.frames:tables": "tmesh.isa.tables:of_frames",
     "tmesh.golden.rounds": "tmesh.golden.fractions",
-    "tmesh.link": "tmesh.transport",
-    "tmesh.link.transport": "tmesh.transport.serial_port",
+    "tmesh.link.transport": "tmesh.link.serial_port",
     "tmesh.numbers": "tmesh.numeric",
     "tmesh.opcodes": "tmesh.isa.opcodes",
     "tmesh.packets": "tmesh.isa.packets",
@@ -20,19 +21,49 @@ MOVED = {
     "tmesh.schedule": "tmesh.golden.levels",
     "tmesh.schedule:bundles": "tmesh.devices.schedule:bundles",
     "tmesh.states": "tmesh.numeric.states",
+    "tmesh.transport": "tmesh.link",
+    # Keys, encodings and journals
+    "tmesh.ledger.curve": "tmesh.wire.curve",
+    "tmesh.ledger.encoding": "tmesh.wire.encoding",
+    "tmesh.ledger.journal": "tmesh.storage.journal",
+    "tmesh.ledger.keys": "tmesh.wire.keys",
+    "tmesh.ledger.reconcile:InvalidMessage": "tmesh.errors:InvalidMessage",
+    **{
+        f"tmesh.ledger.reconcile:{name}": f"tmesh.wire.reconciliation:{name}"
+        for name in ("BYTES", "CUTS", "IDS", "LISTED", "RANGES")
+    },
+    # Reports and experiments
+    "tmesh.report.arena:EPOCHS": "tmesh.swarm.studies.measures:EPOCHS",
+    "tmesh.report.arena:cell_of": "tmesh.swarm.studies.cells:encode_cell",
+    "tmesh.report.asic": "tmesh_hw.asic",
+    "tmesh.report.picture:check_suffix": "tmesh.figures:check_suffix",
+    "tmesh.report.study": "tmesh.swarm.studies.study",
+    "tmesh.report.study:Steps": "tmesh.swarm.studies.variation:Steps",
+    "tmesh.report.study:check_picture": "tmesh.report.bands:check_picture",
+    **{
+        f"tmesh.report.{name}": f"tmesh.experiments.{name}"
+        for name in (
+            *("arena", "bench", "claims", "etcd", "exclusions", "growth", "live", "oracles"),
+            *("outage", "protocols", "raft", "reality", "relays", "scale", "start", "swarms"),
+            *("ties", "vectors"),
+        )
+    },
     # The swarm
     "tmesh.finality.coin": "tmesh.compat.coin",
     "tmesh.finality:Coin": "tmesh.compat.coin:Coin",
     "tmesh.node.members:split_address": "tmesh.node.addresses:split_address",
-    "tmesh.report.arena:cell_of": "tmesh.experiments.cells:encode_cell",
-    "tmesh.report.study:Steps": "tmesh.experiments.variation:Steps",
+    "tmesh.campaigns.campaign:sources_digest": "tmesh.campaigns.code:sources_digest",
+    "tmesh.node.node:FAREWELL": "tmesh.node.rounds_host:FAREWELL",
     "tmesh.swarm.agenda": "tmesh.swarm.conflict_sets",
+    "tmesh.swarm.course": "tmesh.swarm.round_model.course",
     "tmesh.swarm.genesis": "tmesh.swarm.linear",
     "tmesh.swarm.genesis:Genesis": "tmesh.swarm.linear:Linear",
     "tmesh.swarm.genesis:genesis": "tmesh.swarm:linear",
+    "tmesh.swarm.rounds": "tmesh.swarm.round_model.rounds",
     "tmesh.swarm.rounds:Sweep": "tmesh.compat.sweep:Sweep",
     "tmesh.swarm.rounds:sweep": "tmesh.compat.sweep:sweep",
     "tmesh.swarm.run": "tmesh.swarm.runner",
+    "tmesh.swarm.traffic": "tmesh.swarm.round_model.traffic",
     "tmesh.swarm:Sweep": "tmesh.compat.sweep:Sweep",
     "tmesh.swarm:genesis": "tmesh.swarm:linear",
     "tmesh.swarm:sweep": "tmesh.compat.sweep:sweep",
@@ -120,7 +151,7 @@ SUCCESSORS = {
     "tmesh.compat.adversaries": "a subclass of tmesh.adversaries.Byzantine",
     "tmesh.compat.arithmetic": "the methods of tmesh_hw.vendor.vendor_of(platform)",
     "tmesh.compat.coin": "tmesh.agent.coin, which a leader signs",
-    "tmesh.compat.sweep": "tmesh.swarm.course.decide, or tmesh campaign",
+    "tmesh.compat.sweep": "tmesh.swarm.round_model.course.decide, or tmesh campaign",
 }
 
 #: Modules whose classes and functions had other members or arguments, each with its `patches`.

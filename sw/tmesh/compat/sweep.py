@@ -10,8 +10,8 @@ from tmesh.devices import Device
 from tmesh.errors import InvalidInput
 from tmesh.numeric import BoolArray, FloatArray, IntArray
 from tmesh.swarm import Scenario, run
-from tmesh.swarm.course import decide
-from tmesh.swarm.rounds import Averaging
+from tmesh.swarm.round_model.course import decide
+from tmesh.swarm.round_model.rounds import Averaging
 
 #: A swarm has decided when this share of its honest agents has.
 DECIDED = 0.95

@@ -17,14 +17,14 @@ from tmesh.errors import EngineError, NotSupported
 from tmesh.isa import packets
 from tmesh.isa.commands import Command
 from tmesh.isa.packets import Counter
-from tmesh.transport import DatagramLink, Link, SerialTransport, Transport, UdpTransport
+from tmesh.link import DatagramLink, Link, SerialTransport, Transport, UdpTransport
 
 #: A bundle takes longer on the line than the result of the one before it: none need be put off.
 DISTANCE = 1
 
 
 class LinkDevice(EngineDevice):
-    """An engine at the end of a `tmesh.transport.Link`.
+    """An engine at the end of a `tmesh.link.Link`.
 
     path: the device's name. config: that of the board. transport, timeout, patience, clock, draw:
     see `Link`. Raises `LinkError` when the board is gone or does not answer, and so does every call

@@ -13,8 +13,8 @@ from typing import Any
 
 import numpy as np
 
+from tmesh.experiments.live import Case, read_costs, run_case
 from tmesh.node.client import Client
-from tmesh.report.live import Case, read_costs, run_case
 
 PORT = 26_000
 

@@ -1,4 +1,4 @@
-"""Runs of scenarios with a `[question]`, for campaigns and for the comparison with plain means."""
+"""The errors of a swarm's answers, beside those of plain means that trust all evidence."""
 
 from collections import defaultdict
 from collections.abc import Mapping
@@ -10,47 +10,16 @@ from scipy.spatial.transform import Rotation
 
 from tmesh.campaigns import Campaign, Store
 from tmesh.errors import InvalidInput
-from tmesh.experiments.cells import encode_cell, open_cell
 from tmesh.experiments.solvers import average_ends, solve_least_squares
-from tmesh.swarm import Answer, Question, Scenario, SectionResult, run
+from tmesh.swarm import Answer, Scenario, SectionResult
 from tmesh.swarm.sensors import frame_errors
+from tmesh.swarm.studies.cells import encode_cell
+from tmesh.swarm.studies.measures import run_questions
 from tmesh.swarm.trials import get_weights
 
 SECTIONS = "T-MESH, sections"
 
-#: The columns that each question adds to the results of a campaign.
-QUESTION_METRICS = {
-    "error": "distance from the truth, as the root mean square over the honest agents",
-    "worst_error": "largest distance from the truth of any honest agent",
-    "pruned": "pruned links of frames, or pruned reports",
-    "backed": "the value has enough witnesses for the promise of its kind",
-    "contested": "a link of frames was pruned",
-}
-
 _UNCHECKED = {"frames": "unchecked least squares", "choice": "unchecked sum"}
-
-
-def name_columns(question: Question | None) -> list[str]:
-    """Name the columns of a chain of questions, like its keys: `error`, `then.error` and so on."""
-    depths = range(len(question.chain) if question else 0)
-    return ["then." * depth + metric for depth in depths for metric in QUESTION_METRICS]
-
-
-def play_questions(cell: Mapping[str, Any], seed: int) -> dict[str, Any]:
-    """Run a cell on `model`, and return the figures of a campaign."""
-    result = _run_cell(cell, seed)
-    verdicts = [answer.right for answer in result.answers if answer.right is not None]
-    figures = {
-        "decided": result.decided == 1,
-        "followed": all(verdicts) if verdicts else None,
-        "split": result.disagreements > 0,
-        "bytes": result.bytes,
-        "seconds": result.seconds,
-    }
-    for depth, answer in enumerate(result.answers):
-        record = answer.to_dict() | {"pruned": answer.fused and len(answer.fused.pruned)}
-        figures |= {"then." * depth + metric: record[metric] for metric in QUESTION_METRICS}
-    return figures
 
 
 def plan_comparison(scenario: Scenario, seeds: int, store: Store) -> Campaign:
@@ -63,7 +32,7 @@ def plan_comparison(scenario: Scenario, seeds: int, store: Store) -> Campaign:
 
 def compare_errors(cell: Mapping[str, Any], seed: int) -> list[dict[str, Any]]:
     """Return two rows for each question: the swarm's error, and that of trusting all evidence."""
-    result, rows = _run_cell(cell, seed), []
+    result, rows = run_questions(cell, seed), []
     for number, answer in enumerate(result.answers, start=1):
         kind = answer.question.kind
         errors = {
@@ -74,12 +43,6 @@ def compare_errors(cell: Mapping[str, Any], seed: int) -> list[dict[str, Any]]:
             keys = {"question": f"{number}: {kind}", "protocol": protocol, "unit": answer.unit}
             rows.append({**keys, "seed": seed, "error": error})
     return rows
-
-
-def _run_cell(cell: Mapping[str, Any], seed: int) -> SectionResult:
-    with open_cell(cell) as scenario:
-        result: SectionResult = run(scenario.varied(device="model"), seed=seed)
-    return result
 
 
 def _measure_unchecked(answer: Answer, result: SectionResult) -> float | None:

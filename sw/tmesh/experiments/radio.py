@@ -11,10 +11,10 @@ from scipy.optimize import brentq
 
 from tmesh.devices import open_device
 from tmesh.experiments.flooded_radio import FloodedSumWorld
-from tmesh.ledger import KeySet, Signer
 from tmesh.swarm.runner import collect_seldom
 from tmesh.swarm.scenario import Scenario
 from tmesh.swarm.section_world import SectionWorld
+from tmesh.wire import KeySet, Signer
 from tmesh.wire.vote_keys import VoteKeys
 
 #: The share of the agents that drop what they should relay, in the variant `droppers`.

@@ -12,11 +12,11 @@ from typing import NamedTuple
 from tmesh.finality import quorum, tolerated
 from tmesh.fusion import KINDS, Value
 from tmesh.genesis import Genesis, SectionRules
-from tmesh.ledger import KeySet, Signer
 from tmesh.sections import Slot, SlotCertificate
 from tmesh.sections.items import Form, Topic, sign_item
 from tmesh.swarm import Scenario, run
 from tmesh.swarm.section_result import SectionResult
+from tmesh.wire import KeySet, Signer
 from tmesh.wire.vote_keys import VoteKeys
 
 #: The certificates of each measurement. Each is of another slot, so no cache knows it.

@@ -15,11 +15,11 @@ from tmesh.finality.encoding import AGENTS, BYTES, bitmap, bits, packed, unpacke
 from tmesh.finality.rules import Act, Vote, quorum, tolerated
 from tmesh.finality.slot import RESOURCE_BYTES, Slot
 from tmesh.fusion import Value
-from tmesh.ledger import KeySet, Signer
-from tmesh.ledger.encoding import NUMBERS, array, check_version, loaded, octets, shown
-from tmesh.ledger.encoding import number as integer
-from tmesh.ledger.keys import NO_SWARM, SIGNATURE_BYTES
+from tmesh.wire import KeySet, Signer
 from tmesh.wire.bls import BLS_SIGNATURE_BYTES
+from tmesh.wire.encoding import NUMBERS, array, check_version, loaded, octets, shown
+from tmesh.wire.encoding import number as integer
+from tmesh.wire.keys import NO_SWARM, SIGNATURE_BYTES
 
 #: Domain tags: the first item of signed or hashed bytes.
 VOTE, DECISION, CERTIFICATE = "tmesh vote 1", "tmesh decision 2", "tmesh certificate 2"

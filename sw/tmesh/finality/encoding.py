@@ -4,7 +4,7 @@ import re
 from collections.abc import Iterable, Iterator
 from typing import Any
 
-from tmesh.ledger.encoding import octets
+from tmesh.wire.encoding import octets
 
 #: Numbers of agents in a bitmap are below this; and the most bytes of a message of votes.
 AGENTS, BYTES = 1 << 20, 1 << 24

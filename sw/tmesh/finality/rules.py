@@ -19,7 +19,7 @@ from collections.abc import Iterable, Iterator
 from typing import Any, NamedTuple
 
 from tmesh.errors import InvalidInput
-from tmesh.ledger.encoding import NUMBERS, number
+from tmesh.wire.encoding import NUMBERS, number
 
 #: An agent keeps votes of epochs within this distance of its present one. A vote of a later epoch
 #: counts as its author's entry, and of earlier ones an agent keeps the proof of its highest lock. A

@@ -8,7 +8,7 @@ from functools import cached_property
 import cbor2
 
 from tmesh.errors import InvalidInput
-from tmesh.ledger import encoding
+from tmesh.wire import encoding
 
 #: The most bytes of the name of a resource.
 RESOURCE_BYTES = 1 << 10

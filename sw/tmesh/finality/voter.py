@@ -37,9 +37,9 @@ from tmesh.finality.rules import (
     Sign,
     Vote,
 )
-from tmesh.ledger import KeySet, Signer
-from tmesh.ledger.encoding import array, loaded, number, octets
-from tmesh.ledger.keys import SIGNATURE_BYTES
+from tmesh.wire import KeySet, Signer
+from tmesh.wire.encoding import array, loaded, number, octets
+from tmesh.wire.keys import SIGNATURE_BYTES
 
 #: The most bytes of a voter's record.
 LARGEST_RECORD = 1 << 17
@@ -52,7 +52,7 @@ NO_VOTES = cbor2.dumps([], canonical=True)
 
 
 class VoteJournal(Protocol):
-    """The part of a journal that a voter needs: `tmesh.ledger.Journal`, or a part of an agent's."""
+    """The calls that a voter needs of a `tmesh.storage.Journal`, or of an agent's records."""
 
     path: Path
     records: list[bytes]

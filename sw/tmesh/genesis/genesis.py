@@ -12,10 +12,10 @@ from tmesh.finality import quorum
 from tmesh.finality.slot import SUCCESSION
 from tmesh.genesis.rules import SwarmRules
 from tmesh.genesis.section_rules import Deciders, SectionRules
-from tmesh.ledger import KeySet, Signer
-from tmesh.ledger.encoding import array, check_version, loaded, number, octets, shown
-from tmesh.ledger.keys import KEY_BYTES, SWARM_BYTES
+from tmesh.wire import KeySet, Signer
 from tmesh.wire.bls import BLS_KEY_BYTES, BLS_SIGNATURE_BYTES
+from tmesh.wire.encoding import array, check_version, loaded, number, octets, shown
+from tmesh.wire.keys import KEY_BYTES, SWARM_BYTES
 from tmesh.wire.vote_keys import VoteKey, VoteKeys
 
 #: First in the bytes of a genesis: of the protocol *rounds*, and of *sections*.

@@ -1,11 +1,12 @@
-"""Keys, signatures and the encoding of all messages; and a library of signed events."""
+"""A library of signed events that agents merge in any order, with the types that it takes."""
 
 from tmesh.errors import CorruptJournal, InvalidEvent, InvalidMessage, InvalidSignature
 from tmesh.ledger.event import Event, Kind, Reference
-from tmesh.ledger.journal import Journal
-from tmesh.ledger.keys import KeySet, Signer
 from tmesh.ledger.ledger import Admission, Equivocation, Ledger
-from tmesh.ledger.reconcile import Exchange, Reconciler, reconcile
+from tmesh.ledger.reconcile import Exchange, reconcile
+from tmesh.storage.journal import Journal
+from tmesh.wire.keys import KeySet, Signer
+from tmesh.wire.reconciliation import Reconciler
 
 __all__ = [
     "Admission",

@@ -10,8 +10,8 @@ from typing import Any, NamedTuple, Self
 import cbor2
 
 from tmesh.errors import InvalidEvent, InvalidInput, InvalidSignature
-from tmesh.ledger.encoding import array, check_version, decoded_once, loaded, number, octets, shown
-from tmesh.ledger.keys import SIGNATURE_BYTES, KeySet, Signer
+from tmesh.wire.encoding import array, check_version, decoded_once, loaded, number, octets, shown
+from tmesh.wire.keys import SIGNATURE_BYTES, KeySet, Signer
 
 #: First in everything that is signed, so that no signature means something elsewhere.
 DOMAIN = "tmesh event 1"

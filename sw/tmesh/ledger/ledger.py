@@ -11,12 +11,12 @@ from typing import Self
 import cbor2
 
 from tmesh.errors import CorruptJournal, InvalidEvent, InvalidInput
-from tmesh.ledger.encoding import array, loaded, number, octets
 from tmesh.ledger.event import LARGEST as LARGEST_EVENT
 from tmesh.ledger.event import Event, Kind, Reference
-from tmesh.ledger.journal import Journal
-from tmesh.ledger.keys import KeySet, Signer
 from tmesh.ledger.waiting import Waiting
+from tmesh.storage.journal import Journal
+from tmesh.wire.encoding import array, loaded, number, octets
+from tmesh.wire.keys import KeySet, Signer
 
 #: The most bytes of a record in a ledger's journal.
 LARGEST_RECORD = 1 << 17

@@ -11,8 +11,8 @@ from pathlib import Path
 from tmesh.errors import FileError, InvalidCertificate, UnknownVersion
 from tmesh.finality import Certificate, ValueCertificate
 from tmesh.finality.slot import Slot
-from tmesh.ledger import Reconciler
 from tmesh.node.members import Swarm, names_deciders_of
+from tmesh.wire.reconciliation import Reconciler
 
 log = logging.getLogger("tmesh.node")
 

@@ -7,7 +7,7 @@ from typing import Any
 from tmesh.finality.slot import Slot
 from tmesh.fusion import Evidence
 from tmesh.fusion.plain import describe_evidence, parse_evidence
-from tmesh.ledger.journal import Journal
+from tmesh.storage.journal import Journal
 
 log = logging.getLogger("tmesh.node")
 

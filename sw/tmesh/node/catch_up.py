@@ -1,6 +1,6 @@
 """Certificates that a node missed, from the others: messages without clock or socket.
 
-Two nodes compare the ids of their final decisions (`tmesh.ledger.Reconciler`), and each asks for
+Two nodes compare the ids of their final decisions (`tmesh.wire.reconciliation`), and each asks for
 the certificates that it lacks. A message is the CBOR array of its version, its kind and a body.
 """
 
@@ -12,8 +12,8 @@ import cbor2
 from tmesh.agent.message import LARGEST, VERSION
 from tmesh.errors import InvalidInput
 from tmesh.finality import Certificate
-from tmesh.ledger.encoding import array, loaded, number, octets, shown
 from tmesh.node.archive import Archive
+from tmesh.wire.encoding import array, loaded, number, octets, shown
 
 #: The most certificates that a node asks for at once, and bytes of them in an answer.
 WANTED, BYTES = 512, 1 << 18

@@ -14,13 +14,13 @@ from tmesh.devices import device_name
 from tmesh.errors import FileError, InvalidInput
 from tmesh.files import named, read_at_most, replacing, sync_folder, write_text
 from tmesh.genesis import Genesis
-from tmesh.ledger import Signer
-from tmesh.ledger.keys import KEY_BYTES
 from tmesh.network.channel import Channel
 from tmesh.node.addresses import check_reachable, checked_address, split_address
 from tmesh.node.directory import Directory
 from tmesh.node.members import Member, Swarm
 from tmesh.settings import Settings, read_toml, within
+from tmesh.wire import Signer
+from tmesh.wire.keys import KEY_BYTES
 
 #: Files of a node's folder.
 SECRET, CARD, SETTINGS, SWARM, NEXT = (

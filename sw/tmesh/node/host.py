@@ -16,7 +16,6 @@ from tmesh.errors import FileError, InvalidInput, TMeshError
 from tmesh.finality import Certificate, Decision
 from tmesh.finality.slot import Slot
 from tmesh.fusion import Evidence
-from tmesh.ledger.journal import Journal
 from tmesh.node.archive import Archive
 from tmesh.node.beliefs import Beliefs
 from tmesh.node.catch_up import CatchUp
@@ -26,6 +25,7 @@ from tmesh.node.members import Swarm
 from tmesh.node.records import Records
 from tmesh.node.transport import Messenger
 from tmesh.seam import Machine, Persist, Send, SetTimer
+from tmesh.storage.journal import Journal
 from tmesh.text import escape_controls
 
 log = logging.getLogger("tmesh.node")

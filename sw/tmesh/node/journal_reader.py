@@ -9,12 +9,12 @@ from tmesh.agent.records import Record, RecordKind
 from tmesh.agent.statement import Statement
 from tmesh.finality import Act, Certificate
 from tmesh.genesis import Genesis
-from tmesh.ledger.encoding import loaded
-from tmesh.ledger.journal import LARGEST
 from tmesh.node.members import names_deciders_of
 from tmesh.node.records import stored
 from tmesh.sections import SlotCertificate
 from tmesh.sections.records import Content, JournalEntry
+from tmesh.storage.journal import LARGEST
+from tmesh.wire.encoding import loaded
 
 
 def read_quorums(path: Path, genesis: Genesis) -> Iterator[Certificate]:

@@ -17,11 +17,11 @@ from tmesh.files import write_text
 from tmesh.finality import Certificate, Decision, ValueCertificate, tolerated
 from tmesh.finality.slot import SUCCESSION, Slot
 from tmesh.genesis import Genesis, SectionRules, SwarmRules
-from tmesh.ledger import KeySet, Signer
-from tmesh.ledger.keys import NO_SWARM
 from tmesh.node.addresses import check_distinct, check_reachable, checked_address
 from tmesh.settings import Settings, read_json, within
+from tmesh.wire import KeySet, Signer
 from tmesh.wire.bls import BLS_KEY_BYTES, BLS_SIGNATURE_BYTES
+from tmesh.wire.keys import NO_SWARM
 from tmesh.wire.vote_keys import VoteKey, VoteKeys, VoteSigner
 
 log = logging.getLogger("tmesh.node")

@@ -9,7 +9,6 @@ import cbor2
 
 from tmesh.finality.slot import Slot
 from tmesh.fusion import Evidence, Value, encode_evidence
-from tmesh.ledger.encoding import array, loaded
 from tmesh.node.archive import Archive
 from tmesh.node.envelope import Subject
 from tmesh.node.heritage import Heritage
@@ -20,6 +19,7 @@ from tmesh.node.seal import read_lock
 from tmesh.node.seal_transfer import SealTransfer
 from tmesh.node.successors import RECEIPT, Successors
 from tmesh.sections.mandate import Mandate
+from tmesh.wire.encoding import array, loaded
 
 #: The bytes of locks, and of candidates, in the answer to one pulse. A longer one travels alone.
 SAMPLE_BYTES = 1 << 15

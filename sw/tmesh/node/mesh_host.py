@@ -13,7 +13,6 @@ import cbor2
 from tmesh.errors import InvalidInput
 from tmesh.finality import Certificate, Decision, ValueCertificate
 from tmesh.fusion import Evidence
-from tmesh.ledger.encoding import array, loaded
 from tmesh.node.directory import Directory
 from tmesh.node.envelope import Envelope, Subject
 from tmesh.node.home import Home
@@ -22,6 +21,7 @@ from tmesh.node.members import Swarm
 from tmesh.node.membership import Letter, Membership
 from tmesh.node.parts import LARGEST
 from tmesh.node.reach import Reach
+from tmesh.wire.encoding import array, loaded
 
 log = logging.getLogger("tmesh.node")
 

@@ -1,6 +1,6 @@
 """The members that a node hears, directly or through relays. It serves the status alone."""
 
-from tmesh.ledger.encoding import array, number
+from tmesh.wire.encoding import array, number
 
 #: A member counts as reachable for this many seconds after it was heard, and for this many more
 #: for each relay, as news of it advances one link with each pulse.

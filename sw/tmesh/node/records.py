@@ -6,9 +6,9 @@ from pathlib import Path
 import cbor2
 
 from tmesh.agent.records import RecordKind
-from tmesh.ledger import journal
-from tmesh.ledger.encoding import array, loaded, octets
-from tmesh.ledger.journal import LARGEST, Journal
+from tmesh.storage import journal
+from tmesh.storage.journal import LARGEST, Journal
+from tmesh.wire.encoding import array, loaded, octets
 
 #: Bytes of a batch around its records: a head for each, and one for all.
 _HEAD = 9

@@ -2,9 +2,7 @@
 
 import contextlib
 import logging
-import random
 import unicodedata
-from collections import defaultdict
 from collections.abc import Mapping, Sequence
 from functools import partial
 from typing import Any
@@ -12,8 +10,8 @@ from typing import Any
 from tmesh.agent import Agent, Compute, Decided, Exposed, Failed, Persist, evaluate
 from tmesh.agent.agent import undecided
 from tmesh.agent.records import RecordKind
-from tmesh.devices.evaluator import Evaluator
 from tmesh.errors import InvalidInput
+from tmesh.evaluator import Evaluator
 from tmesh.finality import Certificate, Decision
 from tmesh.fusion import Choice, Evidence
 from tmesh.node.catch_up import concerns
@@ -88,11 +86,9 @@ class RoundsHost(Host):
         if not self.home.settings.byzantine:
             stores: dict[str, Any] = {"records": self._records, "archive": self.archive}
             return Agent(*given, self._find_evidence, **stores, subsets=False)
-        from tmesh import adversaries
+        from tmesh.adversaries.lone import build_rounds_adversary  # honest nodes never load it
 
-        wanted = defaultdict[bytes, int](lambda: 1)
-        plot = adversaries.Plot(1 << self.home.signer.author, wanted, random.Random())
-        return adversaries.kind(self.home.settings.byzantine)(*given, plot, self._find_evidence)
+        return build_rounds_adversary(self.home.settings.byzantine, *given, self._find_evidence)
 
     def _find_evidence(self, decision: Decision) -> Sequence[float]:
         """Return the evidence for an invitation. Raises `InvalidInput` to stay out of it."""

@@ -8,10 +8,10 @@ import cbor2
 
 from tmesh.errors import InvalidInput
 from tmesh.finality import Certificate
-from tmesh.ledger import Signer
-from tmesh.ledger.encoding import array, check_version, loaded, number, octets
-from tmesh.ledger.keys import SIGNATURE_BYTES
 from tmesh.node.members import Swarm
+from tmesh.wire import Signer
+from tmesh.wire.encoding import array, check_version, loaded, number, octets
+from tmesh.wire.keys import SIGNATURE_BYTES
 
 DOMAIN = "tmesh seal 1"
 

@@ -9,11 +9,11 @@ import cbor2
 from tmesh.errors import InvalidInput
 from tmesh.files import named
 from tmesh.finality.encoding import bits, packed, unpacked
-from tmesh.ledger.encoding import array, loaded, number, octets
 from tmesh.node.archive import Archive
 from tmesh.node.heritage import Heritage
 from tmesh.node.members import Swarm
 from tmesh.node.seal import MAX_SEAL_BYTES, Estate, Seal, read_estate
+from tmesh.wire.encoding import array, loaded, number, octets
 
 #: The bytes of each part of a seal but the last, which is shorter.
 PART_BYTES = 1 << 15

@@ -3,7 +3,6 @@
 import contextlib
 import dataclasses
 import logging
-import random
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Any
 
@@ -203,16 +202,9 @@ class SectionsHost(MeshHost):
             return SectionAgent(
                 genesis, signer, **stores, mandate=self._membership, frame_bytes=size
             )
-        from tmesh import adversaries
-        from tmesh.adversaries.colluders import COLLUDERS, Collusion, find_colluder
+        from tmesh.adversaries.lone import build_sections_adversary  # honest nodes never load it
 
-        if kind not in COLLUDERS and kind in adversaries.names():
-            log.warning(
-                "byzantine: %s breaks a rule of rounds; this node is stubborn instead", kind
-            )
-            kind = "stubborn"
-        collusion = Collusion({signer.author: signer}, random.Random(), frame_bytes=size)
-        return find_colluder(kind)(genesis, signer.author, collusion)
+        return build_sections_adversary(kind, genesis, signer, size)
 
     def _resume(self) -> None:
         if self._group is not None:

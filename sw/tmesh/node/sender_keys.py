@@ -12,11 +12,11 @@ from cryptography.exceptions import InvalidSignature, InvalidTag
 from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey, Ed25519PublicKey
 from cryptography.hazmat.primitives.ciphers.aead import ChaCha20Poly1305
 
-from tmesh.ledger.encoding import octets
-from tmesh.ledger.keys import SIGNATURE_BYTES
 from tmesh.node.exchange import SILENCE
 from tmesh.node.replay_window import ReplayWindow
 from tmesh.node.session import DATAGRAM_BYTES, NONCE_BYTES, TAG_BYTES, VERSION
+from tmesh.wire.encoding import octets
+from tmesh.wire.keys import SIGNATURE_BYTES
 
 #: Version, sender and counter.
 _HEAD = struct.Struct(">BI6s")

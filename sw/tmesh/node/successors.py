@@ -11,11 +11,11 @@ from tmesh.errors import InvalidInput, NotSupported
 from tmesh.files import read_at_most
 from tmesh.finality.encoding import bitmap
 from tmesh.genesis import Genesis
-from tmesh.ledger import Signer
-from tmesh.ledger.encoding import array, loaded, number, octets
 from tmesh.node.home import SUCCESSORS, Home, write_nested
 from tmesh.node.members import Swarm
 from tmesh.node.parts import LARGEST
+from tmesh.wire import Signer
+from tmesh.wire.encoding import array, loaded, number, octets
 
 log = logging.getLogger("tmesh.node")
 

@@ -1,1 +1,1 @@
-"""Tables and pictures of results."""
+"""Rendering of results: summaries, tables, pictures and pages."""

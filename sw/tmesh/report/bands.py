@@ -1,5 +1,7 @@
 """A result of a campaign against a varied key, with confidence bands."""
 
+from pathlib import Path
+
 import numpy as np
 import pandas
 from matplotlib.figure import Figure
@@ -7,8 +9,9 @@ from scipy.stats import binomtest, quantile_test
 
 from tmesh import checks
 from tmesh.errors import InvalidInput
-from tmesh.experiments.questions import QUESTION_METRICS
-from tmesh.report.study import METRICS
+from tmesh.figures import check_suffix
+from tmesh.swarm.studies.measures import QUESTION_METRICS
+from tmesh.swarm.studies.study import METRICS, ONLY_MESSAGES, ONLY_ROUNDS, Study
 from tmesh.text import escape_controls
 
 
@@ -65,3 +68,15 @@ def _band(values: pandas.Series) -> list[float]:
         return [low, values.mean(), high]
     low, high = quantile_test(values.to_numpy(float)).confidence_interval()
     return [np.fmax(low, values.min()), values.median(), np.fmin(high, values.max())]
+
+
+def check_picture(study: Study, metric: str, path: Path) -> None:
+    """Refuse a picture that cannot be drawn, before the campaign."""
+    check_suffix(path)
+    known = list(METRICS)
+    if columns := study.list_question_columns():
+        known = [name for name in known if name not in ONLY_ROUNDS] + columns
+    if metric not in known:
+        raise InvalidInput(f"metric: {metric!r} is none of {', '.join(known)}")
+    if study.model == "rounds" and metric in ONLY_MESSAGES:
+        raise InvalidInput(f"metric: runs in rounds have no {metric}")

@@ -4,12 +4,10 @@ from pathlib import Path
 
 import networkx as nx
 import numpy as np
-from matplotlib import rc_context
 from matplotlib.axes import Axes
 from matplotlib.figure import Figure
 
-from tmesh.errors import InvalidInput
-from tmesh.files import replacing
+from tmesh.figures import write
 from tmesh.report.table import format_title
 from tmesh.swarm import Result
 
@@ -72,20 +70,3 @@ def _time(axes: Axes, result: Result) -> None:
     axes.set_xlabel("simulated seconds")
     axes.grid(alpha=0.3)
     axes.legend(frameon=False, fontsize="small", loc="center left", bbox_to_anchor=(1, 0.5))
-
-
-def write(figure: Figure, path: Path) -> None:
-    """Replace the file, without a date and random names: the same figure gives the same file.
-
-    Raises `InvalidInput` for a suffix that Matplotlib cannot write, `FileError` where it cannot.
-    """
-    check_suffix(path)
-    with rc_context({"svg.hashsalt": "tmesh"}), replacing(path) as new:
-        figure.savefig(new, metadata={"Date": None} if path.suffix.lower() == ".svg" else None)
-
-
-def check_suffix(path: Path) -> None:
-    """Raise `InvalidInput` for a suffix that Matplotlib cannot write."""
-    formats = Figure().canvas.get_supported_filetypes()
-    if path.suffix.lstrip(".").lower() not in formats:
-        raise InvalidInput(f"{path}: a picture ends in one of .{', .'.join(sorted(formats))}")

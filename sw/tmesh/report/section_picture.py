@@ -15,8 +15,8 @@ from matplotlib.figure import Figure
 from matplotlib.lines import Line2D
 from matplotlib.ticker import FixedLocator, MaxNLocator, PercentFormatter
 
+from tmesh.figures import write
 from tmesh.numeric import FloatArray
-from tmesh.report.picture import write
 from tmesh.report.section_arrows import Arrows, aim_arrows
 from tmesh.report.section_summary import state_outcome
 from tmesh.swarm.section_result import Answer, SectionResult

@@ -8,7 +8,6 @@ from tmesh.finality.encoding import bits
 from tmesh.finality.slot import Slot
 from tmesh.fusion import Evidence, Value, check_report, encode_evidence
 from tmesh.genesis import Genesis
-from tmesh.ledger import Signer
 from tmesh.seam import Send, SetTimer, Timer
 from tmesh.sections.ballot import VOTES
 from tmesh.sections.certificate import SlotCertificate
@@ -21,6 +20,7 @@ from tmesh.sections.offers import OfferQueue, Quotas
 from tmesh.sections.records import Content, JournalEntry
 from tmesh.sections.scope import AgentScope
 from tmesh.sections.station import Station
+from tmesh.wire import Signer
 
 _ROTATION: Timer = (b"", 0)
 _REPLIES: Timer = (b"", 1)

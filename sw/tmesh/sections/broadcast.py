@@ -11,7 +11,6 @@ from typing import Any
 import cbor2
 
 from tmesh.finality.encoding import bitmap
-from tmesh.ledger.reconcile import Reconciler
 from tmesh.sections.ballot import Ballot
 from tmesh.sections.base_relay import LONGEST_PAUSE, YOUNG_BEATS, BaseRelay
 from tmesh.sections.certificate import SlotCertificate
@@ -19,6 +18,7 @@ from tmesh.sections.items import OPENINGS, Form, Item, Topic, hash_body
 from tmesh.sections.message import FINAL, FINGERPRINT_BYTES, Gossip, Inventory, merge_inventory
 from tmesh.sections.orders import LONGEST_REST, PATIENCE, Neighbour, Orders, cut_inventory
 from tmesh.sections.scope import SlotScope
+from tmesh.wire.reconciliation import Reconciler
 
 #: An agent orders the items of about this many frames from one neighbour at a time.
 BURST_FRAMES = 4

@@ -14,10 +14,10 @@ from tmesh.finality.encoding import BYTES, bitmap, packed, unpacked
 from tmesh.finality.slot import Slot
 from tmesh.fusion import Value
 from tmesh.genesis import Genesis
-from tmesh.ledger.encoding import array, check_version, loaded, octets, shown
-from tmesh.ledger.keys import SIGNATURE_BYTES
 from tmesh.sections.items import Form, Item, Topic, build_vote_bytes, verify_item
 from tmesh.wire.bls import BLS_SIGNATURE_BYTES
+from tmesh.wire.encoding import array, check_version, loaded, octets, shown
+from tmesh.wire.keys import SIGNATURE_BYTES
 from tmesh.wire.vote_keys import VoteKeys
 
 DOMAIN = "tmesh slot certificate 1"

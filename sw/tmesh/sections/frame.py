@@ -13,9 +13,9 @@ from typing import Any
 from tmesh.errors import InvalidInput
 from tmesh.finality.encoding import bitmap, bits, packed
 from tmesh.fusion.encoding import Reader, encode_varint
-from tmesh.ledger.encoding import NUMBERS, octets
 from tmesh.sections.items import BODY_BYTES, Item, Topic
 from tmesh.sections.message import FINAL, FINGERPRINT_BYTES, MAX_MESSAGE_BYTES, Gossip, intern_slot
+from tmesh.wire.encoding import NUMBERS, octets
 
 #: The first byte of a frame. No message to a single neighbour begins with it.
 FRAME_TAG = b"\xb1"

@@ -11,10 +11,10 @@ from tmesh.finality import Act
 from tmesh.finality.certificate import split
 from tmesh.finality.encoding import bitmap, packed, unpacked
 from tmesh.finality.slot import Slot
-from tmesh.ledger import KeySet, Signer
-from tmesh.ledger.encoding import array, number, octets
-from tmesh.ledger.keys import SIGNATURE_BYTES
+from tmesh.wire import KeySet, Signer
 from tmesh.wire.bls import BLS_SIGNATURE_BYTES
+from tmesh.wire.encoding import array, number, octets
+from tmesh.wire.keys import SIGNATURE_BYTES
 
 DIGEST_BYTES = 32
 

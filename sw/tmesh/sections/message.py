@@ -9,8 +9,8 @@ import cbor2
 from tmesh.errors import InvalidInput
 from tmesh.finality.encoding import packed, unpacked
 from tmesh.finality.slot import Slot
-from tmesh.ledger.encoding import NUMBERS, array, loaded, number, octets, shown
 from tmesh.sections.items import Item, Topic, pack_items, unpack_items
+from tmesh.wire.encoding import NUMBERS, array, loaded, number, octets, shown
 
 #: First in a message, and different from the start of any message of *rounds*.
 TAG = "s1"
@@ -49,7 +49,7 @@ class Gossip(NamedTuple):
     certificate: bytes = b""
     #: A hash of the sender's openings, or nothing.
     fingerprint: bytes = b""
-    #: A message of `tmesh.ledger.reconcile` about the openings, or nothing.
+    #: A message of `tmesh.wire.reconciliation` about the openings, or nothing.
     ranges: bytes = b""
     #: Messages about aggregate votes, which relays do not read.
     notes: tuple[bytes, ...] = ()

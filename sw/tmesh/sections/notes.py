@@ -8,9 +8,9 @@ import cbor2
 from tmesh.errors import InvalidInput
 from tmesh.finality.encoding import bitmap, bits, packed, unpacked
 from tmesh.genesis.genesis import AGENTS
-from tmesh.ledger.encoding import array, decoded_once, loaded, number, octets
 from tmesh.sections.items import DIGEST_BYTES, Form
 from tmesh.wire.bls import BLS_SIGNATURE_BYTES
+from tmesh.wire.encoding import array, decoded_once, loaded, number, octets
 
 #: A tally has aggregates for this many values: the sender's own, and the strongest other.
 MAX_AGGREGATES = 2

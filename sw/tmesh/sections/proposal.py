@@ -9,10 +9,10 @@ import cbor2
 from tmesh.errors import InvalidInput
 from tmesh.finality.encoding import bits
 from tmesh.finality.slot import Slot
-from tmesh.ledger.encoding import loaded
 from tmesh.sections.certificate import SlotCertificate
 from tmesh.sections.items import OPENINGS, PROOFS, Item, pack_items, unpack_items
 from tmesh.sections.message import MAX_MESSAGE_BYTES
+from tmesh.wire.encoding import loaded
 
 #: A lock, or the items of a section.
 Proposal = SlotCertificate | Sequence[Item]

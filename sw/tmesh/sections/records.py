@@ -8,8 +8,8 @@ import cbor2
 from tmesh.errors import InvalidInput
 from tmesh.finality.encoding import BYTES
 from tmesh.finality.slot import Slot
-from tmesh.ledger.encoding import array, loaded, octets
 from tmesh.sections.items import DIGEST_BYTES, Form, Item, pack_items, unpack_items
+from tmesh.wire.encoding import array, loaded, octets
 
 
 class Content(enum.IntEnum):

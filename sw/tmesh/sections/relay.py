@@ -12,13 +12,13 @@ import operator
 from collections.abc import Mapping, Sequence
 
 from tmesh.finality.encoding import bits
-from tmesh.ledger.reconcile import Reconciler
 from tmesh.seam import Send
 from tmesh.sections.ballot import Ballot
 from tmesh.sections.base_relay import LONGEST_PAUSE, YOUNG_BEATS, BaseRelay
 from tmesh.sections.items import OPENINGS, Item, Topic, hash_body
 from tmesh.sections.message import FINAL, FINGERPRINT_BYTES, Gossip, Inventory, merge_inventory
 from tmesh.sections.scope import SlotScope
+from tmesh.wire.reconciliation import Reconciler
 
 #: Items of others wait this share of a beat, so that several share a message.
 BATCHING = 1 / 8

@@ -9,7 +9,6 @@ from tmesh.errors import InvalidInput
 from tmesh.finality.slot import Slot
 from tmesh.fusion import check_report
 from tmesh.genesis import Genesis, SectionRules
-from tmesh.ledger import Signer
 from tmesh.seam import Persist, SetTimer
 from tmesh.sections.effects import SectionEffect
 from tmesh.sections.items import (
@@ -27,6 +26,7 @@ from tmesh.sections.message import Gossip
 from tmesh.sections.pool import Pool
 from tmesh.sections.records import JournalEntry
 from tmesh.sections.station import Station
+from tmesh.wire import Signer
 
 #: A beat lasts at least this many times the host's lag. A request and its answer each wait for
 #: the sender's timer and the receiver's queue, and lags vary.

@@ -5,12 +5,12 @@ import itertools
 from collections.abc import Iterable, Sequence
 
 from tmesh.fusion.encoding import MAX_AGENTS
-from tmesh.ledger import Signer
-from tmesh.ledger.encoding import number, octets
 from tmesh.seam import Broadcast, Send
 from tmesh.sections.fragments import FRAGMENT_TAG, Reassembly, split_frame
 from tmesh.sections.frame import decode_frame, encode_frames
 from tmesh.sections.message import MAX_MESSAGE_BYTES, Gossip
+from tmesh.wire import Signer
+from tmesh.wire.encoding import number, octets
 
 #: The smallest frames that an agent can work with.
 MIN_FRAME_BYTES = 48

@@ -9,7 +9,7 @@ import numpy as np
 
 from tmesh.agent.proof import Proof
 from tmesh.agent.statement import Statement
-from tmesh.devices.evaluator import Spent
+from tmesh.evaluator import Spent
 from tmesh.finality import Certificate, Decision
 from tmesh.genesis import Genesis
 from tmesh.numeric import BoolArray, ComplexArray, FloatArray, IntArray

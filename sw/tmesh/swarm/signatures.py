@@ -2,8 +2,8 @@
 
 from collections.abc import Mapping
 
-from tmesh.ledger import KeySet
-from tmesh.ledger.keys import NO_SWARM
+from tmesh.wire import KeySet
+from tmesh.wire.keys import NO_SWARM
 
 
 class CountingKeys(KeySet):

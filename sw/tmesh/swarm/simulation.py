@@ -6,7 +6,7 @@ from tmesh.agent import Agent, Compute, Decided, Effect, Exposed, Failed, Persis
 from tmesh.agent.message import parts
 from tmesh.agent.records import Record, RecordKind
 from tmesh.devices import Device
-from tmesh.devices.evaluator import Evaluator, Spent
+from tmesh.evaluator import Evaluator, Spent
 from tmesh.network import Network
 from tmesh.swarm.event_loop import HEADER_BYTES, EventLoop
 from tmesh.swarm.signatures import CountingKeys

@@ -1,1 +1,5 @@
-"""Keys and signatures of aggregate votes: docs/aggregate-votes.md specifies them."""
+"""Keys, signatures, encodings and set reconciliation: the bytes that both protocols share."""
+
+from tmesh.wire.keys import KeySet, Signer
+
+__all__ = ["KeySet", "Signer"]

@@ -7,7 +7,6 @@ from typing import NamedTuple, Self
 
 from tmesh.errors import InvalidInput
 from tmesh.extras import require_package
-from tmesh.ledger.encoding import octets
 from tmesh.wire.bls import (
     BLS_KEY_BYTES,
     BLS_SIGNATURE_BYTES,
@@ -18,6 +17,7 @@ from tmesh.wire.bls import (
     add_elements,
     derive_secret,
 )
+from tmesh.wire.encoding import octets
 
 #: Remembered verdicts on aggregates. The agents of a simulation all check the same quorums.
 REMEMBERED = 1 << 12

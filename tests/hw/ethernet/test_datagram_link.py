@@ -8,9 +8,9 @@ import pytest
 from tmesh.errors import LinkError
 from tmesh.isa import datagrams
 from tmesh.isa.frames import Kind
-from tmesh.transport import DatagramLink
-from tmesh.transport.framing import Header, append_crc
-from tmesh.transport.udp import decode_datagram, encode_datagrams
+from tmesh.link import DatagramLink
+from tmesh.link.framing import Header, append_crc
+from tmesh.link.udp import decode_datagram, encode_datagrams
 from tmesh_hw.export import pins_verilog
 from tmesh_sim.bad_network import HOST, BadNetwork
 from tmesh_sim.bad_wire import looped_back, packets

@@ -5,9 +5,9 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from tmesh.blocks import block
 from tmesh.config import CONFIGS, CoreConfig
 from tmesh_hw.blocks import Queue
+from tmesh_hw.catalogue import block
 from tmesh_hw.eigen import HermitianJacobi
 from tmesh_hw.engine import component
 from tmesh_hw.export import simulation_verilog, verilog

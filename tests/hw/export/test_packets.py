@@ -3,9 +3,9 @@
 import numpy as np
 import pytest
 from amaranth.sim import Simulator
-from tmesh.blocks import block as named_block
 from tmesh.errors import InvalidInput
 from tmesh.numeric import IntArray
+from tmesh_hw.catalogue import block as named_block
 from tmesh_hw.eigen import HermitianJacobi, TriangleJacobi
 from tmesh_hw.export import Packets, simulation_verilog
 from tmesh_sim.harness import VerilatedCore

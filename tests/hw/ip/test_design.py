@@ -7,8 +7,8 @@ from pathlib import Path
 
 import pytest
 from systemrdl import RDLCompiler
-from tmesh.blocks import block, blocks
 from tmesh.genesis import SwarmRules
+from tmesh_hw.catalogue import block, blocks
 from tmesh_hw.export import Packets
 from tmesh_hw.ip import block_design, package, write
 from tmesh_hw.ip.design import FILES, Design

@@ -13,7 +13,7 @@ from amaranth.sim import Simulator
 from cobs import cobs
 from tmesh.errors import NotSupported
 from tmesh.isa.frames import POSITION_BITS, Kind
-from tmesh.transport import Frame, encode
+from tmesh.link import Frame, encode
 from tmesh_hw.link import (
     CobsDecoder,
     CobsEncoder,

@@ -34,7 +34,7 @@ from tmesh.agent.proof import Proof
 from tmesh.agent.records import Record, RecordKind
 from tmesh.finality import Decision
 from tmesh.genesis import Genesis, SwarmRules
-from tmesh.ledger import KeySet, Signer
+from tmesh.wire import KeySet, Signer
 
 if __package__:
     from .schedules import lemma

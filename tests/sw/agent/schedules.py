@@ -33,7 +33,7 @@ from tmesh.agent.draw import Draw, draw
 from tmesh.campaigns import Campaign, Store
 from tmesh.finality import Certificate, Decision
 from tmesh.genesis import Genesis, SwarmRules
-from tmesh.ledger import KeySet
+from tmesh.wire import KeySet
 
 RULES = SwarmRules(k=2, kappa=4, averaging=12, grace=2, patience=6, epoch_beats=60)
 

@@ -19,7 +19,7 @@ from tmesh.errors import InvalidInput
 from tmesh.finality import Act, Decision, Summary, Vote
 from tmesh.finality.encoding import bits
 from tmesh.genesis import Genesis
-from tmesh.ledger import KeySet
+from tmesh.wire import KeySet
 
 from .schedules import RULES, Run
 

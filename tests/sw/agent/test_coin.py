@@ -15,8 +15,8 @@ from tmesh.agent.statement import Place, Statement
 from tmesh.errors import InvalidInput, InvalidProof
 from tmesh.finality import Decision
 from tmesh.genesis import Genesis
-from tmesh.ledger import KeySet
-from tmesh.swarm.rounds import Adversary, average
+from tmesh.swarm.round_model.rounds import Adversary, average
+from tmesh.wire import KeySet
 
 from .schedules import RULES, Run
 

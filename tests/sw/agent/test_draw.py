@@ -6,7 +6,7 @@ from tmesh.agent.draw import Draw, draw
 from tmesh.finality import Decision
 from tmesh.finality.encoding import bits
 from tmesh.genesis import Genesis, SwarmRules
-from tmesh.ledger import KeySet
+from tmesh.wire import KeySet
 
 N = 40
 

@@ -9,7 +9,7 @@ from tmesh.agent.opinion import Tree
 from tmesh.genesis import SwarmRules
 from tmesh.network import Topology
 from tmesh.swarm import Scenario
-from tmesh.swarm.course import decide
+from tmesh.swarm.round_model.course import decide
 
 from .orderly import OrderlyRun
 

@@ -22,13 +22,13 @@ from tmesh.ledger import (
     Event,
     InvalidEvent,
     InvalidMessage,
-    KeySet,
     Kind,
     Ledger,
-    Reconciler,
     Reference,
     event,
 )
+from tmesh.wire import KeySet
+from tmesh.wire.reconciliation import Reconciler
 
 KEYS, SIGNERS = KeySet.simulated(4, 0)
 DECISION = Decision.of_all(b"slot 1", 4)

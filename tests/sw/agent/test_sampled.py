@@ -23,11 +23,11 @@ from tmesh.errors import InvalidInput, InvalidProof
 from tmesh.finality import Decision, Summary
 from tmesh.finality.encoding import bits
 from tmesh.genesis import Genesis
-from tmesh.ledger import KeySet
 from tmesh.network import Topology
 from tmesh.swarm import Scenario
-from tmesh.swarm.course import decide
-from tmesh.swarm.rounds import average
+from tmesh.swarm.round_model.course import decide
+from tmesh.swarm.round_model.rounds import average
+from tmesh.wire import KeySet
 
 from .schedules import RULES, Run
 

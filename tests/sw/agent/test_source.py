@@ -9,7 +9,7 @@ AGENT = Path(tmesh.agent.__file__).parent
 
 
 def test_the_agent_imports_no_device_network_or_clock() -> None:
-    allowed = {"agent", "errors", "finality", "genesis", "golden", "ledger", "numeric", "sheaf"}
+    allowed = {"agent", "errors", "finality", "genesis", "golden", "numeric", "sheaf", "wire"}
     allowed |= {"seam"}
     outside = {"abc", "cbor2", "collections", "dataclasses", "enum", "functools", "hashlib"}
     outside |= {"contextlib", "itertools", "numpy", "operator", "pathlib", "typing"}

@@ -10,7 +10,7 @@ from tmesh.agent.opinion import Opinions
 from tmesh.agent.statement import Place, Statement
 from tmesh.errors import InvalidInput
 from tmesh.finality import Summary
-from tmesh.ledger import KeySet, Signer
+from tmesh.wire import KeySet, Signer
 
 KEYS, SIGNERS = KeySet.simulated(64, 0)
 PLACE = Place(bytes(32), 1, 0)

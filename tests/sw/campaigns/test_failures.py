@@ -12,7 +12,7 @@ import pytest
 from tmesh.campaigns import Campaign, Store, cluster
 from tmesh.campaigns.processes import open_processes
 from tmesh.errors import LinkError, SimulationError
-from tmesh.report.study import Runs, Study
+from tmesh.swarm.studies.study import Runs, Study
 
 USERS_MODULE = """
 import sys, threading

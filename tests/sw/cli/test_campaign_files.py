@@ -10,8 +10,8 @@ from pathlib import Path
 
 import pytest
 from tmesh.cli import main
-from tmesh.report.study import Study
 from tmesh.report.tidy import load_runs
+from tmesh.swarm.studies.study import Study
 
 BASE = "agents = 5\ndevice = 'model'\nchannel = 'wifi'\nseconds = 5.0\n"
 COMPLETE = BASE + "topology.kind = 'complete'\n"

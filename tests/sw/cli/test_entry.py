@@ -13,7 +13,7 @@ import pytest
 from tmesh.cli import main
 from tmesh.cli.entry import BAD_INPUT, BUG, CLOSED, INTERRUPTED, Interrupted, guarded
 from tmesh.errors import InvalidInput
-from tmesh.report.arena import Arena
+from tmesh.experiments.arena import Arena
 
 TMESH = str(Path(sys.executable).with_name("tmesh"))
 

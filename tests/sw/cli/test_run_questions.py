@@ -12,13 +12,13 @@ import pytest
 import tmesh
 from matplotlib.figure import Figure
 from tmesh.cli import main
-from tmesh.experiments.cells import encode_cell
+from tmesh.experiments.protocols import Comparison, play
 from tmesh.experiments.questions import compare_errors
-from tmesh.report.protocols import Comparison, play
 from tmesh.report.section_arrows import aim_arrows
 from tmesh.report.section_picture import PANEL_INCHES, apply_style, draw_progress
-from tmesh.report.study import Study
 from tmesh.swarm import Scenario
+from tmesh.swarm.studies.cells import encode_cell
+from tmesh.swarm.studies.study import Study
 
 CHAIN = 'question = {kind = "frames", then = {kind = "direction"}}'
 

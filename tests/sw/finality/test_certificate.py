@@ -9,7 +9,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 from tmesh.errors import InvalidInput
 from tmesh.finality import Act, Certificate, Decision, InvalidCertificate, Vote
-from tmesh.ledger import KeySet
+from tmesh.wire import KeySet
 
 KEYS, SIGNERS = KeySet.simulated(7, 0)
 DECISION = Decision.of_all(b"landing pad 3", 7)  # f = 2, q = 5

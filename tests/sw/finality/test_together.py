@@ -8,7 +8,9 @@ from hypothesis import settings
 from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, invariant, rule
 from tmesh.finality import Act, Decision, Vote, Voter, pack, unpack
-from tmesh.ledger import Event, Journal, KeySet, Kind, Ledger, reconcile
+from tmesh.ledger import Event, Kind, Ledger, reconcile
+from tmesh.storage import Journal
+from tmesh.wire import KeySet
 
 AGENTS = 4
 KEYS, SIGNERS = KeySet.simulated(AGENTS, 0)

@@ -14,7 +14,9 @@ from hypothesis import strategies as st
 from tmesh.finality import Act, Certificate, Decision, Signed, Summary, Vote, Voter, pack, unpack
 from tmesh.finality.certificate import VOTE
 from tmesh.finality.rules import HORIZON, State
-from tmesh.ledger import CorruptJournal, Journal, KeySet
+from tmesh.ledger import CorruptJournal
+from tmesh.storage import Journal
+from tmesh.wire import KeySet
 
 from ..crash_harness import crash_harness
 from ..memory import entries
@@ -393,7 +395,9 @@ def test_an_agent_stands_by_what_it_signed(tmp_path: Path) -> None:
 AGENT = """
 import os, random, sys
 from tmesh.finality import Act, Certificate, Decision, Vote, Voter
-from tmesh.ledger import CorruptJournal, Journal, KeySet
+from tmesh.ledger import CorruptJournal
+from tmesh.storage import Journal
+from tmesh.wire import KeySet
 
 keys, signers = KeySet.simulated(4, 0)
 decision = Decision.of_all(b"slot 1", 4)

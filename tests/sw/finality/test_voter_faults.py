@@ -9,7 +9,8 @@ from tempfile import TemporaryDirectory
 import cbor2
 import pytest
 from tmesh.finality import Act, Decision, Vote, Voter
-from tmesh.ledger import Journal, KeySet
+from tmesh.storage import Journal
+from tmesh.wire import KeySet
 
 from ..faults import Disk, Life, each_failure
 
@@ -103,7 +104,8 @@ FULL = """
 import resource, signal, sys
 from pathlib import Path
 from tmesh.finality import Act, Decision, Vote, Voter
-from tmesh.ledger import Journal, KeySet
+from tmesh.storage import Journal
+from tmesh.wire import KeySet
 
 signal.signal(signal.SIGXFSZ, signal.SIG_IGN)
 keys, signers = KeySet.simulated(4, 0)

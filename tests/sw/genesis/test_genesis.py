@@ -9,7 +9,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 from tmesh.errors import InvalidInput
 from tmesh.genesis import Genesis, SwarmRules
-from tmesh.ledger import KeySet
+from tmesh.wire import KeySet
 
 KEYS, SIGNERS = KeySet.simulated(7, 0)
 LINKS = [(0, 1), (0, 6), (1, 2), (3, 4)]

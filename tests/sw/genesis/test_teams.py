@@ -5,7 +5,7 @@ from typing import Any
 import pytest
 from tmesh.errors import InvalidInput
 from tmesh.genesis import Genesis, SectionRules
-from tmesh.ledger import KeySet
+from tmesh.wire import KeySet
 
 KEYS, SIGNERS = KeySet.simulated(5, 0)
 

@@ -4,7 +4,7 @@ import cbor2
 import pytest
 from tmesh.errors import InvalidInput
 from tmesh.genesis import Genesis, SectionRules
-from tmesh.ledger import KeySet
+from tmesh.wire import KeySet
 from tmesh.wire.vote_keys import VoteKeys
 
 KEYS, SIGNERS = KeySet.simulated(3, 0)

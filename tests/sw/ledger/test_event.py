@@ -7,7 +7,8 @@ import cbor2
 import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
-from tmesh.ledger import Event, InvalidEvent, InvalidSignature, KeySet, Kind, Reference
+from tmesh.ledger import Event, InvalidEvent, InvalidSignature, Kind, Reference
+from tmesh.wire import KeySet
 
 KEYS, SIGNERS = KeySet.simulated(4, 0)
 DECISION = b"d" * 32

@@ -4,14 +4,18 @@ import random
 from pathlib import Path
 
 import pytest
-from tmesh.ledger import Event, Journal, KeySet, Ledger
+from tmesh.ledger import Event, Ledger
+from tmesh.storage import Journal
+from tmesh.wire import KeySet
 
 from ..crash_harness import crash_harness
 
 #: An agent signs events, keeps each, and then sends it: to a file, which outlives it.
 AGENT = """
 import os, sys
-from tmesh.ledger import Event, Journal, KeySet, Kind, Ledger
+from tmesh.ledger import Event, Kind, Ledger
+from tmesh.storage import Journal
+from tmesh.wire import KeySet
 
 keys, signers = KeySet.simulated(1, 0)
 careful = sys.argv[3] == "careful"

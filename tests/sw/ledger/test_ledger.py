@@ -14,7 +14,6 @@ from tmesh.ledger import (
     Equivocation,
     Event,
     InvalidEvent,
-    KeySet,
     Kind,
     Ledger,
     Reference,
@@ -22,6 +21,7 @@ from tmesh.ledger import (
     waiting,
 )
 from tmesh.ledger.waiting import Waiting
+from tmesh.wire import KeySet
 
 from ..memory import entries
 

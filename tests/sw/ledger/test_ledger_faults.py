@@ -4,7 +4,9 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 
 import pytest
-from tmesh.ledger import Event, Journal, KeySet, Kind, Ledger, Reference, ledger
+from tmesh.ledger import Event, Kind, Ledger, Reference, ledger
+from tmesh.storage import Journal
+from tmesh.wire import KeySet
 
 from ..faults import Disk, Killed, Life, each_failure
 

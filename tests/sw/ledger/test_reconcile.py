@@ -8,7 +8,9 @@ import cbor2
 import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
-from tmesh.ledger import InvalidMessage, KeySet, Kind, Ledger, Reconciler, reconcile
+from tmesh.ledger import InvalidMessage, Kind, Ledger, reconcile
+from tmesh.wire import KeySet
+from tmesh.wire.reconciliation import Reconciler
 
 
 def exchange(a: set[bytes], b: set[bytes]) -> int:

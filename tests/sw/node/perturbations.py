@@ -33,13 +33,13 @@ from tmesh.errors import InvalidInput, LinkError
 from tmesh.finality import ValueCertificate
 from tmesh.fusion import Point
 from tmesh.genesis import SectionRules, Team
-from tmesh.ledger import Signer
-from tmesh.ledger.journal import Journal
 from tmesh.network import GilbertElliott, Medium
 from tmesh.node.home import CARD, SETTINGS, SWARM, Home
 from tmesh.node.members import RULES, Member, Swarm
 from tmesh.node.node import Node
 from tmesh.sections import SectionAgent
+from tmesh.storage.journal import Journal
+from tmesh.wire import Signer
 
 from .slot_oracle import Council, SlotOracle
 

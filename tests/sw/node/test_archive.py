@@ -9,11 +9,11 @@ from hypothesis import given
 from hypothesis import strategies as st
 from tmesh.errors import FileError, InvalidInput
 from tmesh.finality import Act, Certificate, Decision, Vote
-from tmesh.ledger import KeySet
-from tmesh.ledger.journal import Journal
 from tmesh.node.archive import Archive
 from tmesh.node.catch_up import CatchUp, concerns
 from tmesh.node.home import Home
+from tmesh.storage.journal import Journal
+from tmesh.wire import KeySet
 
 from .test_node import EAST, WEST, running, swarm
 

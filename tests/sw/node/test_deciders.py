@@ -10,12 +10,12 @@ from tmesh.agent import Agent, Decided, Persist
 from tmesh.agent.message import VERSION, Bundle
 from tmesh.errors import InvalidInput
 from tmesh.finality import Act, Certificate, Decision, Vote
-from tmesh.ledger.journal import Journal
 from tmesh.node.archive import Archive
 from tmesh.node.catch_up import Kind
 from tmesh.node.home import SWARM, Home
 from tmesh.node.node import Node
 from tmesh.node.records import Records
+from tmesh.storage.journal import Journal
 
 from .test_node import EAST, running, swarm
 

@@ -13,12 +13,12 @@ from tmesh.agent.message import VERSION
 from tmesh.errors import InvalidInput, NotSupported
 from tmesh.finality import Act, Certificate, Decision, Vote
 from tmesh.genesis import SectionRules, Team
-from tmesh.ledger import Signer, keys
 from tmesh.node import catch_up, successors
 from tmesh.node.envelope import Envelope, Subject
 from tmesh.node.home import SEALS, SUCCESSORS, Home
 from tmesh.node.members import RULES, Member, Swarm
 from tmesh.node.seal import Seal
+from tmesh.wire import Signer, keys
 
 from .swarms import EAST, WEST, decide_all, make_folders, make_swarm, running, simulated
 from .test_handover import certify_offline, change_members

@@ -6,10 +6,10 @@ from pathlib import Path
 import pytest
 from tmesh.errors import FileError, InvalidCertificate, InvalidInput
 from tmesh.finality import Act, Certificate, Decision, Vote
-from tmesh.ledger import Signer
 from tmesh.node.addresses import split_address
 from tmesh.node.home import Home
 from tmesh.node.members import Member, Swarm, _signed, succession
+from tmesh.wire import Signer
 
 SECRETS = [bytes([number]) * 32 for number in range(4)]
 CARDS = [Member.of(secret, f"10.0.0.{number}:7400") for number, secret in enumerate(SECRETS)]

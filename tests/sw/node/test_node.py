@@ -10,10 +10,10 @@ from urllib.request import urlopen
 import pytest
 from tmesh.errors import InvalidInput, LinkError
 from tmesh.genesis import SwarmRules
-from tmesh.ledger.journal import Journal
 from tmesh.node.home import CARD, SETTINGS, SWARM, Home
 from tmesh.node.members import Member, Swarm
 from tmesh.node.node import Node
+from tmesh.storage.journal import Journal
 
 EAST, WEST = {"east": 0.8, "west": 0.2}, {"east": 0.2, "west": 0.8}
 

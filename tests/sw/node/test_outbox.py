@@ -5,9 +5,9 @@ import errno
 import os
 from unittest import mock
 
-from tmesh.ledger import journal
 from tmesh.node.records import stored
 from tmesh.seam import Persist, Send
+from tmesh.storage import journal
 
 from .swarms import make_swarm, running, simulated
 

@@ -5,10 +5,10 @@ import dataclasses
 import numpy as np
 import pytest
 from tmesh.errors import InvalidInput
+from tmesh.experiments.oracles import ORACLES, Oracle, measured
 from tmesh.network import PROFILES, Mesh, Network, Topology
 from tmesh.protocols import PROTOCOLS, Ending, Game, events, rounds
 from tmesh.protocols.quorums import HotStuff2, Pbft
-from tmesh.report.oracles import ORACLES, Oracle, measured
 
 
 def play(name: str, runs: int, *, channel: str = "", **fields: object) -> list[Ending]:

@@ -11,13 +11,13 @@ import tmesh
 from tmesh.finality.encoding import bits
 from tmesh.fusion import Value, collapse, encode_evidence
 from tmesh.genesis import Genesis, SectionRules
-from tmesh.ledger import KeySet
 from tmesh.seam import Broadcast, Persist, Send, SetTimer
 from tmesh.sections import Collapse, SectionAgent, Slot, SlotCertificate
 from tmesh.sections.frame import FRAME_TAG, decode_frame, encode_frames
 from tmesh.sections.items import OPENINGS, Item, Topic, sign_item
 from tmesh.sections.message import Gossip
 from tmesh.swarm.stand_in import StandIn
+from tmesh.wire import KeySet
 from tmesh.wire.bls import Scheme
 from tmesh.wire.vote_keys import VoteKeys
 

@@ -25,7 +25,6 @@ from unittest import mock
 import cbor2
 from tmesh.adversaries.colluders import COLLUDERS, Colluder, Collusion
 from tmesh.fusion import Point, encode_evidence
-from tmesh.ledger import KeySet, Signer
 from tmesh.seam import Persist, SetTimer
 from tmesh.sections import Collapse, Excluded, Slot, aggregator, offers
 from tmesh.sections.fragments import FRAGMENT_TAG, Reassembly
@@ -34,6 +33,7 @@ from tmesh.sections.items import OPENINGS, Item, sign_item
 from tmesh.sections.message import MAX_MESSAGE_BYTES, Gossip
 from tmesh.sections.notes import Quorum, Tally, decode_note
 from tmesh.sections.proposal import encode_proposal
+from tmesh.wire import KeySet, Signer
 from tmesh.wire.bls import Scheme
 
 from .harness import HOP, STAND_IN, Host, Swarm

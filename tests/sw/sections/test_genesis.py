@@ -5,8 +5,8 @@ from typing import Any
 import pytest
 from tmesh.errors import InvalidInput, NotSupported
 from tmesh.genesis import Genesis, SectionRules
-from tmesh.ledger import KeySet
 from tmesh.sections import SectionAgent, Slot
+from tmesh.wire import KeySet
 
 KEYS, SIGNERS = KeySet.simulated(7, 0)
 TEAMS = [{"prefix": "u\u0308", "agents": [0, 1, 2, 3]}, {"prefix": "über", "agents": [5, 6]}]

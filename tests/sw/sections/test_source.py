@@ -20,7 +20,7 @@ def collect_imports(package: str) -> set[str]:
 
 
 def test_sections_import_no_device_network_clock_or_randomness() -> None:
-    allowed = {"errors", "finality", "fusion", "genesis", "ledger", "seam", "sections", "wire"}
+    allowed = {"errors", "finality", "fusion", "genesis", "seam", "sections", "wire"}
     allowed |= {"config", "cbor2", "collections", "dataclasses", "enum", "functools", "hashlib"}
     allowed |= {"abc", "itertools", "operator", "struct", "typing", "unicodedata"}
     assert collect_imports("sections") <= allowed

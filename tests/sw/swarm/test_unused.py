@@ -4,10 +4,10 @@ from pathlib import Path
 
 import pytest
 from tmesh.cli import main
-from tmesh.experiments.variation import vary_scenario
 from tmesh.swarm import Scenario, run
-from tmesh.swarm.course import decide
+from tmesh.swarm.round_model.course import decide
 from tmesh.swarm.scenario import SHIPPED
+from tmesh.swarm.studies.variation import vary_scenario
 from tmesh.swarm.unused import UNUSED_IN_ROUND_MODEL, find_unused_keys, find_unused_settings
 
 SMALL = Scenario(agents=4, device="model", topology={"kind": "complete"}, seconds=0.03)

@@ -9,7 +9,7 @@ from tmesh.compat.deprecation import warn_deprecated
 from tmesh.compat.patches.tools import Function, add_method, wrap
 from tmesh.finality import Decision, Vote, Voter, voter
 from tmesh.finality.certificate import FirstDecision
-from tmesh.ledger import KeySet, Signer
+from tmesh.wire import KeySet, Signer
 
 
 class Signed(NamedTuple):

@@ -7,13 +7,13 @@ import numpy as np
 
 from tmesh.compat.deprecation import warn_deprecated
 from tmesh.compat.patches.tools import Function, add_attribute, wrap
-from tmesh.devices.evaluator import Spent
+from tmesh.evaluator import Spent
 from tmesh.finality import tolerated
 from tmesh.genesis import Genesis
-from tmesh.ledger import KeySet
 from tmesh.numeric import FloatArray
 from tmesh.numeric.states import bloch
 from tmesh.swarm import Result, metrics
+from tmesh.wire import KeySet
 
 #: The arguments of the old constructor, in order.
 _OLD_FIELDS = (

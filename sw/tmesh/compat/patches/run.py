@@ -9,8 +9,8 @@ from tmesh.compat.patches.tools import Function, wrap
 from tmesh.config import core_config
 from tmesh.devices import Device, open_device
 from tmesh.finality import Certificate
-from tmesh.ledger.keys import NO_SWARM, KeySet
 from tmesh.swarm import Scenario, runner
+from tmesh.wire.keys import NO_SWARM, KeySet
 
 #: The attribute in which a run's certificate remembers the id of its swarm.
 _SWARM = "_swarm_of_run"

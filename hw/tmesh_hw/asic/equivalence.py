@@ -1,0 +1,75 @@
+"""A proof that the standard cells do what the source says."""
+
+import re
+import subprocess
+import tempfile
+from pathlib import Path
+
+from tmesh.errors import SimulationError, ToolError
+
+from tmesh_hw import yosys
+from tmesh_hw.export import TOP
+from tmesh_hw.vendor.sg13g2 import liberty
+
+#: Processor seconds after which ABC is stopped.
+PATIENCE = 1200
+
+#: Yosys commands that leave AND gates, inverters and registers, which begin with zeros.
+_GATES = (
+    "setattr -unset init w:*",
+    "async2sync",
+    "opt_clean",
+    "dffunmap",
+    "simplemap",
+    "aigmap",
+    "opt_clean",
+)
+
+#: Yosys commands for the source. Synthesis replaces a register with a constant input by the
+#: constant. The source must do the same, or both differ in the first clock and induction fails.
+_SOURCE = (
+    f"hierarchy -top {TOP}",
+    "proc",
+    "flatten",
+    "memory_map",
+    "setattr -unset init w:*",
+    "opt_clean",
+    "opt_dff -nodffe -nosdff",
+    "techmap",
+    "opt -fast -nodffe -nosdff",  # constants that pass several registers and multiplexers
+)
+
+#: Induction merges equal nets (van Eijk 2000), and `dprove` decides the rest. `-c` selects the
+#: clause solver, because the circuit solver gives up on multipliers.
+_PROOF = "&get; &scl; &scorr -c -C 100000; &put; dprove"
+
+
+def proven(source: str, cells: str) -> int | None:
+    """Count the registers and outputs of `cells` that are proven to follow `source`, both RTLIL.
+
+    ABC proves sequential equivalence: all outputs agree at all times and for all inputs. Registers
+    start with zeros, unless their input is constant. Undefined bits of the source count as zeros.
+
+    Returns None if ABC finds no proof. Raises `SimulationError` if an output differs.
+    """
+    with tempfile.TemporaryDirectory() as folder:
+        before, after, mapped = (Path(folder, name) for name in ("a.aig", "b.aig", "cells.il"))
+        mapped.write_text(cells, encoding="utf-8")
+        defined = (*_SOURCE, *_GATES, "setundef -zero")
+        yosys.run(source, *defined, f"write_aiger {before}", "tee -q -o {out} stat")
+        models = (f"read_liberty -ignore_miss_func {liberty()}", "proc", f"read_rtlil {mapped}")
+        flat = (f"hierarchy -top {TOP}", "flatten", "opt_clean", "opt -fast")
+        yosys.run("", *models, *flat, *_GATES, f"write_aiger {after}", "tee -q -o {out} stat")
+        _, _, _, registers, outputs, _ = after.read_bytes().split(b"\n", 1)[0].split()
+        try:
+            # A miter has one output: whether any output of both differs.
+            said = yosys.abc(f"miter {before} {after}; zero; strash; {_PROOF}", PATIENCE)
+        except subprocess.TimeoutExpired:
+            return None
+    if re.search(r"\bUNSATISFIABLE|Networks are equivalent", said):
+        return int(registers) + int(outputs)
+    if re.search(r"\bSATISFIABLE|not equivalent", said):
+        raise SimulationError("the standard cells do not follow their source")
+    if "UNDECIDED" not in said:
+        raise ToolError(f"ABC: {said.strip()[-300:]}")
+    return None

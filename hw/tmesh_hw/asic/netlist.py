@@ -1,0 +1,106 @@
+"""A block after synthesis: standard cells, and the nets between them."""
+
+import dataclasses
+import json
+from collections.abc import Mapping
+from functools import cached_property
+from typing import NamedTuple
+
+import numpy as np
+from amaranth.lib import wiring
+from tmesh.numeric import FloatArray, IntArray
+
+from tmesh_hw import yosys
+from tmesh_hw.asic.library import library
+from tmesh_hw.export import TOP, to_rtlil
+from tmesh_hw.vendor import Sg13g2
+
+
+class Cell(NamedTuple):
+    """A cell: its type, and the net at each pin."""
+
+    kind: str
+    pins: Mapping[str, str]
+
+
+class Net(NamedTuple):
+    """A net: its pins `CELL:PIN`, the driver first, and the numbers of their cells."""
+
+    name: str
+    pins: tuple[str, ...]
+    cells: IntArray
+
+
+@dataclasses.dataclass(frozen=True)
+class Netlist:
+    """A block of standard cells. ports: direction and bits of each."""
+
+    ports: Mapping[str, tuple[str, int]]
+    cells: Mapping[str, Cell]
+
+    @cached_property
+    def areas(self) -> FloatArray:
+        """Of all cells, (cells,) in µm²."""
+        return np.array([library()[cell.kind].area for cell in self.cells.values()])
+
+    @cached_property
+    def nets(self) -> tuple[Net, ...]:
+        """The nets between cells."""
+        drivers, loads = dict[str, tuple[str, int]](), dict[str, list[tuple[str, int]]]()
+        for number, (name, cell) in enumerate(self.cells.items()):
+            pins = library()[cell.kind].pins
+            for pin, net in cell.pins.items():
+                if pins[pin].output:
+                    drivers[net] = f"{name}:{pin}", number
+                else:
+                    loads.setdefault(net, []).append((f"{name}:{pin}", number))
+        found = []
+        for net, driver in drivers.items():
+            if net in loads:
+                ends, cells = zip(driver, *loads[net], strict=True)
+                found.append(Net(net, ends, np.array(cells)))
+        return tuple(found)
+
+    @cached_property
+    def verilog(self) -> str:
+        """The form that OpenSTA reads. An output that repeats another one is open."""
+        lines = [f"module {TOP} ({', '.join(self.ports)});"]
+        for name, (direction, bits) in self.ports.items():
+            width = f"[{bits - 1}:0] " if bits > 1 else ""
+            lines.append(f"{direction} {width}{name};")
+        nets = {net for cell in self.cells.values() for net in cell.pins.values()}
+        lines += [f"wire {net};" for net in sorted(nets) if net.partition("[")[0] not in self.ports]
+        for name, cell in self.cells.items():
+            pins = ", ".join(f".{pin}({net})" for pin, net in cell.pins.items())
+            lines.append(f"{cell.kind} {name} ({pins});")
+        return "\n".join([*lines, "endmodule", ""])
+
+
+#: Drives the clock's tree, and the nets with many loads.
+BUFFER = "sg13g2_buf_4"
+
+
+def gates(component: wiring.Component) -> str:
+    """RTLIL of the standard cells of a component."""
+    vendor = Sg13g2()
+    return yosys.run(to_rtlil(component, vendor), *vendor.passes(), "write_rtlil {out}")
+
+
+def read(rtlil: str) -> Netlist:
+    """The netlist of `gates`, with a buffer behind the clock's port."""
+    short = ("splitnets", "opt_clean -purge", "rename -hide", "rename -enumerate -pattern n%")
+    text = yosys.run(rtlil, *short, "write_json {out}")
+    module = json.loads(text)["modules"][TOP]
+    names = dict[int, str]()  # that of a port is the one that counts
+    for some in (module["ports"], module["netnames"]):
+        for name, net in some.items():
+            for place, bit in enumerate(net["bits"]):
+                names.setdefault(bit, name if len(net["bits"]) == 1 else f"{name}[{place}]")
+    names[module["ports"]["aclk"]["bits"][0]] = "clock"
+    cells = {
+        name: Cell(cell["type"], {pin: names[bit] for pin, (bit,) in cell["connections"].items()})
+        for name, cell in module["cells"].items()
+    }
+    cells["clock_root"] = Cell(BUFFER, {"A": "aclk", "X": "clock"})
+    ports = {name: (port["direction"], len(port["bits"])) for name, port in module["ports"].items()}
+    return Netlist(ports, cells)

@@ -1,0 +1,80 @@
+"""Operations for a block whose energy is measured, with numbers of density matrices."""
+
+from typing import Any, NamedTuple
+
+import numpy as np
+from tmesh.golden import fixed, pauli
+from tmesh.golden.reference import partial_swap
+from tmesh.isa.opcodes import Opcode
+from tmesh.numeric import IntArray, Q
+from tmesh_sim.payload_rows import fields, rows
+from tmesh_sim.vectors import operators, spectra, states
+
+from tmesh_hw.blocks import ComplexMultiply, Cordic
+from tmesh_hw.eigen import TriangleJacobi
+from tmesh_hw.ip.pace import OPINIONS, SQUARINGS, pace
+from tmesh_hw.matrix import TwoBodyDatapath
+from tmesh_hw.resident import PatientLane
+from tmesh_hw.rounds import Auditor
+
+
+class Workload(NamedTuple):
+    """Operations for a block. rows: for its input. interval: cycles between operations. latency:
+    cycles from the first input to the first result. setup: leading rows that are sent only once."""
+
+    rows: IntArray
+    operations: int
+    interval: float
+    latency: int
+    setup: int = 0
+
+
+def workload(component: Any, count: int) -> Workload:
+    """Make `count` operations of a block. A lane loads its coefficients first."""
+    interval, latency, _ = pace(component)
+    operands = _rows(component, count)
+    setup = len(operands) - count if isinstance(component, PatientLane) else 0
+    return Workload(operands, count, interval, setup + latency, setup)
+
+
+def _rows(component: Any, count: int) -> IntArray:
+    """Random matrices for a solver, their entries for a CORDIC and a multiplier, states and
+    operators for a datapath, statements for an auditor, any bits for others."""
+    rng = np.random.default_rng(0)
+    match component:
+        case TriangleJacobi():
+            solver = component.solver
+            x = spectra(rng, count, solver.n, solver.format.f)["density matrices"]
+            return rows(component.triangle(x), np.zeros(count), np.full(count, solver.vectors))
+        case Cordic():
+            f, top = component.format.f, 1 << component.format.angle
+            entries = states(rng, count, f)[:, 0, 1] << component.format.fraction - f
+            return rows(entries, rng.integers(-top, top, count), np.arange(count) % 2)
+        case ComplexMultiply():
+            pairs = states(rng, 2 * count, component.width - 2)[:, 0, 1].reshape(count, 4)
+            return rows(pairs, np.zeros(count))
+        case Auditor():
+            up = states(rng, count * OPINIONS, component.f)[:, 0, 0, 0]
+            z = 2 * up.reshape(count, OPINIONS) - (1 << component.f)
+            right = component.model(z, np.full(count, OPINIONS), SQUARINGS)
+            last = np.arange(OPINIONS + 1) == OPINIONS
+            sent = np.column_stack([z, right]).ravel()
+            return rows(sent, np.full(len(sent), SQUARINGS), np.tile(last, count))
+        case TwoBodyDatapath():
+            f = component.config.f
+            x = fixed.block_diagonal(states(rng, count, f), states(rng, count, f))
+            return rows(np.full(count, Opcode.EVOLVE), operators(rng, count, f), x)
+        case PatientLane():
+            return _lane_rows(rng, count, component.f)
+        case _:
+            widths = [field.width for field in fields(component.i.payload.shape())]
+            return np.column_stack([rng.integers(0, 1 << width, count) for width in widths])
+
+
+def _lane_rows(rng: np.random.Generator, count: int, f: int) -> IntArray:
+    """Load a partial swap, and then combine `count` pairs of random Bloch vectors."""
+    q = Q(2, f)
+    coefficients = q.quantise(pauli.rows(partial_swap(0.3))[:6]).ravel()
+    loads = rows(np.zeros((len(coefficients), 7)), coefficients, np.ones(len(coefficients)))
+    vectors = q.quantise(rng.uniform(-1, 1, (count, 6)) / np.sqrt(3))
+    return np.concatenate([loads, rows(vectors, np.arange(count) % 2, np.zeros((count, 2)))])

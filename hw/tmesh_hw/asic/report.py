@@ -1,0 +1,110 @@
+"""`tmesh asic`: blocks in SG13G2, placed, with their area, clock and energy."""
+
+import json
+import re
+from collections.abc import Iterator, Sequence
+from pathlib import Path
+from typing import Any
+
+from tmesh.files import write_text
+
+from tmesh_hw.asic.equivalence import proven
+from tmesh_hw.asic.fan_out import buffered
+from tmesh_hw.asic.netlist import gates, read
+from tmesh_hw.asic.operands import workload
+from tmesh_hw.asic.picture import draw
+from tmesh_hw.asic.placement import FULL, find_placer, lengths, place
+from tmesh_hw.asic.power import find_simulator, measure
+from tmesh_hw.asic.timing import find_timer, rate
+from tmesh_hw.catalogue import block
+from tmesh_hw.export import to_rtlil, verilog
+from tmesh_hw.vendor import Sg13g2
+from tmesh_hw.vendor.sg13g2 import CORNERS
+
+#: Blocks that are measured if a user names none.
+BLOCKS = (
+    "auditor f=16",
+    "complex-multiplier width=18",
+    "cordic f=16 iterative=true",
+    "cordic f=16",
+    "datapath f=16 lanes=1",
+    "eigensolver f=16 n=4 cordics=1 iterative=true",
+    "eigensolver f=16 n=4 cordics=1",
+    "eigensolver f=16 n=4 cordics=1 vectors=true",
+)
+
+#: µm² of a NAND with two inputs, the unit of gate equivalents.
+NAND = 7.2576
+
+#: Operands that a block gets in turn, and the clock in MHz at which its power is stated.
+OPERATIONS, CLOCK = 64, 100
+
+#: Nanoseconds of the clock that a layout aims at.
+LAYOUT_PERIOD = 10.0
+
+#: Makes a layout in a block's folder. Without ``--manual-pdk`` LibreLane ignores the checkout in
+#: PDK_ROOT, and tries to download the process.
+LAYOUT_COMMAND = 'librelane --manual-pdk --pdk-root "$PDK_ROOT" --pdk ihp-sg13g2 config.json'
+
+
+def layouts(names: Sequence[str], folder: Path) -> Iterator[Path]:
+    """Write blocks with a configuration for LibreLane, which makes layouts; the new folders."""
+    for name in names:
+        made, module = block(name), "tmesh_" + re.sub(r"\W+", "_", name)
+        place = folder / module
+        place.mkdir(parents=True, exist_ok=True)
+        write_text(place / f"{module}.v", verilog(made, module, Sg13g2()))
+        settings = {
+            "DESIGN_NAME": module,
+            "VERILOG_FILES": f"dir::{module}.v",
+            "CLOCK_PORT": "aclk",
+            "CLOCK_PERIOD": LAYOUT_PERIOD,
+            "FP_CORE_UTIL": round(100 * FULL),
+        }
+        write_text(place / "config.json", json.dumps(settings, indent=2) + "\n")
+        write_text(place / "layout.sh", f'cd "$(dirname "$0")" && {LAYOUT_COMMAND}\n')
+        yield place
+
+
+def report(names: Sequence[str], picture: Path | None = None) -> list[dict[str, Any]]:
+    """Print the tables; their rows. picture: of the placed cells of the first block.
+
+    Raises `ToolError` if a tool is missing.
+    """
+    find_placer()
+    find_timer()
+    find_simulator()
+    print("| block | cells | mm² | kGE | MHz, typical | MHz, slow | M/s per mm² |")
+    print("|---|--:|--:|--:|--:|--:|--:|")
+    rows = list[dict[str, Any]]()
+    for name in names:
+        made = block(name)
+        work = workload(made, OPERATIONS)
+        mapped = gates(made)
+        plain = read(mapped)
+        netlist, places = buffered(plain, place(plain))
+        wires = lengths(netlist, places)
+        if picture is not None and not rows:
+            draw(netlist, places, picture)
+        area, rates = netlist.areas.sum(), {one: rate(netlist, wires, one) for one in CORNERS}
+        power = measure(made, netlist, wires, work)
+        row = {
+            "block": name,
+            "cells": len(netlist.cells),
+            "mm2": area / 1e6,
+            "kge": area / NAND / 1e3,
+            **rates,
+            "density": rates["typical"] / work.interval / area * 1e6,
+            "picojoule": power.dynamic * work.interval,
+            "milliwatt": power.milliwatts(CLOCK),
+            "proven": proven(to_rtlil(made, Sg13g2()), mapped),
+        }
+        rows.append(row)
+        figures = f"{row['mm2']:.3f} | {row['kge']:.0f} | {row['typical']:.0f} | {row['slow']:.0f}"
+        print(f"| {name} | {row['cells']:,} | {figures} | {row['density']:,.2f} |", flush=True)
+    print(f"\n| block | pJ per operation | mW at {CLOCK} MHz | registers and outputs proven |")
+    print("|---|--:|--:|--:|")
+    for row in rows:
+        points = "–" if row["proven"] is None else f"{row['proven']:,}"
+        print(f"| {row['block']} | {row['picojoule']:,.0f} | {row['milliwatt']:.1f} | {points} |")
+    return rows

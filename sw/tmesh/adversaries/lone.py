@@ -1,0 +1,42 @@
+"""A Byzantine agent without accomplices, as the key `byzantine` of a node's settings names it."""
+
+import logging
+import random
+from collections import defaultdict
+from collections.abc import Callable, Sequence
+
+from tmesh import adversaries
+from tmesh.adversaries.colluders import COLLUDERS, Collusion, find_colluder
+from tmesh.agent import Agent
+from tmesh.finality import Decision
+from tmesh.genesis import Genesis
+from tmesh.sections import SectionAgent
+from tmesh.wire import Signer
+
+log = logging.getLogger("tmesh.node")
+
+
+def build_rounds_adversary(
+    kind: str, genesis: Genesis, signer: Signer, evidence: Callable[[Decision], Sequence[float]]
+) -> Agent:
+    """Build an agent of *rounds* that works for outcome 1 of every decision.
+
+    Raises `InvalidInput` for an unknown kind.
+    """
+    wanted = defaultdict[bytes, int](lambda: 1)
+    plot = adversaries.Plot(1 << signer.author, wanted, random.Random())
+    return adversaries.kind(kind)(genesis, signer, plot, evidence)
+
+
+def build_sections_adversary(
+    kind: str, genesis: Genesis, signer: Signer, frame_bytes: int | None
+) -> SectionAgent:
+    """Build an agent of *sections*. With `frame_bytes`, it broadcasts frames of at most that size.
+
+    A kind that only *rounds* has becomes `stubborn`. Raises `InvalidInput` for an unknown kind.
+    """
+    if kind not in COLLUDERS and kind in adversaries.names():
+        log.warning("byzantine: %s breaks a rule of rounds; this node is stubborn instead", kind)
+        kind = "stubborn"
+    collusion = Collusion({signer.author: signer}, random.Random(), frame_bytes=frame_bytes)
+    return find_colluder(kind)(genesis, signer.author, collusion)

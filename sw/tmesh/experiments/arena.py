@@ -1,0 +1,198 @@
+"""`tmesh arena`: one swarm against every kind of Byzantine agent, in rounds and in messages."""
+
+import dataclasses
+import itertools
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from typing import Any
+
+import numpy as np
+
+from tmesh.campaigns import Campaign, Store
+from tmesh.swarm import Scenario
+from tmesh.swarm.studies.cells import encode_cell
+from tmesh.swarm.studies.measures import play_messages, play_rounds
+from tmesh.text import escape_controls
+
+
+@dataclasses.dataclass(frozen=True)
+class Row:
+    """All runs with one kind and number of Byzantine agents.
+
+    Shares of runs:
+
+    - decided: every honest agent got a certificate. In the round model enough agents settled for
+      one, and it can reach all.
+    - stalled: not decided, although links connect the honest agents without the Byzantine ones.
+    - split: honest agents had two outcomes.
+    - wrong: an honest agent had an outcome that most honest agents did not prefer.
+    - followed: most honest agents had the outcome that they preferred.
+    - stated: the stated evidence won. Only runs count whose evidence has a mean of at least a tenth
+      of the cap; None if there are none.
+
+    Medians: rounds are an agent's statements over all generations, in the runs that decided. The
+    round model has no delays, frames, bytes or seconds, and its channel is None. `bytes` are of
+    the whole swarm. excluded: the most honest agents with a proof against them.
+    """
+
+    protocol: str
+    level: str
+    topology: str
+    channel: str | None
+    agents: int
+    majority: float
+    adversary: str
+    faulty: int
+    seeds: int
+    decided: float
+    stalled: float
+    split: float
+    wrong: float
+    followed: float
+    stated: float | None
+    rounds_p50: float | None
+    rounds_p95: float | None
+    generations: float
+    excluded: int
+    delays_p50: float | None = None
+    frames: float | None = None
+    bytes: float | None = None
+    seconds: float | None = None
+    k: int | None = None
+    kappa: int | None = None
+    #: The last epoch of any run; None if an earlier release stored the runs.
+    epochs: int | None = None
+    coin: str = dataclasses.field(default="signed", init=False)
+
+
+def scenarios(
+    base: Scenario,
+    majorities: Sequence[float],
+    faulty: Sequence[int],
+    adversaries: Sequence[str],
+) -> list[Scenario]:
+    """The scenario with each share, number and kind; without Byzantine agents once."""
+    made = list[Scenario]()
+    for majority, count in itertools.product(majorities, faulty):
+        for name in adversaries if count else [""]:
+            varied = {"majority": majority, "byzantine": {name: count} if count else {}}
+            made.append(base.varied(**varied))
+    return list({one.model_dump_json(): one for one in made}.values())
+
+
+class Arena:
+    """Scenarios in the round model, and message by message over channels, for some seeds.
+
+    Runs with a result in `store` are not measured again.
+    """
+
+    def __init__(
+        self,
+        scenarios: Sequence[Scenario],
+        channels: Sequence[str],
+        seeds: int,
+        seed: int,
+        store: Store | None = None,
+    ) -> None:
+        self._seeds, self._rows = seeds, list[tuple[Scenario, str | None, dict[str, Any]]]()
+        for scenario in scenarios:
+            self._rows.append((scenario, None, encode_cell(scenario)))
+            for channel in dict.fromkeys(channels):
+                self._rows.append(
+                    (scenario, channel, encode_cell(scenario.varied(channel=channel)))
+                )
+        sweeps = [cell for _, channel, cell in self._rows if channel is None]
+        runs = [cell for _, channel, cell in self._rows if channel is not None]
+        self._rounds = Campaign(play_rounds, sweeps, range(seed, seed + seeds), store)
+        self._messages = Campaign(play_messages, runs, range(seed, seed + seeds), store)
+
+    @property
+    def missing(self) -> int:
+        """Runs without a result."""
+        return len(self._rounds.missing) + len(self._messages.missing)
+
+    def measure(self, done: Callable[[object], object]) -> None:
+        """Measure the missing runs; `done` is called after each."""
+        self._rounds.measure(done)
+        self._messages.measure(done)
+
+    def rows(self) -> list[Row]:
+        """A row of each scenario and channel of which all runs are measured."""
+        rows = list[Row]()
+        for scenario, channel, cell in self._rows:
+            ends = (self._rounds if channel is None else self._messages).results(cell)
+            if len(ends) == self._seeds:
+                rows.append(_row(scenario, channel, ends))
+        return rows
+
+
+def _row(scenario: Scenario, channel: str | None, ends: Sequence[Mapping[str, Any]]) -> Row:
+    rounds = [one["rounds"] for one in ends if one["decided"]]
+    stated = [one["stated"] for one in ends if one["stated"] is not None]
+    names, rules = list(scenario.byzantine), scenario.swarm_rules(16)
+    return Row(
+        protocol="t-mesh",
+        level=rules.level,
+        k=rules.k,
+        kappa=rules.kappa,
+        epochs=max((end["epochs"] for end in ends if "epochs" in end), default=None),
+        topology=scenario.topology.kind,
+        channel=channel,
+        agents=scenario.agents,
+        majority=scenario.majority,
+        adversary=names[0] if names else "none",
+        faulty=scenario.faulty,
+        seeds=len(ends),
+        decided=len(rounds) / len(ends),
+        stalled=float(np.mean([one["joined"] and not one["decided"] for one in ends])),
+        split=float(np.mean([one["split"] for one in ends])),
+        wrong=float(np.mean([one["wrong"] for one in ends])),
+        followed=float(np.mean([one["followed"] for one in ends])),
+        stated=float(np.mean(stated)) if stated else None,
+        rounds_p50=_quantile(rounds, 0.5),
+        rounds_p95=_quantile(rounds, 0.95),
+        generations=float(np.median([one["generations"] for one in ends])),
+        excluded=max(one["excluded"] for one in ends),
+        **{
+            key: _quantile([one[name] for one in ends if name in one], 0.5)
+            for key, name in (
+                ("delays_p50", "delays"),
+                ("frames", "frames"),
+                ("bytes", "bytes"),
+                ("seconds", "seconds"),
+            )
+        },
+    )
+
+
+def _quantile(values: Sequence[float], q: float) -> float | None:
+    return float(np.quantile(values, q)) if values else None
+
+
+def table(measured: Sequence[Row]) -> Iterator[str]:
+    """Lines of Markdown, one for each row. Shares are of runs, and other figures are medians."""
+    titles = ("decided, %", "right, %", "rounds", "kB per agent", "seconds")
+    yield f"| swarm | Byzantine agents | {' | '.join(titles)} |"
+    yield f"|---|---|{'--:|' * len(titles)}"
+    for row in measured:
+        liars = f"{row.faulty} {escape_controls(row.adversary)}" if row.faulty else "none"
+        size = None if row.bytes is None else row.bytes / row.agents / 1000
+        figures = [f"{100 * row.decided:.0f}", f"{100 * row.followed:.0f}"]
+        figures += [
+            "–" if one is None else format(one, form)
+            for one, form in ((row.rounds_p50, ".0f"), (size, ",.0f"), (row.seconds, ".2f"))
+        ]
+        kappa = f", κ = {row.kappa}" if len({each.kappa for each in measured}) > 1 else ""
+        yield f"| {_swarm(row)}{kappa} | {liars} | {' | '.join(figures)} |"
+    split = sum(round(row.split * row.seeds) for row in measured)
+    yield f"\nRuns in which honest agents got different outcomes: {split}"
+
+
+def _swarm(row: Row) -> str:
+    """Mesh and start; then the channel, if any, and the level, unless it is `closure`."""
+    percent = round(100 * row.majority)
+    parts = [row.topology, f"{percent}/{100 - percent}" if percent < 100 else "unanimous"]
+    if row.channel is not None:
+        parts.append(row.channel)
+    if row.level != "closure":
+        parts.append(row.level)
+    return ", ".join(parts)

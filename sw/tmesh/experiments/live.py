@@ -1,0 +1,213 @@
+"""`tmesh live`: decisions of real processes over UDP, one after another, beside writes to etcd.
+
+Each node delays, and in some cases loses, the datagrams that it sends. So the figures need no
+network: the channel is a model, and everything else is real.
+"""
+
+import contextlib
+import dataclasses
+import signal
+import tempfile
+import threading
+import time
+from collections.abc import Iterator, Sequence
+from pathlib import Path
+from typing import Any, NamedTuple
+
+import numpy as np
+
+from tmesh import checks
+from tmesh.experiments import etcd, raft
+from tmesh.fusion import Attitude, Direction, Evidence, Frames, Point
+from tmesh.node.client import Client
+from tmesh.node.members import RULES
+from tmesh.node.testnet import BEAT, Process, folders, running
+from tmesh.swarm.sensors import draw_noise, measure_links
+
+#: Nodes of a swarm, if its case says nothing else.
+NODES = 7
+
+#: Seconds that a datagram takes.
+DELAY = 0.005
+
+#: Probabilities of "yes", node by node: most of the swarm prefers it.
+EVIDENCE = (0.8, 0.7, 0.4, 0.9, 0.3, 0.6, 0.75)
+
+#: Kinds of Byzantine agents.
+KINDS = ("mute", "equivocate", "stubborn", "black-hole")
+
+#: The rules of a case that runs *rounds*.
+ROUNDS_RULES = RULES.model_copy(update={"beat": BEAT})
+
+#: Ports of the first node of each swarm; a system may keep one for a moment.
+PORTS = range(20_000, 30_000, 200)
+
+
+class Pauses(NamedTuple):
+    """A process that runs for some seconds, and then stops for some."""
+
+    runs: float
+    stops: float
+
+
+@dataclasses.dataclass(frozen=True)
+class Case:
+    """One swarm: the loss and delay of its channel, and the kind of its last ⌊(n − 1)/3⌋ nodes.
+    far: the delay of the last node's datagrams, if it is another one. pauses: of that node.
+    kind: of the evidence. rounds: whether it runs that protocol instead of *sections*."""
+
+    nodes: int = NODES
+    loss: float = 0.0
+    byzantine: str = ""
+    delay: float = DELAY
+    far: float | None = None
+    pauses: Pauses | None = None
+    kind: str = "choice"
+    rounds: bool = False
+
+    @property
+    def honest(self) -> int:
+        """The number of honest nodes, which come first."""
+        return self.nodes - (self.nodes - 1) // 3 if self.byzantine else self.nodes
+
+    def list_evidence(self) -> list[Evidence]:
+        """Return each node's evidence. Measurements have a noise of two units or degrees."""
+        rng, nodes = np.random.default_rng(0), np.arange(self.nodes)
+        match self.kind:
+            case "point":
+                return [Point(row) for row in rng.normal(50, 2, (self.nodes, 3))]
+            case "direction":
+                return [Direction(row) for row in draw_noise(self.nodes, 2, rng).apply([1, 0, 0])]
+            case "attitude":
+                return [Attitude(turn) for turn in draw_noise(self.nodes, 2, rng)]
+            case "frames":
+                bodies, others = draw_noise(self.nodes, 90, rng), [nodes[nodes != n] for n in nodes]
+                return [Frames(links) for links in measure_links(bodies, others, 2, rng)]
+        return [{"no": 1 - yes, "yes": yes} for yes in np.resize(EVIDENCE, self.nodes).tolist()]
+
+    def __str__(self) -> str:
+        parts = [f"{100 * self.loss:.0f} % lost"]
+        if self.rounds or self.kind != "choice":
+            parts.append("rounds" if self.rounds else self.kind)
+        if self.nodes != NODES:
+            parts.append(f"{self.nodes} nodes")
+        if self.byzantine:
+            parts.append(f"Byzantine: {self.byzantine}")
+        if self.far is not None:
+            parts.append(f"one behind {1000 * self.far:.0f} ms")
+        if self.pauses is not None:
+            parts.append(f"one runs {self.pauses.runs:g} s, stops {self.pauses.stops:g} s")
+        return ", ".join(parts)
+
+
+CASES = (
+    *(Case(loss=loss) for loss in (0.0, 0.08, 0.2)),
+    Case(rounds=True),
+    *(Case(kind=kind) for kind in ("point", "direction", "attitude", "frames")),
+    *(Case(byzantine=kind) for kind in KINDS),
+    Case(far=0.1),
+    Case(pauses=Pauses(3, 1)),
+    Case(pauses=Pauses(0.01, 0.09)),  # a tenth of a core
+    *(Case(nodes=nodes) for nodes in (16, 32, 64)),
+)
+
+
+def report(decisions: int, only: str) -> list[dict[str, Any]]:
+    """Print the table; a row for each case whose name has the pattern `only`. Larger swarms make
+    fewer decisions."""
+    print("| channel and agents | certificate, ms, p50 | p99 | kB sent | CPU, ms | memory, MB |")
+    print("|---|--:|--:|--:|--:|--:|")
+    rows = []
+    peers = {"etcd, writes": etcd, "PySyncObj, writes": raft}
+    names = checks.matching("only", only, [*map(str, CASES), *peers])
+    some = [case for case in CASES if str(case) in names]
+    for case, port in zip(some, PORTS, strict=False):
+        rows.append(row := measure(case, decisions * NODES // case.nodes or 1, port))
+        costs = f"{row['kb_sent']:.1f} | {row['cpu_ms']:.1f} | {row['memory_mb']:.0f}"
+        print(f"| {case} | {_times(row)} | {costs} |", flush=True)
+    for (name, peer), port in zip(peers.items(), PORTS[len(some) :], strict=False):
+        if name in names and peer.found():
+            rows.append({"case": name, "seconds": peer.writes(NODES, decisions, DELAY, port)})
+            print(f"| {name} | {_times(rows[-1])} | – | – | – |")
+    return rows
+
+
+def measure(case: Case, decisions: int, port: int) -> dict[str, Any]:
+    """The seconds until the asking node has each certificate, and the mean costs of a node for a
+    decision."""
+    evidence, slow = case.list_evidence(), case.far is not None or case.pauses is not None
+    with run_case(case, port) as (swarm, last_process):
+        asked = swarm[: case.honest - slow]
+        if case.kind != "choice":  # the first collapse loads compiled code
+            Client(swarm[0]).decide("slot", evidence[0], decisions)
+        before = read_costs(asked)
+        with _pausing(last_process, case.pauses):
+            seconds = list(_decide(asked, evidence, decisions))
+        costs = np.subtract(read_costs(asked), before).mean(axis=0) / decisions
+        status = Client(swarm[0]).status()
+    return {
+        "case": str(case),
+        "seconds": seconds,
+        "kb_sent": costs[0] / 1e3,
+        "cpu_ms": costs[1] * 1e3,
+        "statements": costs[2],
+        "memory_mb": status["memory_bytes"] / 1e6,
+        "excluded": len(status["excluded"]),
+    }
+
+
+@contextlib.contextmanager
+def run_case(case: Case, port: int) -> Iterator[tuple[list[Path], Process]]:
+    """Run a swarm whose nodes all have evidence for "slot". Yields folders and the last process."""
+    with tempfile.TemporaryDirectory() as place:
+        swarm = folders(Path(place), case.nodes, port, rules=ROUNDS_RULES if case.rounds else None)
+        for number, folder in enumerate(swarm):
+            delay = case.far if case.far is not None and number == case.nodes - 1 else case.delay
+            channel = f'{{delay = "fixed", minimum = {delay}, spread = 0.0, loss = {case.loss}}}'
+            with (folder / "node.toml").open("a", encoding="utf-8") as settings:
+                settings.write(f"\nchannel = {channel}\n")
+                if number >= case.honest:
+                    settings.write(f'byzantine = "{case.byzantine}"\n')
+        with running(swarm) as started:
+            for folder, evidence in zip(swarm, case.list_evidence(), strict=True):
+                Client(folder).believe("slot", evidence)
+            yield swarm, started[swarm[-1]]
+
+
+def _decide(swarm: Sequence[Path], evidence: Sequence[Evidence], decisions: int) -> Iterator[float]:
+    """The seconds of each decision; one node after the other asks."""
+    for number in range(decisions):
+        node, start = number % len(swarm), time.perf_counter()
+        Client(swarm[node]).decide("slot", evidence[node], number)
+        yield time.perf_counter() - start
+
+
+@contextlib.contextmanager
+def _pausing(process: Process, pauses: Pauses | None) -> Iterator[None]:
+    """Stop a process again and again until the block ends."""
+    ended = threading.Event()
+
+    def work() -> None:
+        while pauses is not None and not ended.wait(pauses.runs):
+            process.send_signal(signal.SIGSTOP)
+            ended.wait(pauses.stops)
+            process.send_signal(signal.SIGCONT)
+
+    thread = threading.Thread(target=work)
+    thread.start()
+    try:
+        yield
+    finally:
+        ended.set()
+        thread.join()
+
+
+def read_costs(swarm: Sequence[Path]) -> list[tuple[float, float, int]]:
+    """Return each node's bytes, processor seconds and statements since its start."""
+    states = [Client(folder).status() for folder in swarm]
+    return [(state["sent_bytes"], state["cpu_seconds"], state["statements"]) for state in states]
+
+
+def _times(row: dict[str, Any]) -> str:
+    p50, p99 = np.quantile(row["seconds"], [0.5, 0.99]) * 1e3
+    return f"{p50:.0f} | {p99:.0f}"

@@ -1,0 +1,133 @@
+"""`tmesh outage`: two of seven machines are cut off for a while, with T-MESH and with etcd.
+
+Each machine is a network namespace (`tmesh.network.ether`), and real packets take `DELAY` between
+them. etcd's leader is one of the two, which is its worst case. T-MESH has no leader.
+"""
+
+import contextlib
+import itertools
+import tempfile
+import threading
+import time
+from collections.abc import Callable, Iterator, Sequence
+from pathlib import Path
+from typing import Any, NamedTuple
+
+from tmesh.experiments import etcd
+from tmesh.experiments.live import DELAY, EVIDENCE
+from tmesh.network import GilbertElliott
+from tmesh.network.ether import Ether
+from tmesh.node.client import Client
+from tmesh.node.testnet import folders, running
+
+MACHINES, APART = 7, 2
+
+#: Seconds before the cut, and of the cut.
+BEFORE, CUT = 3.0, 10.0
+
+
+class System(NamedTuple):
+    """A running system.
+
+    - write: make one decision at a machine.
+    - last: the number of the latest decision that a machine knows.
+    - apart: the machines in the cut.
+    """
+
+    name: str
+    write: Callable[[int, int], object]
+    last: Callable[[int], int]
+    apart: Sequence[int]
+
+
+def report() -> list[dict[str, Any]]:
+    """Print the table; its rows."""
+    print("| system | longest gap before, s | longest gap in the cut, s | all agree after, s |")
+    print("|---|--:|--:|--:|")
+    rows = []
+    systems = [_mesh, _etcd] if etcd.found() else [_mesh]
+    for start in systems:
+        channel = GilbertElliott(delay="fixed", minimum=DELAY, spread=0.0)
+        with Ether(MACHINES, channel) as ether, start(ether) as system:
+            rows.append(row := {"system": system.name, **measure(ether, system)})
+        figures = " | ".join(f"{row[key]:.2f}" for key in ("before", "cut", "agreed"))
+        print(f"| {system.name} | {figures} |", flush=True)
+    return rows
+
+
+def measure(ether: Ether, system: System) -> dict[str, float]:
+    """The longest times between two decisions in a row, and the time from the end of the cut until
+    the machines that were cut off know all decisions."""
+    ends, stopped = [time.monotonic()], threading.Event()
+    there = [one for one in range(MACHINES) if one not in system.apart]
+
+    def work() -> None:
+        for number in itertools.count(1):
+            if stopped.is_set():
+                return
+            system.write(there[number % len(there)], number)
+            ends.append(time.monotonic())
+
+    thread = threading.Thread(target=work)
+    thread.start()
+    time.sleep(BEFORE)
+    cut = time.monotonic()
+    ether.apart = frozenset(system.apart)
+    time.sleep(CUT)
+    stopped.set()
+    thread.join()
+    healed, ether.apart = time.monotonic(), frozenset()
+    wanted = system.last(there[0])
+    while min(map(system.last, system.apart)) < wanted:
+        time.sleep(0.02)
+    agreed = time.monotonic() - healed
+    gaps = [(b, b - a) for a, b in itertools.pairwise(ends)]
+    return {
+        "decisions": len(gaps),
+        "before": max(gap for end, gap in gaps if end < cut),
+        "cut": max(gap for end, gap in gaps if end >= cut),
+        "agreed": agreed,
+    }
+
+
+@contextlib.contextmanager
+def _mesh(ether: Ether) -> Iterator[System]:
+    with tempfile.TemporaryDirectory() as place:
+        swarm = folders(Path(place), MACHINES, 7400, ether.address)
+        with running(swarm, ether.command):
+            for folder, yes in zip(swarm, EVIDENCE, strict=True):
+                Client(folder).believe("slot", {"no": 1 - yes, "yes": yes})
+
+            def write(machine: int, number: int) -> None:
+                Client(swarm[machine]).decide("slot", {"no": 0.5, "yes": 0.5}, number)
+
+            def last(machine: int) -> int:
+                return int(Client(swarm[machine]).status()["certificates"])
+
+            yield System("T-MESH", write, last, range(APART))
+
+
+@contextlib.contextmanager
+def _etcd(ether: Ether) -> Iterator[System]:
+    hosts = [ether.address(machine) for machine in range(MACHINES)]
+    members = [etcd.Member(f"{one}:2380", f"{one}:2380", f"{one}:2379") for one in hosts]
+    with contextlib.ExitStack() as stack:
+        stack.enter_context(etcd.running(members, ether.command))
+        clients = [stack.enter_context(contextlib.closing(etcd.Client(one))) for one in members]
+
+        def at(machine: int, work: Callable[[], Any]) -> Any:
+            return ether.call(machine, work)  # a client reaches its own machine alone
+
+        for machine, client in enumerate(clients):
+            at(machine, client.wait)
+        leader = next(one for one, client in enumerate(clients) if at(one, client.leads))
+
+        def write(machine: int, number: int) -> None:
+            while not at(machine, lambda: clients[machine].write(str(number))):
+                time.sleep(0.01)
+
+        def last(machine: int) -> int:
+            found = at(machine, clients[machine].read)
+            return int(found) if found.isdigit() else 0
+
+        yield System("etcd", write, last, (leader, (leader + 1) % MACHINES))

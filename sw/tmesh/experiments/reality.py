@@ -1,0 +1,94 @@
+"""`tmesh reality`: the same decisions of *rounds* in simulated time and by real processes.
+
+Seven nodes have a channel that takes 50 ms, so their computations on shared cores count little. One
+node after another opens a decision, and the time ends when it has the certificate.
+"""
+
+import tempfile
+from functools import partial
+from pathlib import Path
+from typing import Any
+
+import numpy as np
+
+from tmesh.agent import Agent
+from tmesh.devices import open_device
+from tmesh.experiments.live import EVIDENCE, NODES, ROUNDS_RULES, Case, measure
+from tmesh.finality import Decision
+from tmesh.network import GilbertElliott, Mesh, Network, Topology
+from tmesh.node.home import Home
+from tmesh.node.testnet import folders
+from tmesh.swarm.simulation import Simulation
+
+DELAY, PORT = 0.05, 27_000
+
+#: Losses of the channel.
+LOSSES = (0.0, 0.1)
+
+#: Bytes of a datagram beside the message: its head, counter and tag, and the kind of its content.
+DATAGRAM = 31
+
+#: Simulated seconds from one decision to the next: lost messages have been repeated by then.
+PAUSE = 5.0
+
+
+def report(decisions: int) -> list[dict[str, Any]]:
+    """Print the table; its rows."""
+    print("| channel | world | certificate, ms, p50 | p95 | statements | kB sent |")
+    print("|---|---|--:|--:|--:|--:|")
+    rows = []
+    for number, loss in enumerate(LOSSES):
+        port = PORT + 100 * number
+        for world, found in (
+            ("simulated", simulated(loss, decisions, port)),
+            ("real", measure(Case(loss=loss, delay=DELAY, rounds=True), decisions, port)),
+        ):
+            rows.append({"loss": loss, "world": world, **found})
+            p50, p95 = np.quantile(found["seconds"], [0.5, 0.95]) * 1e3
+            costs = f"{found['statements']:.1f} | {found['kb_sent']:.1f}"
+            print(f"| {100 * loss:.0f} % lost | {world} | {p50:.0f} | {p95:.0f} | {costs} |")
+    return rows
+
+
+def simulated(loss: float, decisions: int, port: int) -> dict[str, Any]:
+    """The agents of such a swarm, with the same keys and rules, in simulated time."""
+    with tempfile.TemporaryDirectory() as place:
+        homes = [Home(folder) for folder in folders(Path(place), NODES, port, rules=ROUNDS_RULES)]
+        genesis, signers = homes[0].swarm.genesis, [home.signer for home in homes]
+    agents = [
+        Agent(genesis, signer, partial(_believe, yes))
+        for signer, yes in sorted(
+            zip(signers, EVIDENCE, strict=True), key=lambda pair: pair[0].author
+        )
+    ]
+    rng = np.random.default_rng(0)
+    channel = GilbertElliott(delay="fixed", minimum=DELAY, spread=0.0, loss=loss)
+    network = Network(channel, Mesh(Topology(kind="complete"), NODES, rng), rng)
+    with open_device("model") as device:
+        world = Simulation(agents, network, device, _immortal)
+        order = [signer.author for signer in signers]
+        seconds = [_decide(world, order[one % NODES], one) for one in range(decisions)]
+    sent = sum(world.bytes.values()) + (DATAGRAM - 16) * network.frames
+    return {
+        "seconds": seconds,
+        "statements": sum(world.statements) / NODES / decisions,
+        "kb_sent": sent / NODES / decisions / 1e3,
+    }
+
+
+def _decide(world: Simulation, agent: int, number: int) -> float:
+    """Let an agent open a decision; the seconds until it has the certificate."""
+    start, faults = world.network.now, (NODES - 1) // 3
+    decision = Decision.of_all(b"slot", NODES, faults, ("no", "yes"), number)
+    world.act(agent, world.agents[agent].open(decision))
+    while world.step(start + PAUSE):
+        pass
+    return world.decided[agent, decision.id] - start
+
+
+def _believe(yes: float, decision: Decision) -> tuple[float, float]:
+    return 1 - yes, yes
+
+
+def _immortal(agent: int, journal: list[bytes]) -> Agent:
+    raise AssertionError("no agent is killed")

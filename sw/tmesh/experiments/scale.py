@@ -1,0 +1,56 @@
+"""`tmesh scale`: time and memory of the round model as swarms grow."""
+
+import dataclasses
+import time
+from collections.abc import Iterator, Sequence
+from typing import Any
+
+from tmesh.errors import SimulationError
+from tmesh.network import Topology
+from tmesh.report.watch import peak_memory
+from tmesh.swarm import Scenario
+from tmesh.swarm.round_model.course import decide
+
+#: Agents of a swarm. In ascending order: the peak of memory is that of the largest so far.
+AGENTS = (250, 1_000, 4_000)
+
+
+@dataclasses.dataclass(frozen=True)
+class Point:
+    """One swarm: processor seconds for all its rounds, and the process's peak memory in bytes."""
+
+    agents: int
+    rounds: int
+    seconds: float
+    memory: int
+
+
+def points(agents: Sequence[int], rounds: int, seed: int) -> Iterator[Point]:
+    """Swarms without evidence: no agent amplifies, so every agent computes in every round."""
+    for count in agents:
+        scenario = Scenario(
+            agents=count,
+            rules={"k": 20},
+            confidence=0.0,
+            noise=0.0,
+            topology=Topology(kind="complete"),
+        )
+        start = time.process_time()
+        end = decide(scenario, seed, rounds)
+        seconds = time.process_time() - start
+        if end.settled or end.rounds != rounds:
+            raise SimulationError("agents settled, so not all of them took part in all rounds")
+        yield Point(count, rounds, seconds, peak_memory())
+
+
+def report(agents: Sequence[int], rounds: int, seed: int) -> list[dict[str, Any]]:
+    """Print the table; its rows."""
+    print("| agents | rounds | processor seconds | µs per agent and round | peak, MB |")
+    print("|--:|--:|--:|--:|--:|")
+    found = []
+    for p in points(agents, rounds, seed):
+        found.append(dataclasses.asdict(p))
+        each = p.seconds / p.agents / p.rounds * 1e6
+        figures = f"{p.seconds:,.1f} | {each:.0f} | {p.memory / 1e6:,.0f}"
+        print(f"| {p.agents:,} | {p.rounds} | {figures} |", flush=True)
+    return found

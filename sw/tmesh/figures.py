@@ -1,0 +1,26 @@
+"""Matplotlib figures as files, for reports and for the gateware's tools."""
+
+from pathlib import Path
+
+from matplotlib import rc_context
+from matplotlib.figure import Figure
+
+from tmesh.errors import InvalidInput
+from tmesh.files import replacing
+
+
+def write(figure: Figure, path: Path) -> None:
+    """Replace the file, without a date and random names: the same figure gives the same file.
+
+    Raises `InvalidInput` for a suffix that Matplotlib cannot write, `FileError` where it cannot.
+    """
+    check_suffix(path)
+    with rc_context({"svg.hashsalt": "tmesh"}), replacing(path) as new:
+        figure.savefig(new, metadata={"Date": None} if path.suffix.lower() == ".svg" else None)
+
+
+def check_suffix(path: Path) -> None:
+    """Raise `InvalidInput` for a suffix that Matplotlib cannot write."""
+    formats = Figure().canvas.get_supported_filetypes()
+    if path.suffix.lstrip(".").lower() not in formats:
+        raise InvalidInput(f"{path}: a picture ends in one of .{', .'.join(sorted(formats))}")

@@ -1,0 +1,152 @@
+"""The link over UDP: the socket, the datagrams of `tmesh.isa.datagrams`, and the reset."""
+
+import errno
+import socket
+import struct
+
+import numpy as np
+
+from tmesh import checks
+from tmesh.errors import InvalidInput, LinkError
+from tmesh.isa import datagrams, frames
+from tmesh.isa.frames import Kind
+from tmesh.link.framing import (
+    Bools,
+    Content,
+    Header,
+    Words,
+    append_crc,
+    has_good_crc,
+    read_first_byte,
+)
+from tmesh.link.link import Link
+from tmesh.link.serial_port import MOMENT, Transport
+
+#: `datagrams.HEADER`, for `struct`.
+_HEADER = struct.Struct("<BxHIIII24s")
+
+_TURN = 1 << datagrams.POSITION_BITS
+
+#: More bytes than any datagram of a board has.
+_LONGEST = 2048
+
+
+def encode_datagrams(header: Header, words: Words, last: Bools) -> list[bytes]:
+    """Encode words as consecutive datagrams, or one datagram if there are none.
+
+    `header` is that of the first datagram; the others are DATA.
+    """
+    kind, session, position, acknowledged, limit, link, version = header
+    most, size = datagrams.words_per_datagram(link), link // 8
+    body = np.ascontiguousarray(words, dtype="<u4").tobytes()
+    # A full datagram has whole bytes of marks, so one call packs those of all.
+    marks, encoded = np.packbits(last, bitorder="little").tobytes(), []
+    first, following = (frames.first_byte(each, link, version) for each in (kind, Kind.DATA))
+    for start in range(0, max(1, len(words)), most):
+        part = body[start * size : (start + most) * size]
+        ends = marks[start // 8 : (start + most) // 8]
+        numbers = len(part) // size, session, (position + start) % _TURN, acknowledged, limit
+        head = _HEADER.pack(following if start else first, *numbers, ends)
+        encoded.append(append_crc(head + part))
+    return encoded
+
+
+def decode_datagram(datagram: bytes, link: int) -> Content | None:
+    """Check a datagram and split it; None if it is damaged, foreign, or of another version.
+
+    A RESET is read whatever its version and the size of its words.
+    """
+    if len(datagram) < _HEADER.size + frames.CRC_BYTES or not has_good_crc(datagram):
+        return None
+    first, count, session, position, acknowledged, limit, _ = _HEADER.unpack_from(datagram)
+    known, body = read_first_byte(first, link), datagram[_HEADER.size : -frames.CRC_BYTES]
+    if known is None or len(body) != count * link // 8:
+        return None
+    kind, bits, version = known
+    return Header(kind, session, position, acknowledged, limit, bits, version), body
+
+
+class DatagramLink(Link):
+    """A `Link` whose transport carries one datagram in each read and write, in any order."""
+
+    _turn = _TURN
+
+    def _choose_sizes(self) -> tuple[int, int, int]:
+        size = checks.choice("bits of a word over UDP", self.bits, datagrams.LINKS) // 8
+        return size, datagrams.words_per_datagram(self.bits), datagrams.WINDOW // size
+
+    def _reset(self, transport: Transport) -> None:
+        """Learn the board's session from its first answer, and then replace that session."""
+        deadline, replaced = self._clock() + self._timeout, 0
+        self._begin(0)
+        while self._clock() < deadline:
+            if self._session == replaced:
+                self._begin(1 + (replaced + self._draw(_TURN - 2)) % (_TURN - 1))
+            reset = self._header(Kind.RESET)._replace(acknowledged=replaced)
+            self._send(transport, reset, *self._nothing)
+            if (answer := next(self._await_resets(transport), None)) is None:
+                continue
+            self._check_board(answer)
+            if (answer.session, answer.position, answer.acknowledged) == (self._session, 0, 0):
+                self._limit = answer.limit
+                return
+            replaced = answer.session
+        raise LinkError(f"{self.name}: no answer within {self._timeout:g} s")
+
+    def _send(self, transport: Transport, header: Header, words: Words, last: Bools) -> None:
+        for datagram in encode_datagrams(header, words, last):
+            transport.write(datagram)
+
+    def _receive(self, data: bytes) -> list[Content | None]:
+        return [decode_datagram(data, self.bits)] if data else []
+
+    def _join(self, bodies: list[bytes]) -> Words:
+        return np.frombuffer(bytearray().join(bodies), dtype="<u4").reshape(-1, self.bits // 32)
+
+
+def split_address(address: str) -> tuple[str, int]:
+    """Split ``HOST`` or ``HOST:PORT``. Raises `InvalidInput` for any other text."""
+    host, colon, number = address.partition(":")
+    port = datagrams.PORT
+    if colon:
+        port = int(number) if number.isdecimal() and len(number) <= 5 else 0
+    if not (all(0 < len(label) < 64 for label in host.split(".")) and host.isascii()):
+        port = 0
+    if not (0 < port < 1 << 16 and host.isprintable()):
+        raise InvalidInput(f"udp address must be HOST or HOST:PORT, not {address!r}")
+    return host, port
+
+
+class UdpTransport:
+    """A UDP socket that exchanges datagrams with one board: ``HOST`` or ``HOST:PORT``, in IPv4."""
+
+    def __init__(self, address: str) -> None:
+        board = split_address(address)
+        self._socket = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)
+        try:
+            # The kernel counts its own overhead, which is large for short datagrams.
+            self._socket.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 16 * datagrams.WINDOW)
+            self._socket.settimeout(MOMENT)
+            self._socket.connect(board)
+        except OSError:
+            self._socket.close()
+            raise
+
+    def read(self) -> bytes:
+        """Return the next datagram, or nothing after a moment."""
+        try:
+            return self._socket.recv(_LONGEST)
+        except TimeoutError:
+            return b""
+
+    def write(self, data: bytes) -> None:
+        """Send one datagram. A full queue loses it, as the network might."""
+        try:
+            self._socket.send(data)
+        except OSError as error:
+            if not isinstance(error, TimeoutError) and error.errno != errno.ENOBUFS:
+                raise
+
+    def close(self) -> None:
+        """See `Transport`."""
+        self._socket.close()

@@ -1,0 +1,1 @@
+"""Campaign files: many variants of a scenario, measured by `tmesh.campaigns`."""

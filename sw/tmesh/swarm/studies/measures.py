@@ -1,0 +1,105 @@
+"""The figures of one run of a campaign: in the round model, with messages, or with questions."""
+
+from collections.abc import Mapping
+from typing import Any
+
+import networkx as nx
+import numpy as np
+
+from tmesh.devices import open_device
+from tmesh.swarm import Question, Result, SectionResult, run
+from tmesh.swarm.round_model.course import decide
+from tmesh.swarm.studies.cells import open_cell
+
+#: A run of the round model ends after this number of epochs.
+EPOCHS = 2
+
+#: The columns that each question adds to the results of a campaign.
+QUESTION_METRICS = {
+    "error": "distance from the truth, as the root mean square over the honest agents",
+    "worst_error": "largest distance from the truth of any honest agent",
+    "pruned": "pruned links of frames, or pruned reports",
+    "backed": "the value has enough witnesses for the promise of its kind",
+    "contested": "a link of frames was pruned",
+}
+
+
+def play_rounds(cell: Mapping[str, Any], seed: int) -> dict[str, Any]:
+    """One run in the round model."""
+    with open_cell(cell) as scenario:
+        rules = scenario.swarm_rules(16)
+        end = decide(scenario, seed, sum(rules.last(1 + epoch) for epoch in range(EPOCHS)))
+    return {
+        "decided": end.decided and (end.joined or end.settled == 1),
+        "joined": end.joined,
+        "split": end.split,
+        "wrong": end.outcome not in (-1, end.preferred),
+        "followed": end.outcome == end.preferred,
+        "stated": end.outcome == end.stated if end.margin >= 0.1 else None,
+        "rounds": end.rounds,
+        "generations": end.generations,
+        "excluded": 0,
+        "epochs": end.epochs,
+    }
+
+
+def play_messages(cell: Mapping[str, Any], seed: int) -> dict[str, Any]:
+    """One run, message by message."""
+    with open_cell(cell) as scenario, open_device("model", scenario.config) as device:
+        end = run(scenario, device, seed)
+    outcomes = end.outcomes[0, ~end.byzantine & end.members[0]]
+    found = set(outcomes[outcomes >= 0].tolist())
+    return {
+        "decided": end.decided == 1,
+        "joined": _joined(end),
+        "split": len(found) > 1,
+        "wrong": bool(found - {int(end.preferred[0])}),
+        "followed": bool(end.outcome == end.preferred[0]),
+        "stated": bool(end.outcome == end.stated[0]) if end.margin >= 0.1 else None,
+        "rounds": end.rounds,
+        "generations": end.generations,
+        "excluded": len(end.wrongly_excluded),
+        "epochs": end.epochs,
+        "delays": end.delays,
+        "frames": end.frames,
+        "bytes": sum(end.bytes.values()),
+        "seconds": end.seconds,
+    }
+
+
+def _joined(result: Result) -> bool:
+    """Whether links of the genesis connect the honest agents without the Byzantine ones."""
+    honest = np.nonzero(~result.byzantine)[0].tolist()
+    if result.genesis.links is None:
+        return True
+    return bool(nx.is_connected(nx.Graph(result.genesis.links).subgraph(honest)))
+
+
+def name_columns(question: Question | None) -> list[str]:
+    """Name the columns of a chain of questions, like its keys: `error`, `then.error` and so on."""
+    depths = range(len(question.chain) if question else 0)
+    return ["then." * depth + metric for depth in depths for metric in QUESTION_METRICS]
+
+
+def play_questions(cell: Mapping[str, Any], seed: int) -> dict[str, Any]:
+    """Run a cell on `model`, and return the figures of a campaign."""
+    result = run_questions(cell, seed)
+    verdicts = [answer.right for answer in result.answers if answer.right is not None]
+    figures = {
+        "decided": result.decided == 1,
+        "followed": all(verdicts) if verdicts else None,
+        "split": result.disagreements > 0,
+        "bytes": result.bytes,
+        "seconds": result.seconds,
+    }
+    for depth, answer in enumerate(result.answers):
+        record = answer.to_dict() | {"pruned": answer.fused and len(answer.fused.pruned)}
+        figures |= {"then." * depth + metric: record[metric] for metric in QUESTION_METRICS}
+    return figures
+
+
+def run_questions(cell: Mapping[str, Any], seed: int) -> SectionResult:
+    """Run a cell whose scenario has a `[question]`, on the device `model`."""
+    with open_cell(cell) as scenario:
+        result: SectionResult = run(scenario.varied(device="model"), seed=seed)
+    return result

@@ -1,0 +1,156 @@
+"""Blocks in standard cells of SG13G2. The files of the process are needed: see `liberty`."""
+
+import os
+import re
+import shutil
+import subprocess
+from pathlib import Path
+from types import SimpleNamespace
+
+import numpy as np
+import pytest
+from tmesh.errors import NotSupported, SimulationError
+from tmesh_hw.asic.equivalence import proven
+from tmesh_hw.asic.fan_out import MOST, buffered
+from tmesh_hw.asic.netlist import Cell, Netlist, gates, read
+from tmesh_hw.asic.operands import workload
+from tmesh_hw.asic.placement import ROW, lengths, place
+from tmesh_hw.asic.power import changes, measure
+from tmesh_hw.asic.report import layouts
+from tmesh_hw.asic.timing import rate
+from tmesh_hw.blocks import Cordic
+from tmesh_hw.export import TOP, simulation_verilog, to_rtlil
+from tmesh_hw.export.portable_verilog import portable_verilog
+from tmesh_hw.resident import PatientLane
+from tmesh_hw.synthesis.netlist import netlist
+from tmesh_hw.vendor import Sg13g2
+from tmesh_hw.vendor.sg13g2 import liberty
+from tmesh_sim.cells import with_models
+from tmesh_sim.harness import Source, VerilatedCore
+from tmesh_sim.payload_rows import ports
+
+pytestmark = pytest.mark.usefixtures("pdk")
+
+
+@pytest.fixture(scope="module")
+def block(pdk: None) -> Netlist:
+    return read(gates(Cordic(f=4, iterative=True)))
+
+
+def test_the_cells_compute_the_bits_of_the_source() -> None:
+    """Cells as the process describes them, against the integer model."""
+    dut = Cordic(f=6)
+    text = netlist(dut, Sg13g2())
+    assert "sg13g2_dfrbpq" in text
+    rng = np.random.default_rng(3)
+    low, top = -(1 << dut.format.width - 3), 1 << dut.format.angle
+    x, y = rng.integers(low, -low, (2, 300))
+    z, vectoring = rng.integers(-top, top, 300), rng.integers(0, 2, 300)
+    with VerilatedCore(ports(dut), with_models(Source(lambda: text, text), Sg13g2())) as core:
+        found, _ = core.run(np.column_stack([x, y, z, vectoring]))
+    for mode in (0, 1):
+        some = vectoring == mode
+        wanted = np.column_stack(dut.model(x[some], y[some], z[some], bool(mode)))
+        np.testing.assert_array_equal(found[some], wanted)
+
+
+def test_placed_cells_do_not_overlap(block: Netlist) -> None:
+    places = place(block)
+    widths = block.areas / ROW
+    for row in np.unique(places[:, 1]):
+        there = np.nonzero(places[:, 1] == row)[0]
+        there = there[np.argsort(places[there, 0])]
+        gaps = np.diff(places[there, 0]) - (widths[there][1:] + widths[there][:-1]) / 2
+        assert gaps.min(initial=0) > -0.01
+    assert 1 < np.median(lengths(block, places)) < 100
+
+
+def test_trees_of_buffers_serve_all_loads_nearby(block: Netlist) -> None:
+    places = place(block)
+    tree, at = buffered(block, places)
+    before, after = (max(len(net.cells) for net in one.nets) for one in (block, tree))
+    assert after <= 1 + MOST < before
+    sources = {net.name: net.pins[0].partition(":")[0] for net in tree.nets}
+    for name, cell in block.cells.items():
+        for pin, net in cell.pins.items():
+            found = tree.cells[name].pins[pin]
+            while found != net:  # through buffers, back to the driver
+                found = tree.cells[sources[found]].pins["A"]
+    assert len(at) == len(tree.cells)
+
+
+@pytest.mark.skipif(not shutil.which("sta"), reason="OpenSTA is missing")
+def test_long_wires_and_heat_slow_a_block(block: Netlist) -> None:
+    near, far = (np.full(len(block.nets), length) for length in (0.0, 200.0))
+    assert rate(block, near, "typical") > 1.3 * rate(block, far, "typical")
+    assert rate(block, near, "typical") > 1.3 * rate(block, near, "slow") > 50
+
+
+def test_the_cells_are_proven_to_follow_their_source() -> None:
+    """And a cell of another kind is found."""
+    block = Cordic(f=4, iterative=True)
+    source, cells = to_rtlil(block, Sg13g2()), gates(block)
+    assert proven(source, cells) == 50 + len(re.findall(r"cell \\sg13g2_dfr", cells))
+    wrong = cells.replace("cell \\sg13g2_nand2_1", "cell \\sg13g2_nor2_1", 1)
+    assert wrong != cells
+    with pytest.raises(SimulationError, match="do not follow their source"):
+        proven(source, wrong)
+
+
+@pytest.mark.skipif(not shutil.which("iverilog"), reason="Icarus Verilog is missing")
+def test_energy_follows_the_wires_and_the_work(block: Netlist) -> None:
+    """Long wires take more, and zeros take less than random numbers. Other cells are noticed."""
+    dut = Cordic(f=4, iterative=True)
+    near, far = (np.full(len(block.nets), length) for length in (0.0, 200.0))
+    busy = workload(dut, 8)
+    power = measure(dut, block, near, busy)
+    assert 2 < power.dynamic < 50  # pJ a cycle, of 230 registers
+    assert measure(dut, block, far, busy).dynamic > 1.5 * power.dynamic
+    idle = measure(dut, block, near, busy._replace(rows=np.zeros_like(busy.rows)))
+    assert idle.dynamic < 0.9 * power.dynamic
+    name, cell = next(one for one in block.cells.items() if one[1].kind == "sg13g2_nand2_1")
+    broken = Netlist(block.ports, {**block.cells, name: Cell("sg13g2_nor2_1", cell.pins)})
+    with pytest.raises(SimulationError, match="other bits than its source"):
+        measure(dut, broken, near, busy)
+
+
+@pytest.mark.skipif(not shutil.which("iverilog"), reason="Icarus Verilog is missing")
+def test_a_lane_is_measured_with_its_coefficients_loaded() -> None:
+    """The source stands in for the cells, which take minutes to make. `measure` fails unless the
+    results go on after the operands repeat."""
+    lane = PatientLane(f=8)
+    work, source = workload(lane, 8), portable_verilog(to_rtlil(lane), TOP, TOP)
+    measure(lane, SimpleNamespace(verilog=source, cells={}, nets=[]), np.zeros(0), work)
+    with VerilatedCore(ports(lane), simulation_verilog(lane)) as core:
+        results, _ = core.run(work.rows, work.operations)
+    own, other = work.rows[work.setup :, :3], work.rows[work.setup :, 3:6]
+    # The cross product of a partial swap is at right angles to both operands.
+    mixed = np.cos(0.3) ** 2 * own + np.sin(0.3) ** 2 * other
+    along = np.sum((results[:, :3] - mixed) * own, axis=1) / 256
+    assert np.abs(along).max() < 3
+
+
+def test_the_layout_script_names_the_local_process(tmp_path: Path) -> None:
+    (folder,) = layouts(["square-root width=4"], tmp_path)
+    tool = tmp_path / "librelane"
+    tool.write_text('#!/bin/sh\nls config.json && echo "$@"\n')
+    tool.chmod(0o755)
+    environment = {"PATH": f"{tmp_path}:{os.defpath}", "PDK_ROOT": "/pdk"}
+    said = subprocess.check_output(["sh", folder / "layout.sh"], env=environment, text=True)
+    assert "--manual-pdk --pdk-root /pdk --pdk ihp-sg13g2 config.json" in said
+
+
+def test_without_the_process_one_line_says_so(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.delenv("PDK_ROOT")
+    with pytest.raises(NotSupported, match="set PDK_ROOT to a checkout of IHP-Open-PDK"):
+        liberty()
+
+
+def test_the_values_at_the_start_of_a_trace_are_no_changes(tmp_path: Path) -> None:
+    """Icarus 12 also writes an empty `$dumpall` before them."""
+    trace = tmp_path / "run.vcd"
+    trace.write_text(
+        "$var wire 1 ! a $end\n$var wire 2 % b [1:0] $end\n$enddefinitions $end\n#0\n"
+        "$dumpall\n$end\n$dumpvars\n1!\nb11 %\n$end\n#5\n0!\nb10 %\n"
+    )
+    assert changes(trace) == {"a": 1, "b[0]": 1, "b[1]": 0}
