@@ -6,7 +6,7 @@ A kind defines three types, and the way from each to the next::
 
 Evidence and results are the user's objects, in floating point. Readings and answers are exact, so
 all agents compute the same answer. A new kind needs its module, an entry in `tmesh.fusion.kinds`,
-and an export.
+and its JSON form in `tmesh.fusion.plain`. docs/extending.md has an example.
 """
 
 import abc
