@@ -384,8 +384,9 @@ OPEN, EXPIRE = -1, -2
 OPENING = 0
 
 
-def main() -> None:
-    """All scenarios, and how many states each has."""
+def main() -> int:
+    """Explore all scenarios, and print their states. Return 1 if any has a fault."""
+    has_failed = False
     rounds, late = int(sys.argv[1]), None if sys.argv[2] == "all" else int(sys.argv[2])
     for name, scenario in SCENARIOS.items():
         began = time.monotonic()
@@ -399,7 +400,9 @@ def main() -> None:
         )
         for fault in sorted(set(found.faults)):
             print(" ", fault)
+        has_failed |= bool(found.faults)
+    return int(has_failed)
 
 
 if __name__ == "__main__":
-    main()
+    sys.exit(main())

@@ -313,8 +313,8 @@ def play(cell: Mapping[str, Any], seed: int) -> dict[str, int]:
     return dict(counts)
 
 
-def main() -> None:
-    """Many schedules on all cores; a sum of everything. The same command continues after a stop."""
+def main() -> int:
+    """Run schedules on all cores, continuing after a stop. Return 1 if any broke a promise."""
     runs, each = int(sys.argv[1]), 25
     cell = {"runs": each}
     Path("build").mkdir(exist_ok=True)
@@ -326,7 +326,8 @@ def main() -> None:
     result = {**total, "broken promises": broken}
     Path("build/schedules.json").write_text(json.dumps(result, indent=2) + "\n")
     print(json.dumps(result, indent=2))
+    return int(broken > 0)
 
 
 if __name__ == "__main__":
-    main()
+    sys.exit(main())

@@ -20,7 +20,7 @@ import dataclasses
 import itertools
 import sys
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 
 from tmesh.finality.rules import (
     Act,
@@ -338,22 +338,26 @@ BUGS: tuple[type[Rules], ...] = (
 )
 
 
-def main(write: Callable[[str], object] = print) -> None:
-    """All that the tests check, and more."""
+def main() -> int:
+    """Return 1 if the rules have a conflict, or a planted bug has none."""
+    has_failed = False
     for honest, epochs, outcomes in ((3, 3, 2), (3, 3, 3), (4, 2, 2)):
         started = time.monotonic()
         verdict = Checker(Rules, honest, epochs, outcomes).check()
         seconds = time.monotonic() - started
+        has_failed |= verdict.conflict is not None
         found = "no conflict" if verdict.conflict is None else "CONFLICT"
-        write(
+        print(
             f"n = {honest + 1}, f = 1, {epochs} epochs, {outcomes} outcomes: "
             f"{verdict.states:,} states, {found} ({seconds:.0f} s)"
         )
     for bug in BUGS:
         verdict = Checker(bug, kills=bug is Forgetful).check()
-        write(f"{bug.__name__}: {verdict.states:,} states; {bug.__doc__}")
+        has_failed |= verdict.conflict is None
+        print(f"{bug.__name__}: {verdict.states:,} states; {bug.__doc__}")
         for step in verdict.conflict or ("no conflict found",):
-            write(f"    {step}")
+            print(f"    {step}")
+    return int(has_failed)
 
 
 if __name__ == "__main__":
