@@ -1,4 +1,4 @@
-"""One agent of *sections*: calls, messages, timers and values in, effects out."""
+"""The state machine of one agent of *sections*: it takes inputs and returns effects."""
 
 from collections.abc import Iterable, Mapping
 
@@ -25,12 +25,12 @@ from tmesh.wire import Signer
 _ROTATION: Timer = (b"", 0)
 _REPLIES: Timer = (b"", 1)
 
-#: A turn of offers lasts the window and this many Δ: enough to establish a slot.
+#: Offered slots rotate after the window plus this many Δ, enough to establish a slot.
 TURN_DELTAS = 4
 
 
 class SectionAgent:
-    """The agent of `signer` in a swarm whose `genesis` has rules of *sections*.
+    """One agent of the protocol *sections*: the member `signer` of the swarm `genesis`.
 
     It has no clock, socket, disk or device. Each call returns effects, which the host carries out
     in order (`tmesh.seam`, `tmesh.sections.effects`).
@@ -40,12 +40,12 @@ class SectionAgent:
     records
         The journal of an agent that restarts. Call `start` first.
     archive
-        The host's certificates by slot id, for the slots that it had the agent `forget`.
+        Certificates that the host stores, by slot id. The agent looks there after `forget`.
     mandate
         The host's limits on slots and values, after a change of members. The host calls `open`
         only for slots that it admits.
     frame_bytes
-        The most bytes of a frame, for a host with a radio. The agent then returns `Broadcast`
+        The largest frame size, for a host with a radio. The agent then returns `Broadcast`
         instead of `Send`, and understands only agents that broadcast too (docs/radio.md).
 
     Attributes
@@ -99,9 +99,10 @@ class SectionAgent:
         return self._take_effects()
 
     def believe(self, slot: Slot, evidence: Evidence | None) -> list[SectionEffect]:
-        """Store evidence, and sign it once another agent opens the slot. None abstains.
+        """Store evidence for a slot, to be signed once another agent opens that slot.
 
-        Later evidence replaces it until then. Raises `InvalidInput` like `open`.
+        None abstains. Until the evidence is signed, a later call replaces it. Raises `InvalidInput`
+        like `open`.
         """
         return self._state_evidence(slot, evidence, Content.BELIEF)
 
@@ -114,7 +115,7 @@ class SectionAgent:
         return self._state_evidence(slot, evidence, Content.CALL)
 
     def request_provisional(self, slot: Slot) -> list[SectionEffect]:
-        """Collapse the openings at hand into a `Provisional` effect, if the slot is open here."""
+        """Request a `Provisional` value from the openings so far, if this agent holds the slot."""
         instance = self.instances.get(slot.id)
         if instance is not None:
             instance.request_provisional()
@@ -149,7 +150,7 @@ class SectionAgent:
         return self._take_effects()
 
     def computed(self, token: bytes, value: Value) -> list[SectionEffect]:
-        """Handle the value of a `Collapse`."""
+        """Handle the `value` that the host computed for the `Collapse` effect with this token."""
         instance = self.instances.get(token[:DIGEST_BYTES])
         if instance is not None:
             instance.take_value(token, value)
@@ -169,7 +170,7 @@ class SectionAgent:
         self._scope.lag = seconds
 
     def list_unanswered(self) -> list[Asked]:
-        """Return the held slots in which the agent can still state evidence."""
+        """List the open slots for which this agent has not signed an opening yet."""
         sections = {instance.scope.slot: instance.section for instance in self.instances.values()}
         return [Asked(slot, s.reports) for slot, s in sections.items() if not s.has_opened]
 
@@ -259,7 +260,7 @@ class SectionAgent:
                 self._advance(instance)
 
     def _overhear(self, source: int, gossip: Gossip) -> None:
-        """Handle a frame. It may well be about the slot of another team."""
+        """Handle a broadcast frame, which may concern a slot of another team."""
         slot = gossip.slot
         instance = self.instances.get(slot.id) or self._lingering.get(slot.id)
         if instance is None:
@@ -280,7 +281,10 @@ class SectionAgent:
         return slot.id in self.certificates or slot.id in self._archive
 
     def _answer_straggler(self, source: int, gossip: Gossip) -> None:
-        """Say that a slot is final. A sender of fresh votes will most likely see that by itself."""
+        """Tell a lagging neighbour that a slot is final, and send the certificate on request.
+
+        A neighbour that is still sending votes gets no notice: it will most likely finish unaided.
+        """
         if gossip.asks and gossip.rank != FINAL and (final := self.find_certificate(gossip.slot)):
             self._reply(source, Gossip(gossip.slot, rank=FINAL, certificate=final.encoded))
         elif gossip.rank != FINAL and not any(item.topic.form in VOTES for item in gossip.items):
@@ -324,7 +328,7 @@ class SectionAgent:
     # Holding slots
 
     def _admit(self, instance: Instance) -> bool:
-        """Charge a slot to the members that offer it. Return whether the agent holds it."""
+        """Charge a slot to the quotas of the members that offer it; return whether it is kept."""
         slot = instance.scope.slot
         for (form, number), members in instance.scope.pool.authors.items():
             if form == Form.OFFER:

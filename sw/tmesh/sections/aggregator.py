@@ -24,7 +24,7 @@ TREES = 4
 #: A tree lasts this many Δ, for the way out and back, and this many beats for detours.
 TREE_DELTAS, TREE_BEATS = 2, 8
 
-#: News waits this share of a beat, so that several children's votes share a tally and a check.
+#: New votes wait this fraction of a beat, so that several children share a tally and a check.
 HOLD = 1 / 4
 
 #: A tally without a receipt is sent again after this many beats, and this many times in all.
@@ -34,7 +34,7 @@ Parts = list[tuple[int, Aggregate]]
 
 
 class Aggregator:
-    """Carries one slot's attestations and commits of epoch 1, while `is_running`."""
+    """Sums one slot's attestations and commits of epoch 1 along a tree, while `is_running`."""
 
     def __init__(self, scope: SlotScope, ballot: Ballot, relay: BaseRelay, keys: VoteKeys) -> None:
         self._scope, self._ballot, self._relay, self._keys = scope, ballot, relay, keys
@@ -59,7 +59,7 @@ class Aggregator:
         return Form.COMMIT if Form.ATTEST in self._quorums else Form.ATTEST
 
     def advance(self) -> None:
-        """Follow the ballot: pass on its lock and the agent's vote, or give up after epoch 1."""
+        """Forward the ballot's new lock and the agent's own vote, or flood votes after epoch 1."""
         if not self.is_running:
             return
         scope, best = self._scope, self._ballot.best
@@ -148,7 +148,10 @@ class Aggregator:
         self._send_tally()
 
     def _send_tally(self, *, insists: bool = False) -> None:
-        """Send the tally where it is news, or awaited. With `insists`, ask for an answer."""
+        """Send the subtree's tally to the neighbours that await it or need its changes.
+
+        With `insists`, send it to the parent even if it is unchanged, and ask for an answer.
+        """
         tree, old, form = self._tree, self._sent, self._form
         tree.choose_parent()
         aggregates = self._add_votes()
@@ -175,7 +178,10 @@ class Aggregator:
         self._schedule_retry()
 
     def _repeat_farewell(self, parent: int, times: int) -> None:
-        """Tell a former parent again. If it kept these votes, two branches could not be added."""
+        """Resend the tally `times` times to a former parent, so that it drops this subtree.
+
+        Otherwise two branches would hold the same votes, and their sums could not be added.
+        """
 
         def repeat() -> None:
             if self.is_running:
@@ -186,12 +192,12 @@ class Aggregator:
             self._scope.call_later(self._measure_beats(1), repeat)
 
     def _has_receipt(self) -> bool:
-        """Return whether the parent's tally has all votes of the last one that this agent sent."""
+        """Return whether the parent's tally includes the votes that this agent last sent it."""
         sent, relayed = self._trace_votes()
         return sent == relayed
 
     def _trace_votes(self) -> tuple[int, int]:
-        """Return the voters of the first aggregate sent, and those that the parent passes on."""
+        """Return two bitmasks: the voters last sent to the parent, and the subset it passes on."""
         sent = self._sent
         if sent.parent is None or not sent.aggregates:
             return 0, 0
@@ -232,7 +238,7 @@ class Aggregator:
     # Sums
 
     def _add_votes(self) -> tuple[Aggregate, ...]:
-        """Return the verified sums of the subtree: for the agent's own value, and the strongest."""
+        """Sum and verify the subtree's votes for two values at most, the agent's own first."""
         parts = defaultdict[bytes, Parts](list)
         if self._own_vote is not None:
             parts[self._own_vote.digest].append((self._scope.me, self._own_vote))
@@ -251,7 +257,11 @@ class Aggregator:
         return tuple(aggregate for _, aggregate in self._sums.values())
 
     def _add_parts(self, digest: bytes, offered: Parts) -> tuple[Parts, Aggregate] | None:
-        """Add the largest disjoint parts. One check covers them all, unless a child lied."""
+        """Add partial sums with disjoint signers, largest first; return them and their total.
+
+        One signature check covers them all, unless a child lied. Returns None without a valid
+        total.
+        """
         offered = sorted(offered, key=lambda entry: -entry[1].signers.bit_count())
         while True:
             parts, signers = Parts(), 0
@@ -280,7 +290,7 @@ class Aggregator:
         return total if self._verify_aggregate(self._form, total) else None
 
     def _expose_forger(self, parts: Parts) -> bool:
-        """Bisect parts whose sum is false. Return whether a false part was among them."""
+        """Bisect the parts of an invalid sum, and ban the forger. Return whether one was found."""
         while len(parts) > 1:
             first, second = parts[: len(parts) // 2], parts[len(parts) // 2 :]
             parts = second if self._verify_sum(first) else first

@@ -31,7 +31,7 @@ _ACTS = tuple(Act)
 
 
 class Ballot:
-    """Counts verified votes, and signs the agent's own.
+    """One agent's voting state in one slot: it counts verified votes and signs its own.
 
     `best` is the final certificate, or else the highest lock, or None.
     """
@@ -73,15 +73,15 @@ class Ballot:
             self.adopt(self.best)
 
     def count_votes(self, items: Iterable[Item]) -> None:
-        """Count verified votes."""
+        """Count votes whose signatures the caller has verified, and apply the voting rules."""
         self._tally(self._store_votes(items))
 
     def count_quorum(self, topic: Topic, aggregate: Aggregate) -> None:
-        """Count the verified aggregate of a quorum."""
+        """Count a quorum's votes that arrived as one verified aggregate signature."""
         self._tally([self._store_quorum(topic, aggregate)])
 
     def adopt(self, lock: SlotCertificate) -> None:
-        """Count a verified lock with its value."""
+        """Count the votes of a verified lock or certificate, and store its value."""
         self._store_lock(lock)
         self._recount_outcome(self._store_value(lock.verdict))
 
@@ -124,7 +124,7 @@ class Ballot:
             self._store_votes(lock.votes)
 
     def _recount_outcome(self, outcome: int) -> None:
-        """Count the quorums that waited for a value. Commits go first, as they end the slot."""
+        """Recount the votes for an outcome whose value is now known, commits first."""
         votes = [vote for vote in self._signers if vote.outcome == outcome]
         self._tally(sorted(votes, reverse=True))
 
@@ -143,7 +143,10 @@ class Ballot:
             self._step(Heard(vote, signers))
 
     def _can_wait(self, vote: Vote) -> bool:
-        """Spare the rules a vote that triggers none: unanimous in epoch 1, but short of q."""
+        """Return whether counting a vote can be put off, because it would trigger no rule.
+
+        That holds in epoch 1 while all votes agree and are short of a quorum.
+        """
         if vote.epoch > 1 or self.state.epoch > 1:
             return False
         if not self.state.timed:  # any n − f voters start the clock, whichever vote each sent

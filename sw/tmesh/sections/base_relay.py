@@ -1,4 +1,4 @@
-"""The interface between a slot and its way of relaying: to each neighbour apart, or by radio."""
+"""The common interface of the two relays: by unicast to each neighbour, and by broadcast."""
 
 import abc
 from collections.abc import Hashable
@@ -11,7 +11,7 @@ from tmesh.sections.scope import SlotScope
 #: Without news, the pause between two messages grows up to this many beats.
 LONGEST_PAUSE = 32
 
-#: A slot counts as load for this many beats.
+#: A new slot counts towards the agent's load (`AgentScope.young`) for this many beats.
 YOUNG_BEATS = 4
 
 
@@ -36,11 +36,11 @@ class BaseRelay(abc.ABC):
 
     @abc.abstractmethod
     def update_peers(self) -> None:
-        """Follow a change of the agent's neighbours."""
+        """Update the relay's state after the set of neighbours in range has changed."""
 
     @abc.abstractmethod
     def hear(self, source: int, gossip: Gossip) -> None:
-        """Note a neighbour's inventory and requests. Raises `InvalidInput`."""
+        """Record a neighbour's inventory and requests. Raises `InvalidInput`."""
 
     @abc.abstractmethod
     def spread(self) -> None:
@@ -51,6 +51,6 @@ class BaseRelay(abc.ABC):
         """Send the last messages of a slot that has become final."""
 
     def _index_openings(self) -> dict[bytes, Item]:
-        """Return the openings by their keys in a reconciliation."""
+        """Return the pool's openings, keyed by the ids that set reconciliation uses for them."""
         openings = self._pool.select(OPENINGS)
         return {hash_body(item.author.to_bytes(4) + item.body): item for item in openings}

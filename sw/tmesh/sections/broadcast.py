@@ -1,6 +1,6 @@
 """Relaying the items of one slot by radio, where every neighbour hears every frame.
 
-Once a beat, at a time of its own, an agent has a turn. It sends the items that neighbours ordered
+An agent has one turn in each beat, at a random time. It sends the items that neighbours ordered
 from it, its own orders (`tmesh.sections.orders`), and its status. Without news it repeats the
 status after pauses that double, as in Trickle (RFC 6206). Unlike in Trickle, no frame of a
 neighbour makes it hold back an ordered item, so a liar cannot silence it.
@@ -23,20 +23,20 @@ from tmesh.wire.reconciliation import Reconciler
 #: An agent orders the items of about this many frames from one neighbour at a time.
 BURST_FRAMES = 4
 
-#: The bytes of a small item, and of a frame with headers and one own item or note.
+#: Estimated sizes in bytes: of a small item, and of a frame with just one item or note.
 ITEM_BYTES, HURRIED_BYTES = 80, 256
 
 #: An aggregate lock of up to this many bytes is sent unasked. A longer one is mostly its value,
 #: which the neighbours compute themselves.
 PUSHED_BYTES = 400
 
-#: The relay of a final slot serves its neighbours until none has spoken for some turns, or at most
-#: for the second number of turns. After that, stragglers get the whole certificate.
+#: After a slot is final, its relay stops once no neighbour has needed it for `LINGER_TURNS`, or
+#: after `LONGEST_LINGER` turns at most. Later stragglers get the whole certificate.
 LINGER_TURNS, LONGEST_LINGER = 8, 128
 
 
 class BroadcastRelay(BaseRelay):
-    """Relays by frames to all neighbours."""
+    """Relays one slot's items by broadcasting frames, which all neighbours in range hear."""
 
     def __init__(self, scope: SlotScope, ballot: Ballot) -> None:
         super().__init__(scope, ballot)
@@ -66,13 +66,13 @@ class BroadcastRelay(BaseRelay):
         self._needed_at = 0
 
     def update_peers(self) -> None:
-        """Forget the neighbours that have left, and tell new ones the status."""
+        """Forget the neighbours that left the range, and repeat the status soon for new ones."""
         for agent in [a for a in self._neighbours if not self._scope.agent.neighbours >> a & 1]:
             del self._neighbours[agent]
         self._has_news, self._pause = True, PATIENCE
 
     def hear(self, source: int, gossip: Gossip) -> None:
-        """Note a neighbour's status and orders. Raises `InvalidInput` for bad ranges."""
+        """Record a neighbour's status and orders. Raises `InvalidInput` for bad ranges."""
         neighbour = self._neighbours.get(source) or self._neighbours.setdefault(source, Neighbour())
         if gossip.span:
             self._hear_status(neighbour, gossip)
@@ -86,7 +86,7 @@ class BroadcastRelay(BaseRelay):
             self._hear_request(source, gossip)
 
     def spread(self) -> None:
-        """Schedule the agent's own items and notes soon, and a turn if there is news."""
+        """Schedule a prompt frame for the agent's own new items and notes, and a turn for news."""
         scope = self._scope
         if self._timer < 0 and self._final_at is None:
             scope.agent.young.add(scope.slot.id)
@@ -104,7 +104,7 @@ class BroadcastRelay(BaseRelay):
             self._schedule_turn(0.25 + 0.75 * self._station.draw_share())
 
     def finish(self) -> None:
-        """Cancel the slot's timers, and linger for the neighbours that are not final yet."""
+        """Cancel the slot's timers, but keep serving neighbours that lack the certificate."""
         self._scope.timers.clear()
         self._final_at = self._needed_at = self._turn
         self._is_awake = self._is_hurrying = False
@@ -165,7 +165,10 @@ class BroadcastRelay(BaseRelay):
             self._send(**fields)
 
     def _take_unasked(self) -> dict[str, Any]:
-        """Return the agent's new items and notes, and a new lock whose votes do not travel."""
+        """Return the message fields that go out without a request, and mark them as sent.
+
+        These are the agent's own new items and notes, and a new aggregate lock if it is small.
+        """
         scope, best, lock = self._scope, self._ballot.best, b""
         own = {topic for topic, mask in self._pool.listed.items() if mask >> scope.me & 1}
         fresh, self._pushed, scope.has_signed = sorted(own - self._pushed), own, False
@@ -208,7 +211,7 @@ class BroadcastRelay(BaseRelay):
         self._send(inventory=self._announced[0], rank=self._rank, span=-1, **fields)
 
     def _repeat_status(self) -> None:
-        """Say the status again. Once all neighbours agree, the pause is the longest at once."""
+        """Resend the status and double the pause, or use the longest one if no neighbour lags."""
         self._pause = LONGEST_PAUSE if self._do_all_agree() else min(2 * self._pause, LONGEST_PAUSE)
         self._send_status(self._compare_openings() if self._final_at is None else {})
 
@@ -231,7 +234,7 @@ class BroadcastRelay(BaseRelay):
         return not is_ahead and not expected & ~bitmap(self._neighbours)
 
     def _collect_ordered(self) -> tuple[Item, ...]:
-        """Return the ordered items that their neighbours still lack."""
+        """Return the items that neighbours ordered from this agent and still lack."""
         owed, listed = Inventory(), self._pool.listed
         for neighbour in self._neighbours.values():
             if neighbour.wants and neighbour.rank != FINAL:
@@ -259,7 +262,10 @@ class BroadcastRelay(BaseRelay):
         return [agent for agent, neighbour in self._neighbours.items() if neighbour.rank > rank]
 
     def _ask_for_lock(self) -> dict[str, Any]:
-        """Ask a neighbour of higher rank for its lock, unless single votes keep arriving."""
+        """Return message fields that request a lock from a neighbour that is ahead, if it is time.
+
+        The request is put off while single votes keep arriving.
+        """
         ahead, listed = self._list_ahead(), self._pool.listed
         grew = any(
             topic.form in (Form.OPENING, Form.ATTEST, Form.COMMIT)
@@ -282,7 +288,11 @@ class BroadcastRelay(BaseRelay):
         return {"to": self._draw_neighbour(ahead), "asks": True}
 
     def _compare_openings(self) -> dict[str, Any]:
-        """Return the fingerprint, and ranges for a neighbour whose openings differ unseen."""
+        """Return message fields that compare the agent's openings with its neighbours'.
+
+        They hold the fingerprint. If a neighbour lists the same authors under another fingerprint,
+        they also start a set reconciliation with it.
+        """
         authors = self._pool.authors.get(OPENINGS, 0)
         if self._fingerprint[0] != authors:
             reports = cbor2.dumps([item.body for item in self._pool.select(OPENINGS)])
@@ -300,7 +310,7 @@ class BroadcastRelay(BaseRelay):
         return {"fingerprint": fingerprint, "to": self._draw_neighbour(differing), "ranges": ranges}
 
     def _draw_neighbour(self, agents: list[int]) -> int:
-        """Return the neighbour that was drawn least often, so that no liar gets every turn."""
+        """Pick the neighbour that was picked least often, so that no liar gets every request."""
         agent = min(agents, key=lambda agent: self._neighbours[agent].draws)
         self._neighbours[agent].draws += 1
         return agent

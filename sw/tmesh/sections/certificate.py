@@ -53,12 +53,12 @@ class SlotCertificate:
 
     @classmethod
     def from_labelled(cls, labelled: ValueCertificate) -> Self:
-        """Invert `to_labelled`."""
+        """Convert a node's `ValueCertificate` back to a `SlotCertificate`; see `to_labelled`."""
         topic = Topic(Form(labelled.vote.act), labelled.vote.epoch)
         return cls(labelled.slot, topic, labelled.verdict, labelled.signers, labelled.signatures)
 
     def to_labelled(self, genesis: Genesis) -> ValueCertificate:
-        """Return the form that nodes hand out, which `tmesh verify` reads."""
+        """Convert to the `ValueCertificate` that nodes hand out and `tmesh verify` reads."""
         slot, vote = self.slot, Vote(Act(self.topic.form), self.epoch, 0)
         decision = Decision(slot.resource, *genesis.find_deciders(slot.resource), (), slot.number)
         proof = self.signers, self.signatures
@@ -71,7 +71,7 @@ class SlotCertificate:
 
     @property
     def final(self) -> bool:
-        """Whether the votes are commits."""
+        """Whether this is a final certificate (of commits) rather than a lock (of attestations)."""
         return self.topic.form == Form.COMMIT
 
     @property
@@ -94,14 +94,14 @@ class SlotCertificate:
 
     @cached_property
     def encoded(self) -> bytes:
-        """Its bytes: deterministic CBOR."""
+        """The certificate as deterministic CBOR."""
         subject = [self.slot.resource, self.slot.number, *map(int, self.topic)]
         proof = [self.verdict.encoded, packed(self.signers), self.signatures]
         return cbor2.dumps([DOMAIN, *subject, *proof])
 
     @classmethod
     def decode(cls, data: bytes) -> Self:
-        """Invert `encoded`; `verify` checks the signatures. Raises `InvalidCertificate`."""
+        """Parse the bytes of `encoded`; `verify` checks signatures. Raises `InvalidCertificate`."""
         try:
             check_version(fields := loaded(data, BYTES), DOMAIN)
             fields = array("certificate", fields, 8)

@@ -13,8 +13,11 @@ from tmesh.sections.items import Item
 
 @dataclasses.dataclass(frozen=True)
 class Collapse:
-    """Run `tmesh.fusion.collapse` on these arguments and an exact device. Then call the agent's
-    `computed` with the token and the `verdict`. Equal tokens have equal results."""
+    """Effect that asks the host to run `tmesh.fusion.collapse` on an exact device.
+
+    The host then calls the agent's `computed` with `token` and the resulting `verdict`. Equal
+    tokens have equal results.
+    """
 
     token: bytes
     reports: Mapping[int, bytes]
@@ -24,7 +27,10 @@ class Collapse:
 
 @dataclasses.dataclass(frozen=True)
 class Asked:
-    """Another agent opened a slot, and this one has no evidence. A call of `open` answers it."""
+    """Notice that another agent opened a slot for which this agent has no evidence yet.
+
+    The host can answer by calling `open` with evidence.
+    """
 
     slot: Slot
     #: The evidence that the agent holds, by author.
@@ -33,14 +39,14 @@ class Asked:
 
 @dataclasses.dataclass(frozen=True)
 class Late:
-    """The caller's evidence will not be signed: the slot is final, or the agent has opened it."""
+    """Notice that evidence came too late: the slot is final, or the agent's opening is signed."""
 
     slot: Slot
 
 
 @dataclasses.dataclass(frozen=True)
 class Provisional:
-    """The collapse of the openings at hand. No quorum signed it, and the final value may differ."""
+    """A preliminary value from the openings so far. It is unsigned; the final one may differ."""
 
     slot: Slot
     verdict: Value
@@ -54,7 +60,10 @@ class Provisional:
 
 @dataclasses.dataclass(frozen=True)
 class Finalised:
-    """A slot is final. `stood` says whether its last provisional result, if any, was the same."""
+    """Notice that a slot is final, with its certificate.
+
+    `stood` says whether the last provisional result equals the final one; None if there was none.
+    """
 
     certificate: SlotCertificate
     stood: bool | None = None
@@ -64,7 +73,7 @@ class Finalised:
 
 @dataclasses.dataclass(frozen=True)
 class Excluded:
-    """The proof's author signed two openings of a slot. It counts as abstaining in that slot."""
+    """Notice that the author of `proof` signed two openings of a slot, so it abstains there."""
 
     slot: Slot
     proof: Item

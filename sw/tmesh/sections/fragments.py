@@ -1,6 +1,6 @@
-"""Frames that are too long for the radio, in fragments.
+"""Fragmentation and reassembly of frames that are too long for the radio.
 
-Nobody acknowledges a fragment. The receiver asks for the content again instead, from any
+Fragments are not acknowledged. The receiver asks for the content again instead, from any
 neighbour, and the fragments of all attempts add up. A hash names the content, and checks it.
 """
 
@@ -36,7 +36,10 @@ def split_frame(frame: bytes, frame_bytes: int) -> list[bytes]:
 
 
 class Reassembly:
-    """Fragments by neighbour, so that a liar can neither spoil nor displace those of another."""
+    """Reassembles frames from fragments.
+
+    It stores each neighbour's fragments apart, so that a liar cannot spoil or displace the others'.
+    """
 
     def __init__(self) -> None:
         self._pieces: dict[_Name, dict[int, dict[int, bytes]]] = {}
@@ -66,7 +69,10 @@ class Reassembly:
         return frame
 
     def _join(self, name: _Name, own: dict[int, bytes]) -> bytes | None:
-        """Fill the gaps in one neighbour's fragments with those of the others."""
+        """Return the whole frame if the stored fragments complete it and match its hash, or None.
+
+        Other neighbours' fragments fill the gaps in `own`, unless that once gave a wrong hash.
+        """
         digest, count = name
         sources = [own] if name in self._spoiled else list(self._pieces[name].values())
         if sum(map(len, sources)) < count:

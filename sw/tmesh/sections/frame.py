@@ -1,4 +1,4 @@
-"""The bytes of a `Gossip` on a radio: small parts, packed into frames that each stand alone.
+"""The radio encoding of a `Gossip` message: small parts, packed into self-contained frames.
 
 A frame is often lost, so none depends on another. docs/radio.md has the format.
 """
@@ -20,7 +20,7 @@ from tmesh.wire.encoding import NUMBERS, octets
 #: The first byte of a frame. No message to a single neighbour begins with it.
 FRAME_TAG = b"\xb1"
 
-#: An inventory is split into spans of no fewer authors.
+#: The smallest range of authors into which a long inventory is split.
 _LEAST_SPAN = 8
 
 #: A frame may have this many sets of authors, and four more for each agent.
@@ -31,7 +31,7 @@ _SHARED_BYTES = 1500
 
 
 class _Part(enum.IntEnum):
-    """The number before each part. An item has `ITEM` plus its author there."""
+    """The type code that precedes each part of a frame. An item's code is `ITEM` + author."""
 
     STATUS = 0
     ORDER = 1
@@ -124,7 +124,7 @@ def _encode_hints(gossip: Gossip, agents: int, room: int) -> Iterator[bytes]:
 
 
 def _encode_status(gossip: Gossip, first: int, width: int, room: int) -> Iterator[bytes]:
-    """Write rank and inventory, in as many spans of authors as the size of a frame demands."""
+    """Yield status parts (rank and inventory), halving the authors' range until each fits."""
     part = _encode_numbers(_Part.STATUS, (gossip.rank + 1) % (FINAL + 1), first, width)
     part += _encode_inventory(gossip.inventory, first, width)
     if len(part) <= room or width < 2 * _LEAST_SPAN:

@@ -50,16 +50,16 @@ class Instance:
 
     @property
     def is_established(self) -> bool:
-        """Whether the slot needs no offer, as Byzantine agents alone could not get it this far."""
+        """Whether an honest agent must have joined the slot, so it is kept without offers."""
         section, faults = self.section, self.scope.deciders.faults
         authors = section.covered if section.has_enough_witnesses else section.witnesses
         return authors.bit_count() > faults or self.ballot.best is not None
 
     def take_openings(self, gossip: Gossip) -> Gossip | None:
-        """Take the short way with a frame that brings at most openings, too few to act on.
+        """Handle a frame on the fast path, if it has at most a few openings that trigger no step.
 
-        Return None then, and otherwise the frame without known items and outdated locks. Raises
-        `InvalidInput`.
+        Returns None if that sufficed. Otherwise returns the frame, without known items and outdated
+        locks, for full processing. Raises `InvalidInput`.
         """
         items = self.scope.pool.drop_known(gossip.items) if gossip.items else []
         best, lock = self.ballot.best, gossip.certificate
@@ -74,7 +74,7 @@ class Instance:
         return None
 
     def gather(self, items: Iterable[Item]) -> None:
-        """Pool the openings, proofs and offers among some items. Raises `InvalidInput`."""
+        """Verify and store the openings, proofs and offers in `items`. Raises `InvalidInput`."""
         for item in items:
             if item.topic in (OPENINGS, PROOFS):
                 self.section.glue(item)
@@ -83,7 +83,7 @@ class Instance:
                 self.scope.pool.add(item)
 
     def hear_votes(self, items: Sequence[Item]) -> None:
-        """Pool the votes and proposals among some items. Raises `InvalidInput`."""
+        """Verify and store the votes and proposals in `items`. Raises `InvalidInput`."""
         scope, votes = self.scope, list[Item]()
         checked = scope.precheck_votes(items)
         try:
@@ -100,7 +100,7 @@ class Instance:
             self.ballot.count_votes(votes)
 
     def hear_notes(self, source: int, notes: Iterable[bytes]) -> None:
-        """Handle a neighbour's notes. Raises `InvalidInput`."""
+        """Pass a neighbour's notes about summed votes to the aggregator. Raises `InvalidInput`."""
         if self._aggregator is None:
             raise InvalidInput("message: it has notes, but this swarm does not aggregate votes")
         if self.section.window_started:  # a slot may wait for ever, and sums cost pairings
@@ -156,7 +156,10 @@ class Instance:
         self._collapsing.setdefault(collapse.token, []).append(callback)
 
     def _attest_early(self) -> None:
-        """Attest a value that no opening can change: inherited, or the favourite of n − f."""
+        """Attest before the section closes, if further openings cannot change the value.
+
+        That holds for a value inherited from an earlier genesis, and for a label that n − f favour.
+        """
         if value := self._find_inherited() or self.section.find_early_value():
             self.ballot.attest(1, value)
 
@@ -191,7 +194,7 @@ class Instance:
             self.gather(proposal)
 
     def _judge_proposal(self, epoch: int) -> None:
-        """Attest a proposed lock, or a proposed section that covers the agent's closed one."""
+        """Attest the epoch's proposal if it is a lock, or covers the agent's closed section."""
         items = self.scope.pool.select(Topic(Form.PROPOSAL, epoch))
         if not items or self._judged_epoch == epoch:
             return

@@ -45,9 +45,10 @@ BODY_BYTES = {
 
 
 class Topic(NamedTuple):
-    """A set of items with at most one of each author, so that a bitmask describes it.
+    """A form and an epoch: the key of a group of items with at most one item for each author.
 
-    `epoch` is 0 for openings and proofs. An offer has its author's running number there.
+    A bitmask of authors therefore describes the group. `epoch` is 0 for openings and proofs; for an
+    offer it is the author's sequence number.
     """
 
     form: Form
@@ -55,7 +56,7 @@ class Topic(NamedTuple):
 
     @classmethod
     def read(cls, form: object, epoch: object) -> "Topic":
-        """Check two fields of a message. Raises `InvalidInput`."""
+        """Build a topic from two untrusted fields of a message. Raises `InvalidInput`."""
         if type(form) is type(epoch) is int and (topic := _COMMON_TOPICS.get((form, epoch))):
             return topic
         known = _FORMS[number("form", form, below=len(_FORMS))]
@@ -71,7 +72,7 @@ _COMMON_TOPICS: dict[object, Topic] = {
 
 
 class Item(NamedTuple):
-    """One author's signed body in a topic of a slot."""
+    """A signed unit that agents relay, such as an opening or a vote."""
 
     topic: Topic
     author: int
@@ -97,7 +98,7 @@ def sign_item(signer: Signer, slot: Slot, topic: Topic, body: bytes = b"") -> It
 
 
 def prove_fraud(first: Item, second: Item) -> Item:
-    """Make the proof of two different openings of one author."""
+    """Build the fraud proof that one author signed two different openings."""
     body = hash_body(first.body) + hash_body(second.body) + second.signature
     return Item(PROOFS, first.author, body, first.signature)
 
@@ -122,7 +123,7 @@ def verify_item(keys: KeySet, slot: Slot, item: Item) -> None:
 
 
 def pack_items(items: Iterable[Item]) -> list[Any]:
-    """Return items as CBOR fields. Authors of one topic and body share a batch."""
+    """Convert items to CBOR fields, grouping those with the same topic and body."""
     batches = defaultdict[tuple[Topic, bytes], dict[int, bytes]](dict)
     for item in items:
         batches[item.topic, item.body][item.author] = item.signature

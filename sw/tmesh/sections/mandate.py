@@ -7,7 +7,7 @@ from tmesh.fusion import Value
 class Mandate:
     """The slots and values that an agent may vote on. This base class allows all.
 
-    An answer may change from no to yes: a refused message comes again.
+    A subclass may admit later what it refuses now, because neighbours resend refused messages.
     """
 
     def admits_slot(self, slot: Slot) -> bool:

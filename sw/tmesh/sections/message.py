@@ -62,11 +62,11 @@ class Gossip(NamedTuple):
     orders: Mapping[int, Mapping[Topic, int]] = {}
     #: The neighbour that `asks`, `subscribed` and `ranges` are for.
     to: int | None = None
-    #: Whether all of it must arrive together.
+    #: Whether all parts must arrive together, as one frame that may be fragmented.
     is_whole: bool = False
 
     def encode(self) -> bytes:
-        """Return its bytes for one neighbour, a CBOR array."""
+        """Encode the message for unicast, as a CBOR array."""
         inventory = [[int(form), e, packed(mask)] for (form, e), mask in self.inventory.items()]
         requests = [packed(self.subscribed), packed(self.unrouted), int(self.asks)]
         payload = [pack_items(self.items), self.certificate, self.fingerprint, self.ranges]
@@ -105,6 +105,6 @@ class Gossip(NamedTuple):
 
 
 def merge_inventory(inventory: Inventory, more: Mapping[Topic, int]) -> None:
-    """Add more items to an inventory."""
+    """Add the items of `more` to `inventory`, in place."""
     for topic, authors in more.items():
         inventory[topic] = inventory.get(topic, 0) | authors

@@ -44,29 +44,29 @@ class Tally(NamedTuple):
     aggregates: tuple[Aggregate, ...]
 
     def encode(self) -> bytes:
-        """Return its bytes, a CBOR array."""
+        """Encode the tally as a CBOR array."""
         head = [self.tree, self.depth, self.parent, int(self.asks), int(self.form)]
         return cbor2.dumps([*head, [_pack_aggregate(part) for part in self.aggregates]])
 
     def get_signers(self, digest: bytes) -> int:
-        """Return the bitmask of the votes for a value."""
+        """Return the bitmask of the agents whose votes for `digest` this tally includes."""
         return next((part.signers for part in self.aggregates if part.digest == digest), 0)
 
 
 class Quorum(NamedTuple):
-    """The aggregate of a lock or certificate of epoch 1, without the value."""
+    """A note with a quorum's summed votes of epoch 1: a lock or certificate without its value."""
 
     form: Form
     aggregate: Aggregate
 
     def encode(self) -> bytes:
-        """Return its bytes, a CBOR array."""
+        """Encode the note as a CBOR array."""
         return cbor2.dumps([int(self.form), _pack_aggregate(self.aggregate)])
 
 
 @decoded_once(count=128, size=2048)  # few, as a short list can name a bitmask of 32 KiB
 def decode_note(data: bytes) -> Tally | Quorum:
-    """Invert `encode` of either note, without checking signatures. Raises `InvalidInput`."""
+    """Parse an encoded `Tally` or `Quorum`, without checking signatures. Raises `InvalidInput`."""
     fields = array("note", loaded(data, _MAX_NOTE_BYTES))
     if len(fields) == 2:
         return Quorum(_read_form(fields[0]), _unpack_aggregate(fields[1]))
@@ -87,7 +87,7 @@ def _read_form(form: object) -> Form:
 
 
 def _pack_aggregate(aggregate: Aggregate) -> list[Any]:
-    """Return CBOR fields. Most subtrees are small, and their gaps are shorter than a bitmask."""
+    """Convert an aggregate to CBOR fields. Few signers go as a list of gaps, not as a bitmask."""
     signers: bytes | list[int] = packed(aggregate.signers)
     if aggregate.signers.bit_count() <= min(len(signers) // 2, MAX_LISTED):
         signers = [b - a for a, b in itertools.pairwise([0, *bits(aggregate.signers)])]

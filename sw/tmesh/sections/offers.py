@@ -1,4 +1,4 @@
-"""Offers bound the slots that one member can make the others hold, without a deadlock.
+"""Offers and quotas, which limit the slots that one member can make the others keep in memory.
 
 A fixed quota alone would fill up with slots that wait for witnesses. So a member rotates its
 waiting slots, and signs numbered offers that displace its older ones.
@@ -28,9 +28,9 @@ class Quotas:
         return bool(self._members.get(slot))
 
     def charge(self, member: int, slot: Slot, number: int) -> Slot | None:
-        """Count a member's offer; an opening is an offer with number 0.
+        """Charge a slot to a member's quota, for its offer `number`; an opening counts as 0.
 
-        Returns the slot that lost its place in a full quota, which may be this one.
+        Returns the slot that a full quota evicts, which may be `slot` itself, or None.
         """
         numbers = self._numbers[member]
         numbers[slot] = max(number, numbers.get(slot, 0))
@@ -44,18 +44,18 @@ class Quotas:
         return displaced
 
     def pin_slot(self, slot: Slot) -> None:
-        """Keep the places of a slot that is sure to end: displacing it would free no memory."""
+        """Protect a slot that is sure to finish from eviction, which would free no memory."""
         self._pinned.add(slot)
 
     def release(self, slot: Slot) -> None:
-        """Free the places of a slot that is final or dropped."""
+        """Remove a finished or dropped slot from all quotas."""
         self._pinned.discard(slot)
         for member in self._members.pop(slot, ()):
             del self._numbers[member][slot]
 
 
 class OfferQueue:
-    """The slots that the agent itself wants decided: some offered, and the others in line."""
+    """The slots that this agent asked to decide: up to `OFFERED_SLOTS` offered, the rest queued."""
 
     def __init__(self) -> None:
         #: The offered slots, each with the rotations that it has seen.
@@ -65,18 +65,18 @@ class OfferQueue:
         self.withdrawn: set[Slot] = set()
 
     def add(self, slot: Slot) -> None:
-        """Put a slot in line, unless it is in line or offered."""
+        """Queue a slot, unless it is already queued or offered."""
         if slot not in self.offered:
             self._line[slot] = None
 
     def remove(self, slot: Slot) -> None:
-        """Forget a slot."""
+        """Remove a slot, whether it is offered, queued or withdrawn."""
         self.offered.pop(slot, None)
         self._line.pop(slot, None)
         self.withdrawn.discard(slot)
 
     def offer_next(self) -> Slot | None:
-        """Offer the first slot in line and return it, or None without room or slots."""
+        """Mark the first queued slot as offered and return it; None if there is no slot or room."""
         if not self._line or len(self.offered) >= OFFERED_SLOTS:
             return None
         slot = next(iter(self._line))
@@ -85,7 +85,7 @@ class OfferQueue:
         return slot
 
     def rotate(self) -> list[Slot]:
-        """Make room for the line. Return the withdrawn slots, which have each had a whole turn."""
+        """Requeue slots that were offered for a whole turn, one per queued slot; return them."""
         aged = (slot for slot, rotations in self.offered.items() if rotations)
         leaving = list(itertools.islice(aged, len(self._line)))
         self.offered = {slot: n + 1 for slot, n in self.offered.items() if slot not in leaving}

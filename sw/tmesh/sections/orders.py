@@ -22,7 +22,7 @@ LONGEST_REST = 32
 
 @dataclasses.dataclass(slots=True, eq=False)
 class Neighbour:
-    """What an agent has heard from a neighbour in one slot, and what it awaits from there."""
+    """The broadcast relay's record of one neighbour in one slot: its status and pending orders."""
 
     holds: Mapping[Topic, int] = dataclasses.field(default_factory=dict)
     rank: int = 0
@@ -42,7 +42,7 @@ class Neighbour:
 
 
 class Orders:
-    """Plans an agent's orders, of at most `limit` items for each provider and turn."""
+    """Decides which neighbour to ask for each missing item, at most `limit` items in one order."""
 
     def __init__(self, pool: Pool, neighbours: Mapping[int, Neighbour], limit: int) -> None:
         self._pool, self._neighbours, self._limit = pool, neighbours, limit
@@ -53,7 +53,7 @@ class Orders:
         self.missing: Inventory = {}
 
     def overhear(self, orders: Mapping[int, Mapping[Topic, int]], turn: int) -> None:
-        """Await the items that a neighbour orders from another one in range."""
+        """Record another agent's orders, so that this agent awaits those items without asking."""
         for agent, ordered in orders.items():
             provider = self._neighbours.get(agent)
             if provider is None or provider.strikes > 1:
@@ -66,7 +66,7 @@ class Orders:
                         provider.deadline = turn + PATIENCE
 
     def place(self, turn: int, rank: int) -> dict[int, Inventory]:
-        """Judge the earlier orders, and return the new ones by provider."""
+        """Check which earlier orders failed, and return this turn's new orders by provider."""
         self._find_missing(rank)
         unordered = dict(self.missing)
         for neighbour in self._neighbours.values():
@@ -115,7 +115,7 @@ class Orders:
     def _reorder_failed(
         self, free: Mapping[int, Neighbour], unordered: Inventory
     ) -> dict[int, Inventory]:
-        """Give failed items to their holders in turn, so that no liar gets every order."""
+        """Order undelivered items again, rotating among their holders so that no liar gets all."""
         orders, failed = dict[int, Inventory](), _intersect(self._failed, unordered)
         for agent in sorted(free, key=lambda agent: free[agent].draws) if failed else ():
             if offered := _intersect(failed, free[agent].holds):
@@ -128,7 +128,7 @@ class Orders:
     def _order_greedily(
         self, free: Mapping[int, Neighbour], unordered: Inventory, orders: dict[int, Inventory]
     ) -> None:
-        """Cover the other items with few providers, as their frames are then full."""
+        """Add the remaining items to `orders`, using few providers so that frames are full."""
         offers: dict[int, Mapping[Topic, int]] = {agent: n.holds for agent, n in free.items()}
         while offers := {a: o for a, held in offers.items() if (o := _intersect(unordered, held))}:
             agent = max(offers, key=lambda agent: (-free[agent].strikes, _count(offers[agent])))
@@ -139,7 +139,7 @@ class Orders:
 
 
 def cut_inventory(inventory: Inventory, limit: int) -> Inventory:
-    """Return at most `limit` items. Offers come last, as a liar can sign ever new ones."""
+    """Truncate an inventory to `limit` items. Offers are cut first, as a liar can sign many."""
     if _count(inventory) <= limit:
         return inventory
     entries = ((topic, author) for topic in sorted(inventory) for author in bits(inventory[topic]))

@@ -16,7 +16,10 @@ _EMPTY: Mapping[int, Item] = {}
 
 
 class Pool:
-    """Items by topic and author. `authors` has the bitmask of each topic that is not empty."""
+    """One slot's verified items, by topic and author.
+
+    `authors` maps each non-empty topic to the bitmask of its authors.
+    """
 
     def __init__(self) -> None:
         self.authors: dict[Topic, int] = {}
@@ -27,7 +30,7 @@ class Pool:
 
     @property
     def listed(self) -> dict[Topic, int]:
-        """The entries of `authors` that are not withheld."""
+        """The bitmask of authors for each topic that relays announce: all but the `withheld`."""
         if not self.withheld:
             return self.authors
         return {topic: mask for topic, mask in self.authors.items() if topic not in self.withheld}
@@ -37,18 +40,18 @@ class Pool:
         return self._items.get(topic, _EMPTY).get(author)
 
     def select(self, topic: Topic, authors: int = -1) -> list[Item]:
-        """Return the items of a topic by a bitmask of authors, ascending."""
+        """Return a topic's items whose authors are in the bitmask `authors`, sorted by author."""
         items, held = self._items.get(topic, _EMPTY), self.authors.get(topic, 0)
         chosen = bits(held & authors) if held & ~authors else sorted(items)
         return list(map(items.__getitem__, chosen))
 
     def drop_known(self, items: Iterable[Item]) -> list[Item]:
-        """Return the items that the pool does not hold in just this form."""
+        """Return `items` without those that the pool already holds an identical copy of."""
         held = self._items
         return [item for item in items if held.get(item.topic, _EMPTY).get(item.author) != item]
 
     def find_lacking(self, topic: Topic) -> int:
-        """Return the bitmask of the authors whose item in a topic the pool would keep."""
+        """Return the bitmask of the authors whose item in `topic` the pool would still accept."""
         held = self.authors.get(topic, 0)
         if topic.form in LATEST_ONLY:
             for other, authors in self.authors.items():

@@ -26,7 +26,7 @@ def find_proposer(slot: Slot, members: int, epoch: int) -> int | None:
 
 @functools.lru_cache(maxsize=256)
 def draw_order(slot_id: bytes, members: int) -> list[int]:
-    """Return a bitmask's members in the order that a slot draws."""
+    """Shuffle the agents of the bitmask `members`, in an order that the slot id determines."""
     return sorted(bits(members), key=lambda a: hashlib.sha256(slot_id + a.to_bytes(4)).digest())
 
 

@@ -37,16 +37,16 @@ class JournalEntry(NamedTuple):
 
     @property
     def is_replaceable(self) -> bool:
-        """Whether it is a belief, call or offer. The slot's next entry of that sort replaces it."""
+        """Whether this is a belief, call or offer, which the slot's next such entry replaces."""
         is_offer = any(item.topic.form == Form.OFFER for item in self.read_items())
         return is_offer or self.content in (Content.BELIEF, Content.CALL)
 
     def read_items(self) -> tuple[Item, ...]:
-        """Return the entry's item, or nothing if it has another content."""
+        """Return the signed item of an `ITEM` entry in a tuple; other entries give an empty one."""
         return unpack_items(loaded(self.body, BYTES)) if self.content == Content.ITEM else ()
 
     def encode(self) -> bytes:
-        """Return its bytes."""
+        """Encode the entry as a journal record: content type, slot id, and CBOR fields."""
         fields = cbor2.dumps([self.slot.resource, self.slot.number, self.body])
         return bytes([self.content]) + self.slot.id + fields
 

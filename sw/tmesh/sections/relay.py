@@ -20,7 +20,7 @@ from tmesh.sections.message import FINAL, FINGERPRINT_BYTES, Gossip, Inventory, 
 from tmesh.sections.scope import SlotScope
 from tmesh.wire.reconciliation import Reconciler
 
-#: Items of others wait this share of a beat, so that several share a message.
+#: Forwarded items wait this fraction of a beat, so that several share a message.
 BATCHING = 1 / 8
 
 #: Without news, each pause between beats grows by this factor, up to `LONGEST_PAUSE` beats.
@@ -32,7 +32,7 @@ FULL_MESSAGE_BYTES = 1 << 16
 
 @dataclasses.dataclass
 class _Peer:
-    """The exchange with one neighbour."""
+    """The relay's state for one neighbour: its inventory, subscriptions and items in flight."""
 
     #: Its last message, without the payload.
     last: Gossip
@@ -52,7 +52,7 @@ class _Peer:
 
 
 class Relay(BaseRelay):
-    """Relays by messages to single neighbours."""
+    """Relays one slot's items by unicast, with a separate message to each neighbour."""
 
     def __init__(self, scope: SlotScope, ballot: Ballot) -> None:
         super().__init__(scope, ballot)
@@ -67,7 +67,7 @@ class Relay(BaseRelay):
         self._beats, self._pause, self._beat_timer = 0, 1.0, -1
 
     def update_peers(self) -> None:
-        """Follow the agent's neighbours. The authors that a lost one forwarded need a new route."""
+        """Update the set of peers. Authors that a lost peer forwarded then need a new route."""
         scope = self._scope
         others = scope.deciders.members & ~(1 << scope.me)
         near = scope.agent.neighbours & others
@@ -78,7 +78,7 @@ class Relay(BaseRelay):
         self._has_news = True
 
     def hear(self, source: int, gossip: Gossip) -> None:
-        """Note a neighbour's inventory and requests. Raises `InvalidInput` for bad ranges."""
+        """Record a neighbour's inventory, and answer its requests. Raises `InvalidInput`."""
         peer = self._peers.get(source) or self._peers.setdefault(source, _Peer(Gossip(gossip.slot)))
         self._has_news |= (gossip.inventory, gossip.rank) != (peer.last.inventory, peer.last.rank)
         peer.last = gossip._replace(items=(), certificate=b"", ranges=b"")
@@ -135,7 +135,7 @@ class Relay(BaseRelay):
         return peer.last.rank != FINAL and (peer.due or bool(news))
 
     def _find_owed(self, peer: _Peer) -> Inventory:
-        """Return the items that a neighbour lacks, of this agent and of its subscriptions."""
+        """Return the items that a neighbour lacks, by this agent or by authors it subscribed to."""
         wanted = 0 if peer.last.rank == FINAL else peer.last.subscribed | 1 << self._scope.me
         return {
             topic: owed
@@ -237,7 +237,7 @@ class Relay(BaseRelay):
                         unordered[topic] &= ~order
 
     def _ask_for_lock(self) -> None:
-        """Ask a neighbour with a higher rank, unless single votes are still raising this one."""
+        """Request the lock of a neighbour that is ahead, once this agent has lagged for a beat."""
         rank = self._rank
         ahead = [agent for agent, peer in self._peers.items() if peer.last.rank > rank]
         self._has_asked = bool(ahead) and self._behind_at == rank
@@ -246,9 +246,9 @@ class Relay(BaseRelay):
             self._send(self._draw_peer(ahead), asks=True)
 
     def _compare_openings(self) -> bytes:
-        """Reconcile with a neighbour that has other openings of the same authors.
+        """Return the fingerprint of the openings, and reconcile with a neighbour that has another.
 
-        Bitmasks cannot show a double opening. Returns this agent's fingerprint, which can.
+        Bitmasks of authors cannot show that an author signed two openings, but fingerprints can.
         """
         openings = self._index_openings()
         fingerprint = hash_body(b"".join(openings))[:FINGERPRINT_BYTES]
@@ -263,7 +263,7 @@ class Relay(BaseRelay):
         return fingerprint
 
     def _draw_peer(self, agents: Sequence[int]) -> int:
-        """Return the neighbour that was drawn least often, so that no liar gets every turn."""
+        """Pick the neighbour that was picked least often, so that no liar gets every request."""
         agent = min(agents, key=lambda agent: self._peers[agent].draws)
         self._peers[agent].draws += 1
         return agent

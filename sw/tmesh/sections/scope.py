@@ -62,24 +62,24 @@ class AgentScope:
 
     @property
     def slowdown(self) -> float:
-        """The factor by which beats, epochs and turns stretch under many slots or a slow host.
+        """The factor, at least 1, that stretches timers under many new slots or on a slow host.
 
         Messages queue up then, and taking them for lost would add to the load.
         """
         return max(1, len(self.young), LAGS_PER_BEAT * self.lag / self.rules.beat)
 
     def broadcast(self, gossip: Gossip) -> None:
-        """Have the host send the frames of a message."""
+        """Queue the effects that broadcast a message as frames."""
         assert self.station is not None
         self.effects += self.station.pack(gossip)
 
     def persist(self, entry: JournalEntry) -> None:
-        """Have the host write an entry before all later effects."""
+        """Queue the effect that writes a journal entry, and keep the entry in memory too."""
         self.remember_entry(entry)
         self.effects.append(Persist(entry.encode()))
 
     def remember_entry(self, entry: JournalEntry) -> None:
-        """Keep an entry in memory. Beliefs and offers recur without end, so only the last stays."""
+        """Keep a journal entry in memory. A belief, call or offer replaces its predecessor."""
         entries = self.journal.setdefault(entry.slot.id, [])
         if entry.is_replaceable:
             entries[:] = [e for e in entries if e.content != entry.content or not e.is_replaceable]
@@ -106,7 +106,7 @@ class SlotScope:
         return number
 
     def sign_item(self, topic: Topic, body: bytes = b"", *, durable: bool = True) -> Item:
-        """Sign an item and pool it. A durable item is on disk before it is sent."""
+        """Sign an item and add it to the pool. If `durable`, it is journalled before it is sent."""
         item = sign_item(self.agent.signer, self.slot, topic, body)
         if durable:
             self.agent.persist(JournalEntry.of_item(self.slot, item))
@@ -115,11 +115,11 @@ class SlotScope:
         return item
 
     def lacks_item(self, item: Item) -> bool:
-        """Return whether the pool has a free place for an item."""
+        """Return whether the pool still accepts an item of this author in this topic."""
         return bool(self.pool.find_lacking(item.topic) >> item.author & 1)
 
     def precheck_votes(self, items: Iterable[Item]) -> set[Item]:
-        """Return the new BLS votes that pass in batches, and so need no `check_item`.
+        """Verify new BLS votes in batches, and return the valid ones, which need no `check_item`.
 
         One pairing check serves many votes for a value. The first false batch ends the search.
         """
@@ -146,7 +146,7 @@ class SlotScope:
     def check_item(self, item: Item) -> None:
         """Raise `InvalidInput` unless a decider signed the item, and an opening is well formed.
 
-        The author of a good item counts as heard.
+        The author of a valid item no longer counts as absent.
         """
         keys = self.agent.genesis.keys
         if not self.deciders.members >> item.author & 1:

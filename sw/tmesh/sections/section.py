@@ -1,4 +1,4 @@
-"""An agent's section of one slot: gluing openings, the window, and closing."""
+"""An agent's section of one slot: it collects openings, runs the window, and then closes."""
 
 import hashlib
 from collections.abc import Iterable, Sequence
@@ -14,7 +14,7 @@ from tmesh.sections.scope import SlotScope
 
 
 def build_collapse(scope: SlotScope, items: Iterable[Item]) -> Collapse:
-    """Describe the collapse of a section's items. Abstentions and proofs add no report."""
+    """Build the `Collapse` effect for a section's items. Abstentions and proofs add no report."""
     reports = {item.author: item.body for item in items if item.topic == OPENINGS and item.body}
     digest = hashlib.sha256(cbor2.dumps(sorted(reports.items()))).digest()
     agents = len(scope.agent.genesis.keys)
@@ -67,7 +67,10 @@ class Section:
             self.witnesses |= bool(report) << self._scope.me
 
     def glue(self, item: Item) -> None:
-        """Add an opening or proof; a second opening makes a proof. Raises `InvalidInput`."""
+        """Verify and add an opening or fraud proof. Raises `InvalidInput`.
+
+        A second, different opening of one author turns into a fraud proof.
+        """
         pool = self._pool
         first = pool.get(OPENINGS, item.author) if item.topic == OPENINGS else None
         is_proved = PROOFS in pool.authors and pool.get(PROOFS, item.author)
@@ -81,7 +84,7 @@ class Section:
             self._scope.agent.effects.append(Excluded(self._scope.slot, entry))
 
     def is_unmoved_by(self, items: Sequence[Item]) -> bool:
-        """Return whether these are openings that can neither establish the slot nor end a wait."""
+        """Return whether `items` are all openings, and too few to trigger any protocol step."""
         deciders, witnesses = self._scope.deciders, self.witnesses.bit_count()
         is_established = witnesses > deciders.faults
         if not (self.window_started and is_established):
@@ -92,7 +95,7 @@ class Section:
         return is_few and all(item.topic == OPENINGS for item in items)
 
     def find_early_value(self) -> Value | None:
-        """Return the value of a choice if new witnesses have given a favourite n − f of them."""
+        """Return the value of a choice once n − f witnesses favour one label, or else None."""
         deciders, witnesses = self._scope.deciders, self.witnesses.bit_count()
         if witnesses < self._early_witnesses:
             return None
@@ -115,7 +118,7 @@ class Section:
             scope.call_later(2 * rules.delta, self._give_up_on_absent)
 
     def try_closing(self) -> bool:
-        """Close if the section covers n − f authors and all awaited ones. Return whether it did."""
+        """Close the section if it has n − f authors and awaits no other; return whether it did."""
         deciders, covered = self._scope.deciders, self.covered
         if self.closed_with or self._awaited & ~covered:
             return False

@@ -1,4 +1,4 @@
-"""An agent's end of a broadcast channel, for all of its slots."""
+"""An agent's radio interface, shared by all its slots: framing, reassembly and reply timing."""
 
 import hashlib
 import itertools
@@ -35,12 +35,12 @@ class Station:
         self._reassembly = Reassembly()
 
     def draw_share(self) -> float:
-        """Return a number from 0 to 1 for a timer. No neighbour can predict it."""
+        """Draw a pseudo-random number in [0, 1) to jitter a timer. No neighbour can predict it."""
         digest = hashlib.sha256(self._seed + next(self._draws).to_bytes(8)).digest()
         return int.from_bytes(digest[:4]) / (1 << 32)
 
     def queue_reply(self, reply: Gossip) -> None:
-        """Keep one reply for each slot: a certificate, or else that to a random neighbour."""
+        """Queue a reply, keeping one per slot. A certificate wins, or else a coin toss decides."""
         earlier = self.replies.get(reply.slot.id)
         if earlier is None:
             is_kept = len(self.replies) < MAX_REPLIES
@@ -56,12 +56,12 @@ class Station:
         return self.encode(gossip)
 
     def encode(self, gossip: Gossip) -> list[Broadcast]:
-        """Return the frames of a message."""
+        """Encode a message as frames, and return a `Broadcast` effect for each."""
         size = MAX_MESSAGE_BYTES if gossip.is_whole else self.frame_bytes
         return self.split(encode_frames(gossip, self._agents, size))
 
     def split(self, frames: Iterable[bytes]) -> list[Broadcast]:
-        """Return the effects that send frames of any length."""
+        """Return `Broadcast` effects for frames, fragmenting those over `frame_bytes`."""
         return [
             Broadcast(part) for frame in frames for part in split_frame(frame, self.frame_bytes)
         ]

@@ -14,14 +14,14 @@ MAX_DETOURS = 6
 
 
 class Tree:
-    """One agent's route in the tree of the present attempt.
+    """One agent's parent, depth and children in the current tree that sums votes.
 
     Attributes
     ----------
     heard
         Each neighbour's last tally, of any tree.
     shunned
-        The neighbours that dropped or falsified votes. None becomes the parent again.
+        The neighbours that failed to pass votes on. They are never chosen as parent again.
     """
 
     def __init__(self, me: int, root: int) -> None:
@@ -31,7 +31,7 @@ class Tree:
         self.begin_next(root)
 
     def begin_next(self, root: int) -> None:
-        """Leave this tree for the next one."""
+        """Drop the current route, and start the next tree, which has this `root`."""
         self.number += 1
         self._root, self._detours, self._last_depth = root, 0, 0
         self.depth: int | None = 0 if root == self._me else None
@@ -65,7 +65,7 @@ class Tree:
         return tally.depth
 
     def choose_parent(self) -> None:
-        """Repair the route if that is needed."""
+        """Choose a neighbour near the root as parent, unless the current parent is still usable."""
         if not self.needs_route():
             return
         depths = {a: depth for a in self.heard if (depth := self.find_depth(a)) is not None}
