@@ -30,7 +30,7 @@ RotationTable = Mapping[int, Ray]
 
 @dataclasses.dataclass(frozen=True)
 class Alignment:
-    """The answer for frames."""
+    """The answer of the kind *frames*: each agent's rotation, and the links that were pruned."""
 
     frames: RotationTable  #: from the common frame into each agent's; empty if inconclusive
     pruned: tuple[Link, ...] = ()  #: in ascending order
@@ -39,7 +39,7 @@ class Alignment:
 def align_frames(
     testimony: Testimony[RotationTable], one_sided: bool, core: CountingCore
 ) -> tuple[Alignment, Diagnostics]:
-    """Run the five steps on the links that the witnesses state."""
+    """Compute each agent's frame from the witnesses' links, by the five steps of this module."""
     tolerance = testimony.tolerance
     cocycle, unmatched = _restrict_links(testimony, one_sided, core)
     if cocycle is None:
@@ -68,7 +68,10 @@ def align_frames(
 def _restrict_links(
     testimony: Testimony[RotationTable], one_sided: bool, core: CountingCore
 ) -> tuple[Cocycle | None, tuple[Link, ...]]:
-    """Return the largest connected part of the matched links, if any, and the unmatched links."""
+    """Keep the links whose two ends agree, and return their largest connected part, or None.
+
+    The second result lists the unmatched links.
+    """
     statements = {
         (author, neighbour): ray
         for author, reading in testimony.readings.items()

@@ -46,7 +46,7 @@ class Attitude:
 
 
 class AttitudeKind(PureStateKind[Attitude]):
-    """The dominant eigenvector of mixed attitudes is their mean in the chordal distance."""
+    """Fuses attitudes into their chordal mean: the dominant eigenvector of the mixed states."""
 
     name = "attitude"
     code = 4

@@ -65,7 +65,7 @@ class Choice:
 
 @dataclasses.dataclass(frozen=True)
 class Preference:
-    """The reading of a choice."""
+    """One witness's decoded choice: its normalised weights and its favourite label."""
 
     shares: Mapping[str, int]  #: of `TOTAL_WEIGHT`, by label
     favourite: str | None  #: the label with a strict maximum
@@ -77,7 +77,11 @@ def count_favourites(preferences: Iterable[Preference]) -> Counter[str]:
 
 
 class ChoiceKind(Kind[Choice, Preference, str]):
-    """A favourite wins if at most f witnesses, a minority, dissent; otherwise the greatest sum."""
+    """Fuses choices into one label.
+
+    A label wins if it is the favourite of a majority of witnesses, and at most f dissent. Otherwise
+    the label with the greatest sum of weights wins.
+    """
 
     name = "choice"
     code = 1

@@ -54,7 +54,7 @@ class Direction:
 
 
 class DirectionKind(PureStateKind[Direction]):
-    """The dominant eigenvector of mixed qubits points along the sum of their Bloch vectors."""
+    """Fuses directions into their mean: the dominant eigenvector of the mixed qubits."""
 
     name = "direction"
     code = 3

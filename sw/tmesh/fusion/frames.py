@@ -63,7 +63,10 @@ class Frames:
 
 
 class FramesKind(Kind[Frames, RotationTable, Alignment]):
-    """Agents that are joined by kept links between honest agents get frames that agree."""
+    """Fuses rotations between neighbours into each agent's rotation against a common frame.
+
+    Agents that are joined by kept links between honest agents get frames that agree.
+    """
 
     name = "frames"
     code = 5

@@ -23,7 +23,7 @@ from tmesh.numeric import BoolArray, IntArray
 
 @runtime_checkable
 class FramesValue(Protocol):
-    """The part of `tmesh.fusion.Value` that evidence needs; that class depends on all kinds."""
+    """The part of `tmesh.fusion.Value` that evidence uses. The protocol avoids an import cycle."""
 
     @property
     def kind(self) -> str: ...
@@ -64,7 +64,7 @@ class PureStateKind(Kind[EvidenceT, Ray, Mean]):
 
     @abc.abstractmethod
     def to_states(self, units: IntArray) -> IntArray:
-        """Return the density matrices of unit vectors, with as many fraction bits as those."""
+        """Return the density matrices of unit vectors (m, k), with the same fraction bits."""
 
     @abc.abstractmethod
     def to_units(self, kets: IntArray) -> IntArray:
@@ -111,7 +111,10 @@ class PureStateKind(Kind[EvidenceT, Ray, Mean]):
         )
 
     def _select_cluster(self, units: IntArray, majority: int, tolerance: int) -> BoolArray:
-        """Mark the reports within the tolerance of the report whose nearest majority is closest."""
+        """Return a mask (m,) of the reports within `tolerance` of the most central report.
+
+        That report is the one with the smallest angle that encloses `majority` reports.
+        """
         tightness = [
             np.partition(self.measure_closeness(units, unit), -majority)[-majority]
             for unit in units
@@ -129,7 +132,7 @@ class PureStateKind(Kind[EvidenceT, Ray, Mean]):
     def _encode_reading(
         self, ray: Ray, tolerance_degrees: float, frames: FramesValue | None, author: int
     ) -> bytes:
-        """Encode a report. With `frames`, turn the ray from the author's frame into the common."""
+        """Encode a report. With `frames`, first rotate `ray` into the common frame."""
         digest = b""
         if frames is not None:
             ray = self._turn_ray(quaternions.invert(frames.get_frame(author)), ray)

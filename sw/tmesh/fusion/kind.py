@@ -76,13 +76,13 @@ class Kind(abc.ABC, Generic[EvidenceT, ReadingT, AnswerT]):
         """Read the output of `encode_report`. Raise `InvalidInput` for any other bytes."""
 
     def check_reading(self, reading: ReadingT, author: int, agents: int) -> None:
-        """Raise `InvalidInput` if this author of a swarm of `agents` cannot have the reading."""
+        """Raise `InvalidInput` if `reading` is impossible for `author` in a swarm of this size."""
 
     @abc.abstractmethod
     def collapse(
         self, testimony: Testimony[ReadingT], core: CountingCore
     ) -> tuple[AnswerT, Diagnostics]:
-        """Fuse the readings in integers. No reading may make this raise."""
+        """Fuse the readings into an answer, in integers. No valid reading may make it raise."""
 
     def is_backed(self, answer: AnswerT, testimony: Testimony[ReadingT]) -> bool:
         """Tell whether the answer has enough witnesses for the promise of this kind."""
@@ -94,7 +94,7 @@ class Kind(abc.ABC, Generic[EvidenceT, ReadingT, AnswerT]):
 
     @abc.abstractmethod
     def encode_answer(self, answer: AnswerT) -> bytes:
-        """Return the bytes of a value after its header."""
+        """Encode an answer as the bytes that follow the header of a `Value`."""
 
     @abc.abstractmethod
     def read_answer(self, reader: Reader) -> AnswerT:
@@ -109,5 +109,9 @@ class Kind(abc.ABC, Generic[EvidenceT, ReadingT, AnswerT]):
         raise InvalidInput(f"frames must be a value of the kind frames, not {self.name}")
 
     def turn_answer(self, answer: AnswerT, frames_digest: bytes, frame: IntArray) -> AnswerT:
-        """Express an answer in `frame`, which `get_frame` took from the value with that digest."""
+        """Rotate an answer from the common frame into an agent's `frame` (4,).
+
+        `frames_digest` names the frames value that `frame` came from. Raises `InvalidInput` if the
+        answer was decided in other frames, or if the kind cannot be rotated.
+        """
         raise InvalidInput(f"a value of the kind {self.name} cannot be read in another frame")

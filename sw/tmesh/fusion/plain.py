@@ -23,7 +23,7 @@ LENGTH_SLACK = 0.02
 
 
 def to_plain(result: Any) -> Any:
-    """Convert a label, array, rotation, or mapping of rotations by agent."""
+    """Convert a result (label, array, rotation, or rotations by agent) to JSON types."""
     if isinstance(result, Mapping):
         return {str(agent): to_plain(frame) for agent, frame in result.items()}
     if hasattr(result, "as_quat"):
@@ -32,13 +32,13 @@ def to_plain(result: Any) -> Any:
 
 
 def describe_value(value: Value) -> dict[str, Any]:
-    """Return the keys `kind`, `value`, `backed` and `contested`."""
+    """Describe a value as a JSON object with `kind`, `value`, `backed` and `contested`."""
     flags = {"backed": value.backed, "contested": value.contested}
     return {"kind": value.kind, "value": to_plain(value.result), **flags}
 
 
 def describe_evidence(evidence: Evidence | None) -> dict[str, Any]:
-    """Return the keys that `parse_evidence` reads. Raises `InvalidInput` for bad evidence."""
+    """Convert evidence to the JSON object that `parse_evidence` reads. Raises `InvalidInput`."""
     match evidence:
         case None:
             return {"evidence": None}
@@ -66,9 +66,10 @@ def read_weights(choice: Choice | Mapping[str, float] | str) -> dict[str, float]
 
 
 def parse_evidence(fields: Mapping[str, Any]) -> Evidence | None:
-    """Read `evidence`, with `kind`, `tolerance_degrees`, `frames` and `one_sided` if given.
+    """Build evidence from a JSON object. Raises `InvalidInput` if it does not fit its kind.
 
-    Raises `InvalidInput` for anything that is no evidence of its kind.
+    The key `evidence` is required. `kind`, `tolerance_degrees`, `frames` and `one_sided` are
+    optional.
     """
     kind = checks.choice("kind", fields.get("kind", "choice"), list(KINDS))
     data, tolerance = fields["evidence"], fields.get("tolerance_degrees", DEFAULT_TOLERANCE_DEGREES)

@@ -54,7 +54,10 @@ class Point:
 
 
 class PointKind(Kind[Point, Ranks, Ranks]):
-    """With mostly honest witnesses, the result lies in the bounding box of the honest points."""
+    """Fuses points into the lower median of each coordinate.
+
+    If most witnesses are honest, the result lies in the bounding box of the honest points.
+    """
 
     name = "point"
     code = 2
@@ -78,8 +81,10 @@ class PointKind(Kind[Point, Ranks, Ranks]):
 
     def read_answer(self, reader: Reader) -> Ranks:
         dimension = reader.read_unsigned("the dimension", 1, 1, MAX_DIMENSION)
-        least, most = _ZERO_RANK - _LARGEST_FINITE, _ZERO_RANK + _LARGEST_FINITE
-        return tuple(reader.read_unsigned("a coordinate", 8, least, most) for _ in range(dimension))
+        min_rank, max_rank = _ZERO_RANK - _LARGEST_FINITE, _ZERO_RANK + _LARGEST_FINITE
+        return tuple(
+            reader.read_unsigned("a coordinate", 8, min_rank, max_rank) for _ in range(dimension)
+        )
 
     def to_result(self, answer: Ranks) -> FloatArray:
         return np.array([_to_number(rank) for rank in answer])

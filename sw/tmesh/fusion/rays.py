@@ -1,4 +1,4 @@
-"""Directions, rotations and tolerances between the user's types and the wire.
+"""Conversion of directions, rotations and tolerances between users' types and wire formats.
 
 A *ray* is a vector of 16-bit integers whose largest magnitude is `FULL_SCALE`. It resolves 0.003°,
 and unlike a rounded unit vector it has a canonical form that is exact to check. Three components
@@ -29,13 +29,13 @@ DEFAULT_TOLERANCE_DEGREES = 8.0
 
 
 def quantise_vector(vector: Sequence[float]) -> Ray:
-    """Return the ray along a finite vector other than zero."""
+    """Quantise a finite, non-zero vector to a ray of 16-bit integers."""
     largest = max(map(abs, vector))
     return _fix_sign(tuple(round(component / largest * FULL_SCALE) for component in vector))
 
 
 def quantise_rotation(rotation: "Rotation") -> Ray:
-    """Return the ray of a single rotation."""
+    """Quantise a single SciPy rotation to the ray of its quaternion (w, x, y, z)."""
     x, y, z, w = rotation.as_quat().tolist()
     return quantise_vector((w, x, y, z))
 
@@ -58,7 +58,7 @@ def to_rotation(ray: Ray) -> "Rotation":
 
 
 def encode_ray(ray: Ray) -> bytes:
-    """Encode each component in two bytes."""
+    """Encode a ray as big-endian 16-bit integers."""
     return struct.pack(f">{len(ray)}h", *ray)
 
 

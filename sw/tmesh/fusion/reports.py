@@ -58,7 +58,7 @@ def decode_report(encoded: bytes, author: int, agents: int) -> tuple[AnyKind, Re
 
 
 def count_supporters(reports: Collection[bytes]) -> int:
-    """Return the most witnesses of a choice that share a favourite, among well-formed reports."""
+    """Count the witnesses that favour the most popular label. `reports` must be well formed."""
     are_short = max(map(len, reports), default=0) <= _MAX_CACHED_BYTES
     favourites = Counter(map(_read_cached_favourite if are_short else _read_favourite, reports))
     return max((count for label, count in favourites.items() if label), default=0)

@@ -44,7 +44,7 @@ def to_directions(kets: IntArray) -> IntArray:
 
 
 def to_rotations(kets: IntArray) -> IntArray:
-    """Return the unit quaternions (m, 4) of vectors (m, 4, 2) in Q(2, f), real but for a phase.
+    """Convert eigenvectors (m, 4, 2) in Q(2, f), real up to a phase, to unit quaternions (m, 4).
 
     The eigensolver leaves the phase open. The largest component shows it most precisely.
     """
