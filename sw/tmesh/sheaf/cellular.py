@@ -31,29 +31,26 @@ from tmesh.sheaf.incidence import (
 )
 from tmesh.sheaf.linear_algebra import Matrix, rank, rescaled, scaled, scaled_matrix
 
-#: Maps that do not commute around a face, as a share of the product of the largest entries.
+#: The largest allowed entry of δδ, relative to the product of the largest entries of its factors.
 COMMUTE = 1e-9
 
-#: A share of the largest entry of δᵀδ, added to its diagonal to make it invertible. A refinement of
-#: at most REFINEMENTS steps removes the error of that.
+#: `SHIFT` times the largest entry of δᵀδ is added to its diagonal to make it invertible. At most
+#: `REFINEMENTS` steps of iterative refinement remove the resulting error.
 SHIFT, REFINEMENTS = 1e-11, 50
 
-#: Weighted least squares of a sparse fit, and the residual below which an edge counts as explained,
-#: where the largest claim is from ½ to 1.
+#: The reweighting steps of `explain`, and the residual below which an edge counts as explained.
+#: Claims are scaled so that the largest is from ½ to 1.
 FITS, EXPLAINED = 30, 1e-6
 
 
 class CellularSheaf:
-    """A sheaf on a complex of dimension 1 or 2.
+    """A cellular sheaf on a graph or on a two-dimensional complex.
 
-    Raises ``ValueError`` for an incidence of a cell that does not exist, an edge without two nodes,
-    and a map that does not fit its stalks. It also does if the two ways around a face differ (δδ ≠
-    0).
+    `stalks` has one array (cells,) for nodes, one for edges, and optionally one for faces, with the
+    dimension of each cell's stalk. `incidences` maps nodes to edges, and edges to faces.
 
-    Parameters
-    ----------
-    stalks: for every dimension the dimensions of its stalks, (cells,) each.
-    incidences: from every dimension to the next.
+    Raises `InvalidInput` for an unknown cell, an edge without two nodes, or a map that does not fit
+    its stalks. It also does if the maps do not commute around a face (δδ ≠ 0).
     """
 
     def __init__(self, stalks: Sequence[npt.ArrayLike], incidences: Sequence[Incidence]) -> None:
@@ -66,11 +63,11 @@ class CellularSheaf:
                 f"not {len(self.incidences)}"
             )
         self.incidences = [
-            checked_incidence(k, one, len(self.stalks[k]), len(self.stalks[k + 1]))
-            for k, one in enumerate(self.incidences)
+            checked_incidence(k, incidence, len(self.stalks[k]), len(self.stalks[k + 1]))
+            for k, incidence in enumerate(self.incidences)
         ]
         self._starts = [np.concatenate([[0], np.cumsum(dims)]) for dims in self.stalks]
-        self._coboundaries = [self._assembled(k) for k in range(len(self.incidences))]
+        self._coboundaries = [self._build_coboundary(k) for k in range(len(self.incidences))]
         if len(self._coboundaries) == 2:
             first, second = (scaled_matrix(delta) for delta in self._coboundaries)
             worst = float(np.max(np.abs((second @ first).data), initial=0.0))
@@ -81,9 +78,10 @@ class CellularSheaf:
     def on_graph(
         cls, nodes: int, edges: npt.ArrayLike, *, dim: int = 3, maps: npt.ArrayLike | None = None
     ) -> Self:
-        """On a graph with `edges` (m, 2): (δx)_e = F_ve x_v − F_ue x_u for e = (u, v).
+        """Build a sheaf on a graph of `nodes` and `edges` (m, 2), with node stalks of size `dim`.
 
-        maps: (m, 2, d, dim), of u and of v; identities unless given.
+        `maps` (m, 2, d, dim) holds F_ue and F_ve of each edge e = (u, v), by default identities.
+        The coboundary is (δx)_e = F_ve x_v − F_ue x_u.
         """
         nodes, dim = checks.integer("nodes", nodes, least=0), checks.integer("dim", dim, least=1)
         pairs = checked_cells("edges", edges, 2, nodes)
@@ -109,21 +107,24 @@ class CellularSheaf:
         dim: int = 3,
         frames: npt.ArrayLike | None = None,
     ) -> Self:
-        """On the incidence graph of `agents` and `hyperedges`, the nodes in this order, with an
-        edge for every member. An edge takes the hyperedge's state less the member's; `frames`
-        (agents, dim, dim) takes the latter from the member's frame."""
+        """Build a sheaf on the bipartite graph that joins each hyperedge to its member agents.
+
+        The nodes are the agents, followed by the hyperedges. An edge measures the hyperedge's state
+        minus the member's. `frames` (agents, dim, dim) first maps each member's state out of its
+        own frame.
+        """
         agents, dim = checks.integer("agents", agents, least=0), checks.integer("dim", dim, least=1)
         members = [
             checks.column("hyperedges", hyperedge)
             for hyperedge in checks.items("hyperedges", hyperedges)
         ]
-        sizes = np.array([len(some) for some in members], dtype=np.int64)
+        sizes = np.array([len(group) for group in members], dtype=np.int64)
         agent = np.concatenate([*members, np.zeros(0, dtype=np.int64)])
         node = agents + np.repeat(np.arange(len(members)), sizes)
         checks.numbered("hyperedges", agent, agents, "agents")
-        for some in members:
-            if len(np.unique(some)) < len(some):
-                raise InvalidInput(f"hyperedges: {some.tolist()} names an agent twice")
+        for group in members:
+            if len(np.unique(group)) < len(group):
+                raise InvalidInput(f"hyperedges: {group.tolist()} names an agent twice")
         maps = np.broadcast_to(np.eye(dim), (len(agent), 2, dim, dim)).copy()
         if frames is not None:
             turns = checked_maps("frames", frames)
@@ -137,8 +138,11 @@ class CellularSheaf:
     def on_complex(
         cls, nodes: int, edges: npt.ArrayLike, triangles: npt.ArrayLike, *, dim: int = 1
     ) -> Self:
-        """The constant sheaf on a complex with `edges` (m, 2) and `triangles` (t, 3) of nodes,
-        whose sides are edges. For other maps give all incidences to the class itself."""
+        """Build the constant sheaf on a complex with `edges` (m, 2) and `triangles` (t, 3).
+
+        Both list nodes, and each side of a triangle must be an edge. For maps other than
+        identities, call the constructor.
+        """
         nodes, dim = checks.integer("nodes", nodes, least=0), checks.integer("dim", dim, least=1)
         pairs, corners = (
             checked_cells("edges", edges, 2, nodes),
@@ -167,11 +171,11 @@ class CellularSheaf:
         return cls(stalks, [*graph.incidences, incidence])
 
     def coboundary(self, k: int = 0) -> Matrix:
-        """δ_k, sparse, from cochains of dimension k to those of k + 1."""
+        """Return the sparse matrix δ_k, which maps k-cochains to (k + 1)-cochains."""
         return self._coboundaries[checks.choice("k", k, range(len(self._coboundaries)))]
 
     def laplacian(self, k: int = 0) -> Matrix:
-        """The Hodge Laplacian δ_kᵀδ_k + δ_{k−1}δ_{k−1}ᵀ, sparse; its kernel is H^k."""
+        """Return the sparse Hodge Laplacian δ_kᵀδ_k + δ_{k−1}δ_{k−1}ᵀ, whose kernel is H^k."""
         k = checks.choice("k", k, range(len(self.stalks)))
         size = int(self._starts[k][-1])
         total = sparse.csr_matrix((size, size))
@@ -182,18 +186,21 @@ class CellularSheaf:
         return total.tocsr()
 
     def betti(self) -> tuple[int, int]:
-        """(dim H⁰, dim H¹)."""
+        """Return the Betti numbers (dim H⁰, dim H¹)."""
         ranks = [rank(delta) for delta in self._coboundaries]
-        zero, one = (int(starts[-1]) for starts in self._starts[:2])
-        return zero - ranks[0], one - sum(ranks)
+        dim_c0, dim_c1 = (int(starts[-1]) for starts in self._starts[:2])
+        return dim_c0 - ranks[0], dim_c1 - sum(ranks)
 
     def residuals(self, x: npt.ArrayLike) -> FloatArray:
-        """‖(δx)_e‖ of every edge, (edges,), for a vector on every node, (nodes, dim) or flat."""
-        parts, exponent = scaled(self._cochain("x", x, 0))
-        return rescaled("x", self._norms(self._coboundaries[0] @ parts), exponent)
+        """Return each edge's disagreement ‖(δx)_e‖, (edges,), for node vectors `x`.
+
+        `x` has the shape (nodes, dim), or is flat.
+        """
+        parts, exponent = scaled(self._check_cochain("x", x, 0))
+        return rescaled("x", self._measure_edges(self._coboundaries[0] @ parts), exponent)
 
     def consistency_radius(self, x: npt.ArrayLike, weights: npt.ArrayLike | None = None) -> float:
-        """The largest residual, each times its edge's weight if there are any (Robinson 2017)."""
+        """Return the largest edge residual of `x`, after any `weights` (edges,) (Robinson 2017)."""
         residuals = self.residuals(x)
         if weights is not None:
             factors = checks.reals("weights", weights)
@@ -207,65 +214,75 @@ class CellularSheaf:
         return float(np.max(residuals, initial=0.0))
 
     def filtration(self, x: npt.ArrayLike) -> FloatArray:
-        """Radii, ascending, at which parts of a graph become one part that agrees to within the
-        radius. Each component has one for each node but the first."""
+        """Return the ascending thresholds at which connected components merge.
+
+        An edge joins its ends once the threshold reaches its residual under `x`. A connected graph
+        has nodes − 1 such thresholds.
+        """
         nodes, residuals = len(self.stalks[0]), self.residuals(x)
         # Of edges between the same two nodes, the one that agrees best; a 0 would be no edge.
         order = np.argsort(residuals)
-        ends, first = np.unique(np.sort(self._ends()[order], axis=1), axis=0, return_index=True)
+        ends, first = np.unique(
+            np.sort(self._list_ends()[order], axis=1), axis=0, return_index=True
+        )
         best = 1 + residuals[order][first]
         graph = sparse.csr_matrix((best, ends.T), shape=(nodes, nodes))
         return np.asarray(np.sort(minimum_spanning_tree(graph).data) - 1)
 
     def weights(self, x: npt.ArrayLike, tau: float) -> FloatArray:
-        """How far each edge may be trusted, 1/(1 + (residual/τ)²): evidence, never a proof."""
+        """Return each edge's trust weight 1/(1 + (residual/τ)²): a heuristic, never a proof."""
         scale = checks.positive("tau", tau)
         with np.errstate(over="ignore"):  # an edge that is far beyond τ has weight 0
             return np.asarray(1 / (1 + (self.residuals(x) / scale) ** 2))
 
     def obstruction(self, b: npt.ArrayLike) -> tuple[float, FloatArray]:
-        """The part of claims `b` on edges, (edges, dim) or flat, that no assignment explains: ‖b −
-        δδ⁺b‖, and its norm on every edge. A contradiction on a cycle spreads over all of it: see
-        `explain`."""
-        claims, exponent = scaled(self._cochain("b", b, 1))
-        rest = self._unexplained(claims, None)
-        norms = rescaled("b", np.append(self._norms(rest), np.linalg.norm(rest)), exponent)
+        """Measure the part of the edge claims `b` that no assignment of node vectors explains.
+
+        `b` has the shape (edges, dim), or is flat. Returns ‖b − δδ⁺b‖, and the norm of that part on
+        each edge. A contradiction spreads over its whole cycle; `explain` localises it.
+        """
+        claims, exponent = scaled(self._check_cochain("b", b, 1))
+        rest = self._fit_residual(claims, None)
+        norms = rescaled("b", np.append(self._measure_edges(rest), np.linalg.norm(rest)), exponent)
         return float(norms[-1]), norms[:-1]
 
     def explain(self, b: npt.ArrayLike) -> FloatArray:
-        """Norms of the unexplained part of claims `b` on each edge, with the fewest false edges.
+        """Return each edge's unexplained norm (edges,), under a fit to `b` that blames few edges.
 
         It minimises Σ_e ‖(b − δx)_e‖ by reweighted least squares. A false edge cannot be told from
         its neighbours where its ends have only one other edge each.
         """
-        claims, exponent = scaled(self._cochain("b", b, 1))
+        claims, exponent = scaled(self._check_cochain("b", b, 1))
         if not np.any(claims):
-            return self._norms(claims)
-        rest = self._unexplained(claims, None)
+            return self._measure_edges(claims)
+        rest = self._fit_residual(claims, None)
         for _ in range(FITS):
-            rest = self._unexplained(claims, 1 / np.maximum(self._norms(rest), EXPLAINED))
-        return rescaled("b", self._norms(rest), exponent)
+            rest = self._fit_residual(claims, 1 / np.maximum(self._measure_edges(rest), EXPLAINED))
+        return rescaled("b", self._measure_edges(rest), exponent)
 
     def localise(self, x: npt.ArrayLike, tau: float, faults: int) -> IntArray:
-        """Nodes in conflict, by more than `tau`, with more than `faults` distinct neighbours.
+        """Return the nodes that disagree by more than `tau` with more than `faults` neighbours.
 
         If honest agents agree to within τ and none has more than `faults` faulty neighbours, no
         honest one is named.
         """
         tau, faults = checks.real("tau", tau, least=0), checks.integer("faults", faults, least=0)
-        ends = self._ends()[self.residuals(x) > tau]
+        ends = self._list_ends()[self.residuals(x) > tau]
         pairs = np.unique(np.sort(ends, axis=1), axis=0)
         counts = np.bincount(pairs.reshape(-1), minlength=len(self.stalks[0]))
         return np.nonzero(counts > faults)[0]
 
     def without(self, nodes: npt.ArrayLike) -> Self:
-        """The sheaf on a graph that is left when nodes are proved faulty; the others keep their
-        numbers. Removed nodes have stalks of dimension 0: cochains leave their rows out."""
+        """Return the sheaf without `nodes` and their edges. It must be a sheaf on a graph.
+
+        The other nodes keep their numbers. Removed nodes get stalks of dimension 0, so cochains
+        leave their rows out.
+        """
         if len(self.incidences) != 1:
             raise InvalidInput("only a graph can be pruned")
         gone = np.zeros(len(self.stalks[0]), dtype=np.bool_)
         gone[checks.numbered("nodes", checks.column("nodes", nodes), len(gone), "nodes")] = True
-        incidence, ends = self.incidences[0], self._ends()
+        incidence, ends = self.incidences[0], self._list_ends()
         edges = np.nonzero(~np.any(gone[ends], axis=1))[0]
         kept = np.nonzero(np.isin(incidence.coface, edges))[0]
         left = Incidence(
@@ -276,7 +293,7 @@ class CellularSheaf:
         )
         return type(self)([np.where(gone, 0, self.stalks[0]), self.stalks[1][edges]], [left])
 
-    def _assembled(self, k: int) -> Matrix:
+    def _build_coboundary(self, k: int) -> Matrix:
         incidence, rows, columns = self.incidences[k], self._starts[k + 1], self._starts[k]
         high = self.stalks[k + 1][incidence.coface]
         low = self.stalks[k][incidence.face]
@@ -292,13 +309,13 @@ class CellularSheaf:
         values = np.concatenate(blocks) * np.repeat(incidence.sign, entries)
         return sparse.csr_matrix((values, (i, j)), shape=(int(rows[-1]), int(columns[-1])))
 
-    def _ends(self) -> IntArray:
-        """The two nodes of every edge."""
+    def _list_ends(self) -> IntArray:
+        """Return the two nodes of every edge, (edges, 2)."""
         order = np.argsort(self.incidences[0].coface)
         return self.incidences[0].face[order].reshape(-1, 2)
 
-    def _cochain(self, name: str, value: npt.ArrayLike, k: int) -> FloatArray:
-        """`value` flat, given so or, where all cells have stalks of one dimension, as its rows."""
+    def _check_cochain(self, name: str, value: npt.ArrayLike, k: int) -> FloatArray:
+        """Check a k-cochain and flatten it. It may have a row per cell if stalks are equal."""
         array = checks.reals(f"{name}: a cochain", value)
         size, dims = int(self._starts[k][-1]), self.stalks[k][self.stalks[k] > 0]
         rows = array.ndim == 2 and len(array) == len(dims) and bool(np.all(dims == array.shape[1]))
@@ -307,21 +324,21 @@ class CellularSheaf:
             raise InvalidInput(f"{name}: a cochain on {kind} has {size} parts, not {shape}")
         return array.reshape(-1)
 
-    def _norms(self, y: FloatArray) -> FloatArray:
-        """Of every edge's part."""
+    def _measure_edges(self, y: FloatArray) -> FloatArray:
+        """Return the Euclidean norm of each edge's part of the flat 1-cochain `y`."""
         edge = np.repeat(np.arange(len(self.stalks[1])), self.stalks[1])
         return np.sqrt(np.bincount(edge, weights=y**2, minlength=len(self.stalks[1])))
 
-    def _unexplained(self, b: FloatArray, weights: FloatArray | None) -> FloatArray:
-        """b − δx with the least sum of squares, each edge's weighted."""
+    def _fit_residual(self, b: FloatArray, weights: FloatArray | None) -> FloatArray:
+        """Return the residual b − δx of the least-squares fit x, with optional edge weights."""
         delta = scaled_matrix(self._coboundaries[0])
         scale = np.ones(len(b)) if weights is None else np.repeat(weights, self.stalks[1])
         weighted = sparse.diags(scale) @ delta
         square = (delta.T @ weighted).tocsc()
         if square.shape[0] == 0:
             return b
-        # A little is added for the kernel, which the right side has no part in; refining takes the
-        # error of that away again.
+        # The shift makes the matrix invertible, and the right side has no component in its kernel.
+        # Iterative refinement then removes the shift's error.
         shift = SHIFT * max(float(square.diagonal().max()), 1e-300)
         solve = splu(square + shift * sparse.identity(square.shape[0])).solve
         rest = b

@@ -39,11 +39,11 @@ class Cocycle:
         return tuple((low, high) for low, high in self.agents[self.pairs].tolist())
 
     def select_links(self, selected: BoolArray) -> "Cocycle":
-        """Keep all agents, and the links that `selected` (m,) marks."""
+        """Return a cocycle with all agents, but only the links in the mask `selected` (m,)."""
         return Cocycle(self.agents, self.pairs[selected], self.rotations[selected])
 
     def select_agents(self, indices: list[int]) -> "Cocycle":
-        """Keep the agents at ascending `indices`, and the links between them."""
+        """Return a cocycle with only the agents at ascending `indices`, and their shared links."""
         inside = np.isin(self.pairs, indices).all(axis=1)
         pairs = np.searchsorted(indices, self.pairs[inside])
         return Cocycle(self.agents[indices], pairs, self.rotations[inside])

@@ -1,4 +1,4 @@
-"""The cycle check: prune the links that keep a cocycle from having frames.
+"""The cycle check: prune links until the rotations round every cycle compose to the identity.
 
 Frames that explain all links exist exactly if the rotations round each cycle compose to the
 identity: then the cocycle's class in H¹ is trivial. A cycle that stays open has a false link, but
@@ -41,7 +41,7 @@ def check_cycles(cocycle: Cocycle, tolerance: int, compose: Compose) -> tuple[In
 
 
 def _find_best_frames(cocycle: Cocycle, tolerance: int, compose: Compose) -> IntArray:
-    """Return the first attempt with the least suspicion."""
+    """Try several searches, and return the frames (n, 4) that suspect the fewest agents."""
     by_suspicion: dict[int, IntArray] = {}
     for frames in _attempt_frames(cocycle, tolerance, compose):
         explained = cocycle.mark_explained(frames, tolerance, quaternions.multiply)
@@ -52,7 +52,7 @@ def _find_best_frames(cocycle: Cocycle, tolerance: int, compose: Compose) -> Int
 
 
 def _score_suspicion(unexplained: IntArray) -> int:
-    """Count the agents at the ends of unexplained links (u, 2), and the culprits among them twice.
+    """Score unexplained links (u, 2) by the agents at their ends; culprits count twice.
 
     Culprits are few agents whose lies would account for all these links: a greedy vertex cover.
     Counting ends alone would weigh an agent that deceives ten neighbours like eleven liars.
@@ -82,7 +82,7 @@ def _attempt_frames(cocycle: Cocycle, tolerance: int, compose: Compose) -> Itera
 
 
 def _draw_numbers(cocycle: Cocycle) -> IntArray:
-    """Derive numbers (`ATTEMPTS`, 1 + m) from the rotations, so that all agents draw the same."""
+    """Derive pseudo-random numbers (`ATTEMPTS`, 1 + m) from the rotations, equal for all agents."""
     count = ATTEMPTS * (1 + len(cocycle.pairs))
     stream = hashlib.shake_128(cocycle.rotations.astype(">i4").tobytes())
     numbers = np.frombuffer(stream.digest(count * _DRAW_BITS // 8), dtype=">u4")
@@ -92,7 +92,7 @@ def _draw_numbers(cocycle: Cocycle) -> IntArray:
 def _count_triangles(
     cocycle: Cocycle, tolerance: int, compose: Compose
 ) -> tuple[IntArray, IntArray]:
-    """Count the triangles of each link that close within the tolerance, and all; both (m,)."""
+    """Count each link's triangles, (m,) twice: those that close within the tolerance, and all."""
     closed, total = np.zeros((2, len(cocycle.pairs)), dtype=np.int64)
     triangles = cocycle.graph.walk_triangles()
     while batch := list(itertools.islice(triangles, _TRIANGLES_PER_BATCH)):

@@ -49,16 +49,16 @@ class Graph:
         return sorted(largest)
 
     def estimate_diameter(self, start: int) -> int:
-        """Return the greatest distance from the lowest of the agents farthest from `start`.
+        """Estimate the diameter of the component of `start` by two breadth-first searches.
 
-        This takes two searches instead of one for each agent. The result is at least half the
-        diameter of the part, and exact for trees and rings.
+        The second starts at the lowest of the agents farthest from `start`. The result is at least
+        half the diameter, and exact for trees and rings.
         """
         *_, farthest = self.walk_layers(start)
         return len(list(self.walk_layers(min(farthest)))) - 1
 
     def colour_links(self) -> IntArray:
-        """Give each link in turn the lowest colour that is free at both ends; return them, (m,)."""
+        """Colour the links greedily so that no two at one agent match; return the colours (m,)."""
         bitmasks = [0] * len(self.neighbours)
         colours = []
         for low, high in self._pairs:

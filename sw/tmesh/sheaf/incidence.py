@@ -16,9 +16,11 @@ LARGEST = 1e100
 
 @dataclasses.dataclass(frozen=True)
 class Incidence:
-    """Cells of one dimension on the boundary of cells of the next. The cell coface[n] has face[n]
-    on its boundary with sign[n] (±1), and maps[n] takes the stalk of the face to that of the
-    coface."""
+    """The boundary relation between cells of one dimension (faces) and of the next (cofaces).
+
+    Entry n says that `face[n]` bounds `coface[n]` with `sign[n]` (±1). `maps[n]` takes the stalk of
+    the face to the stalk of the coface.
+    """
 
     coface: IntArray
     face: IntArray
@@ -27,16 +29,17 @@ class Incidence:
 
 
 def checked_cells(name: str, value: npt.ArrayLike, corners: int, nodes: int) -> IntArray:
+    """Return cells (m, corners), each of distinct nodes below `nodes`, or raise `InvalidInput`."""
     cells = checks.numbered(name, checks.rows(name, value, corners), nodes, "nodes")
     twice = np.any(np.diff(np.sort(cells, axis=1), axis=1) == 0, axis=1)
     if np.any(twice):
-        found = tuple(cells[twice][0].tolist())
-        raise InvalidInput(f"{name}: a cell has the same node twice: {found}")
+        cell = tuple(cells[twice][0].tolist())
+        raise InvalidInput(f"{name}: a cell has the same node twice: {cell}")
     return cells
 
 
 def stalk_dimensions(k: int, value: npt.ArrayLike) -> IntArray:
-    """Dimensions of the stalks of cells of dimension `k`."""
+    """Return a copy (cells,) of the k-cells' stalk dimensions. Raises `InvalidInput`."""
     dims = checks.column(f"stalks[{k}]", value)
     if np.any(dims < 0):
         raise InvalidInput(f"stalks[{k}]: a dimension must not be negative, not {dims.min()}")
@@ -44,8 +47,10 @@ def stalk_dimensions(k: int, value: npt.ArrayLike) -> IntArray:
 
 
 def checked_incidence(k: int, given: Incidence, faces: int, cofaces: int) -> Incidence:
-    """A checked copy of an incidence from `faces` cells of dimension `k` to `cofaces` cells of the
-    next."""
+    """Validate and copy an incidence from `faces` k-cells to `cofaces` (k + 1)-cells.
+
+    Raises `InvalidInput` for an unknown cell, a bad sign or map, or an edge without two nodes.
+    """
     name = f"incidences[{k}]"
     if not isinstance(given, Incidence):
         raise InvalidInput(f"{name} must be an Incidence, not {type(given).__name__}")
@@ -71,6 +76,7 @@ def checked_incidence(k: int, given: Incidence, faces: int, cofaces: int) -> Inc
 
 
 def checked_maps(name: str, value: npt.ArrayLike) -> FloatArray:
+    """Return a float64 copy of maps. Raises `InvalidInput` for an entry beyond ±`LARGEST`."""
     maps = checks.reals(name, value)
     largest = float(np.max(np.abs(maps), initial=0.0))
     if not largest <= LARGEST:

@@ -16,30 +16,34 @@ TOLERANCE = 1e-13
 
 
 def scaled(x: FloatArray) -> tuple[FloatArray, int]:
-    """`x` over a power of two that leaves its largest entry from ½ to 1, and the exponent of it.
+    """Divide `x` by a power of two, so that its largest magnitude is from ½ to 1.
 
-    That is exact, and squares neither overflow nor vanish.
+    Returns the quotient and the exponent. The division is exact, and keeps squares from overflowing
+    or vanishing.
     """
     exponent = int(np.frexp(np.max(np.abs(x), initial=0.0))[1])
     return np.ldexp(x, -exponent), exponent
 
 
 def rescaled(name: str, x: FloatArray, exponent: int) -> FloatArray:
-    """`x` multiplied again by the power of two that `scaled` divided by."""
+    """Undo `scaled`: multiply `x` by 2^exponent. Raises `InvalidInput` for `name` on overflow."""
     with np.errstate(over="ignore"):
         return checks.finite(name, np.ldexp(x, exponent))
 
 
 def scaled_matrix(delta: Matrix) -> Matrix:
-    """`delta` over a power of two, which changes neither its rank nor its image."""
+    """Return a sparse matrix scaled as by `scaled`, which keeps its rank and its image."""
     result = delta.copy()
     result.data = scaled(delta.data)[0]
     return result
 
 
 def rank(delta: Matrix) -> int:
-    """The rank: the number of nonzero eigenvalues of the smaller of δᵀδ and δδᵀ. By Sylvester's law
-    that is the number of positive pivots of δᵀδ − tolerance."""
+    """Return the numerical rank of a sparse matrix δ.
+
+    That is the number of nonzero eigenvalues of the smaller of δᵀδ and δδᵀ. By Sylvester's law of
+    inertia, it equals the number of positive pivots of δᵀδ − tolerance · I.
+    """
     delta, (rows, columns) = scaled_matrix(delta), delta.shape
     square = (delta.T @ delta if columns <= rows else delta @ delta.T).tocsc()
     size = square.shape[0]

@@ -24,7 +24,7 @@ _Quaternion = Sequence[int]
 
 
 class FrameSearch:
-    """Makes attempts at frames (n, 4) for one cocycle and tolerance."""
+    """Greedy searches for frames (n, 4) that explain a cocycle's links within a tolerance."""
 
     def __init__(self, cocycle: Cocycle, tolerance: int) -> None:
         self._min_overlap = quaternions.to_overlap(tolerance)
@@ -36,7 +36,7 @@ class FrameSearch:
             self._outward[low][high] = _invert(rotation)
 
     def grow_frames(self, root: int) -> IntArray:
-        """Start at `root`, and always place the agent whose placed neighbours agree best."""
+        """Assign frames outwards from `root`, first to the agents whose neighbours agree most."""
         proposals = [_Proposals(self._min_overlap) for _ in self._outward]
         proposals[root].add_frame(IDENTITY)
         frames: dict[int, _Quaternion] = {}
@@ -54,7 +54,7 @@ class FrameSearch:
         return np.array([frames[agent] for agent in sorted(frames)], dtype=np.int64)
 
     def join_frames(self, links: Iterable[int]) -> IntArray:
-        """Start with a group for each agent, and join groups along `links` in the given order."""
+        """Assign frames by merging groups of agents along `links`, in order, as Kruskal does."""
         frames: list[_Quaternion] = [IDENTITY] * len(self._outward)
         groups = [[agent] for agent in range(len(frames))]
 
@@ -92,7 +92,7 @@ class _Proposals:
 
     @property
     def lead(self) -> int:
-        """The supporters of the best proposal, less its opponents."""
+        """The number of proposals that agree with the best one, minus the number that disagree."""
         return 2 * max(self._support) - len(self._frames)
 
     def add_frame(self, frame: _Quaternion) -> None:
@@ -108,7 +108,7 @@ class _Proposals:
         self._support.append(support)
 
     def pick_frame(self) -> _Quaternion:
-        """Average the supporters of the earliest proposal with most support."""
+        """Return the mean of the proposals that agree with the best-supported one."""
         best = self._frames[self._support.index(max(self._support))]
         return _average_near(best, self._frames, self._min_overlap)
 
