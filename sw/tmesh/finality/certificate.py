@@ -32,13 +32,14 @@ LABEL_BYTES, LABELS = 1 << 6, 1 << 10
 
 @dataclasses.dataclass(frozen=True)
 class Decision:
-    """A conflict set: decision number `number` about one contested `resource`, bytes that name a
-    token or a command slot.
+    """The subject of a vote: decision `number` about a `resource`, with its labels and deciders.
 
-    Outcome i has the i-th of `labels`, which ascend by their UTF-8 bytes; so one set of labels
-    means one decision. Without labels the outcome is itself a number. `agents` decide, as the bits
-    of a number, and `faults` of them may be Byzantine. Raises `InvalidInput` for fields of other
-    types, sizes or ranges.
+    `resource` is bytes that name the contested thing, such as a token. `agents` is the bitmask of
+    the deciders, and `faults` of them may be Byzantine.
+
+    Outcome i means `labels[i]`. Labels ascend by their UTF-8 bytes, so one set of labels gives one
+    decision. Without labels, the outcome is itself a number. Raises `InvalidInput` for a field of
+    the wrong type, size or range.
     """
 
     resource: bytes
@@ -50,9 +51,9 @@ class Decision:
     def __post_init__(self) -> None:
         fields = {
             "resource": octets("resource", self.resource, most=RESOURCE_BYTES),
-            "agents": _bitmap("agents", self.agents),
+            "agents": _check_bitmask("agents", self.agents),
             "faults": integer("faults", self.faults),
-            "labels": _labels(self.labels),
+            "labels": _check_labels(self.labels),
             "number": integer("number", self.number),
         }
         for name, value in fields.items():
@@ -70,24 +71,24 @@ class Decision:
         labels: tuple[str, ...] = ("no", "yes"),
         number: int = 0,
     ) -> "Decision":
-        """By agents 0 to `agents` − 1; faults: default ⌊(n − 1)/3⌋, the most there can be."""
+        """Make a decision among agents 0 to `agents` − 1. `faults` defaults to ⌊(n − 1)/3⌋."""
         agents = integer("agents", agents, least=1, below=AGENTS + 1)
         faults = tolerated(agents) if faults is None else faults
         return cls(resource, (1 << agents) - 1, faults, labels, number)
 
     @cached_property
     def id(self) -> bytes:
-        """32 bytes that depend on all of it."""
+        """The SHA-256 of all fields, by which signatures name the decision."""
         return hashlib.sha256(cbor2.dumps([DECISION, *self.fields], canonical=True)).digest()
 
     @property
     def name(self) -> str:
-        """Its resource and number, for people."""
+        """The resource and number as readable text."""
         return Slot(self.resource, self.number).name
 
     @cached_property
     def slot(self) -> Slot:
-        """Its resource, normalised if it is text, and its number."""
+        """The decision's `Slot`: its resource, NFC-normalised if it is text, and its number."""
         return Slot(self.resource, self.number).normalise()
 
     @property
@@ -98,14 +99,14 @@ class Decision:
 
     @classmethod
     def read(cls, fields: object) -> "Decision":
-        """From its fields in a message. Raises `InvalidInput` for anything else."""
+        """Build a decision from the `fields` in a message. Raises `InvalidInput` for bad ones."""
         resource, number, labels, agents, faults = array("decision", fields, 5)
         labels = tuple(array("labels", labels))
         return cls(resource, unpacked("agents", agents), faults, labels, number)
 
     @property
     def quorum(self) -> int:
-        """How many signatures make a certificate."""
+        """The number of signatures that a certificate needs."""
         return quorum(self.agents.bit_count(), self.faults)
 
     def is_of_all(self, agents: int, faults: int) -> bool:
@@ -113,31 +114,35 @@ class Decision:
         return (self.agents, self.faults) == ((1 << agents) - 1, faults)
 
     def body(self, vote: Vote) -> bytes:
-        """The bytes that are signed: deterministic CBOR (RFC 8949, 4.2.1). Raises `InvalidInput`
-        for a vote that no agent may sign."""
-        return _body(self.id, self.checked(vote))
+        """Return the bytes that an agent signs for a vote: deterministic CBOR (RFC 8949, 4.2.1).
+
+        Raises `InvalidInput` for a vote that is not valid in this decision.
+        """
+        return _encode_vote(self.id, self.checked(vote))
 
     def checked(self, vote: object) -> Vote:
-        """A vote in this decision. Raises `InvalidInput` for anything else."""
-        made = Vote.checked(*array("vote", vote, 3))
-        integer("outcome", made.outcome, below=len(self.labels) or NUMBERS)
-        return made
+        """Return `vote` as a `Vote` if it is valid in this decision, or raise `InvalidInput`."""
+        valid_vote = Vote.checked(*array("vote", vote, 3))
+        integer("outcome", valid_vote.outcome, below=len(self.labels) or NUMBERS)
+        return valid_vote
 
     def sign(self, signer: Signer, vote: Vote) -> bytes:
-        """An agent's signature of a vote."""
+        """Sign a vote in this decision, and return the signature."""
         return signer.sign(self.body(vote))
 
     def holding(self, keys: KeySet, vote: Vote, signed: Mapping[int, bytes]) -> dict[int, bytes]:
-        """The signatures of a vote, by author, that agents of this decision made."""
+        """Return the entries of `signed` that are valid signatures of `vote` by deciders."""
         try:
             body = self.body(vote)
         except InvalidInput:
             return {}
-        holding = keys.holding(body, signed)
-        if len(holding) < len(signed) and keys.swarm == NO_SWARM and self._fits_first_release():
+        valid = keys.holding(body, signed)
+        if len(valid) < len(signed) and keys.swarm == NO_SWARM and self._fits_first_release():
             first = FirstDecision(self.resource, self.agents, self.faults)
-            holding = keys.holding(first.body(vote), signed) | holding
-        return {author: one for author, one in holding.items() if self.agents >> author & 1}
+            valid = keys.holding(first.body(vote), signed) | valid
+        return {
+            author: signature for author, signature in valid.items() if self.agents >> author & 1
+        }
 
     def _fits_first_release(self) -> bool:
         """Tell whether the first release could state this decision, so that its votes count."""
@@ -155,7 +160,7 @@ class FirstDecision(Decision):
 
     @cached_property
     def id(self) -> bytes:
-        """32 bytes that depend on resource, agents and faults."""
+        """The SHA-256 of resource, agents and faults, as the first release computed it."""
         named = [FIRST_DECISION, self.resource, packed(self.agents), self.faults]
         return hashlib.sha256(cbor2.dumps(named, canonical=True)).digest()
 
@@ -167,17 +172,17 @@ class FirstDecision(Decision):
 
 
 @lru_cache(maxsize=1 << 10)
-def _body(decision: bytes, vote: Vote) -> bytes:
+def _encode_vote(decision: bytes, vote: Vote) -> bytes:
     return cbor2.dumps([VOTE, decision, *map(int, vote)], canonical=True)
 
 
 @dataclasses.dataclass(frozen=True)
 class Certificate:
-    """A quorum's signatures of one vote: of attestations a lock, of commits a final certificate.
+    """A quorum's signatures of one vote. Attestations make a lock, and commits a final decision.
 
-    Its bytes and the key set prove it, for its `decision`. The reader checks that this is the
-    expected decision, with the expected agents and faults. signatures: 64 bytes each, in the order
-    of the agents, or one aggregate of 96 bytes.
+    Anyone with the key set can verify it, but must also check that `decision` has the expected
+    resource, agents and faults. `signers` is a bitmask. `signatures` has 64 bytes for each signer,
+    in order, or is one aggregate of 96 bytes.
     """
 
     decision: Decision
@@ -190,7 +195,7 @@ class Certificate:
             raise InvalidInput(f"decision must be a Decision, not {shown(self.decision)}")
         fields = {
             "vote": self.decision.checked(self.vote),
-            "signers": _bitmap("signers", self.signers),
+            "signers": _check_bitmask("signers", self.signers),
             "signatures": octets("signatures", self.signatures),
         }
         for name, value in fields.items():
@@ -198,9 +203,10 @@ class Certificate:
 
     @classmethod
     def of(cls, decision: Decision, vote: Vote, signed: Mapping[int, bytes]) -> "Certificate":
-        """From the signatures of a quorum by author; of more the lowest authors are taken.
+        """Build a certificate from signatures by author, keeping the lowest-numbered quorum.
 
-        Raises ``ValueError`` for fewer signatures, or for one by an agent that has no part.
+        Raises `InvalidInput` for too few signatures, a signer outside the decision, or an enter
+        vote. The signatures are not verified.
         """
         authors = sorted(integer("author", author, below=AGENTS) for author in signed)
         authors = authors[: decision.quorum]
@@ -209,11 +215,11 @@ class Certificate:
         signers = bitmap(authors)
         for author in bits(signers & ~decision.agents):
             raise InvalidCertificate(f"agent {author} is not one of the decision's agents")
-        signatures = [octets("signature", signed[one], SIGNATURE_BYTES) for one in authors]
-        made = cls(decision, vote, signers, b"".join(signatures))
-        if made.vote.act == Act.ENTER:
+        signatures = [octets("signature", signed[author], SIGNATURE_BYTES) for author in authors]
+        certificate = cls(decision, vote, signers, b"".join(signatures))
+        if certificate.vote.act == Act.ENTER:
             raise InvalidInput("vote: signatures of enter prove nothing")
-        return made
+        return certificate
 
     @property
     def outcome(self) -> int:
@@ -222,23 +228,23 @@ class Certificate:
 
     @property
     def label(self) -> str:
-        """The label of that outcome, its number if the decision has no labels."""
+        """The label of the outcome, or its number as text if the decision has no labels."""
         labels = self.decision.labels
         return labels[self.outcome] if labels else str(self.outcome)
 
     @property
     def value(self) -> Any:
-        """The result: here the label."""
+        """The decided result, which for this class is `label`."""
         return self.label
 
     @property
     def slot(self) -> Slot:
-        """The slot that it decides."""
+        """The slot that the certificate decides."""
         return self.decision.slot
 
     @property
     def final(self) -> bool:
-        """Whether it is one of commits."""
+        """Whether this is a final certificate (of commits) rather than a lock (of attestations)."""
         return self.vote.act == Act.COMMIT
 
     @property
@@ -252,14 +258,15 @@ class Certificate:
 
     @cached_property
     def encoded(self) -> bytes:
-        """Its bytes: deterministic CBOR, signers as a bitmap."""
+        """The certificate as deterministic CBOR, with the signers as a bitmask."""
         return cbor2.dumps(self._list_fields(), canonical=True)
 
     @classmethod
     def decode(cls, data: bytes) -> "Certificate":
-        """From its bytes, exactly those that `encoded` gives; `verify` checks the signatures.
+        """Parse the bytes of `encoded`; `verify` checks the signatures.
 
-        Raises `InvalidCertificate` for any others.
+        Returns a `ValueCertificate` for the bytes of one. Raises `InvalidCertificate` for malformed
+        or non-canonical bytes.
         """
         try:
             parts = array("certificate", loaded(data, BYTES))
@@ -340,13 +347,13 @@ class ValueCertificate(Certificate):
     def label_votes(
         cls, decision: Decision, vote: Vote, signers: int, signatures: bytes, verdict: Value
     ) -> Self:
-        """Make a certificate whose labels are those of `decision` and the verdict's winner."""
+        """Build a certificate for `verdict`, adding a choice's winner to the decision's labels."""
         labels, outcome = _place_winner(decision.slot, verdict, decision.labels)
         labelled = dataclasses.replace(decision, labels=labels)
         return cls(labelled, vote._replace(outcome=outcome), signers, signatures, verdict)
 
     def with_labels(self, labels: Iterable[str]) -> Self:
-        """Return the same certificate for a caller with these labels."""
+        """Return a copy whose decision lists `labels` and the winner. Signatures stay valid."""
         placed, outcome = _place_winner(self.slot, self.verdict, labels)
         decision = dataclasses.replace(self.decision, labels=placed)
         vote = self.vote._replace(outcome=outcome)
@@ -354,7 +361,7 @@ class ValueCertificate(Certificate):
 
     @property
     def label(self) -> str:
-        """The winner of a choice. Any other value has the name of its kind, or `inconclusive`."""
+        """The winning label of a choice; otherwise the name of the kind, or `inconclusive`."""
         if self.decision.labels:
             return super().label
         return "inconclusive" if self.value is None else self.verdict.kind
@@ -366,7 +373,7 @@ class ValueCertificate(Certificate):
 
     @cached_property
     def slot(self) -> Slot:
-        """The slot that it decides."""
+        """The slot that the certificate decides."""
         return Slot(self.decision.resource, self.decision.number)
 
     def _list_fields(self) -> list[object]:
@@ -398,7 +405,7 @@ def _read_first_certificate(parts: list[Any], data: bytes) -> Certificate:
 
 
 def _place_winner(slot: Slot, verdict: Value, labels: Iterable[str]) -> tuple[tuple[str, ...], int]:
-    """Return sorted labels that include a choice's winner in some spelling, and its place."""
+    """Add a choice's winner to `labels`, unless it is there; return them sorted, and its index."""
     if verdict.kind != "choice":
         return (), 0
     if slot.is_reserved:  # the value names the successor; callers of `amend` read "yes"
@@ -412,23 +419,23 @@ def _place_winner(slot: Slot, verdict: Value, labels: Iterable[str]) -> tuple[tu
 
 
 def split(signers: int, signatures: bytes, size: int = SIGNATURE_BYTES) -> dict[int, bytes]:
-    """Joined signatures by author."""
+    """Split concatenated signatures of `size` bytes by author, given the bitmask `signers`."""
     each = (signatures[first : first + size] for first in range(0, len(signatures), size))
     return dict(zip(bits(signers), each, strict=True))
 
 
-def _labels(labels: object) -> tuple[str, ...]:
-    """Different texts in order."""
-    some = array("labels", labels)
-    integer("labels", len(some), below=LABELS + 1)
-    for label in some:
+def _check_labels(labels: object) -> tuple[str, ...]:
+    """Return labels as a tuple. Raises `InvalidInput` unless they are short, ascending texts."""
+    texts = array("labels", labels)
+    integer("labels", len(texts), below=LABELS + 1)
+    for label in texts:
         if not isinstance(label, str):
             raise InvalidInput(f"labels: {shown(label)} is no text")
         octets("labels", _utf8(label), most=LABEL_BYTES)
-    for a, b in itertools.pairwise(some):
+    for a, b in itertools.pairwise(texts):
         if _utf8(a) >= _utf8(b):
             raise InvalidInput(f"labels: {shown(b)} does not come after {shown(a)}")
-    return tuple(some)
+    return tuple(texts)
 
 
 def _utf8(text: str) -> bytes:
@@ -438,6 +445,6 @@ def _utf8(text: str) -> bytes:
         raise InvalidInput(f"labels: {shown(text)} has no UTF-8") from None
 
 
-def _bitmap(name: str, value: object) -> int:
-    """A bitmap of agents, also one that does not fit into 64 bits."""
+def _check_bitmask(name: str, value: object) -> int:
+    """Check that `value` is a bitmask of agents, which may be wider than 64 bits."""
     return integer(name, value, below=1 << AGENTS)

@@ -1,4 +1,4 @@
-"""The voting rules of *sections*: those of `Rules`, with Tendermint's rule instead of *Keep*.
+"""The voting rules of *sections*: `Rules`, with Tendermint's locking rule instead of *Keep*.
 
 Under *Keep*, an agent that has committed attests its highest lock as soon as an epoch begins. A
 Byzantine agent can complete locks in private and show them late, so honest agents never attest one
@@ -13,7 +13,7 @@ from tmesh.finality.rules import Act, Reply, Rules, State
 
 
 class ProposalRules(Rules):
-    """One agent's votes on one slot. An outcome is the digest of a value, read as an integer."""
+    """One agent's voting rules in a slot. An outcome is a value's digest, read as an integer."""
 
     def _may_attest(self, state: State, epoch: int, outcome: int) -> bool:
         if epoch != state.epoch or self._signed(state, Act.ATTEST, epoch):
@@ -21,18 +21,22 @@ class ProposalRules(Rules):
         return self._is_free_for(state, outcome)
 
     def _is_free_for(self, state: State, outcome: int) -> bool:
-        """Tendermint's rule: the outcome is that of the last commit, or has a later lock."""
+        """Return whether Tendermint's locking rule lets the agent attest `outcome`.
+
+        It does if the agent has not committed, last committed to it, or has seen a later lock of
+        it.
+        """
         bound = state.bound
         if bound is None or bound.outcome == outcome:
             return True
         return any(lock.outcome == outcome and lock.epoch > bound.epoch for lock in state.locks)
 
     def _keep(self, state: State, replies: list[Reply]) -> State:
-        """Attest nothing unasked."""
+        """Disable the rule *Keep*: an agent attests only in answer to `Collapsed`."""
         return state
 
     def _advance(self, state: State, replies: list[Reply]) -> State:
-        """Also leave epoch 1 as soon as no outcome can reach a quorum in it."""
+        """Advance as `Rules` does, and also leave epoch 1 once no outcome can reach a quorum."""
         if state.epoch == 1 and self._is_divided(state):
             return self._enter(state, 2, replies)
         return super()._advance(state, replies)

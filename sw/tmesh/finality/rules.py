@@ -1,8 +1,8 @@
 """The rules that make a decision final, as a pure state machine: one agent, one decision.
 
 `Rules.step` takes a state and a message and returns a new state and messages. It has no clock, no
-input or output and no randomness, so that every schedule can be tried. Votes of many agents are one
-number, whose bit a is that of agent a.
+input or output and no randomness, so that every schedule can be tried. The signers of a vote are a
+bitmask, in which bit a stands for agent a.
 
 Safety, in any schedule, while at most f of n > 3f agents are Byzantine. Two quorums of q = ⌊(n +
 f)/2⌋ + 1 agents share an honest one. Let q commits of epoch e for v exist. Let w ≠ v be locked in
@@ -21,10 +21,10 @@ from typing import Any, NamedTuple
 from tmesh.errors import InvalidInput
 from tmesh.wire.encoding import NUMBERS, number
 
-#: An agent keeps votes of epochs within this distance of its present one. A vote of a later epoch
-#: counts as its author's entry, and of earlier ones an agent keeps the proof of its highest lock. A
-#: longer distance takes more memory, in proportion (see `State`). A shorter one loses votes that
-#: are still of use, as clocks and losses leave the agents of a swarm some epochs apart.
+#: An agent keeps the votes within this many epochs of its own. A later vote counts only as its
+#: author's enter vote. Of earlier votes, only the proof of the highest lock stays. Memory grows in
+#: proportion (see `State`). A shorter horizon loses useful votes, as clocks and losses leave agents
+#: some epochs apart.
 HORIZON = 16
 
 #: No vote can name a later epoch, so this one never ends.
@@ -32,7 +32,7 @@ LAST_EPOCH = NUMBERS - 1
 
 
 class Act(enum.IntEnum):
-    """The act that an agent signs."""
+    """The type of a vote: enter an epoch, attest an outcome, or commit to it."""
 
     ENTER = 0  # I am in this epoch; the outcome is 0
     ATTEST = 1  # I have collapsed to this outcome
@@ -43,7 +43,7 @@ _ACTS = {int(act): act for act in Act}
 
 
 class Vote(NamedTuple):
-    """The subject of a signature in a decision."""
+    """The statement that an agent signs: an act, its epoch and its outcome."""
 
     act: Act
     epoch: int
@@ -51,8 +51,10 @@ class Vote(NamedTuple):
 
     @classmethod
     def checked(cls, act: Any, epoch: Any, outcome: Any) -> "Vote":
-        """The one check of votes, an agent's own and those of others. Raises `InvalidInput` for a
-        vote that no rule leads to."""
+        """Build a vote from untrusted fields. Raises `InvalidInput` for a field out of range.
+
+        An agent's own votes pass the same check as received ones.
+        """
         kind = _ACTS.get(number("act", act))
         if kind is None:
             raise InvalidInput(f"act: {act} is not a valid one")
@@ -69,7 +71,7 @@ class Lock(NamedTuple):
 
 @dataclasses.dataclass(frozen=True)
 class Heard:
-    """These agents signed this vote."""
+    """Input to the rules: the agents in the bitmask `signers` signed `vote`."""
 
     vote: Vote
     signers: int
@@ -77,7 +79,7 @@ class Heard:
 
 @dataclasses.dataclass(frozen=True)
 class Collapsed:
-    """The agent's own opinion settled on an outcome, in this epoch."""
+    """Input to the rules: the agent's own opinion settled on `outcome` in `epoch`."""
 
     epoch: int
     outcome: int
@@ -85,29 +87,34 @@ class Collapsed:
 
 @dataclasses.dataclass(frozen=True)
 class Expired:
-    """The time of an epoch is over."""
+    """Input to the rules: the timer of `epoch` has run out."""
 
     epoch: int
 
 
 @dataclasses.dataclass(frozen=True)
 class Sign:
-    """Sign this vote, keep it, and only then send it."""
+    """Request to the caller: sign `vote`, store it durably, and only then send it."""
 
     vote: Vote
 
 
 @dataclasses.dataclass(frozen=True)
 class Start:
-    """Start the clock of an epoch: `Expired` when it has run out. Later epochs last longer."""
+    """Request to the caller: start an epoch's timer, and report its end with `Expired`.
+
+    Later epochs must last longer.
+    """
 
     epoch: int
 
 
 @dataclasses.dataclass(frozen=True)
 class Begin:
-    """An epoch begins. outcomes: the outcomes that the opinion may start from. The opinion starts
-    from a single one; of none or several, from the agent's evidence."""
+    """Notice that an epoch begins, with the locked `outcomes` that the agent may adopt.
+
+    If there is exactly one, the agent's opinion starts from it; otherwise from its evidence.
+    """
 
     epoch: int
     outcomes: tuple[int, ...]
@@ -115,7 +122,7 @@ class Begin:
 
 @dataclasses.dataclass(frozen=True)
 class Final:
-    """The outcome can never change: a quorum has committed to it."""
+    """Notice that a quorum committed to `vote`, so its outcome can never change."""
 
     vote: Vote
 
@@ -126,7 +133,7 @@ Reply = Sign | Start | Begin | Final
 
 @dataclasses.dataclass(frozen=True)
 class State:
-    """Of one agent in one decision.
+    """One agent's voting state in one decision.
 
     - bound: the agent's last commit.
     - locks: the last lock of each outcome that the agent has seen, in the order of arrival.
@@ -146,19 +153,20 @@ class State:
     final: Vote | None = None
 
     def signers(self, vote: Vote) -> int:
-        """Agents that are known to have signed a vote."""
+        """Return the bitmask of the agents that are known to have signed a vote."""
         return next((signers for known, signers in self.tallies if known == vote), 0)
 
 
 def tolerated(agents: int) -> int:
-    """⌊(n − 1)/3⌋: the most agents of n that may be Byzantine."""
+    """Return ⌊(n − 1)/3⌋, the most Byzantine agents that a swarm of n `agents` tolerates."""
     return (agents - 1) // 3
 
 
 def quorum(agents: int, faults: int) -> int:
-    """⌊(n + f)/2⌋ + 1: two quorums share more than f agents.
+    """Return the quorum size ⌊(n + f)/2⌋ + 1, at which any two quorums share an honest agent.
 
-    Raises ``ValueError`` unless n > 3f."""
+    Raises `InvalidInput` unless 0 ≤ 3f < n.
+    """
     if not 0 <= 3 * faults < agents:
         raise InvalidInput(f"faults: {faults} of {agents} agents are a third or more")
     return (agents + faults) // 2 + 1
@@ -166,8 +174,10 @@ def quorum(agents: int, faults: int) -> int:
 
 @dataclasses.dataclass(frozen=True)
 class Rules:
-    """The rules for agent `me`, one of n `agents` (the bits of a number). At most `faults` of them
-    may be Byzantine."""
+    """The voting rules of agent `me`, as a pure state machine.
+
+    `agents` is the bitmask of the deciders, and at most `faults` of them may be Byzantine.
+    """
 
     me: int
     agents: int
@@ -180,11 +190,11 @@ class Rules:
 
     @property
     def quorum(self) -> int:
-        """Signers that lock, or make final."""
+        """The number of signers that a lock or a final certificate needs."""
         return quorum(self.agents.bit_count(), self.faults)
 
     def step(self, state: State, message: Message) -> tuple[State, tuple[Reply, ...]]:
-        """The state after a message, and the replies for the caller to act on."""
+        """Apply one message. Return the new state, and the replies for the caller to act on."""
         replies: list[Reply] = []
         if state.final is not None:
             return state, ()
@@ -205,17 +215,17 @@ class Rules:
         return self._trimmed(self._follow(state, replies)), tuple(replies)
 
     def begin(self) -> tuple[State, tuple[Reply, ...]]:
-        """The first epoch."""
+        """Return the state and the replies with which a new agent enters epoch 1."""
         return self.resume(())
 
     def resume(self, own: Iterable[Vote]) -> tuple[State, tuple[Reply, ...]]:
-        """After a restart, from all votes that the agent has signed."""
+        """Rebuild the state and replies after a restart, from the agent's `own` signed votes."""
         votes = list(own)
         commits = [Lock(epoch, outcome) for act, epoch, outcome in votes if act == Act.COMMIT]
         state = State(
             epoch=max((vote.epoch for vote in votes), default=1),
             bound=max(commits, default=None),
-            locks=_last(commits),
+            locks=_keep_latest_locks(commits),
         )
         for vote in votes:
             state = self._count(state, vote, 1 << self.me)
@@ -226,7 +236,7 @@ class Rules:
     # Rules that follow from a state
 
     def _follow(self, state: State, replies: list[Reply]) -> State:
-        """Apply rules as long as there is one to apply."""
+        """Apply the rules, in order of priority, until none changes the state."""
         while state.final is None:
             before = state
             for rule in (self._finish, self._advance, self._commit, self._keep, self._clock):
@@ -238,7 +248,7 @@ class Rules:
         return state
 
     def _finish(self, state: State, replies: list[Reply]) -> State:
-        """A quorum of commits is final, of whatever epoch."""
+        """Make the decision final if a quorum has committed to one outcome in any one epoch."""
         for vote, signers in state.tallies:
             if vote.act == Act.COMMIT and signers.bit_count() >= self.quorum:
                 replies.append(Final(vote))
@@ -246,17 +256,17 @@ class Rules:
         return state
 
     def _advance(self, state: State, replies: list[Reply]) -> State:
-        """Go on to an epoch where f + 1 agents are, one of them honest, or that has a lock."""
+        """Record new locks, and enter a later epoch if it has a lock or f + 1 agents reached it."""
         seen = {lock.outcome: lock.epoch for lock in state.locks}
         known = [Lock(vote.epoch, vote.outcome) for vote in self._locked(state)]
         new = [lock for lock in known if lock.epoch > seen.get(lock.outcome, 0)]
         if new:
-            state = dataclasses.replace(state, locks=_last([*state.locks, *new]))
+            state = dataclasses.replace(state, locks=_keep_latest_locks([*state.locks, *new]))
         epoch = max([self._reached(state, self.faults + 1), *(lock.epoch for lock in new)])
         return self._enter(state, epoch, replies) if epoch > state.epoch else state
 
     def _commit(self, state: State, replies: list[Reply]) -> State:
-        """Commit to a lock of the epoch that the agent is in, and of no other, once."""
+        """Commit to a lock of the current epoch, unless the agent has already committed in it."""
         if not self._signed(state, Act.COMMIT, state.epoch):
             for lock in state.locks:
                 if lock.epoch == state.epoch:
@@ -265,14 +275,14 @@ class Rules:
         return state
 
     def _keep(self, state: State, replies: list[Reply]) -> State:
-        """Attest what the agent is bound to."""
+        """Apply the rule *Keep*: an agent that has committed attests the outcome it is bound to."""
         held = self._held(state)
         if held is None or self._signed(state, Act.ATTEST, state.epoch):
             return state
         return self._sign(state, Vote(Act.ATTEST, state.epoch, held), replies)
 
     def _clock(self, state: State, replies: list[Reply]) -> State:
-        """The clock starts when n − f agents are in the epoch, or were."""
+        """Start the epoch's timer once n − f agents have reached this epoch or a later one."""
         here = state.epoch <= self._reached(state, self.agents.bit_count() - self.faults)
         if state.timed or not here:
             return state
@@ -287,8 +297,10 @@ class Rules:
         return self._held(state) in (None, outcome)
 
     def _held(self, state: State) -> int | None:
-        """The outcome that an agent may attest: that of its last commit, or of the highest lock
-        after it. Locks bind no agent that has not committed."""
+        """Return the only outcome that the agent may attest, or None if it has never committed.
+
+        That is the outcome of the highest lock after its last commit, or else of that commit.
+        """
         if state.bound is None:
             return None
         later = [lock for lock in state.locks if lock.epoch > state.bound.epoch]
@@ -300,16 +312,16 @@ class Rules:
                 yield vote
 
     def _reached(self, state: State, count: int) -> int:
-        """The last epoch that `count` agents are known to have reached; 0 for none."""
-        there = 0
-        for vote, signers in sorted(state.tallies, key=lambda one: -one[0].epoch):
-            there |= signers
-            if there.bit_count() >= count:
+        """Return the latest epoch that `count` agents are known to have reached, or 0."""
+        arrived = 0
+        for vote, signers in sorted(state.tallies, key=lambda tally: -tally[0].epoch):
+            arrived |= signers
+            if arrived.bit_count() >= count:
                 return vote.epoch
         return 0
 
     def _signed(self, state: State, act: Act, epoch: int) -> bool:
-        """Whether the agent itself signed such a vote."""
+        """Return whether this agent has signed a vote of `act` in `epoch`."""
         return any(
             vote.act == act and vote.epoch == epoch and signers >> self.me & 1
             for vote, signers in state.tallies
@@ -329,43 +341,46 @@ class Rules:
         return self._count(state, vote, 1 << self.me)
 
     def _count(self, state: State, vote: Vote, signers: int) -> State:
-        """Add signers to a vote: the same state if none of them is new, or of use."""
+        """Add signers to a vote's tally. Return `state` itself if none is new and useful."""
         rivals = [
-            there
-            for other, there in state.tallies
+            voters
+            for other, voters in state.tallies
             if other[:2] == vote[:2] and other.outcome != vote.outcome
         ]
         # A second quorum in one epoch takes more than f Byzantine agents.
         together = (signers | state.signers(vote)).bit_count()
-        many = together >= self.quorum > max(map(int.bit_count, rivals), default=0)
-        if not many:
+        is_first_quorum = together >= self.quorum > max(map(int.bit_count, rivals), default=0)
+        if not is_first_quorum:
             if vote.epoch > state.epoch + HORIZON:
                 vote, rivals = Vote(Act.ENTER, vote.epoch, 0), []
             elif vote.act != Act.ENTER and vote.epoch < state.epoch - HORIZON:
                 return state
-            # These are Byzantine, and no agent needs more of their votes.
-            signers &= ~_twice(rivals)
+            # An agent that signed two other outcomes is Byzantine, so its further votes are
+            # dropped.
+            signers &= ~_find_repeated(rivals)
         tallies = dict(state.tallies)
-        if vote.act == Act.ENTER:  # the last epoch of each is enough
-            for other, there in state.tallies:
+        if vote.act == Act.ENTER:  # each agent's latest enter vote is enough
+            for other, voters in state.tallies:
                 if other.act == Act.ENTER and other.epoch > vote.epoch:
-                    signers &= ~there
-            for other, there in state.tallies:
-                if other.act == Act.ENTER and other.epoch < vote.epoch and there & signers:
-                    tallies[other] = there & ~signers
+                    signers &= ~voters
+            for other, voters in state.tallies:
+                if other.act == Act.ENTER and other.epoch < vote.epoch and voters & signers:
+                    tallies[other] = voters & ~signers
         if not signers & ~tallies.get(vote, 0):
             return state
         tallies[vote] = tallies.get(vote, 0) | signers
-        known = ((vote, there) for vote, there in tallies.items() if there)
+        known = ((vote, voters) for vote, voters in tallies.items() if voters)
         return dataclasses.replace(state, tallies=tuple(sorted(known)))
 
     def _trimmed(self, state: State) -> State:
-        """Without votes that are far from the epoch. The proof of the highest lock stays: agents
-        that are bound to a lower one have to see it."""
+        """Drop the tallies more than `HORIZON` epochs away, except enter votes and the final vote.
+
+        The proof of the highest lock stays too: agents that are bound to a lower lock must see it.
+        """
         last = max(state.locks, default=None)
         tallies = tuple(
-            (vote, there)
-            for vote, there in state.tallies
+            (vote, signers)
+            for vote, signers in state.tallies
             if vote.act == Act.ENTER
             or abs(vote.epoch - state.epoch) <= HORIZON
             or vote == state.final
@@ -376,8 +391,8 @@ class Rules:
         return dataclasses.replace(state, tallies=tallies)
 
 
-def _last(locks: Iterable[Lock]) -> tuple[Lock, ...]:
-    """The last lock of each outcome, in the order in which these came."""
+def _keep_latest_locks(locks: Iterable[Lock]) -> tuple[Lock, ...]:
+    """Keep the latest lock of each outcome, in the order of their arrival."""
     last: dict[int, Lock] = {}
     for lock in locks:
         known = last.get(lock.outcome)
@@ -387,10 +402,10 @@ def _last(locks: Iterable[Lock]) -> tuple[Lock, ...]:
     return tuple(last.values())
 
 
-def _twice(sets: Iterable[int]) -> int:
-    """Agents that are in two sets or more."""
+def _find_repeated(sets: Iterable[int]) -> int:
+    """Return the bitmask of the agents that appear in at least two of the bitmasks `sets`."""
     once = twice = 0
-    for one in sets:
-        twice |= once & one
-        once |= one
+    for agents in sets:
+        twice |= once & agents
+        once |= agents
     return twice

@@ -1,4 +1,4 @@
-"""The name of one decision."""
+"""`Slot`: the resource and number that identify one decision."""
 
 import dataclasses
 import hashlib
@@ -48,7 +48,7 @@ class Slot:
         return b"tmesh item 1" + self.id + bytes([form]) + epoch.to_bytes(4) + body_hash
 
     def normalise(self) -> "Slot":
-        """Return the slot that a user means by this resource, if it is text."""
+        """Return the slot with its resource in Unicode NFC; unchanged if that is not UTF-8."""
         try:
             return Slot(self.resource.decode(), self.number)
         except ValueError:
@@ -61,6 +61,6 @@ class Slot:
 
     @property
     def name(self) -> str:
-        """Resource and number, for people."""
+        """The resource as readable text, followed by the number unless that is 0."""
         text = self.resource.decode("utf-8", "backslashreplace")
         return f"{text} #{self.number}" if self.number else text

@@ -1,4 +1,4 @@
-"""One agent's part in one decision: the rules, with keys, signatures and a journal.
+"""One agent's voting in one decision: `Rules` with keys, signatures and a journal.
 
 Memory is bounded. A voter keeps the votes within `HORIZON` epochs of its own, and of those two
 attestations and two commits for each author and epoch: two already prove a lie. It also keeps one
@@ -44,10 +44,10 @@ from tmesh.wire.keys import SIGNATURE_BYTES
 #: The most bytes of a voter's record.
 LARGEST_RECORD = 1 << 17
 
-#: Different votes that a voter counts at once: one record of a journal has room for their effects.
+#: The most distinct votes that a voter counts in one step, so that one journal record suffices.
 TOGETHER = 32
 
-#: No votes on air: most messages of statements have none.
+#: The encoding of no votes, which most messages with statements carry.
 NO_VOTES = cbor2.dumps([], canonical=True)
 
 
@@ -58,7 +58,7 @@ class VoteJournal(Protocol):
     records: list[bytes]
 
     def append(self, record: bytes) -> None:
-        """Write a record, so that it is on disk before anything else that the caller does."""
+        """Write a record, and return only when it is on disk."""
 
 
 #: Votes with the signatures of their authors, by author.
@@ -66,14 +66,16 @@ Signed = Mapping[Vote, Mapping[int, bytes]]
 
 
 def pack(votes: Signed) -> bytes:
-    """The bytes of votes on air: ascending, each with its authors as a bitmap and their signatures
-    in order. Raises ``ValueError`` for votes that `unpack` would refuse."""
+    """Encode votes for sending: ascending, each with a bitmask of authors and their signatures.
+
+    Raises `InvalidInput` for votes that `unpack` would refuse.
+    """
     if not votes:
         return NO_VOTES
     parts, checked = [], {Vote.checked(*vote): signed for vote, signed in votes.items()}
     for vote, signed in sorted(checked.items()):
         authors = sorted(number("author", author, below=AGENTS) for author in signed)
-        signatures = [octets("signature", signed[one], SIGNATURE_BYTES) for one in authors]
+        signatures = [octets("signature", signed[author], SIGNATURE_BYTES) for author in authors]
         if not authors:
             raise InvalidInput("votes: nobody signed one")
         parts.append([*map(int, vote), packed(bitmap(authors)), b"".join(signatures)])
@@ -81,13 +83,13 @@ def pack(votes: Signed) -> bytes:
 
 
 def unpack(data: bytes) -> Signed:
-    """Votes from their bytes, exactly those that `pack` gives. Raises ``ValueError`` for others."""
+    """Decode the bytes of `pack`. Raises `InvalidInput` for malformed or non-canonical bytes."""
     if data == NO_VOTES:
         return {}
     parts, votes, last = array("votes", loaded(data, BYTES)), dict[Vote, dict[int, bytes]](), None
     canonical = cbor2.dumps(parts, canonical=True) == data
-    for one in parts:
-        act, epoch, outcome, authors, signatures = array("vote", one, 5)
+    for part in parts:
+        act, epoch, outcome, authors, signatures = array("vote", part, 5)
         vote, signers = Vote.checked(act, epoch, outcome), unpacked("authors", authors)
         octets("signatures", signatures, SIGNATURE_BYTES * signers.bit_count())
         canonical &= signers > 0 and packed(signers) == authors and (last is None or last < vote)
@@ -100,15 +102,18 @@ def unpack(data: bytes) -> Signed:
 
 @dataclasses.dataclass(frozen=True)
 class Summary:
-    """The signers of each vote that an agent knows, as the bits of a number; votes ascend. Raises
-    ``ValueError`` for fields that `decode` would refuse."""
+    """The votes that an agent holds, each with the bitmask of its signers, in ascending order.
+
+    A neighbour reads it to find the signatures that the agent lacks. Raises `InvalidInput` for
+    fields that `decode` would refuse.
+    """
 
     known: tuple[tuple[Vote, int], ...]
 
     def __post_init__(self) -> None:
         known = []
-        for one in array("summary", self.known):
-            vote, signers = array("summary", one, 2)
+        for entry in array("summary", self.known):
+            vote, signers = array("summary", entry, 2)
             signers = number("signers", signers, least=1, below=1 << AGENTS)
             known.append((Vote.checked(*array("vote", vote, 3)), signers))
         if any(a[0] >= b[0] for a, b in itertools.pairwise(known)):
@@ -116,8 +121,7 @@ class Summary:
         object.__setattr__(self, "known", tuple(known))
 
     def has(self, vote: Vote) -> int:
-        """Agents whose signature of a vote it has, or one that says as much: that they are in a
-        later epoch."""
+        """Return the bitmask of a vote's known signers. A later enter vote implies earlier ones."""
         if vote.act == Act.ENTER:
             return self.reached([vote.epoch], acts=(Act.ENTER,))[vote.epoch]
         return self._signers.get(vote, 0)
@@ -125,18 +129,20 @@ class Summary:
     def reached(
         self, epochs: Iterable[int], agents: int = -1, acts: Container[Act] = tuple(Act)
     ) -> dict[int, int]:
-        """For each of some epochs those `agents` of which it has a vote of that epoch or a later
-        one, an act of `acts`. It takes one pass for all epochs."""
-        there, reached = 0, dict[int, int]()
-        left = self._falling
+        """Map each of `epochs` to the bitmask of the agents with a vote in it or in a later epoch.
+
+        Only agents in the bitmask `agents` and votes with one of `acts` count.
+        """
+        arrived, reached = 0, dict[int, int]()
+        tallies = self._falling
         place = 0
         for epoch in sorted(epochs, reverse=True):
-            while place < len(left) and left[place][0].epoch >= epoch:
-                vote, signers = left[place]
+            while place < len(tallies) and tallies[place][0].epoch >= epoch:
+                vote, signers = tallies[place]
                 if vote.act in acts:
-                    there |= signers & agents
+                    arrived |= signers & agents
                 place += 1
-            reached[epoch] = there
+            reached[epoch] = arrived
         return reached
 
     @cached_property
@@ -145,20 +151,20 @@ class Summary:
 
     @cached_property
     def _falling(self) -> list[tuple[Vote, int]]:
-        return sorted(self.known, key=lambda one: one[0].epoch, reverse=True)
+        return sorted(self.known, key=lambda tally: tally[0].epoch, reverse=True)
 
     @cached_property
     def encoded(self) -> bytes:
-        """Its bytes on air: deterministic CBOR."""
+        """The summary as deterministic CBOR."""
         parts = [[*map(int, vote), packed(signers)] for vote, signers in self.known]
         return cbor2.dumps(parts, canonical=True)
 
     @classmethod
     def decode(cls, data: bytes) -> "Summary":
-        """From its bytes, exactly those that `encoded` gives. Raises ``ValueError`` for others."""
+        """Parse the bytes of `encoded`. Raises `InvalidInput` for any other bytes."""
         known = []
-        for one in array("summary", loaded(data, BYTES)):
-            *vote, signers = array("summary", one, 4)
+        for entry in array("summary", loaded(data, BYTES)):
+            *vote, signers = array("summary", entry, 4)
             known.append((Vote(*vote), unpacked("signers", signers)))
         summary = cls(tuple(known))
         if summary.encoded != data:
@@ -167,17 +173,16 @@ class Summary:
 
 
 class Voter:
-    """Runs `Rules` for the agent of `signer`, keeps the signatures of all agents, and
-    counts none that does not verify.
+    """Runs `Rules` for the agent of `signer`: signs its votes, and verifies and stores others'.
 
-    The caller acts on the replies in `replies`: `Begin`, `Start` and `Final`. An own signature
-    is in the `journal` before another agent can ask for it. An agent that starts again with the
-    same journal has all that it signed, and the proof of its last commit. A journal is of one
-    decision.
+    The caller acts on the `Begin`, `Start` and `Final` that collect in `replies`. The agent's own
+    signatures reach the `journal` before any other agent can get them. After a restart with the
+    same journal, the agent has all its votes and the proof of its last commit. Each decision needs
+    a separate journal.
 
-    A call computes its effects, writes them in one record, and only then changes anything. So if it
-    raises ``OSError``, the voter is as before, and the same call works when the disk does again.
-    `hear` does this for every 32 different votes; the same call continues after the last of them.
+    Each call computes its changes, writes them as one record, and only then applies them. After an
+    ``OSError`` the voter is unchanged, and the call can be retried. `hear` takes one such step for
+    every 32 distinct votes, and a retry continues after the last completed step.
     """
 
     def __init__(
@@ -205,13 +210,13 @@ class Voter:
         self._signatures: dict[Vote, dict[int, bytes]] = {}
         self.certificate: Certificate | None = None
         self.replies: list[Reply] = []
-        own, certificates = self._restored()
+        own, certificates = self._read_journal()
         self.state, replies = self._rules.resume(vote for vote, _ in own)
         self._summary = self.state, Summary(self.state.tallies)  # of the state at hand
         draft = _Draft(self)
         for vote, signature in own:
             draft.store(vote, {self.me: signature})
-        final = next((one for one in certificates if one.final), None)
+        final = next((stored for stored in certificates if stored.final), None)
         if final is not None:
             draft.end(final)
         else:
@@ -227,7 +232,7 @@ class Voter:
 
     @property
     def divided(self) -> bool:
-        """Whether n − f agents attested in epoch 1, but not one outcome; False in later epochs.
+        """Whether n − f agents attested in epoch 1 without agreeing; False in later epochs.
 
         The caller may then end the epoch early. Later epochs must run their time: otherwise one
         contrary vote would end each of them before a slow honest agent completes the quorum.
@@ -246,8 +251,10 @@ class Voter:
 
     @property
     def tombstones(self) -> list[Vote]:
-        """Its own attestations of outcomes that lost, once a decision is final. They stay signed;
-        those of epochs far from the last one are left out."""
+        """The agent's own attestations of losing outcomes; empty until the decision is final.
+
+        Attestations more than `HORIZON` epochs from the last epoch are left out.
+        """
         final = self.state.final
         if final is None:
             return []
@@ -258,52 +265,55 @@ class Voter:
         )
 
     def collapsed(self, outcome: int) -> None:
-        """The agent's opinion settled on an outcome, in its present epoch. Raises ``ValueError``
-        for an outcome that this decision cannot have."""
+        """Attest the outcome that the agent's opinion settled on, if the rules allow it now.
+
+        Raises `InvalidInput` for an outcome that this decision cannot have.
+        """
         vote = self.decision.checked((Act.ATTEST, self.epoch, outcome))
         self._step(Collapsed(vote.epoch, vote.outcome))
 
     def expired(self, epoch: int) -> None:
-        """The clock of an epoch has run out."""
+        """Handle the end of an epoch's timer: enter the next epoch, unless the timer is stale."""
         self._step(Expired(number("epoch", epoch)))
 
     def hear(self, votes: Signed) -> int:
-        """Count votes of others; how many signatures were refused, as they do not hold or the vote
-        says nothing."""
+        """Verify and count other agents' votes. Return the number of invalid signatures."""
         if self.state.final is not None:
             return 0
         refused, new = 0, dict[Vote, dict[int, bytes]]()
         for vote, signed in votes.items():
             known = self._signatures.get(vote, {})
-            unknown = {author: one for author, one in signed.items() if author not in known}
-            holding = self.decision.holding(self._keys, vote, unknown)
-            refused += len(unknown) - len(holding)
-            if holding:
-                new[self.decision.checked(vote)] = holding
-        some = sorted(new.items())
-        for first in range(0, len(some), TOGETHER):
+            unknown = {
+                author: signature for author, signature in signed.items() if author not in known
+            }
+            valid = self.decision.holding(self._keys, vote, unknown)
+            refused += len(unknown) - len(valid)
+            if valid:
+                new[self.decision.checked(vote)] = valid
+        ordered = sorted(new.items())
+        for first in range(0, len(ordered), TOGETHER):
             draft = _Draft(self)
-            for vote, signed in some[first : first + TOGETHER]:
+            for vote, signed in ordered[first : first + TOGETHER]:
                 draft.hear(vote, signed)
             self._adopt(draft)
         return refused
 
     def settle(self, certificate: Certificate) -> None:
-        """Take over what others have made final.
+        """Adopt a final certificate from another agent.
 
-        Raises `InvalidCertificate` if it does not hold, ``ValueError`` if it is another decision's,
-        or not final.
+        Raises `InvalidCertificate` if it does not verify, and `InvalidInput` if it is not final or
+        belongs to another decision.
         """
         if certificate.decision != self.decision:
             raise InvalidInput("certificate: it is of another decision")
-        if not (certificate.final and self._sensible(certificate.vote)):
+        if not (certificate.final and self._is_valid_vote(certificate.vote)):
             raise InvalidInput("certificate: it makes no outcome of this decision final")
         certificate.verify(self._keys)
         self.hear({certificate.vote: certificate.signed})
 
     @property
     def summary(self) -> Summary:
-        """Whose signatures it has."""
+        """The `Summary` of the signatures that this voter holds."""
         state, summary = self._summary
         if state is not self.state:
             summary = Summary(self.state.tallies)
@@ -311,15 +321,18 @@ class Voter:
         return summary
 
     def lacking(self, summary: Summary, limit: int | None = None) -> Signed:
-        """Signatures that the author of a summary lacks, at most `limit` of them. First come those
-        that show an agent in a later epoch than the summary does. Those of near epochs come before
-        others, and an agent's own before those of others. Once the decision is final, these are
-        the signatures of its certificate, all of them, or none if the other side has a certificate.
-        The proof of an old lock goes as a whole, in addition: an agent that is far from its epoch
-        counts no part of it."""
+        """Return signatures that the sender of `summary` lacks, at most `limit` of them.
+
+        Signatures that show an agent in a later epoch than the summary knows come first. Then
+        nearer epochs precede farther ones, and this agent's signatures precede the others'.
+
+        Two proofs are exempt from `limit`. An old lock goes whole, because an agent far from its
+        epoch counts no part of it. After the decision, only the certificate's missing signatures
+        go.
+        """
         if self.certificate is not None:
-            return self._final_proof(self.certificate, summary)
-        missing = self._old_proof(summary)
+            return self._select_final_proof(self.certificate, summary)
+        missing = self._select_old_proof(summary)
         first, later = list[tuple[Vote, int]](), list[tuple[Vote, int]]()
         tallies, agents = dict(self.state.tallies), self.decision.agents
         epochs = {vote.epoch for vote in self._signatures}
@@ -335,26 +348,30 @@ class Voter:
             authors = [author for author in bits(tallies[vote] & ~has) if author in signed]
             authors.sort(key=lambda author: (author - self.me) % agents.bit_length())
             for author in authors:
-                # A far vote counts as entry, and no summary says that it is known. Sorted by
+                # A far vote counts only as an enter vote, so no summary ever lists it. Sorted by
                 # urgency alone, the same few votes would fill every message.
-                some = later if known >> author & 1 else first
-                some.append((vote, author))
+                queue = later if known >> author & 1 else first
+                queue.append((vote, author))
         for vote, author in (first + later)[:limit]:
             missing.setdefault(vote, {})[author] = self._signatures[vote][author]
         return missing
 
-    def _final_proof(self, certificate: Certificate, summary: Summary) -> Signed:
-        """The signatures of a final certificate that the other side lacks, none if it has one."""
+    def _select_final_proof(self, certificate: Certificate, summary: Summary) -> Signed:
+        """Return the certificate's signatures that `summary` lacks; none if it is final itself."""
         agents, quorum = self.decision.agents, self.decision.quorum
         for known, signers in summary.known:
             if known.act == Act.COMMIT and (signers & agents).bit_count() >= quorum:
                 return {}
         has = summary.has(certificate.vote)
-        missing = {a: one for a, one in certificate.signed.items() if not has >> a & 1}
+        missing = {
+            author: signature
+            for author, signature in certificate.signed.items()
+            if not has >> author & 1
+        }
         return {certificate.vote: missing} if missing else {}
 
-    def _old_proof(self, summary: Summary) -> dict[Vote, dict[int, bytes]]:
-        """The signatures of the highest lock, if it is old and the other side has no later one."""
+    def _select_old_proof(self, summary: Summary) -> dict[Vote, dict[int, bytes]]:
+        """Return the highest lock's signatures, if it is old and `summary` has no lock as high."""
         last = max(self.state.locks, default=None)
         if last is None or last.epoch > self.epoch - HORIZON // 2:
             return {}
@@ -368,7 +385,7 @@ class Voter:
         )
         return {} if later or len(signed) < self.decision.quorum else {vote: dict(signed)}
 
-    def _sensible(self, vote: Vote) -> bool:
+    def _is_valid_vote(self, vote: Vote) -> bool:
         try:
             self.decision.checked(vote)
         except InvalidInput:
@@ -381,7 +398,7 @@ class Voter:
         self._adopt(draft)
 
     def _adopt(self, draft: "_Draft") -> None:
-        """Write what is new in a draft, and then let it be so. All that can fail comes before."""
+        """Write a draft's record to the journal, and then make the draft the voter's state."""
         record = draft.record()
         if record is not None and self._journal is not None:
             self._journal.append(record)
@@ -398,14 +415,17 @@ class Voter:
         self.state, self.certificate = draft.state, draft.certificate
         self.replies += draft.replies
 
-    def _restored(self) -> tuple[list[tuple[Vote, bytes]], list[Certificate]]:
-        """Own votes with their signatures, and the certificates, from the journal. Raises
-        ``ValueError`` for one of another decision, or another agent."""
+    def _read_journal(self) -> tuple[list[tuple[Vote, bytes]], list[Certificate]]:
+        """Read the agent's signed votes and its certificates from the journal.
+
+        Raises `CorruptJournal` for a malformed record, and `InvalidInput` for the journal of
+        another decision or agent.
+        """
         own, certificates = [], []
         for record in self._journal.records if self._journal is not None else ():
             try:
                 votes, proof = read_record(record)
-                signed = [(self.decision.checked(one[:3]), one[3]) for one in votes]
+                signed = [(self.decision.checked(fields[:3]), fields[3]) for fields in votes]
                 certificate = Certificate.decode(proof) if proof else None
             except (ValueError, TypeError, LookupError) as error:
                 path = self._journal.path if self._journal is not None else ""
@@ -450,16 +470,16 @@ class _Draft:
         self._proof: Certificate | None = None
 
     def hear(self, vote: Vote, signed: dict[int, bytes]) -> None:
-        """Count signatures that hold."""
+        """Store verified signatures of a vote, and apply the rules to them."""
         self.store(vote, signed)
         self.step(Heard(vote, bitmap(signed)))
 
     def store(self, vote: Vote, signed: dict[int, bytes]) -> None:
-        """Keep signatures that hold."""
+        """Store verified signatures of a vote, without applying the rules."""
         self.signatures.setdefault(vote, {}).update(signed)
 
     def end(self, final: Certificate) -> None:
-        """Start again with a decision that was final."""
+        """Restore the state of a decision that the journal shows as final."""
         tallies = dict(self.state.tallies)
         tallies[final.vote] = tallies.get(final.vote, 0) | final.signers
         known = tuple(sorted(tallies.items()))
@@ -468,12 +488,12 @@ class _Draft:
         self.store(final.vote, final.signed)
 
     def step(self, message: Message) -> None:
-        """Follow the rules."""
+        """Apply the rules to a message, and act on their replies."""
         self.state, replies = self._rules.step(self.state, message)
         self.act(replies)
 
     def act(self, replies: Iterable[Reply]) -> None:
-        """Sign votes, and collect the proof of each commit."""
+        """Carry out the rules' replies: sign votes, build proofs, and pass the rest on."""
         for reply in replies:
             match reply:
                 case Sign(vote):
@@ -489,7 +509,7 @@ class _Draft:
                     self.replies.append(reply)
 
     def record(self) -> bytes | None:
-        """The record for a journal, None if no vote or proof is new."""
+        """Return the journal record of the new votes and proof, or None if there are none."""
         if not self._votes and self._proof is None:
             return None
         proof = b"" if self._proof is None else self._proof.encoded
