@@ -1,4 +1,4 @@
-"""The genesis of a swarm: members, fault bound, links and rules, and the swarm id of all of it."""
+"""The genesis of a swarm: its members, fault bound, links and rules, hashed into the swarm id."""
 
 from tmesh.genesis.genesis import Genesis
 from tmesh.genesis.rules import SwarmRules

@@ -21,7 +21,7 @@ from tmesh.wire.vote_keys import VoteKey, VoteKeys
 #: First in the bytes of a genesis: of the protocol *rounds*, and of *sections*.
 DOMAIN, SECTIONS_DOMAIN = "tmesh genesis 1", "tmesh genesis of sections 1"
 
-#: The most bytes of a genesis, and the most agents: to check a key takes about 2 ms.
+#: The largest genesis in bytes, and the most agents. Checking one key takes about 2 ms.
 LARGEST, AGENTS = 1 << 26, 1 << 18
 
 
@@ -32,11 +32,11 @@ class Genesis:
     - faults: the Byzantine agents that the quorum tolerates, f < n/3.
     - links: pairs (i, j) of agents that may hear each other, i < j, ascending. None stands for all.
     - previous: the id of the genesis that this one replaces, if it does.
-    - sections: the rules of a swarm that runs *sections*. Any other runs *rounds*, by `rules`.
+    - sections: the rules of *sections*. Without them, the swarm runs *rounds* by `rules`.
     - vote_keys: the agents' BLS keys, exactly if `sections` has the rule `aggregate`.
 
     `id`, the swarm id, is the SHA-256 of its bytes. All signatures begin with it, so a signature
-    means nothing in another swarm. Raises `InvalidInput` for anything else.
+    means nothing in another swarm. Raises `InvalidInput` for an invalid argument.
     """
 
     def __init__(
@@ -55,7 +55,7 @@ class Genesis:
             raise InvalidInput("genesis: not a KeySet and SwarmRules")
         self.faults, self.rules = number("faults", faults), rules
         quorum(len(keys), self.faults)
-        self.links = None if links is None else _links(links, len(keys))
+        self.links = None if links is None else _check_links(links, len(keys))
         public = [keys[agent] for agent in range(len(keys))]
         if (vote_keys is not None) != (sections is not None and sections.aggregate):
             raise InvalidInput("vote_keys: a genesis has them exactly if it has the rule aggregate")
@@ -78,7 +78,7 @@ class Genesis:
 
     @classmethod
     def decode(cls, data: bytes) -> "Genesis":
-        """From its bytes, exactly those of `encoded`. Raises `InvalidInput` for any others."""
+        """Parse the bytes of `encoded`. Raises `InvalidInput` for any other bytes."""
         parts = array("genesis", loaded(data, LARGEST))
         check_version(parts, DOMAIN, SECTIONS_DOMAIN)
         domain, keys, faults, links, rules = array("genesis", parts[:5], 5)
@@ -90,25 +90,25 @@ class Genesis:
         if not isinstance(rules, dict) or not all(isinstance(key, str) for key in rules):
             raise InvalidInput("rules: no table")
         if domain == DOMAIN:
-            made = cls(KeySet(keys), faults, links, SwarmRules.model_validate(rules), previous)
+            genesis = cls(KeySet(keys), faults, links, SwarmRules.model_validate(rules), previous)
         else:
             sections = SectionRules.model_validate(rules)
             keys, votes = _split_keys(keys) if sections.aggregate else (keys, None)
-            made = cls(
+            genesis = cls(
                 KeySet(keys), faults, links, None, previous, sections=sections, vote_keys=votes
             )
-        if made.encoded != data:
+        if genesis.encoded != data:
             raise InvalidInput("genesis: the encoding is not canonical")
-        return made
+        return genesis
 
     def signer(self, author: int, secret: bytes) -> Signer:
-        """An agent of this swarm, from its secret key. Raises `InvalidInput` for another key."""
-        made = Signer(number("author", author, below=len(self.keys)), secret, self.id)
-        if made.public != self.keys[author]:
+        """Return the `Signer` of agent `author`. Raises `InvalidInput` for a wrong `secret`."""
+        signer = Signer(number("author", author, below=len(self.keys)), secret, self.id)
+        if signer.public != self.keys[author]:
             raise InvalidInput(f"secret: it is not that of agent {author}")
         if self.keys.votes is not None:
-            made.votes = self.keys.votes.make_signer(author, secret)
-        return made
+            signer.votes = self.keys.votes.make_signer(author, secret)
+        return signer
 
     def find_prefix(self, resource: bytes) -> str:
         """Return the longest prefix of a resource that a team owns; empty for the whole swarm."""
@@ -135,15 +135,15 @@ class Genesis:
 
     @cached_property
     def neighbours(self) -> tuple[int, ...]:
-        """The agents that each agent may hear, as the bits of a number."""
+        """For each agent, the bitmask of the agents that it has a link to."""
         agents = len(self.keys)
         if self.links is None:
             return tuple((1 << agents) - 1 & ~(1 << agent) for agent in range(agents))
-        found = [0] * agents
+        bitmasks = [0] * agents
         for first, second in self.links:
-            found[first] |= 1 << second
-            found[second] |= 1 << first
-        return tuple(found)
+            bitmasks[first] |= 1 << second
+            bitmasks[second] |= 1 << first
+        return tuple(bitmasks)
 
     def __eq__(self, other: object) -> bool:
         return isinstance(other, Genesis) and self.id == other.id
@@ -160,13 +160,13 @@ def _split_keys(entries: Sequence[object]) -> tuple[list[bytes], VoteKeys]:
     return [entry[:KEY_BYTES] for entry in joined], VoteKeys(members).check_proofs()
 
 
-def _links(links: object, agents: int) -> list[list[int]]:
-    found = []
+def _check_links(links: object, agents: int) -> list[list[int]]:
+    pairs = []
     for link in array("links", links):
         first, second = array("link", link, 2)
         first = number("link", first, below=agents)
-        found.append([first, number("link", second, least=first + 1, below=agents)])
-    for a, b in itertools.pairwise(found):
+        pairs.append([first, number("link", second, least=first + 1, below=agents)])
+    for a, b in itertools.pairwise(pairs):
         if a >= b:
             raise InvalidInput(f"links: {b} does not come after {a}")
-    return found
+    return pairs

@@ -1,4 +1,4 @@
-"""The rules that all agents of a swarm follow."""
+"""The rules of a swarm that runs the protocol *rounds*."""
 
 from functools import cached_property, lru_cache, partial
 from typing import Annotated, Literal
@@ -19,8 +19,10 @@ LONGEST_EPOCH = 16
 
 
 class SwarmRules(Settings):
-    """Rules of all agents. Two agents with the same rules compute the same opinion from the same
-    statements."""
+    """Rules that all agents of a swarm share in the protocol *rounds*.
+
+    Two agents with the same rules compute the same opinion from the same statements.
+    """
 
     k: Annotated[int, Field(ge=1, le=255)] = 8
     """Mean number of neighbours that an agent draws; one agent has from k/2 to 2k."""
@@ -61,35 +63,35 @@ class SwarmRules(Settings):
     """Beats of the first epoch; epoch e is e times as long."""
 
     early: bool = False
-    """In a swarm whose members all hear each other: whether an agent attests what everybody's
-    openings lead to at once, and makes the rounds only if there is no certificate after a beat."""
+    """In a swarm whose members all hear each other: attest the outcome of all openings at once, and
+    run the rounds only if no certificate follows within a beat."""
 
     @cached_property
     def one(self) -> int:
-        """A certain opinion, 2ᶠ."""
+        """The fixed-point value of 1, 2ᶠ, which is the opinion of full certainty."""
         return 1 << self.f
 
     @cached_property
     def most(self) -> int:
-        """The cap in units of 2⁻ᶠ."""
+        """`cap`, the largest belief in an opening statement, in units of 2⁻ᶠ."""
         return int(self.cap * self.one)
 
     def limit(self, epoch: int) -> int:
-        """The rounds of averaging in an epoch."""
+        """Return the number of rounds of averaging in an epoch."""
         return self.averaging * min(epoch, LONGEST_EPOCH)
 
     def last(self, epoch: int) -> int:
-        """The last round in an epoch."""
+        """Return the number of the last round in an epoch."""
         return 2 * self.limit(epoch)
 
     @cached_property
     def certain(self) -> int:
-        """The least |z|, in units of 2⁻ᶠ, from which on the core's entropy is below ε."""
-        return _certain(self.f, self.epsilon)
+        """The threshold of |z|, in units of 2⁻ᶠ, from which an opinion's entropy is below ε."""
+        return _find_certainty_threshold(self.f, self.epsilon)
 
 
 @lru_cache(maxsize=64)
-def _certain(f: int, epsilon: float) -> int:
+def _find_certainty_threshold(f: int, epsilon: float) -> int:
     z = np.arange((1 << f) + 1)
     r = np.stack([0 * z, 0 * z, z], axis=1)
     uncertain = fractions.outcome_entropy(r, f) >= int(np.ceil(epsilon * 2**f))

@@ -60,7 +60,7 @@ class Team(Settings):
 
     @property
     def deciders(self) -> Deciders:
-        """Its agents and fault bound."""
+        """The team's bitmask of agents, and its fault bound."""
         faults = tolerated(len(self.agents)) if self.faults is None else self.faults
         return Deciders(bitmap(self.agents), faults)
 
@@ -91,14 +91,18 @@ class SectionRules(Settings):
 
     @model_serializer(mode="wrap")
     def _omit_unused(self, serialise: SerializerFunctionWrapHandler) -> dict[str, Any]:
-        """Keep the bytes and the id of a genesis that is older than the rule `aggregate`."""
+        """Omit `aggregate` if it is off, so that an older genesis keeps its bytes and its id."""
         fields: dict[str, Any] = serialise(self)
         if not self.aggregate:
             fields.pop("aggregate", None)
         return fields
 
     def renumber_teams(self, numbers: Mapping[int, int]) -> Self:
-        """Return the rules for other members; `numbers` has the new number of each that stays."""
+        """Return the rules after a change of members; `numbers` maps old agent numbers to new.
+
+        Agents missing from `numbers` leave their teams. Raises `InvalidInput` if a team becomes too
+        small.
+        """
         teams = []
         for team in self.teams:
             agents = tuple(numbers[agent] for agent in team.agents if agent in numbers)
