@@ -72,14 +72,14 @@ class Scheme(abc.ABC):
         return self.encode_signature(add_elements(map(self.decode_signature, signatures)))
 
     def read_key(self, data: bytes) -> Element:
-        """Decode a public key. Raises `InvalidInput`, also for the identity, which signs all."""
+        """Decode a public key. Raises `InvalidInput` for a malformed key, or for the identity."""
         key = self.decode_key(data)
         if self.is_identity(key):
             raise InvalidInput("it is the identity")
         return key
 
     def verify(self, keys: Mapping[bytes, Element], signature: bytes) -> bool:
-        """Return whether a signature is the sum of those of some messages, each under its key."""
+        """Verify an aggregate signature; `keys` maps each message to its signers' summed key."""
         if not keys or any(map(self.is_identity, keys.values())):
             return False
         try:

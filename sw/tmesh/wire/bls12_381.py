@@ -26,7 +26,7 @@ def _decode_point(group: type[G1Point | G2Point], data: bytes) -> Element:
 
 
 class Bls12381(Scheme):
-    """The suite that Ethereum's validators use too."""
+    """BLS signatures on the curve BLS12-381, with the ciphersuite of Ethereum's validators."""
 
     def derive_key(self, secret: int) -> bytes:
         return (G1Point() * Scalar(secret)).to_compressed_bytes()

@@ -20,17 +20,17 @@ _NEUTRAL: Point = (0, 1, 1, 0)
 
 @lru_cache(maxsize=1 << 14)
 def flaw(key: bytes) -> str | None:
-    """The reason why 32 bytes are no key of an agent, None if they are one. Takes about 2 ms."""
-    point = _decoded(key)
+    """Return why 32 bytes are not a safe Ed25519 public key, or None if they are. Takes 2 ms."""
+    point = _decode_point(key)
     if point is None:
         return "is no point of the curve in its one encoding"
-    if not _neutral(_times(ORDER, point)):
+    if not _is_neutral(_multiply_point(ORDER, point)):
         return "is a point of another order than the base point"
-    return "is the neutral point" if _neutral(point) else None
+    return "is the neutral point" if _is_neutral(point) else None
 
 
-def _decoded(key: bytes) -> Point | None:
-    """The point of an encoding, RFC 8032, 5.1.3; None for one that the RFC refuses."""
+def _decode_point(key: bytes) -> Point | None:
+    """Decode a point as in RFC 8032, 5.1.3. Return None for an invalid encoding."""
     number = int.from_bytes(key, "little")
     y, sign = number & ((1 << 255) - 1), number >> 255
     if y >= P:
@@ -46,8 +46,8 @@ def _decoded(key: bytes) -> Point | None:
     return x, y, 1, x * y % P
 
 
-def _sum(one: Point, other: Point) -> Point:
-    """Hisil, Wong, Carter and Dawson (2008), 3.1, complete on this curve."""
+def _add_points(one: Point, other: Point) -> Point:
+    """Add two points (Hisil, Wong, Carter and Dawson 2008, 3.1; complete on this curve)."""
     a = (one[1] - one[0]) * (other[1] - other[0]) % P
     b = (one[1] + one[0]) * (other[1] + other[0]) % P
     c = 2 * one[3] * other[3] * _D % P
@@ -57,7 +57,7 @@ def _sum(one: Point, other: Point) -> Point:
 
 
 def _double(point: Point) -> Point:
-    """The same paper, 3.3."""
+    """Double a point (Hisil, Wong, Carter and Dawson 2008, 3.3)."""
     a, b = point[0] * point[0] % P, point[1] * point[1] % P
     h, g = a + b, a - b
     e = h - (point[0] + point[1]) ** 2 % P
@@ -65,15 +65,15 @@ def _double(point: Point) -> Point:
     return e * f % P, g * h % P, f * g % P, e * h % P
 
 
-def _times(factor: int, point: Point) -> Point:
+def _multiply_point(factor: int, point: Point) -> Point:
     total = _NEUTRAL
     for bit in bin(factor)[2:]:
         total = _double(total)
         if bit == "1":
-            total = _sum(total, point)
+            total = _add_points(total, point)
     return total
 
 
-def _neutral(point: Point) -> bool:
+def _is_neutral(point: Point) -> bool:
     x, y, z, _ = point
     return x == 0 and y == z

@@ -1,4 +1,4 @@
-"""Fields of messages: one check for both directions, sending and receiving.
+"""Validation of message fields, with the same checks for sending and for receiving.
 
 Constructors call these functions, and decoders call the constructors. So nothing can be signed or
 sent that another agent would refuse.
@@ -18,21 +18,27 @@ NUMBERS = 1 << 32
 
 
 def number(name: str, value: Any, least: int = 0, below: int = NUMBERS) -> int:
-    """A whole number in a range, also NumPy's. Raises `InvalidInput` for anything else."""
+    """Return `value` as an int with `least` ≤ value < `below`, or raise `InvalidInput`.
+
+    NumPy's integers are accepted, and booleans are not. `name` labels the field in the error.
+    """
     if type(value) is int and least <= value < below:  # nearly always
         return value
     try:
-        found = None if isinstance(value, bool) else operator.index(value)
+        integer = None if isinstance(value, bool) else operator.index(value)
     except TypeError:
-        found = None
-    if found is None or not least <= found < below:
+        integer = None
+    if integer is None or not least <= integer < below:
         last = "2³² − 1" if below == NUMBERS else shown(below - 1)
         raise InvalidInput(f"{name}: {shown(value)} is no number from {least} to {last}")
-    return found
+    return integer
 
 
 def octets(name: str, value: Any, size: int | None = None, most: int | None = None) -> bytes:
-    """Bytes of a size, or of at most some. Raises `InvalidInput` for anything else."""
+    """Return `value` if it is bytes, of exactly `size` or at most `most` bytes where given.
+
+    Raises `InvalidInput` otherwise. `name` labels the field in the error.
+    """
     if not isinstance(value, bytes) or size not in (None, len(value)):
         raise InvalidInput(f"{name}: not {'' if size is None else f'{size} '}bytes")
     if most is not None and len(value) > most:
@@ -41,14 +47,14 @@ def octets(name: str, value: Any, size: int | None = None, most: int | None = No
 
 
 def array(name: str, value: Any, count: int | None = None) -> list[Any]:
-    """The items of a list or tuple. Raises `InvalidInput` for anything else."""
+    """Return a list or tuple as a list, of `count` items if given, or raise `InvalidInput`."""
     if not isinstance(value, list | tuple) or count not in (None, len(value)):
         raise InvalidInput(f"{name}: no array{'' if count is None else f' of {count}'}")
     return list(value)
 
 
 def loaded(data: Any, most: int) -> Any:
-    """The value of CBOR data, of at most `most` bytes. Raises `InvalidInput` for anything else."""
+    """Decode untrusted CBOR of at most `most` bytes. Raises `InvalidInput` for bad data."""
     data = octets("message", data, most=most)
     try:
         return cbor2.loads(data, semantic_decoders=_REFUSED)
@@ -75,8 +81,8 @@ def _refuse(*_: object) -> NoReturn:
     raise InvalidInput("a CBOR tag")
 
 
-# No message has tags. Each stands for a parser, of patterns, dates or fractions: 128 KiB of a
-# fraction take seconds. The tags 2 and 3, of long numbers, cost nothing; later tags have no parser.
+# No message uses CBOR tags, and their parsers can be slow: a fraction of 128 KiB takes seconds.
+# Tags 2 and 3 (big integers) are cheap, and tags from 2¹⁶ on have no parser.
 _REFUSED = {tag: _refuse for tag in range(1 << 16) if tag not in (2, 3)}
 
 
@@ -86,18 +92,18 @@ _Decoded = TypeVar("_Decoded")
 def decoded_once(
     count: int, size: int
 ) -> Callable[[Callable[[bytes], _Decoded]], Callable[[bytes], _Decoded]]:
-    """For a decoder: many agents in one process then share one object for equal bytes.
+    """Return a decorator that caches a decoder, so that equal bytes share one decoded object.
 
     It keeps the last `count` inputs of at most `size` bytes. Longer ones are decoded each time, as
     anybody can send them.
     """
 
     def wrap(decode: Callable[[bytes], _Decoded]) -> Callable[[bytes], _Decoded]:
-        kept = lru_cache(maxsize=count)(decode)
+        cached = lru_cache(maxsize=count)(decode)
 
         @wraps(decode)
         def decoded(data: bytes) -> _Decoded:
-            return kept(data) if len(data) <= size else decode(data)
+            return cached(data) if len(data) <= size else decode(data)
 
         return decoded
 
@@ -105,7 +111,7 @@ def decoded_once(
 
 
 def shown(value: Any) -> str:
-    """A short text for an error message: Python refuses to print a very long number."""
+    """Format an untrusted value briefly for an error message, even a huge integer."""
     if isinstance(value, int) and value.bit_length() > 64:
         return "a huge number"
     if value is None or isinstance(value, int | float | str | bytes):

@@ -33,9 +33,9 @@ REMEMBERED = 1 << 16
 
 
 class Signer:
-    """Agent number `author` with its private key, from 32 secret bytes.
+    """An agent's Ed25519 private key, from 32 `secret` bytes, with its agent number `author`.
 
-    All that it signs begins with the id of its `swarm`, 32 bytes. So a signature means something in
+    Every signed message is prefixed with the 32-byte id `swarm`. A signature is therefore valid in
     one swarm only, even if a key is used in two.
     """
 
@@ -50,16 +50,16 @@ class Signer:
 
     @classmethod
     def generate(cls, author: int) -> "Signer":
-        """A new key, from the system's source of randomness; keep `secret` to have it again."""
+        """Generate a random key for an agent. Store its `secret` to restore the key later."""
         return cls(author, secrets.token_bytes(KEY_BYTES))
 
     @classmethod
     def simulated(cls, author: int, seed: int) -> "Signer":
-        """A key that anyone can work out: the same for the same agent and seed."""
+        """Derive an insecure key for simulations from the agent's number and a seed."""
         return cls(author, hashlib.sha256(f"tmesh simulated key {seed} {author}".encode()).digest())
 
     def within(self, swarm: bytes) -> "Signer":
-        """The same key in another swarm."""
+        """Return a signer with the same key for the swarm with this id."""
         return Signer(self.author, self.secret, swarm)
 
     @property
@@ -68,7 +68,7 @@ class Signer:
         return self._key.public_key().public_bytes_raw()
 
     def sign(self, message: bytes) -> bytes:
-        """The signature of swarm id and message, 64 bytes."""
+        """Sign the swarm id followed by `message`, and return the 64-byte signature."""
         return self._key.sign(self.swarm + message)
 
 
@@ -87,7 +87,7 @@ class KeySet:
         self.swarm = octets("swarm", swarm, SWARM_BYTES)
         for agent, key in enumerate(array("keys", keys)):
             octets(f"keys: agent {agent}", key, KEY_BYTES)
-        self._keys = _distinct(keys)
+        self._keys = _check_distinct(keys)
         for agent, key in enumerate(self._keys):
             wrong = flaw(key)
             if wrong:
@@ -95,35 +95,38 @@ class KeySet:
 
     @classmethod
     def of(cls, signers: Sequence[Signer]) -> Self:
-        """The keys of signers of one swarm, agents 0 to n − 1 in order. Each is a multiple of the
-        base point, so only their differences are checked."""
-        made = cls((), signers[0].swarm if signers else NO_SWARM)
+        """Collect the public keys of `signers`, which are agents 0 to n − 1 of one swarm.
+
+        Keys derived from secrets need no curve check. Raises `InvalidInput` for duplicate keys, a
+        wrong order, or different swarms.
+        """
+        key_set = cls((), signers[0].swarm if signers else NO_SWARM)
         for agent, signer in enumerate(signers):
             if signer.author != agent:
                 raise InvalidInput(f"signers: number {agent} is of agent {signer.author}")
-            if signer.swarm != made.swarm:
+            if signer.swarm != key_set.swarm:
                 raise InvalidInput(f"signers: agent {agent} is of another swarm")
-        made._keys = _distinct([signer.public for signer in signers])
-        return made
+        key_set._keys = _check_distinct([signer.public for signer in signers])
+        return key_set
 
     @classmethod
     def skip_curve_check(cls, keys: Sequence[bytes]) -> Self:
         """Make a key set without the slow check of each key, to hash it before trusting it."""
         unchecked = cls(())
-        unchecked._keys = _distinct(keys)
+        unchecked._keys = _check_distinct(keys)
         return unchecked
 
     @classmethod
     def simulated(cls, agents: int, seed: int) -> tuple[Self, list[Signer]]:
-        """The keys of a simulated swarm, and its signers."""
+        """Derive the insecure key set and the signers of a simulated swarm from a seed."""
         signers = [Signer.simulated(author, seed) for author in range(agents)]
         return cls.of(signers), signers
 
     def within(self, swarm: bytes) -> Self:
-        """The same keys in another swarm."""
-        made = type(self)((), swarm)
-        made._keys = self._keys
-        return made
+        """Return a key set with the same keys for the swarm with this id."""
+        key_set = type(self)((), swarm)
+        key_set._keys = self._keys
+        return key_set
 
     def __getitem__(self, author: int) -> bytes:
         return self._keys[author]
@@ -132,7 +135,7 @@ class KeySet:
         return len(self._keys)
 
     def verify(self, author: int, message: bytes, signature: bytes) -> bool:
-        """Whether `author`, one of these agents, signed the message in this swarm.
+        """Return whether agent `author` signed the message in this swarm.
 
         As RFC 8032, 5.1.7 without the factor 8, on OpenSSL: S < L, and [S]B − [k]A, encoded, is R
         byte for byte. So R has one encoding, and for a key of order L it has order L too. R is the
@@ -141,7 +144,7 @@ class KeySet:
         return author in self.holding(message, {author: signature})
 
     def holding(self, message: bytes, signed: Mapping[int, bytes]) -> dict[int, bytes]:
-        """Those signatures of a message, by author, that `verify` accepts."""
+        """Return the entries of `signed`, by author, that are valid signatures of `message`."""
         valid = self._select_valid(self.swarm + message, signed)
         may_be_old = self.swarm == NO_SWARM and message.startswith(_FIRST_RELEASE)
         if may_be_old and len(valid) < len(signed):
@@ -149,12 +152,15 @@ class KeySet:
         return valid
 
     def recall_check(self, author: int, signature: bytes, subject: object) -> bool:
-        """Return whether `record_check` got this signature with an equal subject. Only the keys of
-        a simulation record anything, as their many agents check the same items."""
+        """Return whether `record_check` has already seen this signature with an equal subject.
+
+        This class always returns False. A simulation's key set caches checks, because its many
+        agents verify the same items.
+        """
         return False
 
     def record_check(self, signature: bytes, subject: object) -> None:
-        """Note that a signed subject has passed checks that give every agent the same result."""
+        """Cache that a signed subject passed its checks. Only a simulation's key set does so."""
 
     def _select_valid(self, message: bytes, signed: Mapping[int, bytes]) -> dict[int, bytes]:
         digest = hashlib.sha256(message).digest()
@@ -163,11 +169,11 @@ class KeySet:
             for author, signature in signed.items()
             if 0 <= author < len(self._keys)
             and len(signature) == SIGNATURE_BYTES
-            and _verified(self._keys[author], message, digest, signature)
+            and _verify_cached(self._keys[author], message, digest, signature)
         }
 
 
-def _distinct(keys: Sequence[bytes]) -> tuple[bytes, ...]:
+def _check_distinct(keys: Sequence[bytes]) -> tuple[bytes, ...]:
     agents: dict[bytes, int] = {}
     for agent, key in enumerate(keys):
         other = agents.setdefault(bytes(key), agent)
@@ -183,7 +189,7 @@ _public = functools.lru_cache(REMEMBERED)(Ed25519PublicKey.from_public_bytes)
 _verdicts: dict[tuple[bytes, bytes, bytes], bool] = {}
 
 
-def _verified(key: bytes, message: bytes, digest: bytes, signature: bytes) -> bool:
+def _verify_cached(key: bytes, message: bytes, digest: bytes, signature: bytes) -> bool:
     question = key, digest, signature
     verdict = _verdicts.get(question)
     if verdict is None:

@@ -1,4 +1,4 @@
-"""Finding what two sets of ids do not share, in bytes that grow with the difference.
+"""Set reconciliation: find the difference of two sets of ids, in traffic that grows with it.
 
 Range-based set reconciliation (Meyer, SRDS 2023) cuts the sorted ids into ranges. A range whose
 fingerprints agree is left alone, another is cut again, and a small one is listed. An answer needs
@@ -19,11 +19,11 @@ from tmesh.wire.encoding import array, loaded, octets
 
 ID_BYTES = 32
 
-#: A range is cut into `CUTS`, and listed if it holds at most `LISTED` ids.
+#: A differing range is split into `CUTS` parts, or sent as a list if it has at most `LISTED` ids.
 CUTS, LISTED = 16, 4
 
-#: The most ranges, ids and bytes of a message; the next exchange finds the rest. `BYTES` hold the
-#: most ranges and ids.
+#: The most ranges, ids and bytes of a message; the next exchange finds the rest. `BYTES` is enough
+#: for a message with `RANGES` ranges and `IDS` ids.
 RANGES, IDS, BYTES = 1 << 12, 1 << 14, 1 << 20
 
 _LAST = b"\xff" * (ID_BYTES + 1)  # above all ids
@@ -31,8 +31,10 @@ _FINGERPRINT_BYTES = 16
 
 
 class _Range(NamedTuple):
-    """Ids from `low` on and below `high`: their fingerprint, or a list of them. A final list
-    answers another list, and needs no answer."""
+    """The ids with `low` ≤ id < `high`, described by their fingerprint or by a full list.
+
+    A `final` list answers another list, and needs no answer itself.
+    """
 
     low: bytes
     high: bytes
@@ -42,38 +44,38 @@ class _Range(NamedTuple):
 
 
 class Reconciler:
-    """One side of an exchange, about the ids (32 bytes) that it has.
+    """One party of a set reconciliation, which compares its 32-byte `ids` with a peer's.
 
-    A fingerprint is the SHA-256 of the number of ids and their sum modulo 2²⁵⁶, cut to 16 bytes.
-    An author of tens of thousands of events can find two sets of them with one sum (Wagner 2002)
-    and give one to each side. Both sides look equal for as long as all else does. An event that
-    cites one of them still has it asked for by `Ledger.missing`.
+    A fingerprint is the SHA-256 of the number of ids and their sum modulo 2²⁵⁶, cut to 16 bytes. An
+    author of tens of thousands of events can find two sets with equal sums (Wagner 2002), and give
+    one to each party. The parties then miss that difference while all other ids agree.
+    `Ledger.missing` still reports such an event once another event cites it.
     """
 
     def __init__(self, ids: Iterable[bytes]) -> None:
-        self._ids = sorted(set(_ids("id", list(ids))))
+        self._ids = sorted(set(_check_ids("id", list(ids))))
         self._sums = [0]
-        for one in self._ids:
-            self._sums.append((self._sums[-1] + int.from_bytes(one)) % (1 << 256))
+        for member in self._ids:
+            self._sums.append((self._sums[-1] + int.from_bytes(member)) % (1 << 256))
 
     def open(self) -> bytes:
-        """The first message: the whole range."""
-        return _encoded([self._described(b"", _LAST)])
+        """Return the first message of an exchange: the fingerprint of all ids."""
+        return _encode_ranges([self._describe_range(b"", _LAST)])
 
     def answer(self, message: bytes) -> tuple[bytes | None, set[bytes], set[bytes]]:
-        """The next message, None at the end; the ids that the other lacks, and that this one lacks,
-        as far as they come out here.
+        """Process a message. Return the reply, the ids the peer lacks, and those missing here.
 
-        Raises `InvalidMessage` for bytes that are no message.
+        The reply is None when the exchange is over. The two sets hold only the differences that
+        this message reveals. Raises `InvalidMessage` for malformed bytes.
         """
         reply, listed = list[_Range](), 0
-        they, we = set[bytes](), set[bytes]()
-        for low, high, fingerprint, ids, final in _decoded(message):
+        they_lack, we_lack = set[bytes](), set[bytes]()
+        for low, high, fingerprint, ids, final in _decode_ranges(message):
             first, last = (bisect.bisect_left(self._ids, bound) for bound in (low, high))
             if ids is not None:
                 mine = set(self._ids[first:last])
-                they |= mine - set(ids)
-                we |= set(ids) - mine
+                they_lack |= mine - set(ids)
+                we_lack |= set(ids) - mine
                 # A list that is too long is left out: the other side gets these events, and then
                 # finds the remaining difference in shorter ranges.
                 if not final and mine != set(ids) and listed + len(mine) <= IDS:
@@ -84,17 +86,19 @@ class Reconciler:
                 listed += len(reply[-1].ids or ())
             if len(reply) > RANGES - CUTS or listed > IDS - LISTED:
                 break
-        return (_encoded(reply) if reply else None), they, we
+        return (_encode_ranges(reply) if reply else None), they_lack, we_lack
 
     def _cut(self, low: bytes, high: bytes, first: int, last: int) -> list[_Range]:
         if last - first <= LISTED:
             return [_Range(low, high, b"", self._ids[first:last], False)]
         step = -(-(last - first) // CUTS)
-        inside = (_between(*self._ids[at - 1 : at + 1]) for at in range(first + step, last, step))
+        inside = (
+            _find_separator(*self._ids[at - 1 : at + 1]) for at in range(first + step, last, step)
+        )
         bounds = [low, *inside, high]
-        return [self._described(a, b) for a, b in itertools.pairwise(bounds)]
+        return [self._describe_range(a, b) for a, b in itertools.pairwise(bounds)]
 
-    def _described(self, low: bytes, high: bytes) -> _Range:
+    def _describe_range(self, low: bytes, high: bytes) -> _Range:
         first, last = (bisect.bisect_left(self._ids, bound) for bound in (low, high))
         return _Range(low, high, self._fingerprint(first, last), None, False)
 
@@ -104,38 +108,38 @@ class Reconciler:
         return hashlib.sha256(data).digest()[:_FINGERPRINT_BYTES]
 
 
-def _between(a: bytes, b: bytes) -> bytes:
-    """The shortest bound above a and not above b."""
+def _find_separator(a: bytes, b: bytes) -> bytes:
+    """Return the shortest prefix of `b` that sorts after `a`, for ids a < b."""
     size = next(n for n in range(1, ID_BYTES + 1) if a[:n] != b[:n])
     return b[:size]
 
 
-def _encoded(ranges: list[_Range]) -> bytes:
-    return _dumped([_checked(one) for one in ranges])
+def _encode_ranges(ranges: list[_Range]) -> bytes:
+    return _dump_ranges([_check_range(id_range) for id_range in ranges])
 
 
-def _dumped(ranges: list[_Range]) -> bytes:
-    return cbor2.dumps([list(one) for one in ranges], canonical=True)
+def _dump_ranges(ranges: list[_Range]) -> bytes:
+    return cbor2.dumps([list(id_range) for id_range in ranges], canonical=True)
 
 
-def _decoded(message: bytes) -> list[_Range]:
+def _decode_ranges(message: bytes) -> list[_Range]:
     try:
-        ranges = [_checked(one) for one in array("message", loaded(message, BYTES))]
+        ranges = [_check_range(id_range) for id_range in array("message", loaded(message, BYTES))]
         if not 0 < len(ranges) <= RANGES:
             raise InvalidInput(f"message: {len(ranges)} ranges, not 1 to {RANGES}")
         if any(a.high > b.low for a, b in itertools.pairwise(ranges)):
             raise InvalidInput("message: ranges are not in order, or overlap")
-        if sum(len(one.ids or ()) for one in ranges) > IDS:
+        if sum(len(id_range.ids or ()) for id_range in ranges) > IDS:
             raise InvalidInput(f"message: more than {IDS} ids")
-        if _dumped(ranges) != message:
+        if _dump_ranges(ranges) != message:
             raise InvalidInput("message: the encoding is not canonical")
     except InvalidInput as error:
         raise InvalidMessage(str(error)) from None
     return ranges
 
 
-def _checked(value: Any) -> _Range:
-    """A range with fields that `Reconciler` can make. Raises `InvalidInput` for any others."""
+def _check_range(value: Any) -> _Range:
+    """Build a `_Range` from untrusted fields. Raises `InvalidInput` for invalid ones."""
     low, high, fingerprint, ids, final = array("range", value, 5)
     octets("range: low", low, most=len(_LAST))
     octets("range: high", high, most=len(_LAST))
@@ -143,7 +147,7 @@ def _checked(value: Any) -> _Range:
     if low >= high or not isinstance(final, bool) or (final and ids is None):
         raise InvalidInput("range: it is empty, or `final` is not a flag of a list")
     if ids is not None:
-        ids = _ids("range: id", array("range: ids", ids))
+        ids = _check_ids("range: id", array("range: ids", ids))
         if any(map(operator.ge, ids, ids[1:])):
             raise InvalidInput("range: ids are not in order, or twice")
         if ids and not low <= ids[0] <= ids[-1] < high:
@@ -151,8 +155,8 @@ def _checked(value: Any) -> _Range:
     return _Range(low, high, fingerprint, ids, final)
 
 
-def _ids(name: str, values: list[Any]) -> list[bytes]:
-    """Ids. Messages have thousands, so a look at one by one is only for the reason."""
+def _check_ids(name: str, values: list[Any]) -> list[bytes]:
+    """Check that all values are 32-byte ids: in bulk for speed, and singly to name a bad one."""
     if not (set(map(type, values)) <= {bytes} and set(map(len, values)) <= {ID_BYTES}):
-        values = [octets(name, one, ID_BYTES) for one in values]
+        values = [octets(name, value, ID_BYTES) for value in values]
     return values

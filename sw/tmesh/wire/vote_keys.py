@@ -60,14 +60,14 @@ class VoteSigner:
 
 
 class VoteKeys:
-    """The keys of agents 0 to n − 1. Call `check_proofs` before trusting keys from outside.
+    """The public BLS keys of agents 0 to n − 1. Call `check_proofs` on keys from outside.
 
     Raises `InvalidInput` for two equal keys, or for a wrong size.
 
     Attributes
     ----------
     checks
-        The pairing checks that callers asked for, with those answered from memory.
+        The number of pairing checks that callers asked for, including cached ones.
     """
 
     def __init__(self, members: Sequence[VoteKey], scheme: Scheme | None = None) -> None:
@@ -89,11 +89,11 @@ class VoteKeys:
 
     @property
     def scheme(self) -> Scheme:
-        """The groups. They load late, so a stranger's swarm file cannot demand the extra."""
+        """The BLS implementation, loaded on first use so that a swarm file alone needs no extra."""
         return self._scheme or load_bls()
 
     def check_proofs(self) -> Self:
-        """Return these keys. Raises `InvalidInput` unless each is valid and its proof holds."""
+        """Verify every key's proof of possession, and return self. Raises `InvalidInput`."""
         claims = tuple(Claim(key, key, proof) for key, proof in self.members)
         for first in range(0, len(claims), PROOFS_PER_BATCH):
             batch = claims[first : first + PROOFS_PER_BATCH]
@@ -130,7 +130,7 @@ class VoteKeys:
         return self._verdicts[question]
 
     def verify_each(self, message: bytes, signed: Mapping[int, bytes]) -> bool:
-        """Return whether all of some members' single signatures hold, by one check."""
+        """Return whether all signatures of `message`, by author, are valid, in one batch check."""
         self.checks += 1
         questions = {(1 << author, message, signed[author]): author for author in signed}
         claims = [
