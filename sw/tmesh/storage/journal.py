@@ -15,10 +15,10 @@ from tmesh.errors import CorruptJournal, FileError, InvalidInput, UnknownVersion
 from tmesh.files import named, sync_folder
 from tmesh.wire.encoding import octets
 
-#: The file begins with this, a salt, and the salt's digest. Then records: length (4 bytes,
-#: little-endian, XOR a mask), digest, content. The salt keys mask and digests: other agents choose
-#: content, which may look like a record. It must not pass for one after a torn write, and the
-#: search for records in it must not take long.
+#: The file begins with this, a salt, and the salt's digest. Each record follows as its length (4
+#: bytes, little-endian, XOR a mask), its digest and its content. Other agents choose the content,
+#: and could make it look like a record. The salt keys mask and digests, so such content neither
+#: passes for a record after a torn write nor slows down recovery.
 MAGIC = b"tmesh journal 3\n"
 #: The first release wrote this version, which has no mask.
 _UNMASKED = b"tmesh journal 2\n"
@@ -31,18 +31,18 @@ LARGEST = 1 << 21
 
 
 class Journal:
-    """Records (`records`, as they were when it was opened, oldest first) in a file, each on disk
-    before `append` returns.
+    """An append-only file of records, each of which is on disk before `append` returns.
 
-    A write that was torn leaves an incomplete last record, which is left out when the file is
-    opened (`torn` bytes): `append` never returned. Opening a file writes all of it again, so what
-    `records` has is on disk, in the present version. Raises `CorruptJournal` where a record before
-    the last is damaged, and `UnknownVersion`; the file is then unchanged. Raises ``OSError`` where
-    another process has the journal open, as a lock on the file's name with `.lock` after it says.
+    `records` holds the records that the file had when it was opened, oldest first. Opening drops an
+    incomplete last record from an interrupted write, and counts its bytes in `torn`. It then
+    rewrites the file, so that all of `records` is on disk in the current format.
 
-    If a call raises ``OSError``, the journal is as before that call, and the same call works when
-    the disk does again. A record whose write failed can still be on disk after a kill, like one
-    that was complete when the kill came.
+    Opening raises `CorruptJournal` if a record before the last is damaged, and `UnknownVersion` for
+    an unknown format; the file is then unchanged. It raises ``OSError`` if another process holds
+    the lock file `<path>.lock`.
+
+    If a later call raises ``OSError``, the journal is unchanged and the call can be retried. A
+    record whose write failed may still be found on disk after a crash.
     """
 
     def __init__(self, path: str | Path) -> None:
@@ -50,7 +50,7 @@ class Journal:
         self.records: list[bytes] = []
         self.torn = 0
         self._file = self._lock = -1
-        self._intact = True  # whether the kernel is known to hold what the disk does
+        self._intact = True  # whether the page cache is known to match the disk
         try:
             with named(self.path):
                 self._lock = os.open(f"{self.path}.lock", os.O_RDWR | os.O_CREAT, 0o600)
@@ -68,7 +68,7 @@ class Journal:
 
         Raises ``OSError`` where it cannot be written; the journal is then as before.
         """
-        framed = _framed(self._salt, record)
+        framed = _frame_record(self._salt, record)
         with named(self.path):
             self._check_open()
             if not self._intact:
@@ -88,7 +88,7 @@ class Journal:
         """
         salt = secrets.token_bytes(_SALT)
         data = MAGIC + salt + _digest(salt, salt)
-        data += b"".join(_framed(salt, record) for record in records)
+        data += b"".join(_frame_record(salt, record) for record in records)
         with named(self.path):
             self._check_open()
             self._replace(data)
@@ -101,7 +101,7 @@ class Journal:
         self.close()
 
     def close(self) -> None:
-        """Let go of the file."""
+        """Close the file and release its lock."""
         for file in (self._file, self._lock):
             if file >= 0:
                 with contextlib.suppress(OSError):
@@ -113,9 +113,11 @@ class Journal:
             raise FileError(f"{self.path}: the journal is closed")
 
     def _open(self) -> None:
-        """Read an existing file, without the rest of a torn write, and write it again. A killed
-        process may have left a record with the kernel alone; the caller acts on it, and must not
-        lose it when the power fails."""
+        """Load an existing file, drop a torn last record, and write the file again.
+
+        A killed process may have left a record only in the page cache. The caller acts on that
+        record, so it must survive a power failure.
+        """
         data = self.path.read_bytes()
         self._salt, self.records, end = _read(self.path, data)
         self.torn = len(data) - end
@@ -132,27 +134,30 @@ class Journal:
         self._intact = True
 
     def _cut(self) -> None:
-        """Remove a record that failed: a shorter one over it would leave its end in the file."""
+        """Truncate a failed record, whose tail would otherwise outlast a shorter one over it."""
         try:
             os.ftruncate(self._file, self._end)
         except OSError:
             self._intact = False
 
     def _renew(self) -> None:
-        """Write all again, into a new file, after a failure that leaves the old one in doubt."""
+        """Copy all records into a new file, after a failure that left the old file in doubt."""
         data = b""
         while len(data) < self._end:
-            some = os.pread(self._file, self._end - len(data), len(data))
-            if not some:
+            chunk = os.pread(self._file, self._end - len(data), len(data))
+            if not chunk:
                 raise CorruptJournal(f"{self.path}: it ends at byte {len(data)}, not {self._end}")
-            data += some
+            data += chunk
         if _read(self.path, data)[2] != self._end:
             raise CorruptJournal(f"{self.path}: a record was lost when the disk failed")
         self._replace(data)
 
     def _replace(self, data: bytes) -> None:
-        """Put a new file in the place of the old one. The old one stays open until the new name is
-        on disk: if that fails, the next call restores its records."""
+        """Atomically replace the journal file by a new one that holds `data`.
+
+        The old file stays open until the rename is on disk. If that fails, the next call restores
+        the old records.
+        """
         new = Path(f"{self.path}.new")
         file = os.open(new, os.O_RDWR | os.O_CREAT | os.O_TRUNC, 0o600)
         try:
@@ -173,39 +178,39 @@ class Journal:
 
 
 def stored(path: Path) -> list[bytes]:
-    """The records of a journal, which another process may have open. Raises `CorruptJournal`."""
+    """Read a journal's records without locking or changing it. Raises `CorruptJournal`."""
     with named(path):
         return _read(path, path.read_bytes())[1]
 
 
 def _write(file: int, data: bytes, at: int) -> None:
-    """Write all of it."""
+    """Write all of `data` at offset `at`, continuing after partial writes."""
     done = 0
     while done < len(data):
-        some = os.pwrite(file, data[done:], at + done)
-        if not some:
+        written = os.pwrite(file, data[done:], at + done)
+        if not written:
             raise OSError(errno.ENOSPC, os.strerror(errno.ENOSPC))
-        done += some
+        done += written
 
 
 def _digest(salt: bytes, data: bytes) -> bytes:
     return hashlib.blake2b(data, digest_size=_DIGEST, key=salt).digest()
 
 
-def _mask(salt: bytes) -> int:
-    """The number that hides lengths."""
+def _derive_mask(salt: bytes) -> int:
+    """Derive from the salt the 32-bit mask that is XORed with each record's length."""
     return int.from_bytes(_digest(salt, b"length")[:4], "little")
 
 
-def _framed(salt: bytes, record: bytes) -> bytes:
+def _frame_record(salt: bytes, record: bytes) -> bytes:
     if not 0 < len(octets("record", record)) <= LARGEST:
         raise InvalidInput(f"a record has from 1 to {LARGEST} bytes, not {len(record)}")
-    size = len(record) ^ _mask(salt)
+    size = len(record) ^ _derive_mask(salt)
     return size.to_bytes(4, "little") + _digest(salt, record) + record
 
 
-def _record(salt: bytes, mask: int, data: bytes, at: int) -> bytes | None:
-    """The record at an offset, None where there is no whole and undamaged one."""
+def _read_record(salt: bytes, mask: int, data: bytes, at: int) -> bytes | None:
+    """Return the record at offset `at`, or None if it is incomplete or damaged."""
     size = int.from_bytes(data[at : at + 4], "little") ^ mask
     if not 0 < size <= min(LARGEST, len(data) - at - _HEAD):
         return None
@@ -214,9 +219,9 @@ def _record(salt: bytes, mask: int, data: bytes, at: int) -> bytes | None:
 
 
 def _read(path: Path, data: bytes) -> tuple[bytes, list[bytes], int]:
-    """The salt, the valid records, and where they end."""
+    """Parse a journal's bytes into its salt, its valid records, and the offset of their end."""
     salt = data[len(MAGIC) : len(MAGIC) + _SALT]
-    masks = {MAGIC: _mask(salt), _UNMASKED: 0}
+    masks = {MAGIC: _derive_mask(salt), _UNMASKED: 0}
     title = re.match(rb"tmesh journal (\d{1,9})\n", data)
     if title and title[0] not in masks:
         raise UnknownVersion.of(f"{path}: journal", int(title[1]))
@@ -224,14 +229,14 @@ def _read(path: Path, data: bytes) -> tuple[bytes, list[bytes], int]:
         raise CorruptJournal(f"{path}: no journal, or damaged before byte {_START}")
     records, at, mask = [], _START, masks.pop(title[0])
     # The two titles differ in one bit. With the wrong mask, all records would pass for a torn one.
-    if any(other != mask and _record(salt, other, data, at) for other in masks.values()):
+    if any(other != mask and _read_record(salt, other, data, at) for other in masks.values()):
         raise CorruptJournal(f"{path}: no journal: its records are not of the version in its title")
     while at < len(data):
-        record = _record(salt, mask, data, at)
+        record = _read_record(salt, mask, data, at)
         if record is None:
-            # One record is written at a time, so what is torn reaches to the end of the file.
+            # Records are written one at a time, so a torn write has no valid record after it.
             for later in range(at + 1, len(data) - _HEAD):
-                if _record(salt, mask, data, later) is not None:
+                if _read_record(salt, mask, data, later) is not None:
                     raise CorruptJournal(f"{path}: damaged at byte {at}, valid from {later} on")
             break
         records.append(record)
