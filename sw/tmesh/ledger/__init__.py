@@ -1,4 +1,4 @@
-"""A library of signed events that agents merge in any order, with the types that it takes."""
+"""A ledger of signed events that agents can merge in any order, and the types of its interface."""
 
 from tmesh.errors import CorruptJournal, InvalidEvent, InvalidMessage, InvalidSignature
 from tmesh.ledger.event import Event, Kind, Reference

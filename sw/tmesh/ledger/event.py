@@ -1,4 +1,4 @@
-"""A signed event: one hyperedge of the history, from the events that it used to its author."""
+"""Signed events: the entries of a ledger, each of which cites the events that it used."""
 
 import dataclasses
 import enum
@@ -23,7 +23,7 @@ LARGEST = 1 << 16
 
 
 class Kind(enum.IntEnum):
-    """The subject of an event. The ledger treats all kinds alike, but for a meeting's witnesses."""
+    """The type of an event. The ledger treats all alike, but only a meeting may have witnesses."""
 
     STATEMENT = 1  # an agent's opinions, after it used its parents
     MEETING = 2  # statements that all their authors use together
@@ -34,7 +34,7 @@ class Kind(enum.IntEnum):
 
 
 class Reference(NamedTuple):
-    """An event by its place in its author's chain and its id."""
+    """A citation of an event: its author, its sequence number and its id."""
 
     author: int
     seq: int
@@ -43,15 +43,17 @@ class Reference(NamedTuple):
 
 @dataclasses.dataclass(frozen=True)
 class Event:
-    """Event number `seq` of `author`, which used `parents`, events of others in order; its
-    event before it has the id `previous` (empty for the first).
+    """Event number `seq` in the hash chain of `author`.
 
-    `decision` has 32 bytes, `payload` any that fit. `witnesses` are signatures of the same body by
-    authors of parents of a meeting, in order. The id is the SHA-256 of the body, not of any
-    signature: signed twice, or by more witnesses, it is the same event. Two events of the same
-    author and number with different ids are an equivocation.
+    `previous` is the id of the author's preceding event, and empty for the first. `parents` cites
+    other authors' events, in ascending order. `decision` has 32 bytes, and `payload` any that fit
+    into `LARGEST`. In a meeting, `witnesses` holds signatures of the same body by authors of
+    parents, in ascending order.
 
-    Raises `InvalidEvent` for fields that `decode` would refuse, so before anything is signed.
+    The id is the SHA-256 of the body without signatures, so more witnesses do not change it. Two
+    events with the same author and number but different ids are an equivocation.
+
+    Raises `InvalidEvent` for fields that `decode` would refuse, so no invalid event gets signed.
     """
 
     author: int
@@ -84,46 +86,41 @@ class Event:
 
     @property
     def reference(self) -> Reference:
-        """Author, number and id, by which others cite it."""
+        """The author, sequence number and id by which other events cite this event."""
         return Reference(self.author, self.seq, self.id)
 
     @cached_property
     def cited(self) -> tuple[Reference, ...]:
-        """The events that it stands on, its author's own one first."""
+        """References to all direct causes: the author's previous event, if any, then `parents`."""
         own = (Reference(self.author, self.seq - 1, self.previous),) if self.seq else ()
         return own + self.parents
 
     def signed(self, signer: Signer) -> Self:
-        """The event with its author's signature."""
+        """Return a copy with the signature of `signer`, who should be the author."""
         return dataclasses.replace(self, signature=signer.sign(self.body))
 
     def witnessed(self, signer: Signer) -> Self:
-        """The event with the signature of another member of its meeting."""
-        others = [one for one in self.witnesses if one[0] != signer.author]
+        """Return a copy that `signer`, another member of the meeting, has signed as a witness."""
+        others = [witness for witness in self.witnesses if witness[0] != signer.author]
         witnesses = sorted([*others, (signer.author, signer.sign(self.body))])
         return dataclasses.replace(self, witnesses=tuple(witnesses))
 
     @cached_property
     def encoded(self) -> bytes:
-        """The bytes that travel: body, signature and witnesses. Raises `InvalidEvent` for an event
-        without its author's signature."""
+        """The wire form: body, signature and witnesses. Raises `InvalidEvent` if it is unsigned."""
         if not self.signature:
             raise InvalidEvent(f"event {self.seq} of agent {self.author} is not signed")
-        return self._encoded(self.signature)
+        return self._encode_with(self.signature)
 
     @classmethod
     def decode(cls, data: bytes) -> "Event":
-        """From its bytes, exactly those that `encoded` gives.
-
-        Raises `InvalidEvent` for any others; the signatures are checked by `verify`.
-        """
+        """Parse the bytes of `encoded`; `verify` checks the signatures. Raises `InvalidEvent`."""
         if not isinstance(data, bytes):
             raise InvalidEvent(f"event: {shown(data)} is not bytes")
-        return _decoded(data)
+        return _decode_event(data)
 
     def verify(self, keys: KeySet) -> None:
-        """Raise `InvalidEvent` unless its author and witnesses, some of `keys`, signed it, and it
-        cites events of such agents."""
+        """Raise `InvalidEvent` unless all signatures are valid and all cited authors have keys."""
         for author in (self.author, *(parent.author for parent in self.parents)):
             if author >= len(keys):
                 raise InvalidEvent(f"there is no agent {author}")
@@ -133,13 +130,12 @@ class Event:
                     f"agent {member} did not sign event {self.seq} of agent {self.author}"
                 )
 
-    def _encoded(self, signature: bytes) -> bytes:
+    def _encode_with(self, signature: bytes) -> bytes:
         witnesses = [list(witness) for witness in self.witnesses]
         return cbor2.dumps([self.body, signature, witnesses], canonical=True)
 
     def _check(self) -> None:
-        """Raise `InvalidInput` for fields of other types, sizes or ranges, and give them exactly
-        the types that they are declared with."""
+        """Validate the fields, and convert them to their declared types. Raises `InvalidInput`."""
         seq, kind = number("seq", self.seq), number("kind", self.kind)
         if kind not in _KINDS:
             raise InvalidInput(f"there is no kind {kind}")
@@ -149,12 +145,12 @@ class Event:
             "kind": Kind(kind),
             "decision": octets("decision", self.decision, ID_BYTES),
             "previous": octets("previous", self.previous, ID_BYTES if seq else 0),
-            "parents": tuple(_reference(one) for one in array("parents", self.parents)),
+            "parents": tuple(_read_reference(item) for item in array("parents", self.parents)),
             "payload": octets("payload", self.payload),
             "signature": octets(
                 "signature", self.signature, SIGNATURE_BYTES if self.signature else 0
             ),
-            "witnesses": tuple(_witness(one) for one in array("witnesses", self.witnesses)),
+            "witnesses": tuple(_read_witness(item) for item in array("witnesses", self.witnesses)),
         }
         for name, value in fields.items():
             object.__setattr__(self, name, value)
@@ -168,13 +164,13 @@ class Event:
                 raise InvalidInput(f"witness {member} is not the author of a parent of a meeting")
         if any(a[0] >= b[0] for a, b in itertools.pairwise(self.witnesses)):
             raise InvalidInput("witnesses: they must ascend, each once")
-        size = len(self._encoded(bytes(SIGNATURE_BYTES)))
+        size = len(self._encode_with(bytes(SIGNATURE_BYTES)))
         if size > LARGEST:
             raise InvalidInput(f"{size} bytes are more than {LARGEST}")
 
 
 @decoded_once(count=1 << 15, size=1 << 10)
-def _decoded(data: bytes) -> Event:
+def _decode_event(data: bytes) -> Event:
     try:
         body, signature, witnesses = array("event", loaded(data, LARGEST), 3)
         octets("signature", signature, SIGNATURE_BYTES)
@@ -194,7 +190,7 @@ def _decoded(data: bytes) -> Event:
 _KINDS = frozenset(Kind)
 
 
-def _reference(value: Any) -> Reference:
+def _read_reference(value: Any) -> Reference:
     author, seq, name = array("parent", value, 3)
     return Reference(
         number("parent: author", author),
@@ -203,6 +199,6 @@ def _reference(value: Any) -> Reference:
     )
 
 
-def _witness(value: Any) -> tuple[int, bytes]:
+def _read_witness(value: Any) -> tuple[int, bytes]:
     member, signature = array("witness", value, 2)
     return number("witness", member), octets("witness: signature", signature, SIGNATURE_BYTES)

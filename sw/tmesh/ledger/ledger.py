@@ -21,7 +21,7 @@ from tmesh.wire.keys import KeySet, Signer
 #: The most bytes of a record in a ledger's journal.
 LARGEST_RECORD = 1 << 17
 
-#: Events with one author and number that a ledger admits by themselves: two are the proof.
+#: The most events with one author and number that are admitted uncited. Two prove equivocation.
 FORKS = 2
 
 
@@ -29,7 +29,7 @@ Get = Callable[[bytes], Event | None]
 
 
 class Admission(enum.Enum):
-    """The fate of an event: `ADMITTED`, already `KNOWN`, or `WAITING` for others."""
+    """The result of appending an event: `ADMITTED`, already `KNOWN`, or `WAITING` for others."""
 
     ADMITTED = enum.auto()
     KNOWN = enum.auto()
@@ -38,13 +38,13 @@ class Admission(enum.Enum):
 
 @dataclasses.dataclass(frozen=True)
 class Equivocation:
-    """Proof that an author is Byzantine: two of its events, signed, with one number."""
+    """Proof that an author is Byzantine: two different signed events with one sequence number."""
 
     first: Event
     second: Event
 
     def verify(self, keys: KeySet) -> bool:
-        """Whether it proves that; needs nothing but the keys."""
+        """Return whether the two events differ, share author and number, and are validly signed."""
         a, b = self.first, self.second
         if (a.author, a.seq) != (b.author, b.seq) or a.id == b.id:
             return False
@@ -52,12 +52,12 @@ class Equivocation:
 
     @property
     def encoded(self) -> bytes:
-        """The bytes that travel."""
+        """The proof's wire form: a CBOR array of the two encoded events."""
         return cbor2.dumps([self.first.encoded, self.second.encoded], canonical=True)
 
     @classmethod
     def decode(cls, data: bytes) -> "Equivocation":
-        """From its bytes. Raises `InvalidEvent` for any that are no two events."""
+        """Parse the bytes of `encoded`, without checking signatures. Raises `InvalidEvent`."""
         try:
             first, second = array("proof", loaded(data, 2 * LARGEST_EVENT + 16), 2)
         except InvalidInput as error:
@@ -69,12 +69,12 @@ class Equivocation:
 
 
 class Ledger:
-    """A set of events that is closed: with each event it has those that the event used.
+    """A causally closed set of signed events: it holds every event that its events cite.
 
     Merging is the union, so it is commutative, associative and idempotent; both sides of an
     equivocation stay in, as evidence. An event that comes before its parents waits for them. A
     third event with one author and number proves no more: it waits until an event of another
-    author stands on it.
+    author depends on it.
 
     A call computes its changes, writes them, and only then changes anything. So if it raises
     ``OSError``, the ledger is as before, and the same call works when the disk does again. One
@@ -89,7 +89,7 @@ class Ledger:
     keys
         The keys of all agents.
     check
-        Says what is wrong with the payload of an event, or None. It must depend on nothing but
+        Returns why an event's payload is invalid, or None. It must depend on nothing but
         the event, or agents will not agree on the valid events.
     journal
         Keeps the admitted events. Events in it are read first, and checked.
@@ -99,7 +99,7 @@ class Ledger:
     InvalidEvent
         If the journal holds an event that is not valid or lacks its parents.
     CorruptJournal
-        If it holds something else.
+        If the journal holds records that are not a ledger's.
     """
 
     def __init__(
@@ -122,18 +122,18 @@ class Ledger:
             if journal.records:
                 self._restore(journal)
             else:
-                journal.append(_floors(self._floors))
+                journal.append(_encode_floors(self._floors))
             self._journal = journal
 
     def append(self, event: Event) -> Admission:
-        """Take in one event, and the events that waited for it.
+        """Add one event, and admit the events that were waiting for it.
 
         Raises `InvalidEvent` with the reason if its author or a witness did not sign it, if it
         contradicts the events that it cites, or if it fails the check. The ledger is then as
         before. With a journal the event is on disk when this returns. Raises ``OSError`` where it
         cannot be written.
         """
-        known = self._known(event.reference)
+        known = self._is_known(event.reference)
         self.merge([event])
         if known:
             return Admission.KNOWN
@@ -147,10 +147,11 @@ class Ledger:
         used: Iterable[Event] = (),
         payload: bytes = b"",
     ) -> Event:
-        """Sign the next event of the signer's chain, from the events that it `used`, in any order,
-        and append it. With a journal it can be sent when this returns.
+        """Create, sign, append and return the next event in the signer's chain.
 
-        Raises as `append` does, and ``ValueError`` where an event that it used is not here.
+        The event cites the events in `used`, which may be in any order. With a journal, it is safe
+        to send once this returns. Raises like `append`, and `InvalidInput` if the ledger lacks a
+        used event.
         """
         parents = {event.reference for event in used if event.author != signer.author}
         for parent in parents:
@@ -164,9 +165,9 @@ class Ledger:
         return signed
 
     def merge(self, other: Iterable[Event]) -> int:
-        """The union with another ledger, or with any events; how many of them are new.
+        """Add the events of another ledger or iterable. Return how many were admitted.
 
-        Raises `InvalidEvent` at the first that is not valid; those before it are then in.
+        Raises `InvalidEvent` at the first invalid event; the events before it stay in the ledger.
         """
         before, draft = len(self), _Draft(self._events)
         try:
@@ -174,24 +175,24 @@ class Ledger:
                 if event.id in self._waiting:
                     self._consider(event, draft)
             for event in other:
-                if not self._known(event.reference) and event.id not in draft.events:
-                    self._valid(event)
+                if not self._is_known(event.reference) and event.id not in draft.events:
+                    self._validate_event(event)
                     self._consider(event, draft)
         finally:
             self._admit(list(draft.events.values()))
         return len(self) - before
 
     def missing(self) -> set[bytes]:
-        """Ids of events to fetch, because waiting events cite them."""
-        cited = {one.id: one for event in self._waiting for one in event.cited}
+        """Return the ids of the events to fetch: cited by waiting events, but not yet received."""
+        cited = {reference.id: reference for event in self._waiting for reference in event.cited}
         return {
             name
-            for name, one in cited.items()
-            if name not in self._waiting and not self._known(one)
+            for name, reference in cited.items()
+            if name not in self._waiting and not self._is_known(reference)
         }
 
     def equivocators(self) -> dict[int, Equivocation]:
-        """A proof for every author who signed two events with one number."""
+        """Return, by author, a proof against each author that signed two events with one number."""
         proofs: dict[int, Equivocation] = {}
         for author, seq in sorted(self._forks):
             if author not in proofs:
@@ -200,8 +201,10 @@ class Ledger:
         return proofs
 
     def order(self) -> list[Event]:
-        """All events, causes first: by length of the longest chain before them, author, number and
-        id, so that equal sets have equal orders."""
+        """Return all events in a canonical topological order, the same for equal ledgers.
+
+        Events sort by the length of the longest chain before them, then by author, number and id.
+        """
         generations: dict[bytes, int] = {}
         for event in self:
             above = (generations.get(cited.id, 0) for cited in event.cited)
@@ -211,32 +214,32 @@ class Ledger:
         )
 
     def verify(self) -> None:
-        """Check everything again. Raises `InvalidEvent` with the first thing that is wrong."""
+        """Recheck every event's encoding, signatures and citations. Raises `InvalidEvent`."""
         seen: dict[bytes, Event] = {}
         for event in self:
             if Event.decode(event.encoded) != event:
                 raise InvalidEvent(f"event {event.id.hex()} is not what its bytes say")
-            self._valid(event)
+            self._validate_event(event)
             for cited in event.cited:
                 # The events that it cites came before it, so the graph has no cycle.
-                if cited.id not in seen and not self._below(cited):
+                if cited.id not in seen and not self._is_pruned(cited):
                     raise InvalidEvent(f"event {event.id.hex()} lacks {cited.id.hex()}")
-            _fits(event, seen.get)
+            _check_citations(event, seen.get)
             seen[event.id] = event
 
     def head(self, author: int) -> Event | None:
-        """The last event of an author; the one of the smallest id if it signed several."""
+        """Return an author's latest event, or None. After a fork, the smallest id wins."""
         if author not in self._last:
             return None
         return self._events[min(self._places[author, self._last[author]])]
 
     def chain(self, author: int) -> list[Event]:
-        """All events of an author by number and id, both sides of its equivocations too."""
+        """Return all events of an author, sorted by number and id, including equivocations."""
         own = (event for event in self if event.author == author)
         return sorted(own, key=lambda event: (event.seq, event.id))
 
     def prune(self, floors: Mapping[int, int], keep: Iterable[bytes] = ()) -> int:
-        """Forget the events of each author below its floor, an event number; returns how many.
+        """Drop each author's events numbered below `floors[author]`; return how many were dropped.
 
         Equivocations stay, and so do the events whose ids are in `keep`; an event that an earlier
         call kept needs to be in `keep` again. The journal is rewritten with the rest.
@@ -248,22 +251,22 @@ class Ledger:
         Raises `InvalidInput` for a floor that is not here and `FileError` if the journal cannot be
         rewritten; nothing is forgotten then.
         """
-        floors = {number("floors", one): number("floors", floors[one]) for one in floors}
+        floors = {number("floors", agent): number("floors", floors[agent]) for agent in floors}
         for author, floor in floors.items():
             if floor > self._floors.get(author, 0) and (author, floor) not in self._places:
                 raise InvalidInput(f"floors: event {floor} of agent {author} is not here")
         after = type(self)(self.keys, self._check)
-        after._floors = _highest(self._floors, floors)
+        after._floors = _merge_floors(self._floors, floors)
         kept = set(keep).union(*(self._places[fork] for fork in self._forks))
-        left = [e for e in self if e.id in kept or not after._below(e.reference)]
+        left = [e for e in self if e.id in kept or not after._is_pruned(e.reference)]
         for event in left:
             after._enter(event)
-        for event in self._waiting:  # some lack no longer what they waited for
+        for event in self._waiting:  # some waited for an event that is now below a floor
             with contextlib.suppress(InvalidEvent):
                 after.append(event)
         if self._journal is not None:
-            records = [_batch(some) for some in _portions(list(after))]
-            self._journal.rewrite([_floors(after._floors), *records])
+            records = [_encode_batch(batch) for batch in _split_batches(list(after))]
+            self._journal.rewrite([_encode_floors(after._floors), *records])
         gone = len(self) - len(left)
         self._events, self._places, self._forks = after._events, after._places, after._forks
         self._last, self._floors = after._last, after._floors
@@ -271,23 +274,25 @@ class Ledger:
         return gone
 
     def get(self, name: bytes) -> Event | None:
-        """The event with this id."""
+        """Return the admitted event with the id `name`, or None."""
         return self._events.get(name)
 
     @property
     def ids(self) -> set[bytes]:
-        """Ids of all events."""
+        """The ids of all admitted events."""
         return set(self._events)
 
     @property
     def surplus(self) -> list[Event]:
-        """Third and later events with one author and number that no other author has cited. They
-        are not in the ledger, but need not be fetched again."""
+        """The waiting forks: third and later events with one author and number.
+
+        No other author has cited them. They are not admitted, but need not be fetched again.
+        """
         return [event for event in self._waiting if self._waiting.complete(event.id)]
 
     @property
     def floors(self) -> dict[int, int]:
-        """The numbers below which events of an author have been pruned."""
+        """For each pruned author, the sequence number below which its events were dropped."""
         return dict(self._floors)
 
     def __contains__(self, name: bytes) -> bool:
@@ -297,11 +302,11 @@ class Ledger:
         return len(self._events)
 
     def __iter__(self) -> Iterator[Event]:
-        """In the order of admission, so parents before children."""
+        """Iterate over the events in the order of admission, so parents before children."""
         return iter(list(self._events.values()))
 
     def copy(self) -> Self:
-        """Another ledger with the same events and floors, without the journal."""
+        """Return a ledger with the same admitted events and floors, but without a journal."""
         other = type(self)(self.keys, self._check)
         other._floors = self.floors
         for event in self:
@@ -310,85 +315,90 @@ class Ledger:
 
     def _restore(self, journal: Journal) -> None:
         floors, *records = journal.records
-        self._floors = _decoded_floors(journal, floors)
+        self._floors = _decode_floors(journal, floors)
         for event in [event for record in records for event in decode_batch(journal.path, record)]:
-            self._valid(event)
-            if any(not self._known(cited) for cited in event.cited):
+            self._validate_event(event)
+            if any(not self._is_known(cited) for cited in event.cited):
                 raise InvalidEvent(f"{journal.path}: event {event.id.hex()} lacks its parents")
-            _fits(event, self._events.get)
+            _check_citations(event, self._events.get)
             self._enter(event)
 
-    def _known(self, cited: Reference) -> bool:
-        return cited.id in self._events or self._below(cited)
+    def _is_known(self, cited: Reference) -> bool:
+        return cited.id in self._events or self._is_pruned(cited)
 
-    def _below(self, cited: Reference) -> bool:
+    def _is_pruned(self, cited: Reference) -> bool:
         return cited.seq < self._floors.get(cited.author, 0)
 
-    def _valid(self, event: Event) -> None:
+    def _validate_event(self, event: Event) -> None:
         event.verify(self.keys)
         reason = self._check(event) if self._check else None
         if reason:
             raise InvalidEvent(reason)
 
     def _consider(self, event: Event, draft: "_Draft") -> None:
-        """Add an event to a draft with all that waited for it, or let it wait.
+        """Add an event to the draft, with the waiting events that it unblocks, or let it wait.
 
-        Raises `InvalidEvent` where it says of events that it cites what is not true.
+        Raises `InvalidEvent` if it cites an event under the wrong author or number.
         """
-        todo = self._drafted(event, draft)
+        todo = self._draft_event(event, draft)
         while todo:
             with contextlib.suppress(InvalidEvent):  # it cites an event by a wrong author or number
-                todo += self._drafted(todo.pop(), draft)
+                todo += self._draft_event(todo.pop(), draft)
 
-    def _drafted(self, event: Event, draft: "_Draft") -> list[Event]:
-        """The events to consider after this one has been added to a draft, or waits."""
+    def _draft_event(self, event: Event, draft: "_Draft") -> list[Event]:
+        """Add one event to the draft or let it wait. Return the waiting events to retry next."""
         if event.id in draft.events:
             return []
-        ready = self._ready(event, draft)
-        for one in ready:
-            draft.add(one)
+        ready = self._collect_ready(event, draft)
+        for admitted in ready:
+            draft.add(admitted)
         if ready:
-            return [later for one in ready for later in self._waiting.wanting(one.id)]
+            return [later for cause in ready for later in self._waiting.wanting(cause.id)]
         # Events of other authors may lack only this one, if it is a third event of one number. If
         # not, they wait from now on for the same event as this one.
         wanting = self._waiting.wanting(event.id)
-        return [one for one in wanting if one.author != event.author]
+        return [citing for citing in wanting if citing.author != event.author]
 
-    def _ready(self, event: Event, draft: "_Draft") -> list[Event]:
-        """The event, after the waiting ones that it stands on; or none, and it waits.
+    def _collect_ready(self, event: Event, draft: "_Draft") -> list[Event]:
+        """List an event's waiting ancestors and the event itself, or return [] and let it wait.
 
         Only surplus forks can be complete and still wait. An author's own events admit none of its
         forks: otherwise a chain could grow from every fork.
         """
-        found: dict[bytes, Event] = {}
+        ready: dict[bytes, Event] = {}
         stack = [(event, iter(event.cited))]
         while stack:
             current, cited = stack[-1]
-            for one in cited:
-                if one.id in found or one.id in draft.events or self._known(one):
+            for cause in cited:
+                if cause.id in ready or cause.id in draft.events or self._is_known(cause):
                     continue
-                waiting = self._waiting.get(one.id)
+                waiting = self._waiting.get(cause.id)
                 if waiting is None or waiting.author == event.author:
-                    self._waiting.put(event, one)
+                    self._waiting.put(event, cause)
                     return []
                 stack.append((waiting, iter(waiting.cited)))
                 break
             else:
                 stack.pop()
-                if not self._fits(current, event, lambda name: found.get(name) or draft.get(name)):
+                if not self._has_valid_citations(
+                    current, event, lambda name: ready.get(name) or draft.get(name)
+                ):
                     return []
-                found[current.id] = current
+                ready[current.id] = current
         place = event.author, event.seq
         if len(self._places.get(place, ())) + draft.places[place] >= FORKS:
             self._waiting.put(event, None)
             return []
-        return list(found.values())
+        return list(ready.values())
 
-    def _fits(self, current: Event, event: Event, get: Get) -> bool:
-        """Whether `current`, on which an event stands, cites events as they are. If not, it never
-        can be admitted and is dropped. Raises `InvalidEvent` if `current` is the event itself."""
+    def _has_valid_citations(self, current: Event, event: Event, get: Get) -> bool:
+        """Return whether `current`, which is `event` or an ancestor, has correct citations.
+
+        If not, `current` can never be admitted and is dropped. Raises `InvalidEvent` if it is
+        `event`.
+        """
         try:
-            _fits(current, get)
+            _check_citations(current, get)
         except InvalidEvent:
             self._waiting.drop(current.id)
             if current is event:
@@ -398,12 +408,12 @@ class Ledger:
         return True
 
     def _admit(self, events: list[Event]) -> None:
-        """Write events, as many as one record holds at a time, and then take them in."""
+        """Journal the events, one record's worth at a time, and add each batch to the ledger."""
         self._unblocked = [event for event in events if event.id in self._waiting]
-        for some in _portions(events):
+        for batch in _split_batches(events):
             if self._journal is not None:
-                self._journal.append(_batch(some))
-            for event in some:
+                self._journal.append(_encode_batch(batch))
+            for event in batch:
                 self._enter(event)
                 self._waiting.drop(event.id)
         self._unblocked = []
@@ -426,65 +436,65 @@ class _Draft:
         self._present = present
 
     def add(self, event: Event) -> None:
-        """Another event that is to be admitted."""
+        """Add an event to those that the call will admit."""
         self.events[event.id] = event
         self.places[event.author, event.seq] += 1
 
     def get(self, name: bytes) -> Event | None:
-        """The event with this id, None if it is neither here nor about to be."""
+        """Return the event with the id `name` from the ledger or the draft, or None."""
         return self._present.get(name) or self.events.get(name)
 
 
-def _fits(event: Event, get: Get) -> None:
-    """Raise `InvalidEvent` where it says of events that it cites what is not true."""
+def _check_citations(event: Event, get: Get) -> None:
+    """Raise `InvalidEvent` if the event cites a known event under the wrong author or number."""
     for cited in event.cited:
-        there = get(cited.id)
-        if there is not None and there.reference != cited:
+        target = get(cited.id)
+        if target is not None and target.reference != cited:
             raise InvalidEvent(
-                f"event {event.seq} of agent {event.author} cites event {there.seq} of agent "
-                f"{there.author} as event {cited.seq} of agent {cited.author}"
+                f"event {event.seq} of agent {event.author} cites event {target.seq} of agent "
+                f"{target.author} as event {cited.seq} of agent {cited.author}"
             )
 
 
-def _highest(floors: Mapping[int, int], others: Mapping[int, int]) -> dict[int, int]:
+def _merge_floors(floors: Mapping[int, int], others: Mapping[int, int]) -> dict[int, int]:
     authors = sorted({*floors, *others})
     return {author: max(floors.get(author, 0), others.get(author, 0)) for author in authors}
 
 
-def _floors(floors: Mapping[int, int]) -> bytes:
-    """The first record of a journal."""
+def _encode_floors(floors: Mapping[int, int]) -> bytes:
+    """Encode the floors as the first record of a ledger's journal."""
     return cbor2.dumps(floors, canonical=True)
 
 
-def _decoded_floors(journal: Journal, record: bytes) -> dict[int, int]:
+def _decode_floors(journal: Journal, record: bytes) -> dict[int, int]:
     with contextlib.suppress(InvalidInput):
         floors = loaded(record, LARGEST_RECORD)
         if isinstance(floors, dict):
-            return {number("author", one): number("floor", floors[one]) for one in floors}
+            return {number("author", author): number("floor", floors[author]) for author in floors}
     raise CorruptJournal(f"{journal.path}: no journal of a ledger")
 
 
-def _portions(events: Sequence[Event]) -> Iterator[list[Event]]:
-    """Events in order, in lists that each fit into a record."""
-    some, size = list[Event](), 0
+def _split_batches(events: Sequence[Event]) -> Iterator[list[Event]]:
+    """Split events, in order, into batches that each fit into one journal record."""
+    batch, size = list[Event](), 0
     for event in events:
         more = len(event.encoded) + 5  # the head of a byte string, as that of the array
-        if some and size + more + 5 > LARGEST_RECORD:
-            yield some
-            some, size = [], 0
-        some.append(event)
+        if batch and size + more + 5 > LARGEST_RECORD:
+            yield batch
+            batch, size = [], 0
+        batch.append(event)
         size += more
-    if some:
-        yield some
+    if batch:
+        yield batch
 
 
-def _batch(events: Iterable[Event]) -> bytes:
-    """A record of a journal: events that are admitted together."""
+def _encode_batch(events: Iterable[Event]) -> bytes:
+    """Encode events that are admitted together as one journal record."""
     return cbor2.dumps([event.encoded for event in events], canonical=True)
 
 
 def decode_batch(path: Path, record: bytes) -> list[Event]:
-    """Decode a batch, or the single event that the first release wrote into a record."""
+    """Decode the events in a journal record: a batch, or the first release's single event."""
     try:
         items = array("record", loaded(record, LARGEST_RECORD))
         is_single = len(items) == 3 and isinstance(items[2], list)  # an event ends in its witnesses

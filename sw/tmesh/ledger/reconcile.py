@@ -13,11 +13,12 @@ from tmesh.wire.reconciliation import Reconciler
 
 @dataclasses.dataclass(frozen=True)
 class Exchange:
-    """The cost of making two ledgers equal.
+    """The traffic that `reconcile` needed to make two ledgers equal.
 
-    rounds: whole exchanges; the last one finds nothing more to move. messages, message_bytes: of
-    reconcilers. events, event_bytes: moved events. refused: for each refused event, by its id, the
-    reason.
+    - rounds: complete exchanges; the last one finds nothing more to move.
+    - messages, message_bytes: the traffic that found the difference.
+    - events, event_bytes: the events that were sent.
+    - refused: the reason for each refused event, by its id.
     """
 
     rounds: int
@@ -29,9 +30,10 @@ class Exchange:
 
 
 def reconcile(a: Ledger, b: Ledger) -> Exchange:
-    """Give each ledger the events of the other, in bytes, as far as it lets them in.
+    """Give each ledger the other's events, as over a network, and return the traffic.
 
-    Events below the floors of either, which one has forgotten, are left alone.
+    Events that a ledger refuses are reported, not raised. Events below either ledger's floors are
+    not exchanged.
     """
     rounds = messages = events = event_bytes = 0
     size = len(cbor2.dumps(a.floors)) + len(cbor2.dumps(b.floors))
@@ -39,15 +41,15 @@ def reconcile(a: Ledger, b: Ledger) -> Exchange:
     before = -1
     while len(a) + len(b) > before:
         before, rounds = len(a) + len(b), rounds + 1
-        ends = [Reconciler(_above(one, other)) for one, other in ((a, b), (b, a))]
+        ends = [Reconciler(_select_ids(ledger, other)) for ledger, other in ((a, b), (b, a))]
         lacking: tuple[set[bytes], set[bytes]] = set(), set()
         message: bytes | None = ends[0].open()
         for turn in itertools.cycle((1, 0)):
             if message is None:
                 break
             messages, size = messages + 1, size + len(message)
-            message, found, _ = ends[turn].answer(message)
-            lacking[turn].update(found)
+            message, peer_lacks, _ = ends[turn].answer(message)
+            lacking[turn].update(peer_lacks)
         for source, target, names in ((a, b, lacking[0]), (b, a, lacking[1])):
             names -= refused.keys()
             sent = set[bytes]()
@@ -65,8 +67,11 @@ def reconcile(a: Ledger, b: Ledger) -> Exchange:
     return Exchange(rounds, messages, size, events, event_bytes, refused)
 
 
-def _above(one: Ledger, other: Ledger) -> set[bytes]:
+def _select_ids(one: Ledger, other: Ledger) -> set[bytes]:
+    """Return the ids of the events in `one` that are not below the floors of either ledger."""
     floors = other.floors, one.floors
     return {
-        event.id for event in one if all(event.seq >= some.get(event.author, 0) for some in floors)
+        event.id
+        for event in one
+        if all(event.seq >= table.get(event.author, 0) for table in floors)
     }

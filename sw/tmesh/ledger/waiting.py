@@ -10,13 +10,12 @@ EVENTS, BYTES = 256, 1 << 18
 
 
 class Waiting:
-    """Events by id, and which event each of them lacks.
+    """A bounded buffer of the events that a ledger cannot admit yet, with the event each lacks.
 
-    If an author has too many, the events with the highest numbers go first, as a ledger admits
-    events in the order of their numbers. They come again when ledgers are reconciled. Events that a
-    waiting event of another author stands on go after all others, the oldest first. They may be
-    forks, which are admitted together with that event only; so no flood of other forks keeps it
-    out.
+    If an author has too many, its highest numbers are evicted first, because a ledger admits events
+    in order. Reconciliation brings them again. Events that another author's waiting event depends
+    on are evicted last, oldest first. They may be forks that are admitted only with that event, so
+    a flood of other forks must not displace them.
     """
 
     def __init__(self) -> None:
@@ -37,19 +36,19 @@ class Waiting:
         return iter(list(self._events.values()))
 
     def get(self, name: bytes) -> Event | None:
-        """The event with this id."""
+        """Return the waiting event with the id `name`, or None."""
         return self._events.get(name)
 
     def complete(self, name: bytes) -> bool:
-        """Whether an event lacks nothing, and waits for one that cites it."""
+        """Return whether the event `name` has all its causes, and waits only to be cited."""
         return name in self._events and name not in self._lacks
 
     def wanting(self, name: bytes) -> list[Event]:
-        """Events that lack this one."""
-        return [self._events[one] for one in sorted(self._wanted.get(name, ()))]
+        """Return the events that are waiting for the event with the id `name`."""
+        return [self._events[waiter] for waiter in sorted(self._wanted.get(name, ()))]
 
     def put(self, event: Event, lacks: Reference | None) -> None:
-        """Let an event wait for another, or with None for an event that cites it."""
+        """Hold an event until the event `lacks` arrives or, with None, until another cites it."""
         self.drop(event.id)
         self._events[event.id] = event
         if lacks is not None:
@@ -62,26 +61,26 @@ class Waiting:
         size = self._bytes.get(event.author, 0) + len(event.encoded)
         self._bytes[event.author] = size
         if len(own) > EVENTS or size > BYTES:
-            for name in self._dispensable(event.author):
+            for name in self._list_evictable(event.author):
                 if len(own) <= EVENTS and self._bytes[event.author] <= BYTES:
                     break
                 self.drop(name)
 
-    def _dispensable(self, author: int) -> list[bytes]:
-        """An author's events in the order in which they are dropped."""
+    def _list_evictable(self, author: int) -> list[bytes]:
+        """List the ids of an author's waiting events in the order of eviction."""
         own = self._authors[author]
         needed = set[bytes]()
-        falling = sorted(own, key=lambda one: (self._events[one].seq, one), reverse=True)
+        falling = sorted(own, key=lambda key: (self._events[key].seq, key), reverse=True)
         for name in falling:  # an own event that cites another one has a higher number
             citing = self._citing.get(name, ())
-            if any(one in needed or self._events[one].author != author for one in citing):
+            if any(key in needed or self._events[key].author != author for key in citing):
                 needed.add(name)
         return [name for name in falling if name not in needed] + [
             name for name in own if name in needed
         ]
 
     def drop(self, name: bytes) -> None:
-        """Forget an event, if it waits."""
+        """Remove the event with the id `name`, if it is waiting."""
         event = self._events.pop(name, None)
         if event is None:
             return
@@ -97,7 +96,7 @@ class Waiting:
 
 
 def _remove(index: dict[bytes, set[bytes]], key: bytes, name: bytes) -> None:
-    """Remove a name from an index, and its key with the last one."""
+    """Remove `name` from the set `index[key]`, and delete the key if its set becomes empty."""
     index[key].discard(name)
     if not index[key]:
         del index[key]
