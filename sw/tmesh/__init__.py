@@ -59,13 +59,13 @@ _MODULES = (
 
 
 def __getattr__(name: str) -> object:
-    """A public name (PEP 562)."""
+    """Import a public name on first use (PEP 562)."""
     if name in __all__:
         for module in _MODULES:
-            found = getattr(importlib.import_module(f"tmesh.{module}"), name, None)
-            if found is not None:
-                globals()[name] = found
-                return found
+            attribute = getattr(importlib.import_module(f"tmesh.{module}"), name, None)
+            if attribute is not None:
+                globals()[name] = attribute
+                return attribute
     raise AttributeError(f"module 'tmesh' has no attribute {name!r}")
 
 

@@ -1,4 +1,4 @@
-"""`python -m tmesh` is `tmesh`."""
+"""Run the command line as `python -m tmesh`."""
 
 import sys
 

@@ -5,6 +5,8 @@ NumPy's scalars are accepted wherever Python's are. A value that conversion woul
 strings, objects, dates, truth values as numbers, floats as indices, complex numbers as reals, and
 ragged lists. So are subclasses of `numpy.ndarray`, since conversion drops what they add: a mask, a
 unit, another product.
+
+Each check raises `InvalidInput`, and uses `name` for the argument in its message.
 """
 
 import operator
@@ -21,13 +23,13 @@ from tmesh.errors import InvalidInput
 #: Kinds of `numpy.dtype` that each kind of argument may have.
 _KINDS = {"integers": "iu", "real numbers": "iuf", "complex numbers": "iufc"}
 
-#: Classes of arrays that are no more than their entries.
+#: Array classes that carry nothing but their entries.
 _PLAIN = (np.ndarray, np.memmap)
 
-#: Numbers of Python that no conversion changes; the dtype of the whole array tells their kind.
+#: Python's number types. The dtype of the converted array suffices to check them.
 _NUMBERS = {int, float, complex}
 
-#: Sequences that NumPy reads entry by entry, and words, which the dtype of the array tells.
+#: Containers that NumPy reads entry by entry, and strings, which the array's dtype reveals.
 _SEQUENCES = (list, tuple, range, str, bytes)
 
 #: The most axes of an array of NumPy.
@@ -37,34 +39,34 @@ _Option = TypeVar("_Option", int, str)
 
 
 def integer(name: str, value: object, least: int | None = None, most: int | None = None) -> int:
-    """`value` as an int from `least` to `most`. Truth values and floats are refused."""
+    """Return `value` as an int from `least` to `most`. Booleans and floats are refused."""
     try:
         if isinstance(value, bool):
             raise TypeError
         number = operator.index(value)  # type: ignore[arg-type]
     except TypeError:
-        raise InvalidInput(f"{name} must be an integer, not {_shown(value)}") from None
+        raise InvalidInput(f"{name} must be an integer, not {_format_value(value)}") from None
     if (least is not None and number < least) or (most is not None and number > most):
         limits = f"at least {least}" if most is None else f"from {least} to {most}"
-        raise InvalidInput(f"{name} must be {limits}, not {_shown(number)}")
+        raise InvalidInput(f"{name} must be {limits}, not {_format_value(number)}")
     return number
 
 
 def power_of_two(name: str, value: object) -> int:
-    """`value` as 1, 2, 4 and so on."""
+    """Return `value` as an int that is a power of two: 1, 2, 4 and so on."""
     number = integer(name, value, least=1)
     if number & (number - 1):
-        raise InvalidInput(f"{name} must be a power of two, not {_shown(number)}")
+        raise InvalidInput(f"{name} must be a power of two, not {_format_value(number)}")
     return number
 
 
 def seed(name: str, value: object) -> int:
-    """`value` as the seed of a random generator, from 0 to 2⁶⁴ − 1."""
+    """Return `value` as the seed of a random generator, from 0 to 2⁶⁴ − 1."""
     return integer(name, value, least=0, most=(1 << 64) - 1)
 
 
 def positive(name: str, value: object) -> float:
-    """`value` as a finite float greater than 0."""
+    """Return `value` as a finite float greater than 0."""
     number = real(name, value)
     if not number > 0:
         raise InvalidInput(f"{name} must be positive, not {number:g}")
@@ -72,7 +74,7 @@ def positive(name: str, value: object) -> float:
 
 
 def real(name: str, value: object, least: float | None = None) -> float:
-    """`value` as a finite float, not below `least`."""
+    """Return `value` as a finite float, not below `least`."""
     array = reals(name, value)
     if array.ndim:
         raise InvalidInput(f"{name} must be one number, not of shape {array.shape}")
@@ -82,75 +84,75 @@ def real(name: str, value: object, least: float | None = None) -> float:
 
 
 def flag(name: str, value: object) -> bool:
-    """`value` as a bool. Numbers and words are refused."""
+    """Return `value` as a bool. Numbers and strings are refused."""
     if not isinstance(value, bool | np.bool_):
-        raise InvalidInput(f"{name} must be True or False, not {_shown(value)}")
+        raise InvalidInput(f"{name} must be True or False, not {_format_value(value)}")
     return bool(value)
 
 
 def choice(name: str, value: object, options: Sequence[_Option]) -> _Option:
-    """The one of `options`, all ints or all strings, that equals `value`."""
-    found: object = value
+    """Return the entry of `options` (all ints or all strings) that equals `value`."""
+    given: object = value
     if not isinstance(value, str | bool):
         try:
-            found = operator.index(value)  # type: ignore[arg-type]
+            given = operator.index(value)  # type: ignore[arg-type]
         except TypeError:
-            found = None
+            given = None
     for option in options:
-        if isinstance(found, type(option)) and not isinstance(found, bool) and found == option:
+        if isinstance(given, type(option)) and not isinstance(given, bool) and given == option:
             return option
     *others, last = map(repr, options)
     allowed = f"{', '.join(others)} or {last}" if others else last
-    raise InvalidInput(f"{name} must be {allowed}, not {_shown(value)}")
+    raise InvalidInput(f"{name} must be {allowed}, not {_format_value(value)}")
 
 
 def matching(name: str, pattern: str, options: Iterable[str]) -> list[str]:
-    """The options that a regular expression finds something in, at least one."""
-    some = list(options)
+    """Return the options that the regular expression `pattern` matches; at least one must."""
+    candidates = list(options)
     try:
-        found = [one for one in some if re.search(pattern, one)]
+        matches = [option for option in candidates if re.search(pattern, option)]
     except re.error as error:
         raise InvalidInput(f"{name}: {pattern!r} is no pattern: {error}") from None
-    if not found:
-        raise InvalidInput(f"{name}: {pattern!r} is in none of {'; '.join(some)}")
-    return found
+    if not matches:
+        raise InvalidInput(f"{name}: {pattern!r} is in none of {'; '.join(candidates)}")
+    return matches
 
 
 def items(name: str, value: object) -> list[Any]:
-    """The entries of `value`, a list, a tuple or an array."""
+    """Return the entries of `value` as a list. It must be a list, a tuple or an array."""
     if isinstance(value, list | tuple) or (isinstance(value, np.ndarray) and value.ndim):
         return list(value)
-    raise InvalidInput(f"{name} must be a list, a tuple or an array, not {_shown(value)}")
+    raise InvalidInput(f"{name} must be a list, a tuple or an array, not {_format_value(value)}")
 
 
 def integers(name: str, value: object, form: str = "") -> npt.NDArray[np.int64]:
-    """`value` as int64 of any shape; `form` describes the shape in the error.
+    """Return `value` as an int64 array of any shape; `form` describes the shape in errors.
 
-    Floats are refused, as NumPy refuses them as indices. A list without entries is of integers.
+    Floats are refused, as NumPy refuses them as indices. An empty list is accepted.
     """
-    array = _numeric(name, value, "integers", form)
+    array = _to_array(name, value, "integers", form)
     if array.dtype == np.uint64 and np.any(array > np.iinfo(np.int64).max):
         raise InvalidInput(f"{name} holds {np.max(array)}, which takes more than 64 bits")
     return array.astype(np.int64, copy=False)
 
 
 def reals(name: str, value: object, reason: str = "") -> npt.NDArray[np.float64]:
-    """`value` as finite float64 of any shape; `reason` ends the error where it is not finite."""
-    return _finite(name, _numeric(name, value, "real numbers"), np.dtype(np.float64), reason)
+    """Return `value` as a finite float64 array; `reason` ends the error for NaN or infinity."""
+    return _cast_finite(name, _to_array(name, value, "real numbers"), np.dtype(np.float64), reason)
 
 
 def reals_or_nan(name: str, value: object) -> npt.NDArray[np.float64]:
-    """`value` as float64 of any shape, NaN for entries without a value."""
-    return np.array(_numeric(name, value, "real numbers"), dtype=np.float64)
+    """Return `value` as a float64 array of any shape, allowing NaN and infinity."""
+    return np.array(_to_array(name, value, "real numbers"), dtype=np.float64)
 
 
 def complexes(name: str, value: object) -> npt.NDArray[np.complex128]:
-    """`value` as finite complex128 of any shape."""
-    return _finite(name, _numeric(name, value, "complex numbers"), np.dtype(np.complex128))
+    """Return `value` as a finite complex128 array of any shape."""
+    return _cast_finite(name, _to_array(name, value, "complex numbers"), np.dtype(np.complex128))
 
 
 def matrices(name: str, value: object, *sizes: int) -> npt.NDArray[np.complex128]:
-    """`value` as finite complex128 of shape (..., n, n), n one of `sizes`."""
+    """Return `value` as finite complex128 matrices (..., n, n), where n is one of `sizes`."""
     array = complexes(name, value)
     if array.ndim < 2 or array.shape[-1] not in sizes or array.shape[-2] != array.shape[-1]:
         n = str(sizes[0])
@@ -162,7 +164,7 @@ def matrices(name: str, value: object, *sizes: int) -> npt.NDArray[np.complex128
 
 
 def vectors(name: str, value: object, size: int) -> npt.NDArray[np.float64]:
-    """`value` as finite float64 of shape (..., size)."""
+    """Return `value` as finite float64 vectors (..., size)."""
     array = reals(name, value)
     if array.ndim < 1 or array.shape[-1] != size:
         raise InvalidInput(f"{name} must have shape (..., {size}), not {array.shape}")
@@ -170,7 +172,7 @@ def vectors(name: str, value: object, size: int) -> npt.NDArray[np.float64]:
 
 
 def rows(name: str, value: object, width: int) -> npt.NDArray[np.int64]:
-    """`value` as integers (m, width); an empty list is no rows."""
+    """Return `value` as an int64 array (m, width). An empty list gives zero rows."""
     form = f" (m, {width})"
     array = integers(name, value, form)
     if array.shape == (0,) and isinstance(value, list | tuple):
@@ -181,7 +183,7 @@ def rows(name: str, value: object, width: int) -> npt.NDArray[np.int64]:
 
 
 def column(name: str, value: object) -> npt.NDArray[np.int64]:
-    """`value` as integers (m,)."""
+    """Return `value` as a one-dimensional int64 array."""
     array = integers(name, value, " (m,)")
     if array.ndim != 1:
         raise InvalidInput(f"{name} must be integers (m,), not {array.dtype} {array.shape}")
@@ -191,19 +193,22 @@ def column(name: str, value: object) -> npt.NDArray[np.int64]:
 def numbered(
     name: str, array: npt.NDArray[np.int64], end: int, things: str, least: int = 0
 ) -> npt.NDArray[np.int64]:
-    """`array`, if it holds numbers of `things` from 0 to before `end`; with `least` −1, or −1."""
+    """Return `array` if all entries are indices from `least` to `end` − 1.
+
+    `things` names the indexed objects in the error. A `least` of −1 allows −1 for "none".
+    """
     outside = np.asarray((array < least) | (array >= end))
     if np.any(outside):
-        found = array[outside].flat[0]
+        index = array[outside].flat[0]
         if end == 0:
-            raise InvalidInput(f"{name} holds {found}, but there are no {things}")
+            raise InvalidInput(f"{name} holds {index}, but there are no {things}")
         absent = ", −1 for none" if least < 0 else ""
-        raise InvalidInput(f"{name}: {things} are numbered 0 to {end - 1}{absent}, not {found}")
+        raise InvalidInput(f"{name}: {things} are numbered 0 to {end - 1}{absent}, not {index}")
     return array
 
 
 def different(name: str, pairs: npt.NDArray[np.int64]) -> npt.NDArray[np.int64]:
-    """`pairs` (m, 2) of agents, if no agent is paired with itself."""
+    """Return `pairs` (m, 2) of agents, if no agent is paired with itself."""
     alone = pairs[:, 0] == pairs[:, 1]
     if np.any(alone):
         row = int(np.argmax(alone))
@@ -214,7 +219,7 @@ def different(name: str, pairs: npt.NDArray[np.int64]) -> npt.NDArray[np.int64]:
 def hermitian(
     name: str, array: npt.NDArray[np.complex128], tolerance: float
 ) -> npt.NDArray[np.complex128]:
-    """`array` (..., n, n), if it equals its adjoint to within `tolerance`, entry by entry."""
+    """Return `array` (..., n, n), if each entry is within `tolerance` of the adjoint's."""
     with np.errstate(over="ignore"):
         differences = np.abs(array - np.conj(np.swapaxes(array, -1, -2)))
     deviation = float(np.max(differences, initial=0.0))
@@ -226,14 +231,14 @@ def hermitian(
 
 
 def finite(name: str, result: npt.NDArray[Any]) -> npt.NDArray[Any]:
-    """`result`, unless float64 has no room for it: then argument `name` was too large."""
+    """Return `result` if it is finite; otherwise report argument `name` as too large."""
     if not np.all(np.isfinite(result)):
         raise InvalidInput(f"{name} is too large: the result is beyond float64")
     return result
 
 
-def _numeric(name: str, value: object, kind: str, form: str = "") -> npt.NDArray[Any]:
-    """`value` as an array of its present type, if that is one of `kind`."""
+def _to_array(name: str, value: object, kind: str, form: str = "") -> npt.NDArray[Any]:
+    """Convert `value` to an array without a cast, and check that its dtype suits `kind`."""
     try:
         _check_leaves(name, value, kind, form)
         array = np.asarray(value)
@@ -245,29 +250,28 @@ def _numeric(name: str, value: object, kind: str, form: str = "") -> npt.NDArray
     if array.size == 0 and isinstance(value, list | tuple) and kind == "integers":
         return array.astype(np.int64)
     if array.dtype.kind not in _KINDS[kind]:
-        raise _refusal(name, array, kind, form)
+        raise _build_dtype_error(name, array, kind, form)
     return array
 
 
 def _check_leaves(name: str, value: object, kind: str, form: str) -> None:
-    """Refuse entries that a list would hide: NumPy converts truth values beside numbers, and drops
-    the masks of arrays."""
+    """Check the entries of nested lists, before NumPy converts booleans or drops masks."""
     level = [value]
     for _ in range(MOST_AXES + 1):
         # Level by level and type by type: a look at every entry would take longer than NumPy does.
         types = set(map(type, level))
-        for one in types - _NUMBERS:
-            _check_type(name, level, one, kind, form)
-        if not any(issubclass(one, list | tuple) for one in types):
+        for entry_type in types - _NUMBERS:
+            _check_type(name, level, entry_type, kind, form)
+        if not any(issubclass(entry_type, list | tuple) for entry_type in types):
             return
         lists = [entry for entry in level if isinstance(entry, list | tuple)]
-        # Each list once: one that holds itself twice would have 2⁶⁴ entries in the end.
+        # Visit each list once: a list that contains itself twice would double at every level.
         level = list(chain.from_iterable({id(entry): entry for entry in lists}.values()))
     raise InvalidInput(f"{name} must be {kind}{form}, but its lists are over {MOST_AXES} deep")
 
 
 def _check_type(name: str, level: list[Any], one: type, kind: str, form: str) -> None:
-    """Refuse entries of type `one` that conversion would change."""
+    """Refuse the entries of `level` with the type `one`, if conversion would change them."""
     if issubclass(one, np.ndarray):
         for entry in level:
             if type(entry) is not one:
@@ -276,12 +280,12 @@ def _check_type(name: str, level: list[Any], one: type, kind: str, form: str) ->
                 what = f"{one.__name__} {entry.dtype} {entry.shape}"
                 raise InvalidInput(f"{name} must be a plain array, not {what}")
             if entry.dtype.kind not in _KINDS[kind]:
-                raise _refusal(name, entry, kind, form)
+                raise _build_dtype_error(name, entry, kind, form)
     elif issubclass(one, bool) or (
         issubclass(one, np.generic) and np.dtype(one).kind not in _KINDS[kind]
     ):
-        found = next(entry for entry in level if type(entry) is one)
-        raise _refusal(name, np.asarray(found), kind, form)
+        refused = next(entry for entry in level if type(entry) is one)
+        raise _build_dtype_error(name, np.asarray(refused), kind, form)
     elif not issubclass(one, _SEQUENCES) and hasattr(one, "__len__") and not _is_array(one):
         # NumPy reads the numbers of other containers, too, and bytes as numbers.
         raise InvalidInput(
@@ -290,25 +294,25 @@ def _check_type(name: str, level: list[Any], one: type, kind: str, form: str) ->
 
 
 def _is_array(one: type) -> bool:
-    """Whether NumPy's protocols make arrays of a type from elsewhere."""
+    """Return whether a type implements one of NumPy's array protocols."""
     return hasattr(one, "__array__") or hasattr(one, "__array_interface__")
 
 
-def _refusal(name: str, array: npt.NDArray[Any], kind: str, form: str) -> InvalidInput:
-    """The error for entries of another type; it shows one that conversion would change."""
+def _build_dtype_error(name: str, array: npt.NDArray[Any], kind: str, form: str) -> InvalidInput:
+    """Build the error for an array of the wrong dtype, showing an offending entry."""
     entries, changed = array.reshape(-1), np.zeros(array.size, dtype=np.bool_)
     if array.dtype.kind == "c":
         changed = np.asarray(entries.imag != 0)
     elif array.dtype.kind == "f":
         changed = np.asarray(entries != np.floor(entries))
-    shown = f" with {_shown(entries[np.argmax(changed)])}" if entries.size else ""
+    shown = f" with {_format_value(entries[np.argmax(changed)])}" if entries.size else ""
     return InvalidInput(f"{name} must be {kind}{form}, not {array.dtype} {array.shape}{shown}")
 
 
-def _finite(
+def _cast_finite(
     name: str, array: npt.NDArray[Any], dtype: np.dtype[Any], reason: str = ""
 ) -> npt.NDArray[Any]:
-    """A finite array as `dtype`; numbers of extended precision must be finite in it, too."""
+    """Cast an array to `dtype`, and refuse entries that are not finite after the cast."""
     with np.errstate(over="ignore"):
         converted = array.astype(dtype, copy=False)
     bad = ~np.isfinite(converted)
@@ -317,8 +321,8 @@ def _finite(
     return converted
 
 
-def _shown(value: object) -> str:
-    """`value` on one line of moderate length."""
+def _format_value(value: object) -> str:
+    """Format `value` for an error message, on one line of at most 60 characters."""
     if isinstance(value, int) and value.bit_length() > 128:
         return f"one of {value.bit_length()} bits"
     text = str(value) if isinstance(value, np.generic) else repr(value)

@@ -1,4 +1,4 @@
-"""Functions that Numba compiles and keeps between runs. Importing them writes nothing."""
+"""Lazy compilation by Numba, with a cache on disk. Importing a compiled function writes nothing."""
 
 import functools
 import threading
@@ -15,7 +15,7 @@ _lock = threading.Lock()
 
 
 def compiled(function: Callable[P, R]) -> Callable[P, R]:
-    """`function`, compiled at its first call.
+    """Decorate `function` so that Numba compiles it at its first call, and caches the code.
 
     ``njit(cache=True)`` looks for a folder that it can write while its module is imported, and
     refuses to be imported without one. Here the search happens at the first call and in

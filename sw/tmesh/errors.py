@@ -24,7 +24,7 @@ works. Any other exception is a bug in T-MESH.
 
 
 class TMeshError(Exception):
-    """The root: anything that T-MESH raises on purpose."""
+    """The base class of every error that T-MESH raises on purpose."""
 
 
 class InvalidInput(TMeshError, ValueError):
@@ -43,11 +43,11 @@ class InvalidSignature(InvalidEvent):
 
 
 class InvalidMessage(InvalidInput):
-    """A message of reconciliation that no honest agent sends."""
+    """A message of set reconciliation that is malformed or not canonical."""
 
 
 class InvalidCertificate(InvalidInput):
-    """Bytes or signatures that prove nothing."""
+    """A certificate that is malformed, or lacks the valid signatures of a quorum."""
 
 
 class InvalidProof(InvalidInput):
@@ -59,7 +59,7 @@ class UnknownVersion(InvalidInput):
 
     @classmethod
     def of(cls, what: str, version: object) -> "UnknownVersion":
-        """Say that `what`, such as a journal, has this version."""
+        """Build the error for stored data `what`, such as a journal, with an unknown `version`."""
         return cls(f"{what} of unknown version {version}: use the T-MESH that wrote it")
 
 
@@ -72,10 +72,10 @@ class FileError(TMeshError, OSError):
 
     @classmethod
     def of(cls, error: OSError, path: object) -> "FileError":
-        """From the operating system's error about `path`; `errno` stays."""
-        made = cls(f"{path}: {error.strerror or error}")
-        made.errno = error.errno
-        return made
+        """Wrap an ``OSError`` in an error that names `path` and keeps the `errno`."""
+        wrapped = cls(f"{path}: {error.strerror or error}")
+        wrapped.errno = error.errno
+        return wrapped
 
 
 class NotSupported(TMeshError, RuntimeError):
@@ -87,11 +87,11 @@ class EngineError(TMeshError, RuntimeError):
 
 
 class LinkError(TMeshError, ConnectionError):
-    """The board is gone, or does not answer as a board does; `Link.connect` begins again."""
+    """The board is unreachable or answers wrongly. `Link.connect` reconnects."""
 
 
 class SimulationError(TMeshError, RuntimeError):
-    """A simulation stopped making progress, or cannot go on."""
+    """A simulation stopped making progress, or cannot continue."""
 
 
 class ToolError(TMeshError, RuntimeError):

@@ -1,4 +1,4 @@
-"""Updates and audits of agents on a device, in batches."""
+"""Runs the opinion updates and audits of *rounds* agents on a device, in batches."""
 
 import dataclasses
 from collections.abc import Iterator, Sequence
@@ -10,14 +10,17 @@ from tmesh.agent import Compute, Work
 from tmesh.devices.interface import Device
 from tmesh.numeric import FloatArray
 
-#: Places of works, their own opinions and those they hear, and how they are amplified.
+#: One device call: indices into the list of works, own opinions (m,), heard opinions (m, k) padded
+#: with NaN, and the options of amplification.
 _Batch = tuple[list[int], FloatArray, FloatArray, dict[str, Any]]
 
 
 @dataclasses.dataclass
 class Spent:
-    """Work of the device: distinct updates and audits, the opinions that these take, and core
-    cycles if it has a core."""
+    """Counters of a device's work: distinct updates and audits, opinions sent, and core cycles.
+
+    The cycles stay 0 on a device that does not count them.
+    """
 
     updates: int = 0
     audits: int = 0
@@ -27,19 +30,22 @@ class Spent:
 
 
 class Evaluator:
-    """Carries out `Compute` effects on a device. `spent` sums up its work."""
+    """Carries out `Compute` effects on a device, and counts the work in `spent`."""
 
     def __init__(self, device: Device) -> None:
         self._device, self._scale = device, device.config.q.lsb
         self.spent = Spent()
 
     def results(self, asked: Sequence[Compute]) -> list[list[int]]:
-        """The results of each effect, for `Agent.computed`. Equal works are computed once.
+        """Compute a list of results for each effect, to pass to `Agent.computed`.
 
-        An update gives an opinion in units of 2⁻ᶠ, an audit whether the claim is right.
+        An update gives an opinion in units of 2⁻ᶠ, and an audit gives whether the claimed opinion
+        is right. Identical requests are computed once.
         """
-        updates = dict.fromkeys(work for one in asked if one.claimed is None for work in one.works)
-        audits = dict.fromkeys(pair for one in asked for pair in _claims(one))
+        updates = dict.fromkeys(
+            work for effect in asked if effect.claimed is None for work in effect.works
+        )
+        audits = dict.fromkeys(pair for effect in asked for pair in _list_claims(effect))
         before = self._device.cycles or 0
         results = dict(zip(updates, self._advance(list(updates)), strict=True))
         between = self._device.cycles or 0
@@ -51,44 +57,44 @@ class Evaluator:
         self.spent.update_cycles += between - before
         self.spent.audit_cycles += (self._device.cycles or 0) - between
         return [
-            [results[work] for work in one.works]
-            if one.claimed is None
-            else [verdicts[pair] for pair in _claims(one)]
-            for one in asked
+            [results[work] for work in effect.works]
+            if effect.claimed is None
+            else [verdicts[pair] for pair in _list_claims(effect)]
+            for effect in asked
         ]
 
     def _advance(self, works: list[Work]) -> list[int]:
-        found = [0] * len(works)
-        for places, own, heard, options in self._batches(works):
+        opinions = [0] * len(works)
+        for places, own, heard, options in self._group_works(works):
             z = self._device.advance(own, heard, **options)
             for place, value in zip(places, np.rint(z / self._scale).astype(int), strict=True):
-                found[place] = int(value)
-        return found
+                opinions[place] = int(value)
+        return opinions
 
     def _audit(self, pairs: list[tuple[Work, int]]) -> list[bool]:
-        found = [False] * len(pairs)
+        verdicts = [False] * len(pairs)
         claims = np.array([claim for _, claim in pairs], dtype=np.float64) * self._scale
-        for places, own, heard, options in self._batches([work for work, _ in pairs]):
+        for places, own, heard, options in self._group_works([work for work, _ in pairs]):
             valid = self._device.audit(own, heard, claims[places], **options)
             for place, value in zip(places, valid.tolist(), strict=True):
-                found[place] = value
-        return found
+                verdicts[place] = value
+        return verdicts
 
-    def _batches(self, works: list[Work]) -> Iterator[_Batch]:
-        """Works of one order together: places, own, heard, options."""
+    def _group_works(self, works: list[Work]) -> Iterator[_Batch]:
+        """Group the works by their order of amplification, and yield a `_Batch` for each group."""
         groups: dict[int, list[int]] = {}
         for place, work in enumerate(works):
             groups.setdefault(work.order, []).append(place)
         for order, places in sorted(groups.items()):
             own = np.array([works[place].own for place in places]) * self._scale
-            most = max(len(works[place].heard) for place in places)
-            heard = np.full((len(places), most), np.nan)
+            max_heard = max(len(works[place].heard) for place in places)
+            heard = np.full((len(places), max_heard), np.nan)
             for row, place in enumerate(places):
                 heard[row, : len(works[place].heard)] = works[place].heard
             options = {"kappa": order} if order else {"amplify": "interfere"}
             yield places, own, heard * self._scale, options
 
 
-def _claims(one: Compute) -> list[tuple[Work, int]]:
-    """The works of an audit with their claimed results; none of an update."""
+def _list_claims(one: Compute) -> list[tuple[Work, int]]:
+    """Pair each work of an audit with its claimed result. An update gives an empty list."""
     return [] if one.claimed is None else list(zip(one.works, one.claimed, strict=True))

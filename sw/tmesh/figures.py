@@ -10,9 +10,10 @@ from tmesh.files import replacing
 
 
 def write(figure: Figure, path: Path) -> None:
-    """Replace the file, without a date and random names: the same figure gives the same file.
+    """Save a figure atomically and reproducibly: without a date or random ids.
 
-    Raises `InvalidInput` for a suffix that Matplotlib cannot write, `FileError` where it cannot.
+    Raises `InvalidInput` for a suffix that Matplotlib cannot write, and `FileError` if writing
+    fails.
     """
     check_suffix(path)
     with rc_context({"svg.hashsalt": "tmesh"}), replacing(path) as new:

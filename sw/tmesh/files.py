@@ -1,4 +1,4 @@
-"""Files that T-MESH keeps: one cache folder, and results that are whole or not there at all."""
+"""File helpers: the cache folder, atomic writes, and bounded reads of users' files."""
 
 import codecs
 import contextlib
@@ -15,7 +15,7 @@ from tmesh.errors import FileError, InvalidInput, TMeshError
 
 
 def cache_folder() -> Path:
-    """The absolute path of the folder in which builds are kept from run to run; made if missing.
+    """Return the absolute path of the folder that caches builds, and create it if needed.
 
     ``TMESH_CACHE`` names it, else it is ``tmesh`` in ``XDG_CACHE_HOME``, else in ``.cache`` of the
     home folder. An empty variable counts as unset, and so does a relative ``XDG_CACHE_HOME`` (XDG
@@ -49,7 +49,7 @@ def cache_folder() -> Path:
 
 @contextlib.contextmanager
 def replacing(path: Path) -> Iterator[Path]:
-    """A path to write to; its content becomes that of `path` when the block ends well.
+    """Yield a temporary path, which atomically replaces `path` if the block succeeds.
 
     A reader finds the old file or the new one, with the permissions of the old one; a link stays a
     link. Devices and pipes are written directly, and so is a file that cannot be replaced, such as
@@ -97,7 +97,7 @@ def _sync_if_possible(path: Path) -> None:
 
 
 def check_writable(path: Path) -> None:
-    """Raise `FileError` now where `replacing` would later, at the end of a long command."""
+    """Raise `FileError` if `path` cannot be written, so that a long command fails early."""
     with named(path):
         _make_folders(path.parent)
         if path.is_dir():
@@ -113,7 +113,7 @@ def check_writable(path: Path) -> None:
 
 @contextlib.contextmanager
 def named(path: Path) -> Iterator[None]:
-    """Let an error of the operating system name the file: raises `FileError`."""
+    """Turn an ``OSError`` in the block into a `FileError` that names `path`."""
     try:
         yield
     except TMeshError:  # some of which are OSErrors
@@ -123,7 +123,7 @@ def named(path: Path) -> Iterator[None]:
 
 
 def sync_folder(folder: Path) -> None:
-    """Make a new name in a folder outlive a power failure."""
+    """Sync a folder, so that files created or renamed in it survive a power failure."""
     _sync_path(folder)
 
 
@@ -136,10 +136,7 @@ def _sync_path(path: Path) -> None:
 
 
 def read_at_most(path: Path, most: int) -> bytes:
-    """The content of a user's file, or of a pipe.
-
-    Raises `InvalidInput` for more than `most` bytes, or where it cannot be read.
-    """
+    """Read a user's file or pipe. Raises `InvalidInput` if unreadable or over `most` bytes."""
     data = bytearray()
     try:
         with path.open("rb") as file:
@@ -179,14 +176,14 @@ def write_text(path: Path, text: str) -> None:
 
 
 class Digest(Protocol):
-    """A digest of `hashlib`."""
+    """The part of a `hashlib` hash object that `digest_sources` needs."""
 
     def update(self, data: bytes, /) -> None:
-        """Take in more."""
+        """Feed more bytes into the hash."""
 
 
 def digest_sources(digest: Digest, source: Path) -> None:
-    """Let a digest depend on a Python file, or on all of a folder, their names included."""
+    """Hash the name and content of a Python file, or of all in a folder, into `digest`."""
     for path in sorted(source.rglob("*.py")) if source.is_dir() else [source]:
         digest.update(path.relative_to(source.parent).as_posix().encode())
         digest.update(path.read_bytes())

@@ -1,7 +1,7 @@
 """Monogamy: qubits cannot share entanglement freely, and an agent cannot share its vote.
 
-Classical copies of a density matrix do not obey the first; the second forbids a double spend, and
-the protocol enforces it with signatures. The first is here for illustration.
+The monogamy of entanglement is here for illustration: classical copies of a density matrix do not
+obey it. The monogamy of votes forbids a double spend, and the protocol enforces it with signatures.
 """
 
 import numpy as np
@@ -16,11 +16,11 @@ _YY = np.fliplr(np.diag([-1, 1, 1, -1])).astype(np.complex128)
 
 
 def concurrence(device: Device, rho: npt.ArrayLike) -> FloatArray:
-    """Concurrence (...,) of two-qubit density matrices (..., 4, 4), with spectra from the device.
+    """Return the concurrence (...,) of two-qubit density matrices (..., 4, 4), using the device.
 
-    max(0, λ₁ − λ₂ − λ₃ − λ₄), where λᵢ², descending, are the eigenvalues of √ρ ρ̃ √ρ and ρ̃ =
-    (σ_y⊗σ_y) ρ* (σ_y⊗σ_y) (Wootters, Phys. Rev. Lett. 80, 2245, 1998). An eigenvalue that is off by
-    ε puts λ off by up to √ε, so at Q(2, 16) a separable state may show some 0.02.
+    It is max(0, λ₁ − λ₂ − λ₃ − λ₄), where the λᵢ², descending, are the eigenvalues of √ρ ρ̃ √ρ.
+    Here ρ̃ = (σ_y⊗σ_y) ρ* (σ_y⊗σ_y) (Wootters, Phys. Rev. Lett. 80, 2245, 1998). An error ε in an
+    eigenvalue moves λ by up to √ε, so at Q(2, 16) a separable state may show about 0.02.
     """
     state = operands.density_matrix("rho", rho, device.config.q, 4)
     values, vectors = device.eigh(state)
@@ -35,8 +35,10 @@ def concurrence(device: Device, rho: npt.ArrayLike) -> FloatArray:
 
 
 def residual_tangle(psi: npt.ArrayLike) -> FloatArray:
-    """4 det ρ_A − C²(A:B) − C²(A:C) of pure three-qubit states (..., 8), never negative (Coffman,
-    Kundu, Wootters, Phys. Rev. A 61, 052306, 2000); on the host, in float64, illustrative.
+    """Return the residual tangle (...,) of pure three-qubit states (..., 8), in float64.
+
+    It is 4 det ρ_A − C²(A:B) − C²(A:C), and never negative (Coffman, Kundu, Wootters, Phys. Rev. A
+    61, 052306, 2000).
 
     A is the first qubit. For pure three-qubit states ρ_AB has rank two, so C² = Tr R − 2√(e₂(R))
     with R = ρ ρ̃ and e₂ the second symmetric function of its eigenvalues.
@@ -56,12 +58,14 @@ def residual_tangle(psi: npt.ArrayLike) -> FloatArray:
     first = np.einsum("...abc,...dbc->...ad", t, t.conj())
     with_second = np.einsum("...abc,...dec->...abde", t, t.conj())
     with_third = np.einsum("...abc,...dbf->...acdf", t, t.conj())
-    pairs = [_squared(pair.reshape(*t.shape[:-3], 4, 4)) for pair in (with_second, with_third)]
+    pairs = [
+        _square_concurrence(pair.reshape(*t.shape[:-3], 4, 4)) for pair in (with_second, with_third)
+    ]
     return np.asarray(4 * np.linalg.det(first).real - pairs[0] - pairs[1])
 
 
-def _squared(rho: ComplexArray) -> FloatArray:
-    """Squared concurrence of states of rank two."""
+def _square_concurrence(rho: ComplexArray) -> FloatArray:
+    """Return the squared concurrence of two-qubit states (..., 4, 4) of rank at most two."""
     r = rho @ (_YY @ rho.conj() @ _YY)
     trace = np.trace(r, axis1=-2, axis2=-1).real
     second = (trace**2 - np.trace(r @ r, axis1=-2, axis2=-1).real) / 2
@@ -71,19 +75,19 @@ def _squared(rho: ComplexArray) -> FloatArray:
 def support(
     authors: npt.ArrayLike, outcomes: npt.ArrayLike, agents: int, conflicting: int
 ) -> tuple[FloatArray, IntArray]:
-    """Shares (conflicting,) of `agents` that stand for each outcome of one conflict set, and the
-    agents that voted for two, which count for none. Votes (m,) have an author and an outcome.
+    """Return each outcome's share of the `agents`, and the agents that voted for several.
 
-    The shares sum to at most 1 whatever the votes are: a vote is monogamous.
+    Vote i is by `authors[i]` for `outcomes[i]`, one of `conflicting` outcomes. An agent that voted
+    for several counts for none, so the shares (conflicting,) sum to at most 1.
     """
     agents = checks.integer("agents", agents, least=1)
     conflicting = checks.integer("conflicting", conflicting, least=1)
-    who, what = checks.column("authors", authors), checks.column("outcomes", outcomes)
-    if who.shape != what.shape:
-        raise InvalidInput(f"outcomes: {len(what)} of {len(who)} votes")
-    checks.numbered("authors", who, agents, "agents")
-    checks.numbered("outcomes", what, conflicting, "conflicting outcomes")
+    voters, choices = checks.column("authors", authors), checks.column("outcomes", outcomes)
+    if voters.shape != choices.shape:
+        raise InvalidInput(f"outcomes: {len(choices)} of {len(voters)} votes")
+    checks.numbered("authors", voters, agents, "agents")
+    checks.numbered("outcomes", choices, conflicting, "conflicting outcomes")
     voted = np.zeros((agents, conflicting), dtype=np.bool_)
-    voted[who, what] = True
+    voted[voters, choices] = True
     double = np.count_nonzero(voted, axis=1) > 1
     return np.sum(voted[~double], axis=0) / agents, np.nonzero(double)[0]

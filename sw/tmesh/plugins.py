@@ -1,4 +1,4 @@
-"""Classes that a scenario names: built in, of an installed module, or of a file beside it."""
+"""Loading of the classes that a scenario names: built in, from a module, or from a user's file."""
 
 import functools
 import importlib
@@ -25,9 +25,10 @@ _loading = threading.RLock()
 
 
 def named(key: str, name: str, base: type, built_in: Mapping[str, type]) -> Any:
-    """Return the subclass of `base` with a name of `built_in`, `module:Class` or `file.py:Class`.
+    """Load the subclass of `base` that `name` stands for.
 
-    Raises `InvalidInput`, which names `key`, if there is no such class.
+    `name` is a key of `built_in`, `module:Class` or `file.py:Class`. Raises `InvalidInput`, which
+    names the setting `key`, if there is no such class.
     """
     if ":" not in name:
         if name not in built_in:
@@ -49,26 +50,26 @@ def named(key: str, name: str, base: type, built_in: Mapping[str, type]) -> Any:
 
 
 def beside(source: Path, name: str) -> str:
-    """Give `module:Class` the path of the module's file, if that lies beside `source`."""
+    """Rewrite `module:Class` to `path.py:Class` if the module's file lies beside `source`."""
     module, separator, attribute = name.rpartition(":")
     path = source.parent / f"{module.removesuffix('.py')}.py"
     return f"{path}:{attribute}" if separator and path.is_file() else name
 
 
 def list_sources(classes: Iterable[type]) -> list[Path]:
-    """List the user's files that define these classes and their bases, or that those import."""
+    """List the user's files that define these classes and their bases, with their imports."""
     bases = (base for cls in classes for base in _list_user_classes(cls))
     return [path for base in bases for path in _digest_sources(base)]
 
 
 def digest(classes: Iterable[type]) -> str:
-    """Return 16 hexadecimal digits for the files of `list_sources`, as this process loaded them."""
+    """Hash the files of `list_sources`, as this process loaded them, to 16 hexadecimal digits."""
     bases = (base for cls in classes for base in _list_user_classes(cls))
     return digest_bytes("".join("".join(_digest_sources(base).values()) for base in bases).encode())
 
 
 def blame_plugin(error: BaseException) -> str | None:
-    """Describe an exception by its last line in a plug-in. Return None if it passed none."""
+    """Describe an exception by the innermost plug-in line of its traceback, or return None."""
     for frame, line in reversed(list(traceback.walk_tb(error.__traceback__))):
         if frame.f_globals.get("__name__") in _user_modules:
             place = f"{frame.f_code.co_filename}: line {line}"
@@ -118,7 +119,7 @@ def _digest_sources(cls: type) -> dict[Path, str]:
 
 
 def _load_module(name: str) -> ModuleType:
-    """Import a module by its name, or execute a file once for each content that it has."""
+    """Import a module by name, or execute a `.py` file, again only if its content has changed."""
     if not name.endswith(".py"):
         return importlib.import_module(name)
     path = Path(name).resolve()

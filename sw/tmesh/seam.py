@@ -1,4 +1,4 @@
-"""The seam between an agent of either protocol and its host, a node or the simulator.
+"""The interface between an agent of either protocol and its host, a node or the simulator.
 
 An agent has no clock, socket, disk or device. Each of its calls returns effects, and the host
 carries them out in order. The effects here are common; each protocol adds its own.
@@ -14,7 +14,7 @@ Timer = tuple[bytes, int]
 
 @dataclasses.dataclass(frozen=True)
 class Send:
-    """Send bytes to another agent; they may be lost, late or doubled."""
+    """Effect that sends bytes to another agent. They may be lost, delayed or duplicated."""
 
     to: int
     message: bytes
@@ -22,14 +22,14 @@ class Send:
 
 @dataclasses.dataclass(frozen=True)
 class Broadcast:
-    """Send one frame to all agents in range; each may miss it. They pass it to `receive`."""
+    """Effect that sends a frame to the `receive` of all agents in range. Each may miss it."""
 
     frame: bytes
 
 
 @dataclasses.dataclass(frozen=True)
 class SetTimer:
-    """Call the agent's `expire` with this timer after some seconds. A restart drops all timers."""
+    """Effect that has the host call `expire(timer)` after `seconds`. A restart drops all timers."""
 
     seconds: float
     timer: Timer
@@ -37,8 +37,11 @@ class SetTimer:
 
 @dataclasses.dataclass(frozen=True)
 class Persist:
-    """Write a record to the agent's journal before any later effect. If that fails, stop the
-    agent: a new agent with `records=…` and `start()` continues from the records on disk."""
+    """Effect that writes a record to the agent's journal, before any later effect runs.
+
+    If the write fails, the host must stop the agent. A new agent with `records=…` and `start()`
+    continues from the records on disk.
+    """
 
     record: bytes
 

@@ -1,4 +1,4 @@
-"""Tables of a scenario file: frozen, without unknown keys, and with one line for a mistake."""
+"""Settings files: immutable, validated tables from TOML or JSON, with one-line errors."""
 
 import contextlib
 import json
@@ -24,7 +24,7 @@ _MAX_KEY_DEPTH = 32
 
 
 class Settings(BaseModel):
-    """The base of every table.
+    """The base class of every table of settings: immutable, strict, and without unknown keys.
 
     A string below a field is its description, on the reference page, too.
 
@@ -53,11 +53,11 @@ class Settings(BaseModel):
                 return super().model_validate_json(*arguments, **options)
 
     def model_copy(self, *, update: Mapping[str, Any] | None = None, deep: bool = False) -> Self:
-        """A copy with other values. Cached properties of the old values stay with them."""
-        made = super().model_copy(update=update, deep=deep)
-        for name in vars(made).keys() - type(self).model_fields.keys():
-            del vars(made)[name]
-        return made
+        """Return a copy with the values in `update`, and without stale cached properties."""
+        copied = super().model_copy(update=update, deep=deep)
+        for name in vars(copied).keys() - type(self).model_fields.keys():
+            del vars(copied)[name]
+        return copied
 
     @model_validator(mode="before")
     @classmethod
@@ -117,23 +117,23 @@ def _nest_dotted_keys(values: dict[str, Any]) -> dict[str, Any]:
 
 
 def as_toml(table: BaseModel) -> str:
-    """The text of a settings file with all keys of a table that have a value."""
+    """Format a table as the text of a TOML file, omitting keys whose value is None."""
     values = table.model_dump(mode="json", exclude_none=True)
-    return "".join(f"{key} = {_inline(value)}\n" for key, value in values.items())
+    return "".join(f"{key} = {_format_inline(value)}\n" for key, value in values.items())
 
 
-def _inline(value: Any) -> str:
+def _format_inline(value: Any) -> str:
     if isinstance(value, dict):
-        entries = (f"{format_json(key)} = {_inline(one)}" for key, one in value.items())
+        entries = (f"{format_json(key)} = {_format_inline(entry)}" for key, entry in value.items())
         return f"{{{', '.join(entries)}}}"
     if isinstance(value, list):
-        return f"[{', '.join(map(_inline, value))}]"
+        return f"[{', '.join(map(_format_inline, value))}]"
     return format_json(value)  # as TOML writes it
 
 
 @contextlib.contextmanager
 def within(path: Path) -> Iterator[None]:
-    """Let a mistake in the content of a file name the file."""
+    """Prefix `path` to the message of any `InvalidInput` that the block raises."""
     try:
         yield
     except InvalidInput as error:
@@ -141,7 +141,7 @@ def within(path: Path) -> Iterator[None]:
 
 
 def plain(value: Any) -> Any:
-    """`value` with NumPy's numbers and arrays as Python's, in lists, too."""
+    """Convert NumPy's numbers and arrays to Python's, also inside lists and tuples."""
     if isinstance(value, np.floating):
         return float(value)  # `item` does not convert a number of extended precision
     if isinstance(value, np.complexfloating):
@@ -151,7 +151,7 @@ def plain(value: Any) -> Any:
     if isinstance(value, np.ndarray):
         return plain(value.tolist())
     if isinstance(value, list | tuple):
-        return [plain(one) for one in value]
+        return [plain(entry) for entry in value]
     return value
 
 
@@ -160,14 +160,16 @@ def _in_one_line() -> Iterator[None]:
     try:
         yield
     except ValidationError as error:
-        raise InvalidInput(_line(error)) from None
+        raise InvalidInput(_describe_error(error)) from None
 
 
-def _line(error: ValidationError) -> str:
-    """The first mistake. A rule of ours names its key itself, unless it is one of a table below."""
+def _describe_error(error: ValidationError) -> str:
+    """Describe the first validation error on one line, with its dotted key if it has one."""
     first = error.errors()[0]
-    names = [str(one) for one in first["loc"]]
-    key = ".".join(one if one.isidentifier() or one.isdecimal() else repr(one) for one in names)
+    names = [str(part) for part in first["loc"]]
+    key = ".".join(
+        part if part.isidentifier() or part.isdecimal() else repr(part) for part in names
+    )
     if first["type"] == "value_error":
         return f"{key}: {first['ctx']['error']}" if key else str(first["ctx"]["error"])
     cause = first["msg"]

@@ -16,7 +16,7 @@ _FORMULA = re.compile(r"\s*([=@]|[+-](?!\.?\d[\d.,]*([eE][+-]?\d+)?\Z))")
 
 
 def escape_controls(text: str) -> str:
-    """Spell out the characters that could break a line or steer a terminal, as Python does."""
+    """Escape the characters that could break a line or steer a terminal, in Python's notation."""
     return _CONTROLS.sub(lambda match: ascii(match[0])[1:-1], text)
 
 

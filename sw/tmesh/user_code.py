@@ -50,7 +50,7 @@ def digest_bytes(data: bytes) -> str:
 
 
 def digest_loaded(name: str) -> str | None:
-    """Digest an imported module's file as it was at the first call, or return None without one.
+    """Hash an imported module's file as it was at the first call. Return None without a file.
 
     A later edit of the file does not change the code that this process runs.
     """
