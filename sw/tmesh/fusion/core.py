@@ -38,13 +38,16 @@ class CountingCore:
         self.operations = dict.fromkeys(BLOCKS, 0)
 
     def open_model(self) -> "CountingCore":
-        """Return a model with the same bits, for work that must not cost the device a cycle."""
+        """Return a bit-identical software core, for diagnostics that must not use the device."""
         from tmesh.devices import open_device
 
         return CountingCore(open_device("model", self._device.config))
 
     def join_qubits(self, a: IntArray, b: IntArray) -> IntArray:
-        """Return a ⊗ b, (..., 4, 4, 2), of qubits (..., 2, 2, 2), which broadcast."""
+        """Return the Kronecker products a ⊗ b, (..., 4, 4, 2), of qubits (..., 2, 2, 2).
+
+        The leading axes of `a` and `b` broadcast.
+        """
         operands = fixed.block_diagonal(a, b)
         reply = self._run_command(Opcode.KRON, None, operands.reshape(-1, 4, 4, 2))
         return reply.y.reshape(operands.shape)

@@ -23,7 +23,7 @@ _UNIT_AXES = np.eye(AXES, dtype=np.int64) * quaternions.ONE
 
 
 class Gossip:
-    """Refines frames on a core. If `traced`, it records the mean entropy by sweep in `trace`."""
+    """Refines frames by gossip on a core. If `traced`, `trace` has the mean entropy by sweep."""
 
     def __init__(self, core: CountingCore, traced: bool) -> None:
         self._core = core
@@ -47,7 +47,7 @@ class Gossip:
     def _trace_sweeps(
         self, cocycle: Cocycle, axes: IntArray, links: ColouredLinks, couplings: IntArray
     ) -> None:
-        """Repeat the sweeps on the observer, and record the entropy between them."""
+        """Replay the sweeps on a software core, and append the mean entropies to `trace`."""
         if (observer := self._observer) is None:
             return
 
@@ -65,7 +65,9 @@ class Gossip:
 
 
 def measure_disagreement(cocycle: Cocycle, frames: IntArray, core: CountingCore) -> IntArray:
-    """Return each agent's entropy, (n,) in Q(2, f), under `frames` (n, 4).
+    """Measure how much each agent's neighbours disagree about its frame, as an entropy.
+
+    `frames` is (n, 4), and the result is (n,) in Q(2, f).
 
     Each neighbour's frame, carried over their link, is an opinion about the agent's frame. The
     entropy is that of the mixed opinions.
