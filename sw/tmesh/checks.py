@@ -47,7 +47,9 @@ def integer(name: str, value: object, least: int | None = None, most: int | None
     except TypeError:
         raise InvalidInput(f"{name} must be an integer, not {_format_value(value)}") from None
     if (least is not None and number < least) or (most is not None and number > most):
-        limits = f"at least {least}" if most is None else f"from {least} to {most}"
+        limits = f"from {least} to {most}"
+        if least is None or most is None:
+            limits = f"at least {least}" if most is None else f"at most {most}"
         raise InvalidInput(f"{name} must be {limits}, not {_format_value(number)}")
     return number
 

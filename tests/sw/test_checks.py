@@ -348,3 +348,8 @@ def test_a_result_with_numpys_numbers_is_json() -> None:
     )
     found = json.loads(result.to_json())
     assert (found["seed"], found["frames"], found["seconds"]) == (7, 5, 0.5)
+
+
+def test_an_integer_with_only_an_upper_limit_names_that_limit() -> None:
+    with pytest.raises(ValueError, match=r"^count must be at most 3, not 4$"):
+        checks.integer("count", 4, most=3)
