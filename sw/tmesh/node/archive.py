@@ -1,4 +1,4 @@
-"""The final certificates of a node, in a file."""
+"""The archive: a node's final certificates, in an SQLite file."""
 
 import contextlib
 import hashlib
@@ -38,7 +38,7 @@ class Archive(Mapping[bytes, Certificate]):
         self._rounds_keys: dict[bytes, tuple[bytes, ...]] = {}
         self._frames_keys: dict[bytes, bytes] = {}
         self._reconciler: Reconciler | None = None
-        with self._named(), contextlib.ExitStack() as stack:
+        with self._translate_errors(), contextlib.ExitStack() as stack:
             self._file = sqlite3.connect(path, OPENING_PATIENCE, isolation_level=None)
             stack.callback(self._file.close)
             if version := self._file.execute("PRAGMA user_version").fetchone()[0]:
@@ -58,7 +58,7 @@ class Archive(Mapping[bytes, Certificate]):
         """Add the certificates in the archives of earlier geneses, which stay unchanged."""
         for path in paths:
             if path != self._path and path.exists():
-                with self._named(), contextlib.closing(sqlite3.connect(path)) as earlier:
+                with self._translate_errors(), contextlib.closing(sqlite3.connect(path)) as earlier:
                     for (data,) in earlier.execute("SELECT bytes FROM certificates ORDER BY rowid"):
                         self._add_if_valid(data)
 
@@ -73,11 +73,11 @@ class Archive(Mapping[bytes, Certificate]):
         return True
 
     def write(self) -> list[bytes]:
-        """Write the new certificates and return their keys. A locked file postpones both."""
+        """Write the new certificates and return their keys; postpone that if the file is locked."""
         rows = [(key, certificate.encoded) for key, certificate in self._new.items()]
         if not rows:
             return []
-        with self._named():
+        with self._translate_errors():
             try:
                 self._file.execute("BEGIN IMMEDIATE")
             except sqlite3.OperationalError as error:
@@ -128,18 +128,18 @@ class Archive(Mapping[bytes, Certificate]):
 
     @property
     def reconciler(self) -> Reconciler:
-        """The `stored` keys, to compare them with those of another node."""
+        """A reconciler over the `stored` keys, which compares them with another node's keys."""
         if self._reconciler is None:
             self._reconciler = Reconciler(self.stored)
         return self._reconciler
 
     def last(self, count: int) -> list[Certificate]:
-        """The newest certificates, oldest first."""
+        """Return the intact certificates among the newest `count`, oldest first."""
         newest = itertools.islice(reversed(self._keys), count)
         return list(filter(None, map(self.read_intact, newest)))[::-1]
 
     def close(self) -> None:
-        """Write what is new, and let go of the file."""
+        """Write the pending certificates and close the file."""
         try:
             self.write()
         finally:
@@ -150,7 +150,7 @@ class Archive(Mapping[bytes, Certificate]):
             return self._new[key]
         if key not in self._keys:
             raise KeyError(key)
-        with self._named():
+        with self._translate_errors():
             query = "SELECT bytes FROM certificates WHERE decision = ?"
             (data,) = self._file.execute(query, (key,)).fetchone() or (b"",)
         try:
@@ -203,12 +203,12 @@ class Archive(Mapping[bytes, Certificate]):
             self._index(key, certificate)
 
     def _has_true_deciders(self, certificate: Certificate) -> bool:
-        """Tell real certificates from those of self-appointed deciders, which old nodes stored."""
+        """Return whether a certificate names its slot's deciders. Old nodes did not check that."""
         geneses = self._swarm.geneses if self._swarm else ()
         return not geneses or any(names_deciders_of(certificate, genesis) for genesis in geneses)
 
     def _add_if_valid(self, data: bytes) -> bool:
-        """Add the certificate in some bytes if it is new and valid. Return whether it was."""
+        """Add an encoded certificate if it is new and valid. Return whether it was added."""
         with contextlib.suppress(InvalidCertificate):
             certificate = Certificate.decode(data)
             if self.lacks(self._make_key(certificate)):
@@ -228,7 +228,7 @@ class Archive(Mapping[bytes, Certificate]):
             self._damaged.add(key)
 
     @contextlib.contextmanager
-    def _named(self) -> Iterator[None]:
+    def _translate_errors(self) -> Iterator[None]:
         try:
             yield
         except sqlite3.Error as error:

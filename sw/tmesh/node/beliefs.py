@@ -1,4 +1,4 @@
-"""A node's standing evidence by resource, which outlasts restarts and changes of members."""
+"""Beliefs: the evidence that a node keeps for each resource, across restarts and new members."""
 
 import json
 import logging
@@ -11,7 +11,7 @@ from tmesh.storage.journal import Journal
 
 log = logging.getLogger("tmesh.node")
 
-#: Replaced records in the file before it is written again without them.
+#: The file is compacted once it holds this many records more than twice its live ones.
 WASTE = 1024
 
 

@@ -1,4 +1,4 @@
-"""The frames of a broadcasting agent: one multicast, and copies for the neighbours it misses."""
+"""Broadcasting an agent's frames: one multicast, and unicast copies where that does not arrive."""
 
 from tmesh.node.directory import Directory
 from tmesh.node.envelope import HEAD_BYTES, Envelope, Subject
@@ -11,7 +11,7 @@ AGENT_FRAME_BYTES = FRAME_BYTES - HEAD_BYTES
 
 
 class Broadcaster:
-    """Reaches all members that answer, whether or not multicast gets through to them."""
+    """Sends frames to every member in reach, whether or not multicast gets through to it."""
 
     def __init__(
         self, group: Multicast, messenger: Messenger, directory: Directory, generation: int
@@ -27,7 +27,7 @@ class Broadcaster:
 
     @property
     def _members(self) -> set[int]:
-        """The stations that answer, without the leavers."""
+        """The stations of the present members that answer; leavers are left out."""
         return self._directory.agents.keys() & self._messenger.answering
 
     def send_frame(self, frame: bytes) -> None:
@@ -39,7 +39,10 @@ class Broadcaster:
             self._messenger.send(station, message)
 
     def introduce_keys(self, stations: set[int], now: float) -> None:
-        """Tell some neighbours the keys and whether they are heard, and show a sign of life."""
+        """Send this node's multicast keys to `stations`, and multicast a keep-alive.
+
+        Each station also learns whether its own multicast arrives here.
+        """
         for station in self._members & stations:
             introduction = self._group.keys.build_introduction(station, now)
             self._messenger.send(station, self._wrap(Subject.SENDER_KEY, introduction))

@@ -1,4 +1,4 @@
-"""Certificates that a node missed, from the others: messages without clock or socket.
+"""Catching up: fetching missed certificates from other nodes, without clock or socket.
 
 Two nodes compare the ids of their final decisions (`tmesh.wire.reconciliation`), and each asks for
 the certificates that it lacks. A message is the CBOR array of its version, its kind and a body.
@@ -15,12 +15,12 @@ from tmesh.finality import Certificate
 from tmesh.node.archive import Archive
 from tmesh.wire.encoding import array, loaded, number, octets, shown
 
-#: The most certificates that a node asks for at once, and bytes of them in an answer.
+#: The most certificates in one request, and the most bytes of certificates in one answer.
 WANTED, BYTES = 512, 1 << 18
 
 
 class Kind(enum.IntEnum):
-    """The numbers after those of an agent's messages."""
+    """The types of catch-up messages. Their numbers follow those of the agent's messages."""
 
     RANGES = 4  # a message of a `Reconciler`
     WANTED = 5  # ids of decisions
@@ -31,45 +31,48 @@ _KINDS = frozenset(Kind)
 
 
 def concerns(message: bytes) -> bool:
-    """Whether a message is one of this module, and not for the agent."""
-    return message[1:2] == bytes([VERSION]) and message[2:3] in {bytes([one]) for one in _KINDS}
+    """Return whether a message belongs to the catch-up protocol rather than to the agent."""
+    return message[1:2] == bytes([VERSION]) and message[2:3] in {bytes([kind]) for kind in _KINDS}
 
 
 class CatchUp:
-    """One node's side. adopt: called with each certificate that it asked for."""
+    """One node's side of the catch-up protocol.
+
+    `adopt` is called with each certificate that arrives, and must verify it.
+    """
 
     def __init__(self, archive: Archive, adopt: Callable[[Certificate], None]) -> None:
         self._archive, self._adopt = archive, adopt
 
     def open(self) -> bytes:
-        """The first message to another node."""
-        return _message(Kind.RANGES, self._archive.reconciler.open())
+        """Return the message that starts a comparison of archives with another node."""
+        return _encode_message(Kind.RANGES, self._archive.reconciler.open())
 
     def receive(self, message: bytes) -> Iterator[bytes]:
-        """The answers to a message. Raises `InvalidInput` for one that breaks a rule."""
+        """Handle a message and yield the replies. Raises `InvalidInput` for a malformed one."""
         version, kind, body = array("message", loaded(message, LARGEST), 3)
         number("version", version, least=VERSION, below=VERSION + 1)
         match kind:
             case Kind.RANGES:
                 answer, _, lacking = self._archive.reconciler.answer(octets("ranges", body))
                 if answer is not None:
-                    yield _message(Kind.RANGES, answer)
+                    yield _encode_message(Kind.RANGES, answer)
                 wanted = [key for key in sorted(lacking) if self._archive.lacks(key)][:WANTED]
                 if wanted:
-                    yield _message(Kind.WANTED, wanted)
+                    yield _encode_message(Kind.WANTED, wanted)
             case Kind.WANTED:
-                yield _message(Kind.CERTIFICATES, list(self._asked(body)))
+                yield _encode_message(Kind.CERTIFICATES, list(self._read_requested(body)))
             case Kind.CERTIFICATES:
                 before = len(self._archive)
-                for one in array("certificates", body):
-                    self._adopt(Certificate.decode(octets("certificate", one)))
+                for encoded in array("certificates", body):
+                    self._adopt(Certificate.decode(octets("certificate", encoded)))
                 if len(self._archive) > before:  # others may be missing
                     yield self.open()
             case _:
                 raise InvalidInput(f"message: there is no kind {shown(kind)}")
 
-    def _asked(self, body: object) -> Iterator[bytes]:
-        """The first of these certificates that fit into a message."""
+    def _read_requested(self, body: object) -> Iterator[bytes]:
+        """Yield the requested certificates, encoded, until a message is full."""
         size = 0
         for decision in array("wanted", body)[:WANTED]:
             if certificate := self._archive.read_intact(octets("decision", decision, 32)):
@@ -80,5 +83,5 @@ class CatchUp:
                 yield data
 
 
-def _message(kind: Kind, body: object) -> bytes:
+def _encode_message(kind: Kind, body: object) -> bytes:
     return cbor2.dumps([VERSION, int(kind), body], canonical=True)

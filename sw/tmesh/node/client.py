@@ -1,4 +1,4 @@
-"""A running node, for programs without asyncio and for other processes of the same user."""
+"""A blocking client of a running node, for other processes and for programs without asyncio."""
 
 import contextlib
 import json
@@ -30,7 +30,10 @@ RESTART_SECONDS, RETRY_SECONDS = 15.0, 0.05
 
 @contextlib.contextmanager
 def open_socket_address(folder: Path) -> Iterator[str]:
-    """Yield the address of a folder's socket. On Linux, a long path goes through a descriptor."""
+    """Yield the address of the control socket in a folder.
+
+    On Linux, a path that is too long for a socket is shortened through a file descriptor.
+    """
     if len(bytes(folder / CONTROL)) <= MAX_ADDRESS_BYTES or not Path("/proc/self/fd").is_dir():
         yield str(folder / CONTROL)
         return
@@ -42,7 +45,7 @@ def open_socket_address(folder: Path) -> Iterator[str]:
 
 
 class Client:
-    """The node that `tmesh node start` runs in a folder::
+    """A blocking client of the node that `tmesh node start` runs in a folder::
 
         certificate = tmesh.Client("robot").decide("landing pad 3", {"east": 0.7, "west": 0.3})
 
@@ -87,7 +90,10 @@ class Client:
             yield Inquiry(reply["resource"], reply["number"], reply["kind"], tuple(reply["labels"]))
 
     def answer(self, resource: str, evidence: Evidence | None, number: int = 0) -> bool:
-        """State evidence for one slot without waiting; None abstains. Return if it was in time."""
+        """State evidence for one slot without waiting; None abstains.
+
+        Returns whether the evidence came in time.
+        """
         reply = self._call("answer", **_name_slot(resource, number), **describe_evidence(evidence))
         return not reply["late"]
 

@@ -1,4 +1,4 @@
-"""Commands to a running node, over a socket in its folder: one line of JSON, and lines back.
+"""The control socket of a running node: each command is a line of JSON, and so is each reply.
 
 Only the user who owns the folder can open the socket. docs/control.md lists the commands.
 """
@@ -24,7 +24,7 @@ from tmesh.node.replies import describe_result
 #: The most bytes of a line.
 LARGEST = 1 << 20
 
-#: Seconds between two checks whether a caller that sends nothing more still listens.
+#: Seconds between two checks whether a caller that has finished sending still listens.
 HANG_UP_POLL = 1.0
 
 #: Seconds in which callers get their last replies when the node ends.
@@ -79,7 +79,7 @@ class Control:
         task.add_done_callback(self._replying.remove)
 
     async def _serve(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
-        """Answer one command, unless its caller hangs up before."""
+        """Answer one command, unless the caller hangs up first."""
         with contextlib.ExitStack() as stack:
             stack.callback(writer.close)
             try:
@@ -151,12 +151,12 @@ def _check_arguments(command: object) -> None:
     for name in command.keys() & _ARGUMENTS.keys():
         required, optional = _ARGUMENTS[name]
         given = command[name] if isinstance(command[name], dict) else {}
-        strangers = [key.casefold() for key in given if key not in required + optional]
+        unknown_keys = [key.casefold() for key in given if key not in required + optional]
         for key in required + optional:
             if key in required and key not in given:
                 raise InvalidInput(f"{name}: `{key}` is missing")
             if key not in given and (
-                near := difflib.get_close_matches(key, strangers, cutoff=0.68)
+                near := difflib.get_close_matches(key, unknown_keys, cutoff=0.68)
             ):
                 raise InvalidInput(f"{name}: {near[0]!r} is no argument; did you mean `{key}`?")
 
@@ -164,7 +164,10 @@ def _check_arguments(command: object) -> None:
 async def _cancel_on_hang_up(
     task: asyncio.Task[Any] | None, reader: asyncio.StreamReader, writer: asyncio.StreamWriter
 ) -> None:
-    """Cancel a task once its caller has closed both directions; socat closes one and listens on."""
+    """Cancel `task` once the caller has closed both directions of its socket.
+
+    The end of the input is not enough: socat closes that direction and keeps listening.
+    """
     with contextlib.suppress(ConnectionError):
         while await reader.read(LARGEST):
             pass

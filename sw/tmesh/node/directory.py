@@ -1,11 +1,11 @@
-"""The nodes that exchange datagrams, under numbers that outlast changes of members."""
+"""The directory of a swarm's nodes, numbered by stations that outlast changes of members."""
 
 from tmesh.errors import InvalidInput
 from tmesh.node.members import Swarm
 
 
 class Directory:
-    """The present members and the leavers whose seals may be needed, seen by the owner of a key.
+    """The nodes that the owner of the key `public` talks to: members, and leavers with seals.
 
     A node's *station* is its place in the order in which keys joined. Stations and link keys stay
     the same across geneses of *sections*, so a node that missed a change can still be told of it.
@@ -28,7 +28,7 @@ class Directory:
         self.network_id = swarm.geneses[swarm.root_generation].id
         #: The cards by station.
         self.cards = {stations[card.key]: card for card in cards}
-        #: The station of each present member, and the other way round.
+        #: The station of each agent number; `agents` maps stations back to agent numbers.
         self.stations = [stations[card.key] for card in swarm.members]
         self.agents = {station: agent for agent, station in enumerate(self.stations)}
         self.me = stations.get(public.hex(), -1)

@@ -1,4 +1,4 @@
-"""The head of each message between nodes of *sections*: its subject and generation."""
+"""The header of each message between nodes of *sections*: its subject and generation."""
 
 import enum
 import struct
@@ -9,7 +9,7 @@ HEAD_BYTES = _HEAD.size
 
 
 class Subject(enum.IntEnum):
-    """The content of a message. Messages of *rounds* begin with a CBOR array, above all these."""
+    """The type of a message. One of *rounds* starts with a byte above all these values."""
 
     GOSSIP = 1  # of the agent
     CATCH_UP = 2  # of `tmesh.node.catch_up`
@@ -25,14 +25,14 @@ class Subject(enum.IntEnum):
 
 
 class Envelope(NamedTuple):
-    """A message with its head taken apart."""
+    """A message between nodes, split into subject, generation and body."""
 
     subject: int
     generation: int
     body: bytes
 
     def encode(self) -> bytes:
-        """Return its bytes."""
+        """Return the header and the body as bytes."""
         return _HEAD.pack(self.subject, self.generation) + self.body
 
     @classmethod

@@ -1,4 +1,4 @@
-"""Messages between the agents of a swarm over datagrams, as a state machine.
+"""A state machine that carries messages between agents in encrypted datagrams.
 
 It has no clock and no socket: `Exchange` takes datagrams and times, and returns datagrams.
 """
@@ -26,19 +26,19 @@ PROBE = 0.075
 #: Seconds between hellos to a lost peer: `RETRY` at first, `SLOW_RETRY` after `EAGER_HELLOS`.
 RETRY, SLOW_RETRY, EAGER_HELLOS = 0.5, 1.5, 60
 
-#: Seconds between two looks at the lost peers.
+#: Seconds between two checks whether a lost peer is due for a hello.
 SEARCH = 0.25
 
-#: A peer may send this many bytes per second, and this many at once. More is dropped. Parts that it
-#: asks for count, too.
+#: Rate limit of a peer: bytes per second, and bytes in a burst. The excess is dropped. Parts that
+#: the peer requests count too.
 RATE, BURST = 4e6, 4e6
 
-#: The last messages for a peer that has not answered yet. An agent asks for others itself.
+#: The most messages queued for a peer that has not answered yet. Its agent requests older ones.
 UNSENT = 64
 
 
 class Datagram(NamedTuple):
-    """Bytes for an agent, at an address."""
+    """An outgoing datagram: the receiving agent, its address, and the bytes."""
 
     agent: int
     to: Address
@@ -53,11 +53,12 @@ class Peer:
     session: Session
     #: The destination of data: the last address that the peer proved, or the wire's first guess.
     address: Address | None = None
-    #: The addresses that its name resolves to. The wire sets them; a lost peer is greeted at each.
+    #: The addresses that the peer's name resolves to, set by the wire. A lost peer is greeted at
+    #: each.
     candidates: tuple[Address, ...] = ()
-    #: Why the wire cannot reach it, if the wire knows.
+    #: Why the peer is unreachable, if the wire knows.
     problem: str | None = None
-    #: The time of its last datagram that cannot have been a replay.
+    #: The time of the peer's last datagram that cannot have been a replay.
     heard: float | None = None
     #: The time of the last regular hello, and the number of them since `heard`.
     greeted: float | None = None
@@ -66,7 +67,7 @@ class Peer:
     challenged: float = -math.inf
     #: Half of the last round trip.
     delay: float | None = None
-    #: Set when it is new, back or restarted. The node clears it when it catches up.
+    #: Set when the peer is new, back or restarted. The node clears it when it starts catching up.
     returned: bool = False
     #: A token bucket: the bytes that it may still send, and the time of the last refill.
     allowance: float = BURST
@@ -76,11 +77,11 @@ class Peer:
     receiver: Receiver = dataclasses.field(default_factory=Receiver)
 
     def measure_silence(self, now: float) -> float:
-        """Return the seconds since it was last heard; infinity if it never was."""
+        """Return the seconds since the peer was last heard; infinity if it never was."""
         return math.inf if self.heard is None else now - self.heard
 
     def is_answering(self, now: float) -> bool:
-        """Tell whether it was heard in the last `SILENCE` seconds."""
+        """Tell whether the peer was heard in the last `SILENCE` seconds."""
         return self.measure_silence(now) <= SILENCE
 
     def needs_hello(self, now: float) -> bool:
@@ -95,7 +96,7 @@ class Peer:
         return self.greeted is None or now - self.greeted >= interval
 
     def explain_silence(self) -> str:
-        """Return the best known reason why it does not answer."""
+        """Return the best known reason why the peer does not answer."""
         if self.problem:
             return self.problem
         if self.heard is None:
@@ -103,7 +104,7 @@ class Peer:
         return "no answer any more: it is off or out of reach"
 
     def status(self, now: float) -> dict[str, object]:
-        """Return its state, for people and for JSON."""
+        """Return the link's address, state, silence and delay, as a dict for JSON."""
         answers = self.is_answering(now)
         return {
             "address": format_address(self.address) if self.address else None,
@@ -115,7 +116,7 @@ class Peer:
 
 
 class Exchange:
-    """One agent's messages to and from all others.
+    """One agent's links to all its peers: sessions, keep-alives and retransmission of parts.
 
     secret: the agent's key for links. keys: the public keys of its peers, by agent. Each call
     returns the datagrams to send, and `arrived` collects messages with their senders.
@@ -127,7 +128,7 @@ class Exchange:
         self.me, run = me, secrets.token_bytes(RUN_BYTES)
         self._next_search = -math.inf
         self.peers = {
-            peer: Peer(peer, Session(me, peer, _shared(secret, key), swarm, run))
+            peer: Peer(peer, Session(me, peer, _derive_shared_secret(secret, key), swarm, run))
             for peer, key in keys.items()
         }
         self.arrived: list[tuple[int, bytes]] = []
@@ -135,15 +136,15 @@ class Exchange:
         self.answering: set[int] = set()
 
     def send(self, to: int, message: bytes, now: float) -> list[Datagram]:
-        """Send a message, or keep it until the peer answers."""
+        """Return the datagrams of a message, or queue the message until the peer answers."""
         peer = self.peers[to]
         if peer.session.ready and peer.address is not None:
-            return _sealed(peer, peer.sender.contents(message))
+            return _seal_contents(peer, peer.sender.contents(message))
         peer.unsent.append(message)
         return []
 
     def receive(self, data: bytes, source: Address, now: float) -> list[Datagram]:
-        """Act on a datagram. One that no peer made costs a few microseconds."""
+        """Handle a datagram and return the replies. A forged one is dropped in microseconds."""
         if not HEAD.size < len(data) <= DATAGRAM_BYTES:
             return []
         version, kind, sender = HEAD.unpack_from(data)
@@ -151,16 +152,19 @@ class Exchange:
         if version != VERSION or peer is None:
             return []
         if kind == HELLO:
-            return self._greet(peer, data, source, now)
+            return self._handle_hello(peer, data, source, now)
         if kind != DATA:
             return []
         content = peer.session.open(data)
         if content is None:
             return self._send_due_hellos(peer, now) if not peer.session.ready else []
-        return self._take(peer, content, source, now)
+        return self._handle_content(peer, content, source, now)
 
     def tick(self, now: float) -> list[Datagram]:
-        """Everything that is due. Call it ten times a second, and more often while `is_urgent`."""
+        """Return the hellos and the requests for missing parts that are due.
+
+        Call it ten times a second, and more often while `is_urgent`.
+        """
         datagrams = list[Datagram]()
         peers = [self.peers[number] for number in sorted(self.answering)]
         if now >= self._next_search:  # in a wide mesh, most peers are out of range
@@ -169,7 +173,7 @@ class Exchange:
             if not peer.is_answering(now):
                 self.answering.discard(peer.number)
             datagrams += self._send_due_hellos(peer, now)
-            datagrams += _sealed(peer, peer.receiver.questions(now))
+            datagrams += _seal_contents(peer, peer.receiver.questions(now))
         return datagrams
 
     def is_urgent(self) -> bool:
@@ -200,7 +204,7 @@ class Exchange:
         peer.challenged = now
         return [Datagram(peer.number, source, peer.session.hello(source))]
 
-    def _greet(self, peer: Peer, data: bytes, source: Address, now: float) -> list[Datagram]:
+    def _handle_hello(self, peer: Peer, data: bytes, source: Address, now: float) -> list[Datagram]:
         earlier_run = peer.session.peer_run
         greeting = peer.session.greet(data, source, known=source == peer.address)
         if greeting is None:
@@ -223,9 +227,11 @@ class Exchange:
         self._mark_heard(peer, now)
         contents = [part for message in peer.unsent for part in peer.sender.contents(message)]
         peer.unsent.clear()
-        return _sealed(peer, contents)
+        return _seal_contents(peer, contents)
 
-    def _take(self, peer: Peer, content: bytes, source: Address, now: float) -> list[Datagram]:
+    def _handle_content(
+        self, peer: Peer, content: bytes, source: Address, now: float
+    ) -> list[Datagram]:
         self._mark_heard(peer, now)
         peer.allowance = min(BURST, peer.allowance + (now - peer.refilled) * RATE)
         peer.refilled = now
@@ -236,19 +242,19 @@ class Exchange:
         if content[:1] == WANT:
             answer = peer.sender.answer(content)
             peer.allowance -= sum(map(len, answer))
-            return hellos + _sealed(peer, answer)
+            return hellos + _seal_contents(peer, answer)
         message = peer.receiver.take(content, now)
         if message is not None:
             self.arrived.append((peer.number, message))
-        return hellos + _sealed(peer, peer.receiver.questions(now))
+        return hellos + _seal_contents(peer, peer.receiver.questions(now))
 
 
-def _sealed(peer: Peer, contents: Iterable[bytes]) -> list[Datagram]:
+def _seal_contents(peer: Peer, contents: Iterable[bytes]) -> list[Datagram]:
     to = peer.address
     if to is None or not peer.session.ready:
         return []
     return [Datagram(peer.number, to, peer.session.seal(content)) for content in contents]
 
 
-def _shared(secret: X25519PrivateKey, key: bytes) -> bytes:
+def _derive_shared_secret(secret: X25519PrivateKey, key: bytes) -> bytes:
     return secret.exchange(X25519PublicKey.from_public_bytes(key))

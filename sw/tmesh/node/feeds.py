@@ -1,4 +1,4 @@
-"""Delivering a node's events to the callers that wait for them. A caller that leaves frees all."""
+"""Publish and subscribe: delivering a node's events to the callers that wait for them."""
 
 import asyncio
 import contextlib
@@ -37,7 +37,7 @@ class Subscription(Generic[EventT]):
 
 
 class Feed(Generic[EventT]):
-    """Events by key, until the future `stopped` is done."""
+    """Publishes events to subscribers by key, until the future `stopped` is done."""
 
     def __init__(self, stopped: asyncio.Future[None]) -> None:
         self._subscriptions: dict[Hashable, set[Subscription[EventT]]] = {}
@@ -70,7 +70,7 @@ class Feed(Generic[EventT]):
                 del self._subscriptions[key]
 
     async def stream(self, first: Iterable[EventT] = ()) -> AsyncGenerator[EventT, None]:
-        """Yield `first`, and then each event without a key. Raises `LinkError` at the end."""
+        """Yield `first`, then each event without a key. Raises `LinkError` when the node stops."""
         with self.subscribe() as subscription:
             for event in list(first):
                 yield event

@@ -1,4 +1,4 @@
-"""The seals and locks of earlier geneses, which keep each slot at one value across them.
+"""The seals and locks of earlier geneses, which keep a slot's value across changes of members.
 
 A value is final once q members have committed to it, even if no honest node holds the certificate.
 Any q seals include one of an honest member among them. Its lock, and every later lock, is of that
@@ -26,7 +26,7 @@ log = logging.getLogger("tmesh.node")
 
 
 class Inherited(NamedTuple):
-    """A lock with its rank: generation, then epoch."""
+    """A lock from an earlier genesis, ranked by its generation and then its epoch."""
 
     rank: tuple[int, int]
     lock: Certificate
@@ -38,7 +38,7 @@ def find_seal_folder(home: Home, generation: int) -> Path:
 
 
 def check_not_sealed(home: Home) -> None:
-    """Raise `InvalidInput` for an old swarm file in a folder whose node has moved on."""
+    """Raise `InvalidInput` if the folder's swarm file is older than the seals stored there."""
     if find_seal_folder(home, home.swarm.generation).exists():
         raise InvalidInput(f"{home.folder / SWARM}: its members were replaced: copy the newest one")
 
@@ -69,7 +69,10 @@ class Heritage:
 
     @property
     def wanted(self) -> list[Estate]:
-        """The estates that lack seals: of the last genesis, and any that a needed seal awaits."""
+        """The estates for which this node still needs a quorum of seals.
+
+        These are estates of the last genesis, and older ones that its own seals depend on.
+        """
         wanted, unsealed = set[Estate](), self._list_unsealed()
         for prefix in self._swarm.genesis.deciders:
             source = self._find_source((self._swarm.generation, prefix))
@@ -79,11 +82,11 @@ class Heritage:
         return sorted(wanted)
 
     def is_ready(self, prefix: str) -> bool:
-        """Return whether the node has the seals to vote on the resources of a present prefix."""
+        """Return whether the node has enough seals to vote on the resources with this prefix."""
         return self._has_quorum(self._find_source((self._swarm.generation, prefix)))
 
     def sign_seals(self) -> None:
-        """Seal each estate of this node once it knows all that the estate inherited."""
+        """Sign this node's seal for each of its estates whose inherited seals are complete."""
         for estate in self._list_unsealed():
             generation, signer = estate[0], self._signers[estate[0]]
             if signer is None or not self._has_quorum(self._find_source(estate)):
@@ -99,7 +102,7 @@ class Heritage:
                 self.store_seal(Seal.sign(signer, estate, self._archive.stored, locks))
 
     def store_seal(self, seal: Seal) -> bool:
-        """Store a verified seal if all its certificates are on disk. Return whether it is."""
+        """Store a verified seal if all its certificates are on disk; return whether it is kept."""
         if self.authors[seal.estate] >> seal.author & 1:
             return True
         if not seal.keys <= self._archive.stored:
@@ -126,11 +129,11 @@ class Heritage:
             locks[key] = Inherited(rank, lock)
 
     def list_locks(self) -> list[Inherited]:
-        """Return the locks that no certificate has overtaken."""
+        """Return the inherited locks whose decisions have no certificate yet."""
         return [lock for slot in list(self._locks) for lock in self._prune_locks(slot)]
 
     def find_values(self, slot: Slot) -> list[Value]:
-        """Return the values that earlier geneses leave to a slot.
+        """Return the values that earlier geneses certified or locked in a slot.
 
         A free slot has none. Only *rounds* can leave several, under different lists of outcomes.
         """
@@ -142,7 +145,7 @@ class Heritage:
         return [Value.from_answer(KINDS["choice"], label, backed=False) for label in labels]
 
     def find_conflict(self, slot: Slot) -> str | None:
-        """Return why a slot can get no value of *sections*, or None."""
+        """Return why the results of *rounds* keep *sections* from deciding a slot, or None."""
         labels = [value.result for value in self.find_values(slot) if value.kind == "choice"]
         if len(labels) > 1:
             return f"conflict: rounds decided or locked it as {' and as '.join(map(repr, labels))}"
@@ -178,7 +181,7 @@ class Heritage:
         ]
 
     def _find_source(self, estate: Estate) -> Estate | None:
-        """Return the estate that another one inherits from, or None for the first."""
+        """Return the estate that `estate` inherits from, or None if it has no predecessor."""
         generation, prefix = estate
         if generation - 1 not in self._generations:
             return None

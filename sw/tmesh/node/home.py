@@ -47,7 +47,7 @@ device = "model"
 
 
 class NodeSettings(Settings):
-    """The file node.toml of a node's folder."""
+    """The settings in the file node.toml of a node's folder."""
 
     listen: Annotated[str, AfterValidator(checked_address)]
     """`HOST:PORT` that the node listens at; host 0.0.0.0 stands for all of the machine's."""
@@ -75,7 +75,7 @@ class NodeSettings(Settings):
 
     @model_validator(mode="before")
     @classmethod
-    def _named(cls, values: Any) -> Any:
+    def _parse_channel(cls, values: Any) -> Any:
         if isinstance(values, dict) and isinstance(values.get("channel"), str | dict):
             return {**values, "channel": Channel.of(values["channel"])}
         return values
@@ -89,16 +89,19 @@ class NodeSettings(Settings):
 
 @dataclasses.dataclass(frozen=True)
 class Home:
-    """A node's folder."""
+    """A node's folder, with access to its key, settings, swarm file, journal and archive."""
 
     folder: Path
 
     @classmethod
     def create(cls, folder: Path, address: str) -> Self:
-        """A new node, which others reach at `address`. Raises `FileError` if the folder has one."""
+        """Create a node's folder with a new key. Other members reach the node at `address`.
+
+        Raises `FileError` if the folder already has a node, and `InvalidInput` for a bad address.
+        """
         host, port = split_address(address)
         check_reachable(address)
-        made = cls(folder)
+        home = cls(folder)
         with named(folder):
             folder.mkdir(mode=0o700, parents=True, exist_ok=True)
             path = folder / SECRET
@@ -112,9 +115,9 @@ class Home:
             sync_folder(folder)
         everywhere = "[::]" if ":" in host else "0.0.0.0"
         local = {"127.0.0.1": host, "localhost": host, "::1": "[::1]"}.get(host, everywhere)
-        write_text(folder / CARD, Member.of(made.secret, address).model_dump_json(indent=2) + "\n")
+        write_text(folder / CARD, Member.of(home.secret, address).model_dump_json(indent=2) + "\n")
         write_text(folder / SETTINGS, TEMPLATE.format(listen=f"{local}:{port}"))
-        return made
+        return home
 
     def add_vote_key(self) -> None:
         """Put the key for aggregate votes on the node's card. Raises `TMeshError`."""
@@ -141,7 +144,7 @@ class Home:
 
     @cached_property
     def settings(self) -> NodeSettings:
-        """The settings. Raises `InvalidInput` with file, key and reason."""
+        """The settings in node.toml. Raises `InvalidInput` with file, key and reason."""
         path = self.folder / SETTINGS
         values = read_toml(path)
         with within(path):
@@ -153,14 +156,14 @@ class Home:
         path = self.folder / SWARM
         if not path.exists():
             raise InvalidInput(f"{path}: missing: `tmesh genesis` makes it from all members' cards")
-        found = Swarm.load(path)
-        if found.proposed:
+        swarm = Swarm.load(path)
+        if swarm.proposed:
             raise InvalidInput(f"{path}: the members before have not certified it")
-        return found
+        return swarm
 
     @property
     def journal(self) -> Path:
-        """The file of everything that the node signed in the present swarm."""
+        """The path of the journal, which holds all that the node signed in the present genesis."""
         return self.find_journal(self.swarm.genesis)
 
     def find_journal(self, genesis: Genesis) -> Path:
@@ -169,7 +172,7 @@ class Home:
 
     @property
     def archive(self) -> Path:
-        """The file of the certificates of the present swarm."""
+        """The path of the archive, which holds the certificates of the present swarm."""
         return self.find_archive(self.swarm.genesis)
 
     def find_archive(self, genesis: Genesis) -> Path:
@@ -182,12 +185,12 @@ class Home:
     def proposal(self) -> Swarm | None:
         """The successor of the present swarm that the user approved, if there is one."""
         path = self.folder / NEXT
-        found = Swarm.load(path) if path.exists() else None
-        return found if found and found.genesis.previous == self.swarm.genesis.id else None
+        proposal = Swarm.load(path) if path.exists() else None
+        return proposal if proposal and proposal.genesis.previous == self.swarm.genesis.id else None
 
     @cached_property
     def signer(self) -> Signer:
-        """The agent of this key in the swarm."""
+        """The signer with this node's secret key and its agent number in the present genesis."""
         public = Signer(0, self.secret).public
         number = self.swarm.number(public)
         return self.swarm.genesis.signer(number, self.secret)
@@ -213,7 +216,7 @@ class Home:
 
 
 def write_nested(path: Path, data: bytes) -> None:
-    """Write a file two folders below a node's folder durably, with both. Raises `FileError`."""
+    """Write a file durably, creating up to two levels of parent folders. Raises `FileError`."""
     with named(path.parent):
         path.parent.mkdir(parents=True, exist_ok=True)
         for folder in path.parents[1:3]:

@@ -30,10 +30,11 @@ from tmesh.text import escape_controls
 
 log = logging.getLogger("tmesh.node")
 
-#: Seconds between two rounds of upkeep. In each, the node asks one other for missing certificates.
+#: Seconds between two runs of the upkeep. Each run asks one peer for missing certificates.
 PERIOD = 1.0
 
-#: While decisions keep ending, two archives always differ. The node then asks this much less often.
+#: While decisions keep finishing, two archives always differ. The node then asks only once in this
+#: many periods.
 BUSY_PERIODS = 5
 
 
@@ -68,7 +69,7 @@ class Host(abc.ABC):
         self._device = self._open_device(stack)
         #: Each new certificate, for watchers.
         self.certificates = Feed[Certificate](self.stopped)
-        # By slot: the events on which a waiting caller looks at its slot again.
+        # Events by slot. Each wakes the callers that wait for the slot, to check it again.
         self._news = Feed[object](self.stopped)
         self._catch_up = CatchUp(self.archive, self._adopt)
         self._effects = deque[object]()
@@ -79,13 +80,13 @@ class Host(abc.ABC):
         stack.push_async_callback(self._close)
 
     def start(self, messenger: Messenger) -> None:
-        """Continue the decisions of the journal, and begin the upkeep."""
+        """Resume the decisions in the journal, and start the periodic upkeep."""
         self.messenger = messenger
         self._run(self._resume)
         self._run(self._keep_up)
 
     def read(self, station: int, message: bytes) -> None:
-        """Handle a message of another node."""
+        """Handle a message from another node. An invalid one is counted in `refused`."""
 
         def dispatch() -> None:
             try:
@@ -100,7 +101,7 @@ class Host(abc.ABC):
         self._run(lambda: effects)
 
     def stop(self, error: Exception | None) -> None:
-        """End, with the reason."""
+        """Stop the agent, with the error that caused it, or with None for a clean stop."""
         if self.stopped.done():
             return
         if error is None:
@@ -127,19 +128,19 @@ class Host(abc.ABC):
 
     @abc.abstractmethod
     def believe(self, resource: str, evidence: Evidence | None) -> None:
-        """See `tmesh.Node.believe`."""
+        """Store evidence for all decisions about a resource; see `tmesh.Node.believe`."""
 
     @abc.abstractmethod
     async def decide(self, decision: Decision, evidence: Evidence | None) -> Certificate:
-        """See `tmesh.Node.decide`."""
+        """State evidence and wait for the certificate; see `tmesh.Node.decide`."""
 
     @abc.abstractmethod
     async def amend(self, proposal: Swarm) -> Certificate:
-        """See `tmesh.Node.amend`."""
+        """Approve new members and wait for the change; see `tmesh.Node.amend`."""
 
     @abc.abstractmethod
     def describe_agent(self) -> dict[str, Any]:
-        """Return the agent's keys of a node's status."""
+        """Return the entries of the node's status that describe the agent."""
 
     @abc.abstractmethod
     def _resume(self) -> None:
@@ -147,15 +148,15 @@ class Host(abc.ABC):
 
     @abc.abstractmethod
     def _dispatch(self, station: int, message: bytes) -> None:
-        """Hand a message to its reader. Raises `InvalidInput` for one that breaks a rule."""
+        """Route a message to its handler. Raises `InvalidInput` if it breaks a rule."""
 
     @abc.abstractmethod
     def _send_gossip(self, agent: int, message: bytes) -> None:
-        """Send a message of the agent."""
+        """Send a message of this node's agent to another agent."""
 
     @abc.abstractmethod
     def _send_catch_up(self, station: int, message: bytes) -> None:
-        """Send a message of `tmesh.node.catch_up`."""
+        """Send a catch-up message to a station."""
 
     @abc.abstractmethod
     def _evaluate(self, effects: Sequence[Any]) -> Sequence[object]:
@@ -163,7 +164,7 @@ class Host(abc.ABC):
 
     @abc.abstractmethod
     def _settle(self, certificate: Certificate) -> None:
-        """Take over another node's verified certificate."""
+        """Record a verified certificate, and end the agent's work on its decision."""
 
     @abc.abstractmethod
     def _find_final(self, decision: Decision) -> Certificate | None:
@@ -175,14 +176,15 @@ class Host(abc.ABC):
 
     @abc.abstractmethod
     def _count_reachable(self) -> int:
-        """Count the members that this node hears, with itself."""
+        """Count the members that this node hears, including itself."""
 
     # Effects
 
     def _run(self, call: Callable[[], Iterable[object] | None]) -> None:
-        """Make a call, and carry out its effects in order.
+        """Call `call`, and carry out the effects that it returns, in order.
 
-        Any error ends the agent, as it would count on records and messages that do not exist.
+        Any error stops the agent, which would otherwise rely on unwritten records and unsent
+        messages.
         """
         if self.stopped.done():
             return
@@ -205,7 +207,7 @@ class Host(abc.ABC):
                 self._loop.call_later(seconds, self._run, partial(self.agent.expire, timer))
 
     def _flush_outbox(self) -> None:
-        """Send the messages of this turn of the event loop, after one write for their records."""
+        """Write the pending records to the journal, then send the queued messages."""
         self._records.write()
         outbox, self._outbox = self._outbox, []
         for agent, message in outbox:
@@ -249,7 +251,7 @@ class Host(abc.ABC):
     # Certificates and members
 
     def _announce(self, certificate: Certificate) -> None:
-        """Archive a certificate, and tell everybody who waits for it."""
+        """Archive a certificate, and wake the callers that wait for it."""
         self._flush_outbox()  # the certificate may hold a vote of this node that is not on disk yet
         if self.archive.add(certificate):
             log.info("%s", escape_controls(f"{certificate.decision.name}: {certificate.label}"))
@@ -276,13 +278,13 @@ class Host(abc.ABC):
             self._succeed(swarm)
 
     def _succeed(self, successor: Swarm) -> None:
-        """Stop voting for good, and continue with other members at the next start."""
+        """Save the successor's swarm file and stop. The next start runs with the new members."""
         successor.save(self.home.folder / SWARM)
         self.succeeded = True
         self.stop(None)
 
     def _keep_up(self) -> None:
-        """Archive certificates, compare them with one other node's, and log the quorum."""
+        """Run the periodic upkeep: write the archive, catch up with a peer, log the quorum."""
         self._loop.call_later(PERIOD, self._run, self._keep_up)
         self._records.write()
         archived = self.archive.write()
@@ -304,7 +306,7 @@ class Host(abc.ABC):
 
 
 def find_case_clash(labels: Iterable[str]) -> tuple[str, ...]:
-    """Return a warning if two labels differ in case alone, or else nothing."""
+    """Return a tuple with one warning if two labels differ only in case, else an empty tuple."""
     spellings: dict[str, str] = {}
     for label in sorted(labels):
         first = spellings.setdefault(label.casefold(), label)
@@ -314,6 +316,6 @@ def find_case_clash(labels: Iterable[str]) -> tuple[str, ...]:
 
 
 def warn_of_case(slot: Slot, labels: Iterable[str]) -> None:
-    """Log two labels of a slot that differ in case alone."""
+    """Log a warning if two labels of a slot differ only in case."""
     for warning in find_case_clash(labels):
         log.warning("%r: %s", slot.name, warning)

@@ -1,4 +1,4 @@
-"""A question of another member, as a node's programs see it."""
+"""Inquiries: the slots that other members opened and that wait for this node's evidence."""
 
 import dataclasses
 from collections.abc import Mapping
@@ -21,7 +21,7 @@ class Inquiry:
 
     @classmethod
     def of_reports(cls, slot: Slot, reports: Mapping[int, bytes]) -> "Inquiry":
-        """Describe a slot by its checked reports."""
+        """Build the inquiry for a slot from the validated reports received so far, by author."""
         decoded = [decode_report(report, author, MAX_AGENTS) for author, report in reports.items()]
         choices = [report.reading.shares for kind, report in decoded if kind.name == "choice"]
         kind = decoded[0][0].name if decoded else ""

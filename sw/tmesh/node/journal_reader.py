@@ -1,4 +1,4 @@
-"""Reading a node's journal without its agent: for people, and for its seal."""
+"""Reading a node's journal without running its agent, to print it or to build a seal."""
 
 from collections.abc import Iterable, Iterator
 from pathlib import Path
@@ -39,10 +39,12 @@ def describe_journal(path: Path) -> Iterator[str]:
 
 
 def _describe_entry(entry: JournalEntry) -> str:
-    what = f"{entry.content.name.lower()}, {len(entry.body)} bytes"
+    description = f"{entry.content.name.lower()}, {len(entry.body)} bytes"
     for (form, epoch), _, body, _ in entry.read_items():
-        what = f"{form.name.lower()}{f' epoch {epoch}' if epoch else ''} {body.hex()[:32]}".strip()
-    return f"{entry.slot.name}: {what}"
+        description = (
+            f"{form.name.lower()}{f' epoch {epoch}' if epoch else ''} {body.hex()[:32]}".strip()
+        )
+    return f"{entry.slot.name}: {description}"
 
 
 def _describe_rounds(records: Iterable[Record]) -> Iterator[str]:
@@ -52,20 +54,22 @@ def _describe_rounds(records: Iterable[Record]) -> Iterator[str]:
             case RecordKind.OPENING:
                 decision, z = opening(record)
                 names[record.decision] = decision.name
-                what = f"opening {' '.join(f'{opinion:+d}' for opinion in z)}"
+                description = f"opening {' '.join(f'{opinion:+d}' for opinion in z)}"
             case RecordKind.VOTES:
                 votes, proof = loaded(record.body, LARGEST)
-                what = ", ".join(
+                description = ", ".join(
                     f"{Act(act).name.lower()} epoch {epoch}"
                     + (f" outcome {outcome}" if act != Act.ENTER else "")
                     for act, epoch, outcome, _ in votes
                 )
-                what += ", with a proof" if proof else ""
+                description += ", with a proof" if proof else ""
             case RecordKind.STATEMENT:
-                said = Statement.decode(record.body)
-                opinions = " ".join(f"{z:+d}" for z in said.opinions.z)
-                what = f"statement epoch {said.place.epoch} round {said.round}: {opinions}"
+                statement = Statement.decode(record.body)
+                opinions = " ".join(f"{z:+d}" for z in statement.opinions.z)
+                description = (
+                    f"statement epoch {statement.place.epoch} round {statement.round}: {opinions}"
+                )
             case RecordKind.PROOF:
                 proof_ = Proof.decode(record.body)
-                what = f"proof against agent {proof_.author}: {proof_.kind.name.lower()}"
-        yield f"{names.get(record.decision, record.decision.hex()[:16])}: {what}"
+                description = f"proof against agent {proof_.author}: {proof_.kind.name.lower()}"
+        yield f"{names.get(record.decision, record.decision.hex()[:16])}: {description}"

@@ -26,7 +26,7 @@ from tmesh.wire.vote_keys import VoteKey, VoteKeys, VoteSigner
 
 log = logging.getLogger("tmesh.node")
 
-#: First in the bytes that a member signs.
+#: Domain separators, which start the bytes that a member signs.
 DOMAIN, VOTE_KEY_DOMAIN = "tmesh member 1", "tmesh vote key 1"
 
 #: The rules of *rounds* on nodes. All members reach each other. So averaging is short, and an
@@ -40,28 +40,28 @@ LARGEST_CARD, LARGEST = 1 << 12, 1 << 26
 LONGEST_ADDRESS = 260
 
 
-def _hex(size: int, text: str) -> str:
+def _check_hex(size: int, text: str) -> str:
     if not re.fullmatch(f"[0-9a-f]{{{2 * size}}}", text):
         raise InvalidInput(f"it must have {2 * size} hexadecimal digits")
     return text
 
 
-Key = Annotated[str, AfterValidator(partial(_hex, 32))]
+Key = Annotated[str, AfterValidator(partial(_check_hex, 32))]
 
 
 class VoteCard(Settings):
     """A member's key for aggregate votes."""
 
-    key: Annotated[str, AfterValidator(partial(_hex, BLS_KEY_BYTES))]
+    key: Annotated[str, AfterValidator(partial(_check_hex, BLS_KEY_BYTES))]
     """BLS12-381 public key."""
-    proof: Annotated[str, AfterValidator(partial(_hex, BLS_SIGNATURE_BYTES))]
+    proof: Annotated[str, AfterValidator(partial(_check_hex, BLS_SIGNATURE_BYTES))]
     """Proof of possession."""
-    signature: Annotated[str, AfterValidator(partial(_hex, 64))]
+    signature: Annotated[str, AfterValidator(partial(_check_hex, 64))]
     """The member's Ed25519 signature of the key."""
 
 
 class Member(Settings):
-    """The public side of one machine. Its owner signs it, so no other can register the key."""
+    """A member's card: its public keys and address, signed so that no other can register them."""
 
     key: Key
     """Ed25519 public key, for statements and votes."""
@@ -69,7 +69,7 @@ class Member(Settings):
     """X25519 public key, for datagrams."""
     address: Annotated[str, Field(max_length=LONGEST_ADDRESS), AfterValidator(checked_address)]
     """`HOST:PORT` at which the other members reach it."""
-    signature: Annotated[str, AfterValidator(partial(_hex, 64))]
+    signature: Annotated[str, AfterValidator(partial(_check_hex, 64))]
     """Signature of the fields above."""
     votes: VoteCard | None = None
     """Key for swarms with the rule `aggregate`."""
@@ -80,18 +80,21 @@ class Member(Settings):
         return {key: value for key, value in serialise(self).items() if value is not None}
 
     def with_vote_key(self, secret: bytes) -> Self:
-        """Return the card with the vote key of its secret. Raises `NotSupported` without BLS."""
+        """Return this card with a BLS vote key derived from `secret`.
+
+        Raises `NotSupported` without BLS, and `InvalidInput` if the card is of another key.
+        """
         signer = Signer(0, secret)
         if signer.public.hex() != self.key:
             raise InvalidInput("card: it is not that of this node's secret key")
         key, proof = VoteSigner(secret).prove_possession()
-        signature = signer.sign(_signed_vote_key(key.hex()))
+        signature = signer.sign(_encode_vote_key(key.hex()))
         votes = VoteCard(key=key.hex(), proof=proof.hex(), signature=signature.hex())
         return self.model_copy(update={"votes": votes})
 
     @classmethod
     def of(cls, secret: bytes, address: str) -> Self:
-        """The card of a secret key, 32 bytes."""
+        """Make and sign the card for a secret key of 32 bytes and an address `HOST:PORT`."""
         signer, link = Signer(0, secret), link_key(secret).public_key().public_bytes_raw()
         signature = signer.sign(_signed(link.hex(), checked_address(address)))
         return cls(
@@ -103,7 +106,7 @@ class Member(Settings):
 
     @classmethod
     def load(cls, path: Path) -> Self:
-        """From a file. Raises `InvalidInput` with the file and the reason."""
+        """Read a card from a JSON file. Raises `InvalidInput` with the file and the reason."""
         text = read_json(path, LARGEST_CARD)
         with within(path):
             return cls.model_validate_json(text)
@@ -131,7 +134,7 @@ class _Charter(Settings):
 
 
 class Earlier(_Charter):
-    """A genesis that its members replaced."""
+    """An earlier genesis in a swarm file, with the certificate that replaced it."""
 
     keys: Annotated[tuple[Key, ...], Field(strict=False, min_length=1)]
     """Public keys of agents 0 to n − 1."""
@@ -142,7 +145,7 @@ class Earlier(_Charter):
 
 
 class Swarm(_Charter):
-    """All members, in the order of their numbers, with the fault bound and the rules.
+    """A swarm file: the members in the order of their numbers, the fault bound and the rules.
 
     A swarm that changed its members has its earlier geneses, too. So certificates stay verifiable,
     and everybody can check that the present members were chosen by those before them.
@@ -204,7 +207,7 @@ class Swarm(_Charter):
 
     @classmethod
     def load(cls, path: Path) -> Self:
-        """From a file. Raises `InvalidInput` with the file and the reason."""
+        """Read and check a swarm file. Raises `InvalidInput` with the file and the reason."""
         text = read_json(path, LARGEST)
         with within(path):
             return cls.parse(text)
@@ -266,7 +269,7 @@ class Swarm(_Charter):
         return self.in_order(seated, faults, rules, (*self.earlier, present))
 
     def certified(self, certificate: Certificate) -> Self:
-        """The proposal with the certificate of the members before."""
+        """Return this proposal with the certificate by which the previous members chose it."""
         *earlier, last = self.earlier
         last = last.model_copy(update={"certificate": certificate.encoded.hex()})
         swarm = self.model_copy(update={"earlier": (*earlier, last)})
@@ -275,12 +278,15 @@ class Swarm(_Charter):
 
     @property
     def proposed(self) -> bool:
-        """Whether the members before have not certified it yet."""
+        """Whether this is a proposal that the previous members have not certified yet."""
         return bool(self.earlier) and not self.earlier[-1].certificate
 
     def check(self) -> None:
-        """Raise `InvalidInput` for a card that its owner did not sign, for unusable keys, or if the
-        members of an earlier genesis did not choose the next one."""
+        """Verify the cards and the chain of geneses.
+
+        Raises `InvalidInput` for a card that its owner did not sign, for unusable keys, or if the
+        members of an earlier genesis did not choose the next one.
+        """
         _check_cards(self.members, self.genesis)
         for old, genesis, successor in zip(
             self.earlier, self.geneses, self.geneses[1:], strict=False
@@ -294,7 +300,7 @@ class Swarm(_Charter):
 
     @cached_property
     def geneses(self) -> tuple[Genesis, ...]:
-        """All geneses, the present one last. Each names the one before."""
+        """All geneses, oldest first. Each contains the id of its predecessor."""
         return tuple(self._chain_geneses(checks_keys=True))
 
     def _chain_geneses(self, *, checks_keys: bool) -> Iterator[Genesis]:
@@ -320,17 +326,19 @@ class Swarm(_Charter):
 
     @property
     def generation(self) -> int:
-        """The place of the present genesis in `geneses`."""
+        """The index of the present genesis in `geneses`."""
         return len(self.earlier)
 
     @property
     def root_generation(self) -> int:
-        """The first generation that hands its slots on by seals: the last one of *rounds*, or 0."""
+        """The first generation whose members write seals: the last one of *rounds*, or 0."""
         return max(0, sum(genesis.sections is None for genesis in self.geneses) - 1)
 
     def verify(self, certificate: Certificate) -> None:
-        """Raise `InvalidCertificate` unless a certificate is final, and signed by a quorum of its
-        slot's deciders in the present genesis or an earlier one."""
+        """Check that a certificate is final and signed by a quorum of its slot's deciders.
+
+        The deciders may be of the present genesis or an earlier one. Raises `InvalidCertificate`.
+        """
         if not certificate.final:
             raise InvalidCertificate("it is a lock, which is not final")
         self.find_generation(certificate)
@@ -348,7 +356,7 @@ class Swarm(_Charter):
         raise errors[0]
 
     def number(self, key: bytes) -> int:
-        """The agent that has a public key. Raises `InvalidInput` if none has."""
+        """Return the agent number of a public key. Raises `InvalidInput` for an unknown key."""
         for number, member in enumerate(self.members):
             if member.key == key.hex():
                 return number
@@ -358,7 +366,7 @@ class Swarm(_Charter):
 def seat_members(
     old: Sequence[Member], new: Sequence[Member]
 ) -> tuple[list[Member], dict[int, int]]:
-    """Order the next members so that few numbers change, as evidence of frames uses them.
+    """Number the next members so that few numbers change, since evidence of frames uses them.
 
     Newcomers take the seats of leavers, and the last members move into seats that stay empty.
     Returns the members in order, and the new number of each old seat that is still taken.
@@ -377,7 +385,7 @@ def seat_members(
 
 
 def succession(genesis: Genesis, successor: Genesis) -> Decision:
-    """The decision of all members of a genesis of *rounds* about one successor."""
+    """Return the yes/no decision by which a genesis of *rounds* approves a successor."""
     resource = SUCCESSION + successor.id.hex()
     return Decision.of_all(resource.encode(), len(genesis.keys), genesis.faults)
 
@@ -388,7 +396,7 @@ def name_reserved_slot(genesis: Genesis) -> Slot:
 
 
 def names_deciders_of(certificate: Certificate, genesis: Genesis) -> bool:
-    """Return whether a certificate names the deciders that a genesis gives its slot."""
+    """Return whether a certificate states the deciders and fault bound of its slot in `genesis`."""
     decision = certificate.decision
     return (decision.agents, decision.faults) == genesis.find_deciders(decision.resource)
 
@@ -402,7 +410,7 @@ def _check_cards(members: Sequence[Member], genesis: Genesis) -> None:
         if not keys.verify(number, message, bytes.fromhex(member.signature)):
             raise InvalidInput(f"member {member.address}: its owner did not sign this card")
         if (votes := member.votes) is not None:
-            message = _signed_vote_key(votes.key)
+            message = _encode_vote_key(votes.key)
             if not keys.verify(number, message, bytes.fromhex(votes.signature)):
                 raise InvalidInput(f"member {member.address}: its owner did not sign this vote key")
         try:
@@ -443,14 +451,15 @@ def _verify(certificate: Certificate, genesis: Genesis) -> None:
 
 
 def link_key(secret: bytes) -> X25519PrivateKey:
-    """The key for datagrams that belongs to a secret key, 32 bytes."""
-    made = hashlib.blake2b(b"link", key=secret, digest_size=32, person=b"tmesh node 1")
-    return X25519PrivateKey.from_private_bytes(made.digest())
+    """Derive the X25519 key for datagrams from a node's secret key of 32 bytes."""
+    derived = hashlib.blake2b(b"link", key=secret, digest_size=32, person=b"tmesh node 1")
+    return X25519PrivateKey.from_private_bytes(derived.digest())
 
 
 def _signed(link: str, address: str) -> bytes:
+    """Return the bytes that a member signs on its card: the link key and the address."""
     return cbor2.dumps([DOMAIN, bytes.fromhex(link), address], canonical=True)
 
 
-def _signed_vote_key(key: str) -> bytes:
+def _encode_vote_key(key: str) -> bytes:
     return cbor2.dumps([VOTE_KEY_DOMAIN, bytes.fromhex(key)], canonical=True)

@@ -1,4 +1,4 @@
-"""A node's part in changes of members: approvals before, and seals after. It has no socket."""
+"""A node's part in a change of members: approving a successor, then exchanging seals."""
 
 import hashlib
 import itertools
@@ -28,7 +28,7 @@ Letter = tuple[Subject, bytes]
 
 
 class Membership(Mandate):
-    """Tells the agent on which slots it may vote, and exchanges what that depends on."""
+    """Tells the agent on which slots it may vote, and exchanges approvals, locks and seals."""
 
     def __init__(self, home: Home, archive: Archive) -> None:
         self._swarm, self._archive = home.swarm, archive
@@ -67,7 +67,7 @@ class Membership(Mandate):
     # Progress
 
     def advance(self) -> None:
-        """Sign and store all that has become possible: seals, the receipt, and candidates."""
+        """Advance a change of members: store and sign seals, sign the receipt, and nominate."""
         self.transfer.store_complete()
         self.heritage.sign_seals()
         if self.signer is not None:
@@ -78,7 +78,10 @@ class Membership(Mandate):
             self.successors.nominate(self.signer)
 
     def list_duties(self) -> Iterator[tuple[Slot, Evidence | None]]:
-        """Yield the slots that the node opens unasked: inherited ones, and the reserved one."""
+        """Yield the slots that the node opens without a caller, each with its evidence.
+
+        These are the slots with an inherited lock, and the slot that chooses the successor.
+        """
         for _, lock in self.heritage.list_locks():
             yield lock.slot, None
         if self.successors.candidates:
@@ -95,7 +98,10 @@ class Membership(Mandate):
 
     @property
     def may_leave(self) -> bool:
-        """Whether the node is a leaver, and n − f of the swarm and of each team have seals."""
+        """Whether this node is a leaver that may stop, as enough members have their seals.
+
+        That takes the receipts of n − f members of the swarm and of each team.
+        """
         receipts = self.successors.endorsements.find_signers(RECEIPT)
         return self.signer is None and all(
             (receipts & deciders.members).bit_count() >= deciders.size - deciders.faults
@@ -104,20 +110,23 @@ class Membership(Mandate):
 
     @property
     def has_all_receipts(self) -> bool:
-        """Whether every present member has its seals."""
+        """Whether every present member has confirmed that it stored the seals that it needs."""
         receipts = self.successors.endorsements.find_signers(RECEIPT)
         return receipts == self._genesis.deciders[""].members
 
     # Messages
 
     def take_fingerprints(self) -> list[bytes]:
-        """Return a hash each of the endorsements, the candidates and the inherited locks."""
+        """Return three hashes: of the endorsements, the candidates and the inherited locks."""
         locks = sorted((lock.slot.id, rank) for rank, lock in self.heritage.list_locks())
         parts = self.successors.endorsements.encode(), sorted(self.successors.candidates), locks
         return [hashlib.sha256(cbor2.dumps(part)).digest()[:16] for part in parts]
 
     def answer_fingerprints(self, theirs: object) -> Iterator[Letter]:
-        """Yield each set of which a neighbour has another hash. Raises `InvalidInput`."""
+        """Yield the endorsements, candidates or locks for which a neighbour's hash differs.
+
+        `theirs` is the neighbour's `take_fingerprints`. Raises `InvalidInput` if it is malformed.
+        """
         pairs = zip(self.take_fingerprints(), array("fingerprints", theirs, 3), strict=True)
         endorsements_differ, candidates_differ, locks_differ = (
             own != other for own, other in pairs
@@ -150,7 +159,7 @@ class Membership(Mandate):
 
 
 def _draw_sample(encodings: Iterable[bytes]) -> list[bytes]:
-    """Draw as many as fit into `SAMPLE_BYTES`, but at least one; later pulses draw the others."""
+    """Return a random sample of the encodings that fits into `SAMPLE_BYTES`, but at least one."""
     shuffled = list(encodings)
     random.shuffle(shuffled)
     fitting = sum(size <= SAMPLE_BYTES for size in itertools.accumulate(map(len, shuffled)))

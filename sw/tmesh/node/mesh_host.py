@@ -1,4 +1,4 @@
-"""A node in a swarm of *sections*, apart from its votes. A leaver runs this part alone."""
+"""The part of a node of *sections* that does not vote. A member that has left runs only this."""
 
 import contextlib
 import dataclasses
@@ -25,7 +25,8 @@ from tmesh.wire.encoding import array, loaded
 
 log = logging.getLogger("tmesh.node")
 
-#: A neighbour's pulses that get an answer in one period. A short pulse can ask for a long answer.
+#: The most pulses of one neighbour that are answered in a period. A short pulse can cause a long
+#: answer.
 ANSWERED_PULSES = 16
 
 #: Seconds that a leaver waits for the last receipts. A member that missed the change may know only
@@ -42,7 +43,7 @@ class MeshHost(Host):
         super().__init__(home, stack)
         self._membership = Membership(home, self.archive)
         self._reach = Reach(len(self.swarm.members))
-        # The stations that got the swarm file in this period, and the neighbours at the last look.
+        # The stations that got the swarm file in this period, and the last known neighbours.
         self._updated, self._met = set[int](), frozenset[int]()
         self._pulses = Counter[int]()
         self._progress: object = None
@@ -84,7 +85,7 @@ class MeshHost(Host):
         self._send_pulses(self.messenger.answering)
 
     def _advance_membership(self) -> None:
-        """Take the next step of a change of members, and tell of it without waiting for a pulse."""
+        """Take the next step of a change of members, and tell the neighbours at once."""
         membership = self._membership
         membership.advance()
         progress = membership.take_fingerprints(), membership.heritage.wanted
@@ -181,7 +182,7 @@ class MeshHost(Host):
             self._advance_membership()
 
     def _find_final(self, decision: Decision) -> Certificate | None:
-        """Raises `InvalidInput` for a slot in which *rounds* left a conflict."""
+        """Return a slot's certificate or None. Raises `InvalidInput` for an inherited conflict."""
         certificate = next(iter(self.archive.find(decision.slot)), None)
         if not isinstance(certificate, ValueCertificate):
             if conflict := self._membership.heritage.find_conflict(decision.slot):

@@ -1,4 +1,4 @@
-"""A node's figures for Prometheus."""
+"""Exporting a node's status as Prometheus metrics."""
 
 import math
 from collections.abc import Callable, Iterator
@@ -15,7 +15,7 @@ try:
 except ImportError as error:
     raise ToolError(f"metrics: missing: {suggest_install('metrics')}") from error
 
-#: Names of the figures, their meaning, and how `Node.status` has them.
+#: Each metric's name, its help text, and the function that reads it from `Node.status`.
 GAUGES: dict[str, tuple[str, Callable[[dict[str, Any]], float]]] = {
     "tmesh_open_decisions": ("Decisions without a certificate", lambda s: len(s["open"])),
     "tmesh_excluded": ("Members with a fraud proof against them", lambda s: len(s["excluded"])),
@@ -63,10 +63,10 @@ def _collect_silences(peers: dict[str, dict[str, Any]]) -> Metric:
 
 
 def serve(address: str, status: Callable[[], dict[str, Any]]) -> Callable[[], None]:
-    """Answer Prometheus at `HOST:PORT`. Returns a function that ends it.
+    """Serve the metrics over HTTP at `HOST:PORT`, and return a function that stops the server.
 
-    status: gives `Node.status`, and is called in another thread. Raises `LinkError` if the address
-    is taken.
+    `status` returns `Node.status`, and is called in another thread. Raises `LinkError` if the
+    address is taken.
     """
     host, port = split_address(address)
     registry = CollectorRegistry()

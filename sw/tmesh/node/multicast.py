@@ -1,4 +1,4 @@
-"""One datagram for all neighbours, by IPv6 multicast on one network interface."""
+"""Sending one datagram to all neighbours, by IPv6 multicast on one network interface."""
 
 import asyncio
 import contextlib
@@ -19,7 +19,7 @@ _GROUP_PREFIX = bytes.fromhex("ff12") + bytes(10)
 
 
 class Multicast:
-    """The group of a swarm on an interface, for the station `me`.
+    """The socket of the station `me` in its swarm's multicast group, on one interface.
 
     Raises `LinkError` if the interface does not exist, or cannot join a group.
     """
@@ -41,7 +41,7 @@ class Multicast:
         self._loop.add_reader(self._socket, lambda: deliver(self._read_messages()))
 
     def send(self, message: bytes) -> int:
-        """Send a message, or an empty one as a sign of life. Return the bytes that left."""
+        """Multicast a message, or an empty one as a keep-alive. Return the number of bytes sent."""
         try:
             return self._socket.sendto(self.keys.seal_frame(message), self._address)
         except OSError:  # the neighbours notice the silence, and then get their own copies

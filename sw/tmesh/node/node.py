@@ -30,7 +30,7 @@ from tmesh.sections import Provisional
 
 log = logging.getLogger("tmesh.node")
 
-#: The last certificates that `status` shows.
+#: The number of recent certificates that `status` shows.
 SHOWN = 20
 
 #: Bytes in a unit of `ru_maxrss`.
@@ -99,11 +99,11 @@ class Node:
 
     @property
     def succeeded(self) -> bool:
-        """Whether the node ended because its swarm has other members now. It may start again."""
+        """Whether the node stopped because its swarm changed members. It can then start again."""
         return hasattr(self, "_host") and self._host.succeeded
 
     def decision(self, resource: str, outcomes: Iterable[str] = (), number: int = 0) -> Decision:
-        """Describe the decision about a resource, for `final`. Raises `InvalidInput`."""
+        """Build the `Decision` about a resource, to pass to `final`. Raises `InvalidInput`."""
         if not isinstance(resource, str):
             raise InvalidInput(f"resource must be text, not {type(resource).__name__}")
         slot, genesis = Slot(resource, number), self._home.swarm.genesis
@@ -165,12 +165,15 @@ class Node:
         return host.inquiries.stream(host.list_inquiries())
 
     def answer(self, resource: str, evidence: Evidence | None, number: int = 0) -> bool:
-        """State evidence for one slot without waiting; None abstains. Return if it was in time."""
+        """State evidence for one slot without waiting; None abstains.
+
+        Returns whether the evidence came in time. Raises `NotSupported` in a swarm of *rounds*.
+        """
         slot = self.decision(resource, (), number).slot
         return self._get_sections_host("answer").answer(slot, evidence)
 
     async def provisional(self, resource: str, number: int = 0) -> Provisional | Certificate:
-        """Fuse the evidence that has reached this node, as a side without a quorum may need to.
+        """Fuse the evidence that has reached this node, without waiting for a quorum.
 
         A slot that is final gives its certificate. Raises `InvalidInput` if it is not open here.
         """
@@ -178,7 +181,7 @@ class Node:
         return await self._get_sections_host("provisional").find_provisional(decision)
 
     async def amend(self, proposal: Swarm) -> Certificate:
-        """Approve other members, and wait until the present ones have chosen their successor.
+        """Approve a proposal of new members, and wait until the present ones choose a successor.
 
         The node then writes the new swarm file and ends, with `succeeded`. Raises `InvalidInput`
         if they chose another proposal.
@@ -199,11 +202,11 @@ class Node:
         return self._host.certificates.stream()
 
     async def wait(self) -> None:
-        """Wait until the node stops by itself. Raises the reason."""
+        """Wait until the node stops by itself. If an error stopped it, raise that error."""
         await asyncio.shield(self._host.stopped)
 
     def status(self) -> dict[str, Any]:
-        """The state of the node, for people and for JSON."""
+        """Return the node's peers, open and final decisions and counters, as a dict for JSON."""
         host, now = self._host, asyncio.get_running_loop().time()
         peers, stations = self._transport.exchange.peers, enumerate(host.directory.stations)
         return {

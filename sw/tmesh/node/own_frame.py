@@ -1,4 +1,4 @@
-"""This robot's frame in certified frames, and warnings for evidence that asked another question."""
+"""Converting results into this robot's frame, and warning of evidence that did not count."""
 
 import contextlib
 import dataclasses
@@ -18,7 +18,7 @@ class OwnFrame:
         self._swarm, self._archive, self._agent = swarm, archive, agent
 
     def check_evidence(self, evidence: Evidence | None) -> None:
-        """Raise `InvalidInput` for evidence in frames where another robot had this number."""
+        """Raise `InvalidInput` if evidence uses frames in which this number was another robot's."""
         frames = getattr(evidence, "frames", None)
         if frames is not None and self._is_of_another_robot(frames):
             raise InvalidInput("frames: they are of the members before; decide frames again")
@@ -26,7 +26,10 @@ class OwnFrame:
     def localise(
         self, certificate: ValueCertificate, evidence: Evidence | None = None
     ) -> ValueCertificate:
-        """Set `own_value` if the result is in a common frame, and this robot has a frame in it."""
+        """Return the certificate with `own_value`, its result in this robot's frame.
+
+        It stays unchanged unless the result is in a common frame that includes this robot.
+        """
         certified = self._archive.find_frames(get_frames_digest(certificate.verdict))
         frames = certified.verdict if certified else getattr(evidence, "frames", None)
         if frames is not None and not self._is_of_another_robot(frames):
@@ -44,7 +47,7 @@ class OwnFrame:
 
 
 def find_mismatch(verdict: Value, evidence: Evidence | None) -> tuple[str, ...]:
-    """Return a warning if most witnesses asked another question than some evidence."""
+    """Return a warning if `evidence` has another kind, dimension or frames than the verdict."""
     if evidence is None:
         return ()
     stated, frames = describe_evidence(evidence), getattr(evidence, "frames", None)
@@ -63,5 +66,5 @@ def find_mismatch(verdict: Value, evidence: Evidence | None) -> tuple[str, ...]:
 
 
 def get_frames_digest(verdict: Value) -> bytes:
-    """Return the digest of the frames that a value refers to, or nothing."""
+    """Return the digest of the frames that a value refers to, or empty bytes."""
     return getattr(verdict.answer, "frames_digest", b"")

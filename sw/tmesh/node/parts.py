@@ -1,4 +1,4 @@
-"""Long messages as numbered parts, of which the receiver asks for the missing ones.
+"""Splitting long messages into numbered parts, and reassembling them with retransmission.
 
 The sender sends the first `WINDOW` parts. Once the receiver has these, it asks for the next ones.
 It asks again for parts that are late. So a long message never fills a queue in the network, and a
@@ -14,32 +14,32 @@ from collections.abc import Iterator
 
 from tmesh.node.session import CONTENT_BYTES
 
-#: The first byte of a content, and the numbers after it.
+#: The first byte of a datagram's content: a whole message, a part, or a request for parts.
 WHOLE, PART, WANT = b"\0", b"\1", b"\2"
 _PART, _NUMBER, _INDEX = struct.Struct(">IHH"), struct.Struct(">I"), struct.Struct(">H")
 
 #: Bytes of each part but the last.
 PART_BYTES = CONTENT_BYTES - 1 - _PART.size
 
-#: The most bytes of a message, as the agent has it.
+#: The most bytes of a whole message.
 LARGEST = 1 << 20
 PARTS = -(-LARGEST // PART_BYTES)
 
-#: Parts that travel at the same time.
+#: The most parts of a message in flight.
 WINDOW = 32
 
-#: Messages that a sender keeps for questions, and that a receiver puts together, at the same time.
+#: The most messages that a sender keeps for retransmission, and that a receiver reassembles.
 KEPT, PARTIAL = 8, 4
 
 #: Seconds until the receiver asks again: n times `PATIENCE` the n-th time, up to `LONGEST_WAIT`.
 PATIENCE, LONGEST_WAIT = 0.05, 0.2
 
-#: Questions in a row until it gives up. At 50 % loss, all fail for one last part in 1,000.
+#: Unanswered requests until the receiver gives up. At 50 % loss, that loses one last part in 1,000.
 TRIES = 24
 
 
 class Sender:
-    """Messages to one peer, as the contents of datagrams."""
+    """Splits messages for one peer into parts, and keeps the parts for retransmission."""
 
     def __init__(self) -> None:
         self._kept: OrderedDict[int, list[bytes]] = OrderedDict()
@@ -47,7 +47,7 @@ class Sender:
         self._number = secrets.randbits(32)
 
     def contents(self, message: bytes) -> list[bytes]:
-        """The contents to send now."""
+        """Return the datagram contents to send first: the whole message, or its first parts."""
         if len(message) < CONTENT_BYTES:
             return [WHOLE + message]
         self._number = (self._number + 1) & 0xFFFFFFFF
@@ -61,7 +61,7 @@ class Sender:
         return self._kept[self._number][:WINDOW]
 
     def answer(self, content: bytes) -> list[bytes]:
-        """The parts that a peer asks for; none of a message that is no longer kept."""
+        """Return the parts that a peer's request names; none if the message is no longer kept."""
         if not len(content) >= 1 + _NUMBER.size:
             return []
         (number,) = _NUMBER.unpack_from(content, 1)
@@ -72,8 +72,11 @@ class Sender:
 
 @dataclasses.dataclass
 class _Partial:
-    """A message that lacks parts. asked: parts that the peer is about to send. since: the time of
-    the last part or question. tries: questions since the last part."""
+    """A message that is being reassembled.
+
+    asked: the parts that the peer is about to send. since: the time of the last part or request.
+    tries: the requests since the last part.
+    """
 
     parts: list[bytes | None]
     asked: set[int]
@@ -82,7 +85,7 @@ class _Partial:
 
 
 class Receiver:
-    """Messages of one peer, from the contents of datagrams."""
+    """Reassembles one peer's messages from their parts, and requests the missing parts."""
 
     def __init__(self) -> None:
         self._partial: OrderedDict[int, _Partial] = OrderedDict()
@@ -94,7 +97,7 @@ class Receiver:
         return bool(self._partial)
 
     def take(self, content: bytes, now: float) -> bytes | None:
-        """Act on a whole message or a part; the message that it completes, if it does."""
+        """Accept a whole message or a part. Return the message once it is complete, else None."""
         if content[:1] == WHOLE:
             return content[1:]
         if content[:1] != PART or len(content) <= 1 + _PART.size:
@@ -105,30 +108,32 @@ class Receiver:
             return None
         if number in self._complete:
             return None
-        one = self._partial.get(number)
-        if one is None:
+        partial = self._partial.get(number)
+        if partial is None:
             asked = set(range(min(count, WINDOW)))
-            one = self._partial[number] = _Partial([None] * count, asked, now)
+            partial = self._partial[number] = _Partial([None] * count, asked, now)
             while len(self._partial) > PARTIAL:
                 self._partial.popitem(last=False)
-        if len(one.parts) != count:
+        if len(partial.parts) != count:
             return None
-        one.parts[index], one.since, one.tries = piece, now, 0
-        one.asked.discard(index)
-        if None in one.parts:
+        partial.parts[index], partial.since, partial.tries = piece, now, 0
+        partial.asked.discard(index)
+        if None in partial.parts:
             return None
         del self._partial[number]
         self._complete.append(number)
-        return b"".join(part for part in one.parts if part is not None)
+        return b"".join(part for part in partial.parts if part is not None)
 
     def questions(self, now: float) -> Iterator[bytes]:
-        """Contents that ask for missing parts, where it is time to."""
-        for number, one in list(self._partial.items()):
-            if one.asked and now - one.since < min(PATIENCE * (one.tries + 1), LONGEST_WAIT):
+        """Yield the requests for missing parts that are due, and drop hopeless messages."""
+        for number, partial in list(self._partial.items()):
+            if partial.asked and now - partial.since < min(
+                PATIENCE * (partial.tries + 1), LONGEST_WAIT
+            ):
                 continue
-            if one.tries >= TRIES:
+            if partial.tries >= TRIES:
                 del self._partial[number]
                 continue
-            missing = [index for index, part in enumerate(one.parts) if part is None][:WINDOW]
-            one.asked, one.since, one.tries = set(missing), now, one.tries + 1
+            missing = [index for index, part in enumerate(partial.parts) if part is None][:WINDOW]
+            partial.asked, partial.since, partial.tries = set(missing), now, partial.tries + 1
             yield WANT + _NUMBER.pack(number) + b"".join(map(_INDEX.pack, missing))

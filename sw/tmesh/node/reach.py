@@ -1,19 +1,19 @@
-"""The members that a node hears, directly or through relays. It serves the status alone."""
+"""Tracking which members a node hears, directly or through relays. Only the status uses this."""
 
 from tmesh.wire.encoding import array, number
 
-#: A member counts as reachable for this many seconds after it was heard, and for this many more
-#: for each relay, as news of it advances one link with each pulse.
+#: Seconds that a member counts as reachable after it was heard, and extra seconds for each relay.
+#: News of a member advances one link with each pulse.
 PATIENCE, PATIENCE_PER_RELAY = 3.0, 2.0
 
-#: Hearsay must be this many seconds fresher to count. Otherwise it would circle and never age.
+#: Relayed news must be this many seconds fresher to count. Otherwise it would circle and never age.
 MIN_GAIN = 0.5
 
 
 class Reach:
-    """When each of `agents` members was last heard, and over how many relays.
+    """The time at which each of `agents` members was last heard, and over how many relays.
 
-    Hearsay is not signed, so a Byzantine neighbour can make an absent member look reachable.
+    Relayed news is not signed, so a Byzantine neighbour can make an absent member look reachable.
     """
 
     def __init__(self, agents: int) -> None:
@@ -21,12 +21,12 @@ class Reach:
         self._heard: dict[int, tuple[float, int]] = {}
 
     def note_heard(self, agent: int, time: float) -> None:
-        """Note a member that this node heard itself."""
+        """Record that this node heard a member directly at `time`."""
         if time >= self._heard.get(agent, (time, 0))[0] - MIN_GAIN:
             self._heard[agent] = time, 0
 
     def list_reachable(self, now: float) -> list[tuple[int, int, int]]:
-        """Return each reachable member with its silence in tenths of a second, and its relays."""
+        """Return (agent, silence in tenths of a second, relays) for each reachable member."""
         return [
             (agent, max(0, round(10 * (now - time))), relays)
             for agent, (time, relays) in self._heard.items()
@@ -34,7 +34,10 @@ class Reach:
         ]
 
     def merge(self, entries: object, now: float, neighbours: int) -> None:
-        """Add the `list_reachable` of one of the node's `neighbours`. Raises `InvalidInput`."""
+        """Merge a neighbour's `list_reachable`. Raises `InvalidInput` if it is malformed.
+
+        `neighbours` is the number of members that this node hears directly.
+        """
         for entry in array("reachable", entries):
             agent, tenths, relays = array("reachable", entry, 3)
             known = self._heard.get(number("agent", agent, below=self._agents))

@@ -1,4 +1,4 @@
-"""An agent's records in a journal. They are written together, before the next message leaves."""
+"""Batching an agent's records into its journal, with one write before the next message leaves."""
 
 from collections.abc import Container, Iterable, Iterator
 from pathlib import Path
@@ -10,16 +10,17 @@ from tmesh.storage import journal
 from tmesh.storage.journal import LARGEST, Journal
 from tmesh.wire.encoding import array, loaded, octets
 
-#: Bytes of a batch around its records: a head for each, and one for all.
+#: The most bytes of a CBOR header. A batch has one for each record, and one for the list.
 _HEAD = 9
 
-#: Bytes of records that are of no use any more, before the journal is written again without them.
+#: Bytes of obsolete records above which the journal is compacted.
 WASTE = 1 << 22
 
 
 class Records:
-    """The records of one agent, without those of decisions that are `final`: these have a
-    certificate elsewhere.
+    """The journal records of one agent's open decisions.
+
+    Records of the decisions in `final` are dropped, since the archive has their certificates.
 
     `add` keeps a record, and `write` returns once all are on disk. A kill leaves all records of one
     `write` or none.
@@ -28,8 +29,8 @@ class Records:
     def __init__(self, journal: Journal, final: Container[bytes]) -> None:
         self._journal, self._waste = journal, 0
         self._kept: dict[bytes, list[bytes]] = {}
-        for record in (one for batch in journal.records for one in _split(batch)):
-            decision = _decision(record)
+        for record in (record for batch in journal.records for record in _split_batch(batch)):
+            decision = _read_decision_id(record)
             if decision in final:
                 self._waste += len(record)
             else:
@@ -40,53 +41,53 @@ class Records:
             self._rewrite()
 
     def __iter__(self) -> Iterator[bytes]:
-        return (record for some in self._kept.values() for record in some)
+        return (record for records in self._kept.values() for record in records)
 
     def add(self, record: bytes) -> None:
         """Keep a record for the next `write`."""
-        self._kept.setdefault(_decision(record), []).append(record)
+        self._kept.setdefault(_read_decision_id(record), []).append(record)
         self._new.append(record)
 
     def write(self) -> None:
-        """Write what is new. Raises ``OSError`` if the disk does not take it."""
+        """Write the records added since the last call. Raises ``OSError`` if that fails."""
         if self._new:
-            for batch in _batches(self._new):
+            for batch in _pack_batches(self._new):
                 self._journal.append(batch)
             self._new = []
 
     def forget(self, decision: bytes) -> None:
-        """Leave a final decision out from now on."""
+        """Drop the records of a final decision, and compact the journal if that is due."""
         self._waste += sum(map(len, self._kept.pop(decision, [])))
         if self._waste > WASTE:
             self._rewrite()
 
     def _rewrite(self) -> None:
-        self._journal.rewrite(list(_batches(self)))
+        self._journal.rewrite(list(_pack_batches(self)))
         self._new, self._waste = [], 0
 
 
 def stored(path: Path) -> list[bytes]:
-    """The records in a journal, which a node may have open."""
-    return [record for batch in journal.stored(path) for record in _split(batch)]
+    """Read the records of a journal, even while a node has it open."""
+    return [record for batch in journal.stored(path) for record in _split_batch(batch)]
 
 
-def _decision(record: bytes) -> bytes:
-    """The id of a record's decision or slot. A proof of *rounds* counts in all decisions."""
+def _read_decision_id(record: bytes) -> bytes:
+    """Return the id of a record's decision or slot; empty for a fraud proof of *rounds*."""
     return b"" if record[:1] == bytes([RecordKind.PROOF]) else record[1:33]
 
 
-def _batches(records: Iterable[bytes]) -> Iterator[bytes]:
-    """All records, in as few records of the journal as there can be."""
-    some, size = list[bytes](), _HEAD
+def _pack_batches(records: Iterable[bytes]) -> Iterator[bytes]:
+    """Pack records into as few journal entries as fit."""
+    batch, size = list[bytes](), _HEAD
     for record in records:
-        if some and size + _HEAD + len(record) > LARGEST:
-            yield cbor2.dumps(some)
-            some, size = [], _HEAD
-        some.append(record)
+        if batch and size + _HEAD + len(record) > LARGEST:
+            yield cbor2.dumps(batch)
+            batch, size = [], _HEAD
+        batch.append(record)
         size += _HEAD + len(record)
-    if some:
-        yield cbor2.dumps(some)
+    if batch:
+        yield cbor2.dumps(batch)
 
 
-def _split(batch: bytes) -> list[bytes]:
-    return [octets("record", one) for one in array("records", loaded(batch, LARGEST))]
+def _split_batch(batch: bytes) -> list[bytes]:
+    return [octets("record", record) for record in array("records", loaded(batch, LARGEST))]

@@ -7,7 +7,7 @@ _FULL = (1 << WINDOW) - 1
 
 
 class ReplayWindow:
-    """The counters that one sender has used. All up to `highest` count as used at the start."""
+    """A sliding window of one sender's used counters. All up to `highest` start as used."""
 
     def __init__(self, highest: int = 0) -> None:
         # Bit b of `_seen` stands for the counter b places before the highest.
@@ -19,7 +19,7 @@ class ReplayWindow:
         return behind < 0 or (behind < WINDOW and not self._seen >> behind & 1)
 
     def mark_used(self, counter: int) -> None:
-        """Note the fresh counter of an authentic datagram."""
+        """Mark a counter as used. Call it only for a fresh, authentic datagram."""
         ahead = counter - self._highest
         if ahead > 0:
             self._highest, self._seen = counter, (self._seen << min(ahead, WINDOW) | 1) & _FULL

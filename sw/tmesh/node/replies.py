@@ -1,4 +1,4 @@
-"""A node's results as the JSON of the control socket."""
+"""Converting a node's results to and from the JSON of the control socket."""
 
 import dataclasses
 from collections.abc import Mapping
@@ -14,7 +14,7 @@ from tmesh.sections import Provisional
 
 
 def describe_result(result: Certificate | Provisional) -> dict[str, Any]:
-    """Return the keys of a result on the control socket and of `--json`; see docs/control.md."""
+    """Return a result as the JSON object of the control socket and `--json` (docs/control.md)."""
     slot = result.slot
     fields: dict[str, Any] = {
         "resource": slot.resource.decode(errors="backslashreplace"),

@@ -30,7 +30,7 @@ MOVE_HINT = "this swarm runs rounds; `tmesh genesis --replaces FILE --protocol s
 
 
 class RoundsHost(Host):
-    """Decides between labels, in a swarm whose members all hear each other."""
+    """Runs an agent of *rounds*: it chooses labels, and all members must hear each other."""
 
     agent: Agent
 
@@ -46,7 +46,7 @@ class RoundsHost(Host):
         self.beliefs.store(resource, _check_choice(evidence))
 
     async def decide(self, decision: Decision, evidence: Evidence | None) -> Certificate:
-        probabilities = _project(_check_choice(evidence), decision)
+        probabilities = _to_probabilities(_check_choice(evidence), decision)
         if decision.id not in self.archive and not self.archive.is_final(decision.slot):
             self.act(self.agent.open(decision, probabilities))
         return await self.wait_final(decision)
@@ -91,7 +91,7 @@ class RoundsHost(Host):
         return build_rounds_adversary(self.home.settings.byzantine, *given, self._find_evidence)
 
     def _find_evidence(self, decision: Decision) -> Sequence[float]:
-        """Return the evidence for an invitation. Raises `InvalidInput` to stay out of it."""
+        """Return probabilities for a decision that a peer opened. `InvalidInput` declines it."""
         slot, proposal = decision.slot, self._proposal
         if slot.is_reserved:
             if proposal is None or decision != succession(self.swarm.genesis, proposal.genesis):
@@ -100,7 +100,11 @@ class RoundsHost(Host):
         if self.archive.is_final(slot):
             raise InvalidInput("decision: its slot is final")
         belief = self.beliefs.find(slot)
-        return _project(belief, decision) if isinstance(belief, Mapping) else undecided(decision)
+        return (
+            _to_probabilities(belief, decision)
+            if isinstance(belief, Mapping)
+            else undecided(decision)
+        )
 
     def _resume(self) -> None:
         self.act(self.agent.start())
@@ -176,7 +180,7 @@ class RoundsHost(Host):
         return 1 + len(self.messenger.answering)
 
     def _plan_succession(self) -> bool:
-        """Change the members soon if the approved proposal is certified. Return whether it is."""
+        """Schedule the change of members if the proposal is certified. Return whether it is."""
         if successor := self._find_successor():
             succeed = partial(self._succeed, successor)
             self._loop.call_later(FAREWELL * self.swarm.rules.beat, self._run, succeed)
@@ -199,7 +203,7 @@ def _check_choice(evidence: Evidence | None) -> Mapping[str, float]:
     return choice.weights
 
 
-def _project(weights: Mapping[str, float], decision: Decision) -> list[float]:
+def _to_probabilities(weights: Mapping[str, float], decision: Decision) -> list[float]:
     """Turn weights into probabilities of a decision's outcomes, leaving other labels out."""
     labels = [unicodedata.normalize("NFC", label) for label in decision.labels]
     warn_of_case(decision.slot, [*weights, *labels])

@@ -1,4 +1,4 @@
-"""A seal: an old member's last word, from which the next genesis learns which slots are taken."""
+"""Seals: old members' signed certificates and locks, which the next genesis must respect."""
 
 import dataclasses
 from collections.abc import Iterable
@@ -24,7 +24,7 @@ Estate = tuple[int, str]
 
 @dataclasses.dataclass(frozen=True)
 class Seal:
-    """The certificates and locks with which `author` stopped voting in an estate.
+    """The certificates and locks that `author` held when it stopped voting in an estate.
 
     It names certificates by their keys in the archive; nodes fetch them by catching up.
     """
@@ -62,7 +62,7 @@ class Seal:
 
 
 def read_estate(generation: object, prefix: object, swarm: Swarm) -> Estate:
-    """Check two fields that name a sealed generation and its deciders. Raises `InvalidInput`."""
+    """Validate a received generation and team prefix as an estate. Raises `InvalidInput`."""
     sealed = number("generation", generation, swarm.root_generation, swarm.generation)
     if not isinstance(prefix, str) or prefix not in swarm.geneses[sealed].deciders:
         raise InvalidInput("prefix: no team has it")

@@ -1,4 +1,4 @@
-"""Fetching seals from other nodes, part by part: messages without clock or socket."""
+"""Downloading seals from other nodes in parts, without clock or socket."""
 
 import dataclasses
 import random
@@ -32,7 +32,7 @@ class _Download:
 
 
 class SealTransfer:
-    """One download for each neighbour and estate, so that a liar stalls only its own."""
+    """Serves and downloads seals, apart for each neighbour, so a liar stalls only its own."""
 
     def __init__(self, swarm: Swarm, heritage: Heritage, archive: Archive) -> None:
         self._swarm, self._heritage, self._archive = swarm, heritage, archive
@@ -50,7 +50,7 @@ class SealTransfer:
         return any(key[0] == station and download.seal for key, download in self._downloads.items())
 
     def build_requests(self, station: int) -> Iterator[bytes]:
-        """Yield a request to a neighbour for each wanted estate."""
+        """Yield a request to a neighbour for each estate that still lacks seals."""
         for estate in self._heritage.wanted:
             yield from self._build_request(station, estate)
 

@@ -53,19 +53,19 @@ _LIGHT_CODES = frozenset(kind.code for kind in KINDS.values() if not kind.opcode
 #: The slots for which the node remembers its report and provisional value, for `late` and `stood`.
 REMEMBERED_SLOTS = 1024
 
-#: The receiver of a frame for all neighbours, in the outbox.
+#: The recipient that marks a broadcast frame in the outbox.
 _EVERYONE = -1
 
 
 class SectionsHost(MeshHost):
-    """Decides all kinds, for a present member of its swarm."""
+    """Runs the agent of a present member of a swarm of *sections*, for all kinds of evidence."""
 
     agent: SectionAgent
 
     def __init__(self, home: Home, stack: contextlib.AsyncExitStack) -> None:
         super().__init__(home, stack)
         self._core = self._choose_core()
-        #: Each slot that comes to wait for this node's evidence.
+        #: Publishes each slot that starts to wait for this node's evidence.
         self.inquiries = Feed[Inquiry](self.stopped)
         self._provisionals: dict[Slot, Value] = {}
         self._own_reports: dict[Slot, bytes | None] = {}
@@ -91,7 +91,7 @@ class SectionsHost(MeshHost):
                 self.act([asked])
 
     def answer(self, slot: Slot, evidence: Evidence | None) -> bool:
-        """See `tmesh.Node.answer`."""
+        """State evidence for one slot, and return whether it came in time."""
         self._encode_evidence(evidence)
         if self.archive.is_final(slot):
             return False
@@ -117,7 +117,7 @@ class SectionsHost(MeshHost):
         return dataclasses.replace(certificate, late=is_late, warnings=warnings)
 
     async def find_provisional(self, decision: Decision) -> Provisional | Certificate:
-        """See `tmesh.Node.provisional`."""
+        """Return the slot's certificate, or else the fusion of the evidence received so far."""
         slot = decision.slot
         with self._news.subscribe(slot) as news:
             self.act(self.agent.request_provisional(slot))
@@ -164,7 +164,7 @@ class SectionsHost(MeshHost):
         }
 
     def _encode_evidence(self, evidence: Evidence | None) -> bytes:
-        """Return the report of some evidence. Raises `InvalidInput` if others would refuse it."""
+        """Encode evidence as a report. Raises `InvalidInput` if other members would refuse it."""
         self._own_frame.check_evidence(evidence)
         report = encode_evidence(evidence, self.agent.me)
         check_report(report, self.agent.me, len(self.swarm.members))

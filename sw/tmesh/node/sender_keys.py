@@ -33,7 +33,7 @@ class _Neighbour:
     key: bytes
     verifier: Ed25519PublicKey
     window: ReplayWindow
-    #: The time of its last datagram, and whether it says that it gets this node's.
+    #: The time of the neighbour's last datagram, and whether it says that it hears this node.
     heard: float = -math.inf
     hears_me: bool = False
 
@@ -48,11 +48,11 @@ class SenderKeys:
 
     @property
     def audience(self) -> set[int]:
-        """The stations that last said that they get this node's datagrams."""
+        """The stations whose last introduction said that this node's multicast reaches them."""
         return {station for station, neighbour in self._neighbours.items() if neighbour.hears_me}
 
     def build_introduction(self, station: int, now: float) -> bytes:
-        """Return the secret message that lets a station open this node's later datagrams."""
+        """Return the secret message that lets a station decrypt this node's later datagrams."""
         neighbour = self._neighbours.get(station)
         is_heard = neighbour is not None and now - neighbour.heard <= SILENCE
         public = self._signer.public_key().public_bytes_raw()
@@ -68,7 +68,7 @@ class SenderKeys:
         self._neighbours[station].hears_me = hears_me
 
     def seal_frame(self, frame: bytes) -> bytes:
-        """Return the datagram of up to `FRAME_BYTES`."""
+        """Sign and encrypt a frame of up to `FRAME_BYTES`, and return the datagram."""
         self._counter += 1
         head = _HEAD.pack(VERSION, self._me, self._counter.to_bytes(6))
         content = self._signer.sign(head + frame) + frame

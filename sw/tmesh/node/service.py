@@ -1,4 +1,4 @@
-"""A node as a program: it runs until a signal ends it."""
+"""Running a node as a program, until a signal stops it."""
 
 import asyncio
 import contextlib
@@ -29,9 +29,9 @@ def list_stop_signals() -> list[signal.Signals]:
 
 
 async def serve(folder: Path) -> None:
-    """Run the node of a folder until a stop signal. Raises the reason if it stops before."""
+    """Run the node of a folder until a stop signal. If an error stops it first, raise that."""
     start_logging()
-    gc.freeze()  # no imported module is garbage, and each search of them would take milliseconds
+    gc.freeze()  # imported modules are never garbage, and scanning them takes milliseconds
     running = asyncio.create_task(_run_node(folder))
 
     def stop_node(cause: str) -> None:

@@ -1,9 +1,9 @@
-"""The keys that two running agents share, and the datagrams under them.
+"""Encrypted sessions between two running agents: handshake, keys and datagram format.
 
 Each pair of agents has a secret (X25519, RFC 7748), and each run of an agent a random id. First the
-two greet each other. A hello asks a question, and only an agent that runs now and receives at that
+two greet each other. A hello holds a challenge, and only a running agent that receives at that
 address can answer it. The keys of all later datagrams depend on the ids of both runs. So a datagram
-of an earlier run opens nothing, and a hello that somebody repeats changes nothing.
+of an earlier run does not decrypt, and a replayed hello has no effect.
 
 ::
 
@@ -21,7 +21,7 @@ from cryptography.hazmat.primitives.ciphers.aead import ChaCha20Poly1305
 
 from tmesh.node.replay_window import ReplayWindow
 
-#: The most bytes of a datagram. Networks pass this size on whole.
+#: The most bytes of a datagram. Networks carry this size without fragmenting it.
 DATAGRAM_BYTES = 1200
 
 #: Version, kind and sender in front of each datagram, and the counter or nonce after them.
@@ -37,16 +37,18 @@ _NOTHING = bytes(QUESTION_BYTES)
 
 
 class Greeting(NamedTuple):
-    """The effect of a hello. proven: whether the peer answered a question, so it runs now and
-    receives at the address that the hello came from. reply: a hello for that address, as long as
-    the first, or None."""
+    """The result of handling a hello.
+
+    proven: whether the peer answered a challenge, so it runs now and receives at the hello's
+    source. reply: a hello of the same length to send back, or None.
+    """
 
     proven: bool
     reply: bytes | None
 
 
 class Session:
-    """One agent's side of the keys that it shares with a peer.
+    """One agent's end of an encrypted session with a peer.
 
     me, peer: agent numbers. secret: 32 bytes that the two share. swarm: the swarm id. run: the id
     of the agent's own run.
@@ -54,14 +56,14 @@ class Session:
 
     def __init__(self, me: int, peer: int, secret: bytes, swarm: bytes, run: bytes) -> None:
         self._me, self._secret, self._swarm, self._run = me, secret, swarm, run
-        self._hellos = self._cipher(b"hello")
+        self._hellos = self._derive_cipher(b"hello")
         self._asking = secrets.token_bytes(32)
         self._theirs = b""
         self._sent, self._window = 0, ReplayWindow()
 
     @property
     def ready(self) -> bool:
-        """Whether the peer has proven that it runs."""
+        """Whether the peer has answered a challenge, so that data can be sent and received."""
         return bool(self._theirs)
 
     @property
@@ -70,81 +72,84 @@ class Session:
         return self._theirs
 
     def hello(self, address: object) -> bytes:
-        """A datagram that asks the peer to prove that it runs and receives at an address."""
-        return self._hello(self._question(address), _NOTHING)
+        """Return a hello that challenges the peer to prove that it receives at `address`."""
+        return self._encode_hello(self._make_challenge(address), _NOTHING)
 
     def greet(self, data: bytes, source: object, *, known: bool) -> Greeting | None:
-        """Act on a hello from the address `source`; None for one that the peer did not make. known:
-        whether the peer has proven this address."""
-        nonce, sealed = _split(data, NONCE_BYTES)
-        opened = _opened(self._hellos, nonce, sealed, data[: HEAD.size])
+        """Handle a hello from the address `source`. Return None if it is not authentic.
+
+        `known` says whether the peer has already proven this address.
+        """
+        nonce, sealed = _split_body(data, NONCE_BYTES)
+        opened = _decrypt(self._hellos, nonce, sealed, data[: HEAD.size])
         if opened is None or len(opened) != RUN_BYTES + 2 * QUESTION_BYTES:
             return None
         run, asked = opened[:RUN_BYTES], opened[RUN_BYTES:-QUESTION_BYTES]
-        proven = opened[-QUESTION_BYTES:] == self._question(source)
+        proven = opened[-QUESTION_BYTES:] == self._make_challenge(source)
         if proven:
             self._asking = secrets.token_bytes(32)
             if run != self._theirs:
-                self._begin(run)
+                self._derive_keys(run)
         if asked == _NOTHING:
             return Greeting(proven, None)
         settled = run == self._theirs and (known or proven)
-        question = _NOTHING if settled else self._question(source)
-        return Greeting(proven, self._hello(question, asked))
+        question = _NOTHING if settled else self._make_challenge(source)
+        return Greeting(proven, self._encode_hello(question, asked))
 
     def seal(self, content: bytes) -> bytes:
-        """A datagram with up to `CONTENT_BYTES`, once the session is `ready`."""
+        """Encrypt up to `CONTENT_BYTES` into a datagram. The session must be `ready`."""
         self._sent += 1
         head = HEAD.pack(VERSION, DATA, self._me)
         counter = COUNTER.pack(self._sent)
-        return head + counter + self._sending.encrypt(_nonce(counter), content, head)
+        return head + counter + self._sending.encrypt(_make_nonce(counter), content, head)
 
     def open(self, data: bytes) -> bytes | None:
-        """The content of a datagram; None for one that the peer did not make in this session, or
-        that came before."""
-        counter, sealed = _split(data, COUNTER.size)
+        """Decrypt a datagram. Return None if it is forged, replayed or of another session."""
+        counter, sealed = _split_body(data, COUNTER.size)
         if not self._theirs or len(counter) < COUNTER.size:
             return None
         (number,) = COUNTER.unpack(counter)
         if not self._window.is_fresh(number):
             return None
-        content = _opened(self._receiving, _nonce(counter), sealed, data[: HEAD.size])
+        content = _decrypt(self._receiving, _make_nonce(counter), sealed, data[: HEAD.size])
         if content is not None:
             self._window.mark_used(number)
         return content
 
-    def _begin(self, run: bytes) -> None:
-        """New keys, for a new run of the peer. The counter continues: if two copies of a peer run,
-        the same keys may come back."""
+    def _derive_keys(self, run: bytes) -> None:
+        """Derive the keys for a new run of the peer.
+
+        The counter continues, since the same keys may come back if two copies of a peer run.
+        """
         self._theirs = run
-        self._sending = self._cipher(self._run + run)
-        self._receiving = self._cipher(run + self._run)
+        self._sending = self._derive_cipher(self._run + run)
+        self._receiving = self._derive_cipher(run + self._run)
         self._window = ReplayWindow()
 
-    def _question(self, address: object) -> bytes:
-        """The question for an address. A peer can answer it from that address alone."""
+    def _make_challenge(self, address: object) -> bytes:
+        """Return the challenge for an address. Its answer counts only from that address."""
         text = repr(address).encode()
         return hashlib.blake2b(text, digest_size=QUESTION_BYTES, key=self._asking).digest()
 
-    def _hello(self, question: bytes, answer: bytes) -> bytes:
+    def _encode_hello(self, question: bytes, answer: bytes) -> bytes:
         head, nonce = HEAD.pack(VERSION, HELLO, self._me), secrets.token_bytes(NONCE_BYTES)
         return head + nonce + self._hellos.encrypt(nonce, self._run + question + answer, head)
 
-    def _cipher(self, purpose: bytes) -> ChaCha20Poly1305:
+    def _derive_cipher(self, purpose: bytes) -> ChaCha20Poly1305:
         mixed = hashlib.blake2b(self._swarm + purpose, digest_size=32, key=self._secret)
         return ChaCha20Poly1305(mixed.digest())
 
 
-def _split(data: bytes, size: int) -> tuple[bytes, bytes]:
-    """The bytes after the head: the first `size`, and the rest."""
+def _split_body(data: bytes, size: int) -> tuple[bytes, bytes]:
+    """Split the bytes after a datagram's header into the first `size` and the rest."""
     return data[HEAD.size : HEAD.size + size], data[HEAD.size + size :]
 
 
-def _nonce(counter: bytes) -> bytes:
+def _make_nonce(counter: bytes) -> bytes:
     return counter.rjust(NONCE_BYTES, b"\0")
 
 
-def _opened(cipher: ChaCha20Poly1305, nonce: bytes, sealed: bytes, head: bytes) -> bytes | None:
+def _decrypt(cipher: ChaCha20Poly1305, nonce: bytes, sealed: bytes, head: bytes) -> bytes | None:
     if len(nonce) < NONCE_BYTES or len(sealed) < TAG_BYTES:
         return None
     try:

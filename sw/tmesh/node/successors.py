@@ -1,4 +1,4 @@
-"""Signed approvals of successors, and the candidates that a quorum has approved."""
+"""Choosing the next members: signed approvals of proposals, and candidates with a quorum."""
 
 import logging
 from collections import Counter
@@ -32,7 +32,7 @@ _CERTIFICATE_BYTES, _SIGNER_BYTES = 1024, 130
 
 
 def check_runnable(proposal: Swarm) -> None:
-    """Refuse a proposal that would end the swarm, as no change of members can be taken back.
+    """Refuse a proposal that the nodes could not run, as a change of members cannot be undone.
 
     Raises `NotSupported` for unknown arithmetic, and `InvalidInput` if nodes could not send it.
     """
@@ -63,7 +63,7 @@ class Endorsements:
             self._add(subject, signer.author, signer.sign(_DOMAIN + subject))
 
     def encode(self) -> bytes:
-        """Return all endorsements. Nodes with the same ones give the same bytes."""
+        """Encode all endorsements canonically, so that equal sets give equal bytes."""
         return cbor2.dumps(sorted((s, sorted(by.items())) for s, by in self.signatures.items()))
 
     def merge(self, message: bytes) -> None:
@@ -76,7 +76,7 @@ class Endorsements:
                 self._add(subject, author, signature)
 
     def verify(self, subject: bytes, pairs: object) -> dict[int, bytes]:
-        """Return (author, signature) pairs as a dict if all hold. Raises `InvalidInput`."""
+        """Verify (author, signature) pairs and return them as a dict. Raises `InvalidInput`."""
         signed = {}
         for pair in array("signatures", pairs):
             author, signature = array("signature", pair, 2)
@@ -92,7 +92,7 @@ class Endorsements:
 
 
 class Successors:
-    """The proposals that the user approved, and the candidates, by id. Both are on disk."""
+    """Stores the proposals that the user approved, and the candidates that a quorum approved."""
 
     def __init__(self, home: Home) -> None:
         self._swarm, self._genesis = home.swarm, home.swarm.genesis
@@ -112,7 +112,10 @@ class Successors:
                 log.error("%s: it is damaged; another node will send it again", path)
 
     def approve(self, proposal: Swarm) -> None:
-        """Store the user's approval. Raises `InvalidInput` for too many, `FileError`."""
+        """Store the user's approval of a proposal.
+
+        Raises `InvalidInput` beyond `MAX_APPROVALS`, and `FileError` if the write fails.
+        """
         check_runnable(proposal)
         successor_id = proposal.genesis.id
         if len(self.approved.keys() | {successor_id}) > MAX_APPROVALS:

@@ -1,4 +1,4 @@
-"""A swarm of separate processes on this machine."""
+"""A testnet: a swarm whose nodes are separate processes on this machine."""
 
 import contextlib
 import errno
@@ -35,7 +35,7 @@ MAX_NODES = 1024
 
 Process = subprocess.Popen[bytes]
 
-#: Changes the command that runs a member.
+#: Takes a node's index and its command line, and returns the command line to run instead.
 Command = Callable[[int, list[str]], list[str]]
 
 #: Whether a node, given by its place among the folders, should hear an agent.
@@ -52,19 +52,23 @@ def folders(
     host: Callable[[int], str] = lambda node: "127.0.0.1",
     rules: SwarmRules | SectionRules | None = None,
 ) -> list[Path]:
-    """The folders of a swarm's nodes, which are made if `folder` has none. They listen at ports
-    from `port` on, each at its `host`. Raises `InvalidInput` for too many, or if `folder` has
-    another number. In a new swarm, folder i is agent i, and `rules` replace the default ones."""
-    found = sorted(path.parent for path in folder.glob(f"*/{SECRET}"))
-    if len(found) == nodes:
-        return sorted(found, key=lambda path: len(path.name))
-    if found:
-        raise InvalidInput(f"{folder}: it has {len(found)} nodes, not {nodes}")
+    """Return the folders of a testnet's nodes, creating them if `folder` has none.
+
+    In a new swarm, folder i is agent i and listens at `host(i)` on `port` + i; `rules` replace the
+    default ones. Raises `InvalidInput` for too many nodes, or if `folder` has another number.
+    """
+    existing = sorted(path.parent for path in folder.glob(f"*/{SECRET}"))
+    if len(existing) == nodes:
+        return sorted(existing, key=lambda path: len(path.name))
+    if existing:
+        raise InvalidInput(f"{folder}: it has {len(existing)} nodes, not {nodes}")
     if not 0 < nodes <= (1 << 16) - port:
         raise InvalidInput(f"nodes: there are no ports for {nodes} from {port} on")
     if nodes > MAX_NODES:
         raise InvalidInput(f"nodes: {nodes:,} processes, over the limit of {MAX_NODES:,}")
-    homes = [Home.create(folder / str(one), f"{host(one)}:{port + one}") for one in range(nodes)]
+    homes = [
+        Home.create(folder / str(node), f"{host(node)}:{port + node}") for node in range(nodes)
+    ]
     if isinstance(rules, SectionRules) and rules.aggregate:
         for home in homes:
             home.add_vote_key()
@@ -93,7 +97,7 @@ def running(
 ) -> Iterator[dict[Path, Process]]:
     """Start the node of each folder, wait until all hear each other, and end them with the block.
 
-    command: makes another one of the command that runs a node, given by its place in `folders`.
+    command: rewrites the command line of a node, given its index in `folders`.
     The nodes also end if this process is killed. Raises `LinkError` if a folder is in use, or if a
     node stops or is too slow.
     """

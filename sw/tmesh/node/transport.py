@@ -1,4 +1,4 @@
-"""Messages between nodes: clock, wire and a queue around an `Exchange`."""
+"""Messaging between nodes: an `Exchange` driven by a clock and a wire, with a receive queue."""
 
 import asyncio
 import logging
@@ -17,10 +17,10 @@ from tmesh.node.exchange import SILENCE, Datagram, Exchange
 
 log = logging.getLogger("tmesh.node")
 
-#: Seconds between two looks at overdue datagrams.
+#: Seconds between two checks for overdue datagrams.
 TICK = 0.02
 
-#: The same while no part is missing and no peer is about to be lost.
+#: Seconds between these checks while no part is missing and no peer is about to be lost.
 IDLE_TICK = 0.1
 
 #: The weight of each tick in `Messenger.lag`, and the most seconds that one tick counts.
@@ -35,33 +35,35 @@ UNREAD = 1 << 21
 
 _Result = TypeVar("_Result")
 
-#: Takes a message and the agent that it came from.
+#: A callback that takes the sender's number and its message.
 Reader = Callable[[int, bytes], None]
 
 
 class Transport(Protocol):
-    """Carries messages of up to 1 MiB between agents. They may be lost, late or doubled, but they
-    come from the agent that `Reader` is told."""
+    """Carries messages of up to 1 MiB between agents.
+
+    Messages may be lost, delayed or duplicated, but their sender is authenticated.
+    """
 
     def send(self, to: int, message: bytes) -> None:
-        """Send a message; it never waits."""
+        """Send a message to the agent `to`, without blocking."""
 
 
-#: Takes datagrams and the addresses that they came from.
+#: A callback that takes datagrams, each with its source address.
 Receiver = Callable[[Iterable[tuple[bytes, Address]]], None]
 
 
 class Wire(Protocol):
-    """Carries datagrams of up to 1,200 bytes. They may be lost, late or doubled."""
+    """Carries datagrams of up to 1,200 bytes, which may be lost, delayed or duplicated."""
 
     async def open(self, exchange: Exchange, receive: Receiver) -> None:
         """Begin to receive, and tell the exchange where its peers are. Raises `LinkError`."""
 
     def put(self, datagram: Datagram) -> None:
-        """Send a datagram; it never waits."""
+        """Send a datagram without blocking."""
 
     def close(self) -> None:
-        """End."""
+        """Stop receiving, and release the sockets."""
 
 
 async def run_detached(call: Callable[[], _Result]) -> _Result:
@@ -83,7 +85,7 @@ async def run_detached(call: Callable[[], _Result]) -> _Result:
 
 
 class Unread:
-    """Messages that wait to be read, in turns that give each neighbour the same time."""
+    """A fair queue of received messages, which gives each neighbour the same processing time."""
 
     def __init__(self) -> None:
         self._messages: dict[int, deque[bytes]] = {}
@@ -94,11 +96,11 @@ class Unread:
         return bool(self._messages)
 
     def add(self, sender: int, message: bytes) -> None:
-        """Keep a message, and drop the sender's oldest ones if it has too many."""
+        """Queue a message, and drop the sender's oldest ones beyond `UNREAD` bytes."""
         if sender not in self._messages:
             # An agent that was quiet has no claim to the time that it did not use.
-            least = min((self._spent[one] for one in self._messages), default=0.0)
-            self._spent[sender] = max(self._spent.get(sender, 0.0), least)
+            least_spent = min((self._spent[peer] for peer in self._messages), default=0.0)
+            self._spent[sender] = max(self._spent.get(sender, 0.0), least_spent)
             self._messages[sender], self._bytes[sender] = deque(), 0
         waiting = self._messages[sender]
         waiting.append(message)
@@ -107,7 +109,7 @@ class Unread:
             self._bytes[sender] -= len(waiting.popleft())
 
     def read(self, read: Reader) -> None:
-        """Read a message of the neighbour that took the least time so far."""
+        """Pass `read` the next message of the neighbour that has used the least time so far."""
         sender = min(self._messages, key=self._spent.__getitem__)
         message = self._messages[sender].popleft()
         self._bytes[sender] -= len(message)
@@ -119,7 +121,7 @@ class Unread:
 
 
 class Messenger:
-    """Messages over a wire, as an asynchronous context manager.
+    """Sends and receives messages over a wire, as an asynchronous context manager.
 
     exchange: has the keys. channel: for experiments, a model that delays, loses and copies the
     datagrams that leave. `sent` counts bytes.
@@ -156,17 +158,17 @@ class Messenger:
         self._unread = Unread()  # the reader's files are about to close
 
     def send(self, to: int, message: bytes) -> None:
-        """Send a message to an agent; before that has answered a hello, the last ones are kept."""
+        """Send a message to an agent. Until it has answered a hello, the newest ones are queued."""
         self._transmit(self.exchange.send(to, message, self._loop.time()))
 
     def _transmit(self, datagrams: Iterable[Datagram]) -> None:
-        for one in datagrams:
-            self.sent += len(one.data)
+        for datagram in datagrams:
+            self.sent += len(datagram.data)
             if self._medium is None:
-                self._wire.put(one)
+                self._wire.put(datagram)
                 continue
-            for delay in self._medium.transmit(self.exchange.me, one.agent):
-                self._loop.call_later(delay, self._wire.put, one)
+            for delay in self._medium.transmit(self.exchange.me, datagram.agent):
+                self._loop.call_later(delay, self._wire.put, datagram)
 
     def _receive(self, datagrams: Iterable[tuple[bytes, Address]]) -> None:
         for data, source in datagrams:
@@ -184,7 +186,7 @@ class Messenger:
             self._hand_over()
 
     def _hand_over(self) -> None:
-        """Read messages for a moment, and then let the wire and timers have their turn."""
+        """Process queued messages for `READING` seconds, then yield to the event loop."""
         end = time.perf_counter() + READING
         try:
             while self._unread:

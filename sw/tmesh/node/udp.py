@@ -32,7 +32,7 @@ _COUNTERPARTS = {"0.0.0.0": "::", "::": "0.0.0.0", "127.0.0.1": "::1", "::1": "1
 
 
 class UdpWire:
-    """UDP sockets. listen: their `HOST:PORT`. addresses: those of the other agents.
+    """A wire over UDP. `listen` is its own `HOST:PORT`, and `addresses` has each peer's.
 
     The socket of the other IP version opens when a peer needs it. If a peer's name does not
     resolve, or the kernel refuses its datagrams, `Peer.problem` gets the reason.
@@ -63,7 +63,7 @@ class UdpWire:
         ]
 
     def put(self, datagram: Datagram) -> None:
-        """Hand a datagram to the kernel. One that it does not take is lost."""
+        """Send a datagram. If the kernel refuses it, the datagram is lost."""
         if not self._sockets:  # a channel model may delay a datagram beyond `close`
             return
         number, to, data = datagram
@@ -104,7 +104,7 @@ class UdpWire:
         return listener
 
     def _bind_counterpart(self) -> socket.socket:
-        """Listen at the same port in the other IP version, but never on more interfaces."""
+        """Bind the same port and interfaces in the other IP version, or raise `LinkError`."""
         host, port = self._local
         if host not in _COUNTERPARTS:
             advice = f'the IP versions differ: set listen = "[::]:{port}" in node.toml'
@@ -130,7 +130,7 @@ class UdpWire:
             self._note_problem(peer.number, name, None)
 
     def _note_problem(self, number: int, target: str | Address, problem: str | None) -> None:
-        """Set or clear the problem of a peer's name or address. Forget former addresses."""
+        """Record or clear why a peer's name or address fails, and forget addresses out of use."""
         peer = self._peers[number]
         known = {**self._problems[number], target: problem}
         in_use = (self._addresses.get(number), peer.address, *peer.candidates)
@@ -163,7 +163,7 @@ def _find_family(address: Address) -> socket.AddressFamily:
 
 
 def _from_socket_address(address: tuple[Any, ...]) -> Address:
-    """Keep the interface of a link-local IPv6 address in its host, as in `fe80::1%3`."""
+    """Convert a socket address to host and port. A link-local host keeps its scope: `fe80::1%3`."""
     match address:
         case (host, port, _, interface) if interface:
             return f"{host}%{interface}", port

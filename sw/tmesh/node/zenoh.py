@@ -31,8 +31,11 @@ RECHECK = 1.0
 
 
 class ZenohWire:
-    """A Zenoh session. swarm: the swarm id. settings: Zenoh's configuration, by key, such as
-    `{"connect/endpoints": ["tcp/192.168.1.11:7447"]}`."""
+    """A wire over a Zenoh session.
+
+    swarm: the swarm id. settings: Zenoh's configuration by key, such as `{"connect/endpoints":
+    ["tcp/192.168.1.11:7447"]}`.
+    """
 
     def __init__(self, swarm: bytes, settings: Mapping[str, Any]) -> None:
         self._prefix = f"tmesh/{swarm.hex()[:16]}"
@@ -119,7 +122,7 @@ class ZenohWire:
             self._receive([(data, ("zenoh", sender))])
 
     def _diagnose_links(self, session: zenoh.Session) -> str | None:
-        """Return the reason that the session's links suggest for a peer's silence."""
+        """Return why peers may be silent, judging by the session's links, or None."""
         routers = session.info.routers_zid()
         if not routers and not session.info.peers_zid():
             return self._describe_isolation()
