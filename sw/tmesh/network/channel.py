@@ -23,10 +23,10 @@ RADIO_LOAD = 0.3
 
 
 class Medium(Protocol):
-    """The links of one run, with their states."""
+    """A channel model's state during one run, which decides the fate of each message."""
 
     def transmit(self, source: int, target: int) -> list[float]:
-        """The delays in seconds of all copies of a message that arrive; none if it is lost."""
+        """Return the delay in seconds of each copy of a message that arrives; empty if lost."""
 
 
 class Channel(Settings, abc.ABC):
@@ -48,8 +48,8 @@ class Channel(Settings, abc.ABC):
 
     @model_validator(mode="before")
     @classmethod
-    def _named(cls, values: Any) -> Any:
-        """Its table then leads back to this class."""
+    def _fill_model_name(cls, values: Any) -> Any:
+        """Fill in `model`, so that the dumped settings load as this class again."""
         name = vars(cls).get("name") or f"{cls.__module__}:{cls.__qualname__}"
         return {"model": name, **values} if isinstance(values, dict) else values
 
@@ -60,8 +60,10 @@ class Channel(Settings, abc.ABC):
 
     @staticmethod
     def of(table: str | dict[str, Any]) -> "Channel":
-        """The channel of a settings file, the name of a profile or a table. Raises
-        `InvalidInput`."""
+        """Build a channel from the name of a profile or radio, or from a `[channel]` table.
+
+        Raises `InvalidInput` for an unknown name or a bad key.
+        """
         if isinstance(table, str) and table in RADIOS:
             table = {"model": table}
         if isinstance(table, str):
@@ -74,10 +76,10 @@ class Channel(Settings, abc.ABC):
             raise InvalidInput(f"channel: model: {model!r} is no name")
         kind = plugins.named("channel", model, Channel, Channel.models)
         try:
-            made: Channel = kind(**table)
+            channel: Channel = kind(**table)
         except InvalidInput as error:
             raise InvalidInput(f"channel: {error}") from None
-        return made
+        return channel
 
     @property
     @abc.abstractmethod
@@ -86,11 +88,11 @@ class Channel(Settings, abc.ABC):
 
     @abc.abstractmethod
     def open(self, rng: np.random.Generator) -> Medium:
-        """The links at the start of a run. All randomness comes from `rng`."""
+        """Return a fresh `Medium` for one run. All its randomness comes from `rng`."""
 
 
 class GilbertElliott(Channel):
-    """Random delays and copies, and losses in bursts.
+    """A channel with random delays, duplicates, and losses in bursts.
 
     Each link has a good and a bad state (Gilbert 1960, Elliott 1963), which may change with every
     message. Messages overtake each other if the delay varies.
@@ -116,13 +118,13 @@ class GilbertElliott(Channel):
     """Probability of a second copy, with an independent delay."""
 
     @model_validator(mode="after")
-    def _lets_something_through(self) -> Self:
+    def _check_loss(self) -> Self:
         if self.lost >= 1:
             raise InvalidInput("loss: the channel loses every message, so nothing can be decided")
         return self
 
     def delays(self, rng: np.random.Generator, count: int) -> list[float]:
-        """Delays of `count` messages, in seconds."""
+        """Draw the delays of `count` messages, in seconds."""
         if self.delay == "uniform":
             parts = rng.uniform(0, 2 * self.spread, count)
         elif self.delay == "lognormal":
@@ -148,7 +150,7 @@ class GilbertElliott(Channel):
 
 
 class _Links:
-    """The good or bad state of each link, from its first message on."""
+    """The medium of a Gilbert–Elliott channel, with a good or bad state for each link."""
 
     def __init__(self, channel: GilbertElliott, rng: np.random.Generator) -> None:
         self._channel, self._rng = channel, rng
@@ -158,15 +160,15 @@ class _Links:
 
     def transmit(self, source: int, target: int) -> list[float]:
         duplicates = self._channel.duplicates
-        copies = 1 + (duplicates > 0 and self._chance(duplicates))
-        return [self._delay() for _ in range(copies) if not self._loses((source, target))]
+        copies = 1 + (duplicates > 0 and self._draw_chance(duplicates))
+        return [self._draw_delay() for _ in range(copies) if not self._loses((source, target))]
 
-    def _delay(self) -> float:
+    def _draw_delay(self) -> float:
         if not self._delays:
             self._delays = self._channel.delays(self._rng, BLOCK)
         return self._delays.pop()
 
-    def _chance(self, probability: float) -> bool:
+    def _draw_chance(self, probability: float) -> bool:
         if not self._uniform:
             self._uniform = self._rng.random(BLOCK).tolist()
         return self._uniform.pop() < probability
@@ -175,12 +177,12 @@ class _Links:
         channel = self._channel
         if channel.worsen:
             bad = self._bad.get(link)
-            if bad is None:  # as after any long time
-                bad = self._chance(channel.worsen / (channel.worsen + channel.recover))
-            bad ^= self._chance(channel.recover if bad else channel.worsen)
+            if bad is None:  # start in the stationary distribution
+                bad = self._draw_chance(channel.worsen / (channel.worsen + channel.recover))
+            bad ^= self._draw_chance(channel.recover if bad else channel.worsen)
             self._bad[link] = bad
-            return self._chance(channel.burst_loss if bad else channel.loss)
-        return channel.loss > 0 and self._chance(channel.loss)
+            return self._draw_chance(channel.burst_loss if bad else channel.loss)
+        return channel.loss > 0 and self._draw_chance(channel.loss)
 
 
 class RadioChannel(Channel):
@@ -203,11 +205,14 @@ class RadioChannel(Channel):
         return self.minimum + self.profile.compute_airtime(self.profile.payload_bytes) / 1e6
 
     def compute_beat(self, neighbours: float) -> float:
-        """Return the seconds in which a full frame of each agent in range leaves enough silence."""
+        """Return a beat, in seconds, in which a full frame from each agent in range fits.
+
+        The frames of an agent and its `neighbours` then fill the share `RADIO_LOAD` of the beat.
+        """
         return (neighbours + 1) * (self.mean - self.minimum) / RADIO_LOAD + self.minimum
 
     def open(self, rng: np.random.Generator) -> Medium:
-        """Return links beside the shared channel: the directional antennas of Byzantine agents."""
+        """Return a collision-free medium for unicasts: Byzantine agents' directional antennas."""
         return GilbertElliott(delay="fixed", minimum=self.mean, spread=0.0, loss=self.loss).open(
             rng
         )

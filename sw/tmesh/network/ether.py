@@ -1,4 +1,4 @@
-"""A network of this machine with real packets, for experiments. It needs Linux and root.
+"""An emulated network for real programs on this machine. It needs Linux and root.
 
 Each host is a network namespace with one address. A single process passes all packets on (TUN), and
 a channel model delays, loses and copies them. So programs meet the networks of a simulation.
@@ -42,7 +42,7 @@ _SET_FLAGS, _SET_ADDRESS, _SET_MASK, _UP = 0x8914, 0x8916, 0x891C, 0x1
 
 
 def missing() -> str:
-    """The reason why this machine has no `Ether`; empty if it has one."""
+    """Return why this machine cannot run an `Ether`, or an empty string if it can."""
     if sys.platform != "linux" or not TUN.exists():
         return f"{TUN} is missing"
     if os.geteuid() != 0:
@@ -51,10 +51,10 @@ def missing() -> str:
 
 
 class Ether:
-    """Some hosts behind one channel, as a context manager. seed: of the channel's random numbers.
+    """An emulated network of `hosts` namespaces joined by `channel`, as a context manager.
 
-    apart: hosts that no packet of the others reaches, nor the other way round. Set it at any time.
-    Raises `ToolError` where `missing` has a reason.
+    `seed` seeds the channel. The attribute `apart` is a set of hosts that is cut off from the
+    others; set it at any time. Raises `ToolError` if `missing` gives a reason.
     """
 
     def __init__(self, hosts: int, channel: Channel, seed: int = 0) -> None:
@@ -69,14 +69,16 @@ class Ether:
             self._networks, self._devices = list[int](), list[int]()
             for host in range(self._hosts):
                 with ThreadPoolExecutor(1) as thread:  # a network belongs to its thread
-                    network, device = thread.submit(_network, self.address(host)).result()
+                    network, device = thread.submit(
+                        _enter_new_namespace, self.address(host)
+                    ).result()
                 for file, kept in ((network, self._networks), (device, self._devices)):
                     kept.append(file)
                     stack.callback(os.close, file)
             self._loop = asyncio.new_event_loop()
             stack.callback(self._loop.close)
             for host, device in enumerate(self._devices):
-                self._loop.add_reader(device, self._pass_on, host, device)
+                self._loop.add_reader(device, self._forward_packets, host, device)
             switch = threading.Thread(target=self._loop.run_forever, name="ether", daemon=True)
             switch.start()
             stack.callback(switch.join)
@@ -88,30 +90,32 @@ class Ether:
         self._stack.close()
 
     def address(self, host: int) -> str:
-        """The IPv4 address of a host."""
+        """Return the IPv4 address of a host."""
         return socket.inet_ntoa(_PREFIX + (host + 1).to_bytes(2))
 
     def command(self, host: int, command: Sequence[str]) -> list[str]:
-        """The command that runs another one at a host."""
+        """Wrap a command line so that it runs in a host's network namespace."""
         network = f"/proc/{os.getpid()}/fd/{self._networks[host]}"
         return ["nsenter", f"--net={network}", *command]
 
     def call(self, host: int, function: Callable[[], _Result]) -> _Result:
-        """Call a function in a thread at a host. Sockets that it opens stay there."""
+        """Call a function in a host's network namespace. Sockets that it opens stay there."""
 
         def work() -> _Result:
-            _check(ctypes.CDLL(None, use_errno=True).setns(self._networks[host], _NEW_NETWORK))
+            _check_errno(
+                ctypes.CDLL(None, use_errno=True).setns(self._networks[host], _NEW_NETWORK)
+            )
             return function()
 
         with ThreadPoolExecutor(1) as thread:
             return thread.submit(work).result()
 
-    def _pass_on(self, source: int, device: int) -> None:
-        for packet in _packets(device):
+    def _forward_packets(self, source: int, device: int) -> None:
+        for packet in _read_packets(device):
             for to in self._list_receivers(source, packet):
                 if (source in self.apart) == (to in self.apart):
                     for delay in self._medium.transmit(source, to):
-                        self._loop.call_later(delay, _write, self._devices[to], packet)
+                        self._loop.call_later(delay, _write_packet, self._devices[to], packet)
 
     def _list_receivers(self, source: int, packet: bytes) -> list[int]:
         if packet[:1] >= b"\x50":  # of IPv6, only UDP to a multicast group passes
@@ -121,7 +125,7 @@ class Ether:
         return [to] if packet[16:18] == _PREFIX and 0 <= to < self._hosts else []
 
 
-def _packets(device: int) -> Iterator[bytes]:
+def _read_packets(device: int) -> Iterator[bytes]:
     for _ in range(_BATCH):
         try:
             yield os.read(device, 1 << 16)
@@ -129,28 +133,30 @@ def _packets(device: int) -> Iterator[bytes]:
             return
 
 
-def _write(device: int, packet: bytes) -> None:
+def _write_packet(device: int, packet: bytes) -> None:
     with contextlib.suppress(OSError):  # a full queue loses packets, as a router's does
         os.write(device, packet)
 
 
-def _network(address: str) -> tuple[int, int]:
-    """Move this thread to a new network with one address. Returns the files of the network and of
-    its packets."""
-    _check(ctypes.CDLL(None, use_errno=True).unshare(_NEW_NETWORK))
+def _enter_new_namespace(address: str) -> tuple[int, int]:
+    """Move this thread into a new network namespace with one address.
+
+    Returns the file descriptors of the namespace and of its TUN device.
+    """
+    _check_errno(ctypes.CDLL(None, use_errno=True).unshare(_NEW_NETWORK))
     device = os.open(TUN, os.O_RDWR | os.O_NONBLOCK)
     name = b"ether"
     fcntl.ioctl(device, _SET_TUN, struct.pack("16sH22x", name, _TUN_WITHOUT_HEADER))
     with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as control:
         for request, value in ((_SET_ADDRESS, address), (_SET_MASK, _MASK)):
-            what = struct.pack("16sHH4s16x", name, socket.AF_INET, 0, socket.inet_aton(value))
-            fcntl.ioctl(control, request, what)
-        for one in (name, b"lo"):
-            fcntl.ioctl(control, _SET_FLAGS, struct.pack("16sH22x", one, _UP))
+            ifreq = struct.pack("16sHH4s16x", name, socket.AF_INET, 0, socket.inet_aton(value))
+            fcntl.ioctl(control, request, ifreq)
+        for interface in (name, b"lo"):
+            fcntl.ioctl(control, _SET_FLAGS, struct.pack("16sH22x", interface, _UP))
     return os.open(f"/proc/self/task/{threading.get_native_id()}/ns/net", os.O_RDONLY), device
 
 
-def _check(result: int) -> None:
+def _check_errno(result: int) -> None:
     if result:
         error = ctypes.get_errno()
         raise ToolError(f"ether: {os.strerror(error)}")

@@ -19,7 +19,7 @@ Agents = Annotated[tuple[Annotated[int, Field(ge=0, strict=True)], ...], Field(s
 
 
 class Partition(Settings):
-    """A time in which messages pass only between agents of the same group."""
+    """A period in which messages pass only between agents of the same group."""
 
     start: Seconds
     """Its beginning, in seconds."""
@@ -29,7 +29,7 @@ class Partition(Settings):
     """Lists of agents. All agents that no group names form one more group."""
 
     @model_validator(mode="after")
-    def _in_order(self) -> Self:
+    def _check_times_and_groups(self) -> Self:
         if self.end < self.start:
             raise InvalidInput(f"end: {self.end:g} is before start, {self.start:g}")
         members = list(itertools.chain(*self.groups))
@@ -39,10 +39,10 @@ class Partition(Settings):
 
 
 class Network:
-    """Messages and timers in the order of time; deterministic in `rng`.
+    """A simulated network: a queue of messages and timers by time, deterministic in `rng`.
 
-    `frames` and `bytes` count what was put on air, lost or not; `lost` and `parted` what a channel
-    or a partition kept from arriving. `moved` is the time when the mesh last changed.
+    `frames` and `bytes` count everything sent, lost or not. `lost` and `parted` count the messages
+    that the channel or a partition dropped. `moved` is the time when the mesh last changed.
     """
 
     def __init__(
@@ -67,7 +67,7 @@ class Network:
 
     @property
     def lookahead(self) -> float:
-        """Nothing that is sent arrives sooner than this, in seconds."""
+        """The minimum delay of any message, in seconds."""
         return self.channel.minimum
 
     def send(self, source: int, target: int, message: Any, size: int, held: float = 0.0) -> None:
@@ -87,15 +87,14 @@ class Network:
             self._push(start + delay, target, message)
 
     def wake(self, agent: int, seconds: float, token: Any) -> None:
-        """Give `token` back to `agent` after some time, and not before the present window ends."""
+        """Set a timer that delivers `token` to `agent` in `seconds`, after the present window."""
         self._push(max(self.now + seconds, self._end), agent, token)
 
     def window(self, until: float) -> list[tuple[float, int, Any]]:
-        """The next arrivals, (time, agent, message): all messages within `lookahead` of the first,
-        and so independent of messages sent in answer.
+        """Pop the next window of arrivals, as (time, agent, message); empty if after `until`.
 
-        Time advances to its end. Set `now` to the time of a message before you answer it. The list
-        is empty if nothing arrives before `until`.
+        A window spans `lookahead` from its first arrival, so no reply can fall into it. Time
+        advances to its end. Set `now` to the time of a message before you answer it.
         """
         if not self._queue or self._queue[0][0] >= until:
             return []

@@ -1,4 +1,4 @@
-"""One shared radio channel: a frame reaches all in range, takes airtime, defers and can collide.
+"""A simulated radio channel that all stations share, with airtime, back-off and collisions.
 
 A receiver locks onto a frame that starts on a quiet channel, and misses all that start meanwhile.
 All frames in range are equally strong, and those out of range do not interfere. Broadcast frames
@@ -39,7 +39,7 @@ class _Station:
     number: int
     #: The frames to send, with their sizes. The first stays until its transmission ends.
     queue: deque[tuple[Any, int]] = dataclasses.field(default_factory=deque)
-    #: Its one valid event in the agenda. Changing this number cancels the event.
+    #: The number of its one valid event in the agenda. Changing this number cancels the event.
     event: int = -1
     attempt: int = 0
     #: The slots of a back-off that can be paused, counted from `backoff_start`; otherwise None.
@@ -95,7 +95,7 @@ class RadioMedium:
 
     @property
     def next_time(self) -> float:
-        """The second before which nothing happens; infinity on a silent channel."""
+        """The time of the next event, in seconds; infinity on a silent channel."""
         return self._agenda[0][0] / _MICROSECONDS if self._agenda else math.inf
 
     def count_queued(self, source: int) -> int:
@@ -118,7 +118,7 @@ class RadioMedium:
             self._schedule(start, station, self._start_backoff)
 
     def advance(self, until: float) -> Iterator[Transmission]:
-        """Yield the frames that end up to a time in seconds. The caller may queue more between."""
+        """Yield each transmission that ends by `until` seconds. More may be queued meanwhile."""
         while self._agenda and self._agenda[0][0] / _MICROSECONDS <= until:
             self._now, event, station, handle = heapq.heappop(self._agenda)
             if event == station.event and (transmission := handle(station)):

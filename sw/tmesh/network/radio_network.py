@@ -47,7 +47,7 @@ class RadioNetwork(Network):
         self.radio.queue_frame(self.now + self.lookahead, source, message, size)
 
     def window(self, until: float) -> list[tuple[float, int, Any]]:
-        """See `Network.window`."""
+        """Pop the next window of arrivals like `Network.window`, including the radio's frames."""
         arrived = list[tuple[float, int, Any]]()
         while not arrived:
             start = min(self._queue[0][0] if self._queue else math.inf, self.radio.next_time)
@@ -64,7 +64,7 @@ class RadioNetwork(Network):
         return arrived
 
     def _describe_links(self) -> tuple[float, list[dict[int, int]]]:
-        """Return all that the links depend on: the last move, and the sides of each partition."""
+        """Return the state that determines the links: the last move, and active partitions."""
         now = self.now
         return self.moved, [
             sides for part, sides in self._partitions if part.start <= now < part.end

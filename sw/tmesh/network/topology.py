@@ -16,7 +16,7 @@ from tmesh.settings import Settings
 #: Kinds of meshes with a regular pattern of links.
 REGULAR = ("ring", "torus", "grid")
 
-#: Draws of a random geometric graph until one is connected.
+#: The most attempts to draw a connected random geometric graph.
 DRAWS = 100
 
 
@@ -38,7 +38,7 @@ class Topology(Settings):
     """Seconds between two updates of a moving mesh."""
 
     @model_validator(mode="after")
-    def _fits_the_kind(self) -> Self:
+    def _check_kind(self) -> Self:
         if self.speed and self.kind != "geometric":
             raise InvalidInput(f"speed: a {self.kind} mesh does not move")
         if self.hops > 1 and self.kind not in REGULAR:
@@ -47,7 +47,7 @@ class Topology(Settings):
 
 
 class Mesh:
-    """Neighbours of every agent: those of the start, or of now where links change.
+    """The neighbours of each agent, which change over time if agents move or `edges` have times.
 
     edges: pairs of agents (m, 2), or with a time before each pair (m, 3). Pairs of one time then
     hold until the next time, and the first ones from the start.
@@ -73,7 +73,7 @@ class Mesh:
             everybody = np.arange(agents)  # the graph of a thousand agents would take seconds
             self.neighbours = [np.delete(everybody, agent) for agent in range(agents)]
         else:
-            graph = self._first(edges)
+            graph = self._build_graph(edges)
             if not nx.is_connected(graph):
                 if edges is None:
                     cause = f"the mesh is not connected with radius {topology.radius:g}"
@@ -81,7 +81,7 @@ class Mesh:
                 stray = min(set(graph) - max(nx.connected_components(graph), key=len))
                 cause = f"the mesh is not connected with these edges: agent {stray} is cut off"
                 raise InvalidInput(f"edges: {cause}")
-            self.neighbours = _lists(graph)
+            self.neighbours = _list_neighbours(graph)
         self.ever = self.neighbours
         self._now = 0.0
         self._trace: Trace | None = None
@@ -90,7 +90,7 @@ class Mesh:
             self.neighbours = self._trace.list_neighbours()
 
     def advance(self, now: float) -> bool:
-        """Bring the links to a time in seconds. Returns whether they may have changed."""
+        """Update the links to the time `now`, in seconds. Return whether they may have changed."""
         if self._trace is not None and self._trace.advance(now):
             self.neighbours = self._trace.list_neighbours()
             return True
@@ -101,7 +101,7 @@ class Mesh:
         return True
 
     def joins(self, there: BoolArray) -> bool:
-        """Whether some agents (agents,) reach each other without the others."""
+        """Return whether the agents in the mask `there` are connected without the others."""
         if all(len(near) == self.agents - 1 for near in self.ever):
             return True
         graph = nx.Graph()
@@ -114,24 +114,24 @@ class Mesh:
     @property
     def near(self) -> BoolArray:
         """Whether two agents hear each other now, (agents, agents)."""
-        found = np.zeros((self.agents, self.agents), dtype=np.bool_)
+        adjacency = np.zeros((self.agents, self.agents), dtype=np.bool_)
         for agent, others in enumerate(self.neighbours):
-            found[agent, others] = True
-        return found
+            adjacency[agent, others] = True
+        return adjacency
 
     def move(self, seconds: float) -> None:
-        """Let agents move for some time, each towards its goal, then to a new one."""
+        """Move the agents for `seconds` towards random waypoints, and update the neighbours."""
         if self.positions is None or self._goals is None or not self.topology.speed:
             return
         way = self._goals - self.positions
         left = np.linalg.norm(way, axis=1, keepdims=True)
         step = np.minimum(self.topology.speed * seconds, left)
         self.positions += np.divide(way * step, left, out=np.zeros_like(way), where=left > 0)
-        there = (left <= step)[:, 0]
-        self._goals[there] = self._rng.random((int(np.sum(there)), 2))
-        self.neighbours = _lists(self._near(self.positions))
+        arrived = (left <= step)[:, 0]
+        self._goals[arrived] = self._rng.random((int(np.sum(arrived)), 2))
+        self.neighbours = _list_neighbours(self._connect_in_range(self.positions))
 
-    def _first(self, edges: IntArray | FloatArray | None) -> nx.Graph:
+    def _build_graph(self, edges: IntArray | FloatArray | None) -> nx.Graph:
         n, kind = self.agents, self.topology.kind
         if edges is not None or kind == "edges":
             if edges is None:
@@ -145,22 +145,22 @@ class Mesh:
             graph.add_nodes_from(range(n))
             return graph
         if kind in REGULAR:
-            return nx.power(_regular(kind, n), self.topology.hops)
+            return nx.power(_build_regular_graph(kind, n), self.topology.hops)
         for _ in range(DRAWS):
             self.positions = self._rng.random((n, 2))
             self._goals = self._rng.random((n, 2))
-            graph = self._near(self.positions)
+            graph = self._connect_in_range(self.positions)
             if nx.is_connected(graph):
                 break
         return graph
 
-    def _near(self, positions: FloatArray) -> nx.Graph:
+    def _connect_in_range(self, positions: FloatArray) -> nx.Graph:
         places = dict(enumerate(positions.tolist()))
         return nx.random_geometric_graph(self.agents, self.topology.radius, pos=places)
 
 
-def _regular(kind: str, n: int) -> nx.Graph:
-    """A ring, torus or grid of agents 0 to n − 1."""
+def _build_regular_graph(kind: str, n: int) -> nx.Graph:
+    """Build the graph of a ring, torus or grid of agents 0 to n − 1."""
     if kind == "ring":
         return nx.cycle_graph(n)
     rows = max(d for d in range(1, int(n**0.5) + 1) if n % d == 0)
@@ -168,6 +168,6 @@ def _regular(kind: str, n: int) -> nx.Graph:
     return nx.convert_node_labels_to_integers(graph, ordering="sorted")
 
 
-def _lists(graph: nx.Graph) -> list[IntArray]:
+def _list_neighbours(graph: nx.Graph) -> list[IntArray]:
     nodes = range(graph.number_of_nodes())
     return [np.array(sorted(graph[node]), dtype=np.int64) for node in nodes]

@@ -1,4 +1,4 @@
-"""Links that change at recorded times."""
+"""Playing back a recorded trace of links that change over time."""
 
 from itertools import pairwise
 
