@@ -1,4 +1,4 @@
-"""The swarm: a scenario, its agents in simulated time, and the result."""
+"""The swarm simulator: scenarios, their agents in simulated time, and the results of runs."""
 
 from tmesh.swarm.linear import linear
 from tmesh.swarm.question import Question

@@ -1,4 +1,4 @@
-"""Tables of a scenario: decisions of some agents only."""
+"""The table `[[subsets]]` of a scenario: decisions that only some of the agents take."""
 
 from typing import Annotated, Self
 
@@ -14,7 +14,7 @@ MOST_DECISIONS = 4096
 
 
 class Subset(Settings):
-    """Some agents that take decisions among themselves."""
+    """A group of agents that takes decisions without the rest of the swarm."""
 
     name: Annotated[str, Field(min_length=1)]
     """Name of the subset in results."""
@@ -27,11 +27,11 @@ class Subset(Settings):
 
     @property
     def declared(self) -> int:
-        """The Byzantine agents that the quorum tolerates."""
+        """The number of Byzantine agents that the subset's quorum tolerates."""
         return tolerated(len(self.agents)) if self.faults is None else self.faults
 
     @model_validator(mode="after")
-    def _consistent(self) -> Self:
+    def _check_agents(self) -> Self:
         if len(set(self.agents)) != len(self.agents):
             raise InvalidInput("agents: one is named twice")
         if len(self.agents) < 2:

@@ -1,4 +1,4 @@
-"""The host of all agents of a simulated swarm, for either protocol."""
+"""The discrete-event loop that runs all agents of a simulated swarm, for either protocol."""
 
 import abc
 from collections import Counter
@@ -14,7 +14,7 @@ AgentT = TypeVar("AgentT", bound=Machine)
 #: Kills happen within this many simulated seconds from the start.
 KILLING = 3.0
 
-#: Bytes of a message beside its content: source, target, length, checksum.
+#: Bytes of header that each message is charged: source, target, length, checksum.
 HEADER_BYTES = 16
 
 
@@ -30,19 +30,19 @@ class _Timer(NamedTuple):
 
 
 class _Kill(NamedTuple):
-    """To an agent: lose everything but the journal."""
+    """The event that kills an agent, which then restarts from its journal alone."""
 
 
 class EventLoop(abc.ABC, Generic[AgentT]):
     """Carries the messages, timers and journals of agents in simulated time.
 
-    restore: makes an agent again from its journal, after a kill. keys: those of the agents'
+    restore: rebuilds an agent from its journal, after a kill. keys: the key set of the agents'
     genesis, to count signatures. Times are in simulated seconds.
 
     - decided: the time of each certificate, by (agent, id of the decision or slot).
     - exposed: the time at which an agent learned of a proof, by (agent, author).
     - depths: messages on the longest causal chain up to an agent's last input.
-    - bytes: put on air, by part.
+    - bytes: the bytes sent, by part of a message.
     """
 
     def __init__(
@@ -68,7 +68,7 @@ class EventLoop(abc.ABC, Generic[AgentT]):
         self._moved = -1.0
 
     def act(self, agent: int, effects: Iterable[Any]) -> None:
-        """Carry out the effects of one call."""
+        """Carry out the effects that a call to `agent` returned."""
         for effect in effects:
             match effect:
                 case Send(to, message):
@@ -86,16 +86,16 @@ class EventLoop(abc.ABC, Generic[AgentT]):
                     self._handle_effect(agent, effect)
 
     def take_decided(self) -> list[tuple[int, bytes]]:
-        """New entries of `decided` since the last call."""
+        """Return the (agent, id) keys that were added to `decided` since the last call."""
         fresh, self._fresh = self._fresh, []
         return fresh
 
     def kill(self, agent: int, seconds: float) -> None:
-        """Kill an agent at a time from now, and start it again."""
+        """Schedule an agent to be killed `seconds` from now, and restarted from its journal."""
         self.network.wake(agent, seconds, _Kill())
 
     def step(self, until: float) -> bool:
-        """Everything within one window of the network; False if nothing is left before a time."""
+        """Process the network's next window of events. Return False if none is before `until`."""
         arrived = self.network.window(until)
         effects: list[Iterable[Any]] = [()] * len(arrived)
         # Agent by agent, as the state of each then stays in the processor's cache.

@@ -1,4 +1,4 @@
-"""The sizes of a scenario that are refused at once, since no run of them would end well."""
+"""Size limits of a scenario, checked before a run that would exhaust time or memory."""
 
 import math
 from typing import TYPE_CHECKING, Any
@@ -9,13 +9,13 @@ from tmesh.network import Topology
 if TYPE_CHECKING:
     from tmesh.swarm.scenario import Scenario
 
-#: Both models keep something for each pair of agents.
+#: The most agents. Both the round model and the message simulation keep state for each pair.
 MAX_AGENTS = 1 << 14
 
 #: Links of a mesh: all pairs of 4,096 agents. A genesis could not list many more.
 MAX_LINKS = 1 << 23
 
-#: Agents times decisions, and that times outcomes.
+#: Limits of agents × decisions, and of agents × decisions × outcomes.
 MAX_DELIBERATIONS, MAX_PROBABILITIES = 1 << 20, 1 << 24
 
 MAX_KILLS, MAX_PARTITIONS, MAX_QUESTIONS = 100_000, 4096, 64
@@ -45,13 +45,13 @@ def check_limits(scenario: "Scenario") -> None:
 
 
 def check_message_limits(scenario: "Scenario") -> None:
-    """Refuse a complete mesh that only the round model can run, as it lists no links."""
+    """Raise `InvalidInput` for a complete mesh with too many links to simulate by messages."""
     if scenario.edges is None and scenario.topology.kind == "complete":
         _check_mesh(scenario.topology, scenario.agents)
 
 
 def check_question_count(question: Any) -> None:
-    """Refuse a long chain of unchecked questions, whose check would overflow the stack."""
+    """Raise `InvalidInput` for too long a chain of questions, before validation recurses on it."""
     count = 0
     while question is not None:
         count += 1

@@ -18,7 +18,7 @@ AGENTS, STEPS = 5, 15
 
 @dataclasses.dataclass(frozen=True)
 class Linear:
-    """Means over the seeds, before and after the run."""
+    """Coherence and entropy of the linear baseline before and after a run, as means over seeds."""
 
     seeds: int
     coherence_before: float
@@ -29,19 +29,19 @@ class Linear:
 
 
 def linear(seeds: int = 10_000, seed: int = 0) -> Linear:
-    """Run the baseline for many seeds at once."""
+    """Run the linear baseline `seeds` times, and return its mean coherence and entropy."""
     seeds, seed = checks.integer("seeds", seeds, least=1), checks.seed("seed", seed)
     rng = np.random.default_rng(seed)
     r = rng.normal(size=(seeds, AGENTS, 3))
     r /= np.linalg.norm(r, axis=-1, keepdims=True)
-    before = _coherence(r)
+    before = _measure_coherence(r)
     entropy_before = float(np.mean(entropy(density(r))))
     rows = np.arange(seeds)
     for _ in range(STEPS):
         pairs = rng.permuted(np.tile(np.arange(AGENTS), (seeds, 1)), axis=1)[:, :2]
         mean = (r[rows, pairs[:, 0]] + r[rows, pairs[:, 1]]) / 2
         r[rows, pairs[:, 0]] = r[rows, pairs[:, 1]] = mean
-    after = _coherence(r)
+    after = _measure_coherence(r)
     return Linear(
         seeds=seeds,
         coherence_before=float(before.mean()),
@@ -52,5 +52,5 @@ def linear(seeds: int = 10_000, seed: int = 0) -> Linear:
     )
 
 
-def _coherence(r: FloatArray) -> FloatArray:
+def _measure_coherence(r: FloatArray) -> FloatArray:
     return np.asarray((1 + np.sum(r.mean(axis=1) ** 2, axis=-1)) / 2)

@@ -1,4 +1,4 @@
-"""Figures of a swarm's opinions."""
+"""Metrics of a swarm's opinions, each given as the z component of an agent's Bloch vector."""
 
 import numpy as np
 
@@ -8,29 +8,34 @@ from tmesh.sheaf import CellularSheaf
 
 
 def agreement(z: FloatArray) -> float:
-    """1 − mean|z_i − z̄|/2 of opinions (agents,) from −1 to 1."""
+    """Return 1 − mean|z_i − z̄|/2 for opinions z (agents,) in [−1, 1]; 1 is full agreement."""
     return float(1 - np.mean(np.abs(z - z.mean())) / 2)
 
 
 def purity(z: FloatArray) -> float:
-    """Mean Tr ρ_i²."""
+    """Return the mean purity Tr ρ_i² of opinions z (agents,)."""
     return float(np.mean((1 + z**2) / 2))
 
 
 def coherence(z: FloatArray) -> float:
-    """Mean Tr(ρ_i ρ̄), which equals Tr ρ̄²."""
+    """Return the purity Tr ρ̄² of the mean state of opinions z (agents,)."""
     return float((1 + z.mean() ** 2) / 2)
 
 
 def entropies(z: IntArray, f: int) -> FloatArray:
-    """S(diag ρ) in nats of opinions (agents,) in units of 2⁻ᶠ: the core's integers."""
+    """Return each opinion's entropy S(diag ρ) in nats, computed in the core's integers.
+
+    `z` has the shape (agents,), in units of 2⁻ᶠ.
+    """
     r = np.stack([0 * z, 0 * z, z], axis=1)
     return np.asarray(fractions.outcome_entropy(r, f) / 2.0**f)
 
 
 def consistency_radius(z: FloatArray, links: list[tuple[int, int]]) -> float:
-    """The largest difference of two opinions (agents,) that a drawn link joins: how far the swarm
-    is from a global section. It accuses no agent."""
+    """Return the largest difference between two opinions z (agents,) that a link joins.
+
+    It measures how far the swarm is from a global section, and accuses no agent.
+    """
     if not links:
         return 0.0
     sheaf = CellularSheaf.on_graph(len(z), links, dim=1)
@@ -38,10 +43,10 @@ def consistency_radius(z: FloatArray, links: list[tuple[int, int]]) -> float:
 
 
 def obstruction(z: FloatArray, heard: FloatArray, links: list[tuple[int, int]]) -> float:
-    """‖b − δδ⁺b‖ of one claim a link, b = z_i − (z_j as agent i heard it last).
+    """Return the residual ‖b − δδ⁺b‖ of the differences b that agents see along their links.
 
-    z: (agents,); heard: (links,), the opinion of the second end as the first heard it last. It is 0
-    if some assignment of opinions explains all links.
+    z: (agents,). heard: (links,), the opinion of the second end as the first heard it last. Then
+    b = heard − z[first end]. The residual is 0 if some assignment of opinions explains all links.
     """
     if not links:
         return 0.0

@@ -1,4 +1,4 @@
-"""The outcomes that agents prefer, and the links of a mesh."""
+"""Helpers to set up a run: the outcomes that agents prefer, and the links of a mesh."""
 
 import numpy as np
 
@@ -7,19 +7,22 @@ from tmesh.numeric import BoolArray, FloatArray
 
 
 def preferred(belief: FloatArray, there: BoolArray) -> int:
-    """The outcome that most of some agents prefer, from probabilities (agents, outcomes)."""
-    return int(np.argmax(_counts(belief, there)))
+    """Return the outcome that is the favourite of most agents in the mask `there` (agents,).
+
+    `belief` holds probabilities (agents, outcomes).
+    """
+    return int(np.argmax(_count_favourites(belief, there)))
 
 
 def rival(belief: FloatArray, there: BoolArray) -> int:
-    """The outcome with the second most agents."""
-    counts = _counts(belief, there)
+    """Return the runner-up of `preferred`: the favourite of the second most agents."""
+    counts = _count_favourites(belief, there)
     counts[np.argmax(counts)] = -1
     return int(np.argmax(counts))
 
 
 def links_of(mesh: Mesh) -> list[tuple[int, int]] | None:
-    """The pairs that may hear each other; None for all pairs, also where agents move."""
+    """Return the pairs of agents that ever hear each other; None for a complete or moving mesh."""
     if mesh.topology.speed or all(len(near) == mesh.agents - 1 for near in mesh.ever):
         return None
     return [
@@ -30,6 +33,8 @@ def links_of(mesh: Mesh) -> list[tuple[int, int]] | None:
     ]
 
 
-def _counts(belief: FloatArray, there: BoolArray) -> np.ndarray[tuple[int], np.dtype[np.int64]]:
+def _count_favourites(
+    belief: FloatArray, there: BoolArray
+) -> np.ndarray[tuple[int], np.dtype[np.int64]]:
     favourites = np.argmax(belief[there], axis=1)
     return np.bincount(favourites, minlength=belief.shape[1])

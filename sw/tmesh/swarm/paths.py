@@ -1,4 +1,4 @@
-"""The keys of a scenario that name files: tables, and the classes of plug-ins."""
+"""Rewriting the file paths in a scenario's values: those of tables and of plug-in classes."""
 
 from collections.abc import Callable, Mapping
 from pathlib import Path
@@ -12,7 +12,7 @@ Rename = Callable[[str], str]
 def map_paths(
     values: Mapping[str, Any], rename_table: Rename, rename_class: Rename
 ) -> dict[str, Any]:
-    """Copy a scenario's unchecked values, with other names for its tables and plug-ins."""
+    """Copy a scenario's raw values, passing each table path and plug-in name through a function."""
     mapped = dict(values)
     for key in ("evidence", "edges"):
         if isinstance(mapped.get(key), str):
@@ -32,7 +32,7 @@ def map_paths(
 
 
 def resolve_paths(values: Mapping[str, Any], source: Path) -> dict[str, Any]:
-    """Copy the values of the file `source`, with its tables and plug-ins in that file's folder."""
+    """Copy a scenario's raw values, resolving their paths against the folder of `source`."""
     return map_paths(
         values, lambda name: str(source.parent / name), lambda name: plugins.beside(source, name)
     )

@@ -1,4 +1,4 @@
-"""The end of a run."""
+"""The result of a simulated run of *rounds*."""
 
 import dataclasses
 import json
@@ -20,8 +20,11 @@ from tmesh.swarm import metrics
 
 @dataclasses.dataclass(frozen=True)
 class Suspect:
-    """One Byzantine agent: its kind; how many honest agents hold a proof against it; seconds until
-    the first and the last of them did, None without proof."""
+    """A Byzantine agent of a run, and how soon honest agents held a fraud proof against it.
+
+    `proven_by` counts the honest agents with a proof. `first` and `last` are the simulated seconds
+    at which the first and the last of them got it; None without a proof.
+    """
 
     agent: int
     kind: str
@@ -33,7 +36,10 @@ class Suspect:
     def list_all(
         cls, kinds: Mapping[int, str], exposed: Mapping[tuple[int, int], float]
     ) -> tuple["Suspect", ...]:
-        """Describe the Byzantine agents, from the time of each proof by (holder, author)."""
+        """Return a `Suspect` for each Byzantine agent in `kinds`.
+
+        `exposed` has the time at which each proof arrived, by (holder, author).
+        """
         times: dict[int, list[float]] = {agent: [] for agent in kinds}
         for (holder, author), seconds in exposed.items():
             if author in kinds and holder not in kinds:
@@ -46,8 +52,11 @@ class Suspect:
 
 @dataclasses.dataclass(frozen=True)
 class Snapshot:
-    """All agents at one time, in the first decision: z of the first branching, whether each has a
-    certificate, and whether an honest agent has a proof against it; (agents,) each."""
+    """The state of all agents in the first decision, at one simulated time.
+
+    Each array is (agents,): the z of the first branching, whether the agent has a certificate, and
+    whether an honest agent has a proof against it.
+    """
 
     time: float
     opinions: FloatArray
@@ -57,16 +66,16 @@ class Snapshot:
 
 @dataclasses.dataclass(frozen=True)
 class Result:
-    """The end of a run."""
+    """The result of a simulated run of *rounds*: outcomes, certificates, proofs and costs."""
 
     device: str
     seed: int
     fraction_bits: int
-    #: The questions.
+    #: The decisions of the run.
     decisions: tuple[Decision, ...]
-    #: Whether each agent decides a question, (decisions, agents).
+    #: Whether each agent is a member of each decision, (decisions, agents).
     members: BoolArray
-    #: The z component of each agent's first branching, (decisions, agents). Others have NaN.
+    #: Each agent's opinion z in the first branching, (decisions, agents). Non-members have NaN.
     opinions: FloatArray
     #: The outcome in the certificate that each agent holds, (decisions, agents). −1 is none.
     outcomes: IntArray
@@ -96,9 +105,9 @@ class Result:
     statements: IntArray
     #: Messages on the longest causal chain up to each agent's last input, (agents,).
     depths: IntArray
-    #: The most starts of the averaging of an honest agent.
+    #: The most times that an honest agent started averaging. Each new proof restarts it.
     generations: int
-    #: The last epoch of an honest agent.
+    #: The highest epoch that an honest agent reached.
     epochs: int
     #: Frames that were put on air.
     frames: int
@@ -106,13 +115,13 @@ class Result:
     deliveries: int
     #: Bytes that were put on air, by part.
     bytes: dict[str, int]
-    #: Signatures that another agent checked.
+    #: Distinct signatures that an agent other than their author verified.
     signed: int
     #: Checks of signatures by all agents.
     checked: int
-    #: The simulated time.
+    #: The simulated seconds that the run took.
     seconds: float
-    #: The work of the device.
+    #: The updates and audits that the device computed, with their cycles.
     spent: Spent
     #: The cycles of the device's core, if it has one.
     cycles: int | None
@@ -121,7 +130,7 @@ class Result:
     refused: int
     #: How many decisions agreed, conflicted or were open at the end of each partition.
     glued: tuple[dict[str, int], ...]
-    #: The places of the agents, if the mesh has some.
+    #: The agents' positions (agents, 2), if the mesh is geometric.
     positions: FloatArray | None
     #: The links that were drawn last for the first decision.
     links: tuple[tuple[int, int], ...]
@@ -140,51 +149,54 @@ class Result:
 
     @property
     def decided(self) -> float:
-        """Share of the honest agents' decisions with a certificate."""
+        """The share of pairs of an honest agent and its decision that have a certificate."""
         return float(np.mean(self.outcomes[self.members & ~self.byzantine] >= 0))
 
     @property
     def outcome(self) -> int | None:
         """The outcome of most honest agents in the first decision; None when none has one."""
-        chosen = self._chosen(0)
+        chosen = self._list_honest_outcomes(0)
         return int(np.bincount(chosen).argmax()) if len(chosen) else None
 
     @property
     def stalls(self) -> int | None:
-        """Core cycles that took no opinion for an update or audit. None without a core."""
+        """Core cycles in which no opinion entered an update or audit; None without a core."""
         return None if self.cycles is None else self.cycles - self.spent.opinions
 
     @property
     def disagreements(self) -> int:
-        """Outcomes of honest agents that are not those of the most, over all decisions."""
-        chosen = [self._chosen(decision) for decision in range(len(self.outcomes))]
-        return int(sum(len(some) - np.bincount(some).max(initial=0) for some in chosen))
+        """The number of honest agents' outcomes that differ from the majority, in all decisions."""
+        chosen = [self._list_honest_outcomes(decision) for decision in range(len(self.outcomes))]
+        return int(sum(len(outcomes) - np.bincount(outcomes).max(initial=0) for outcomes in chosen))
 
     @property
     def rounds(self) -> float:
-        """Median number of statements of an honest agent that decides something."""
+        """The median number of statements that the honest members of decisions made."""
         return float(np.median(self.statements[self._deciding]))
 
     @property
     def delays(self) -> float:
-        """Median causal depth of an honest agent that decides something."""
+        """The median causal depth of the honest members of decisions, in messages."""
         return float(np.median(self.depths[self._deciding]))
 
     @property
     def events(self) -> int:
-        """Statements of all agents."""
+        """The total number of statements that all agents made."""
         return int(np.sum(self.statements))
 
     @property
     def _deciding(self) -> BoolArray:
         return np.asarray(~self.byzantine & np.any(self.members, axis=0))
 
-    def _chosen(self, decision: int) -> IntArray:
+    def _list_honest_outcomes(self, decision: int) -> IntArray:
         outcomes = self.outcomes[decision, ~self.byzantine]
         return outcomes[outcomes >= 0]
 
     def to_dict(self) -> dict[str, Any]:
-        """The documented keys; figures of opinions are of the honest, in the first decision."""
+        """Return the result as a dict for JSON.
+
+        Metrics of opinions cover the honest agents in the first decision.
+        """
         z = self.opinions[0, self.members[0] & ~self.byzantine]
         units = np.rint(z * 2.0**self.fraction_bits).astype(np.int64)
         entropies = metrics.entropies(units, self.fraction_bits)
@@ -219,11 +231,15 @@ class Result:
                 }
                 for certificate in self.certificates
             ],
-            "byzantine": [dataclasses.asdict(one) for one in self.suspects],
+            "byzantine": [dataclasses.asdict(suspect) for suspect in self.suspects],
             "wrongly_excluded": list(self.wrongly_excluded),
             "proofs": [
-                {"agent": one.author, "kind": one.kind.name.lower(), "bytes": one.encoded.hex()}
-                for one in self.proofs
+                {
+                    "agent": proof.author,
+                    "kind": proof.kind.name.lower(),
+                    "bytes": proof.encoded.hex(),
+                }
+                for proof in self.proofs
             ],
             "failed": {str(agent): reason for agent, reason in self.failed.items()},
             "generations": self.generations,
@@ -243,14 +259,15 @@ class Result:
             "glued": list(self.glued),
             "history": list(self.history),
             "opinions": [
-                [None if np.isnan(one) else one for one in some] for some in self.opinions.tolist()
+                [None if np.isnan(opinion) else opinion for opinion in row]
+                for row in self.opinions.tolist()
             ],
             "genesis": self.genesis.encoded.hex(),
         }
 
     def _repr_html_(self) -> str:
-        """The main figures, for notebooks."""
-        excluded = ", ".join(str(one.author) for one in self.proofs) or "none"
+        """Render the main figures as an HTML table, for notebooks."""
+        excluded = ", ".join(str(proof.author) for proof in self.proofs) or "none"
         figures = {
             "agents": f"{len(self.byzantine)}, {np.count_nonzero(self.byzantine)} Byzantine",
             "certificates": f"{self.decided:.0%} of the honest agents' decisions",
@@ -260,16 +277,16 @@ class Result:
             "simulated time": f"{self.seconds:.2f} s",
             "sent": f"{sum(self.bytes.values()) / len(self.byzantine) / 1e3:,.0f} kB by each agent",
         }
-        rows = (f"<tr><th>{name}</th><td>{one}</td></tr>" for name, one in figures.items())
+        rows = (f"<tr><th>{name}</th><td>{figure}</td></tr>" for name, figure in figures.items())
         return f"<table>{''.join(rows)}</table>"
 
     def to_json(self) -> str:
-        """`to_dict` as JSON."""
-        return json.dumps(self.to_dict(), indent=2, default=_plain)
+        """Return `to_dict` as JSON text."""
+        return json.dumps(self.to_dict(), indent=2, default=_convert_for_json)
 
 
-def _plain(value: object) -> object:
-    """NumPy's numbers and arrays as Python's: JSON has no others."""
+def _convert_for_json(value: object) -> object:
+    """Convert a NumPy number or array to Python's types, for `json.dumps`."""
     converted = plain(value)
     if converted is value or isinstance(converted, complex):
         raise TypeError(f"a {type(value).__name__} is no part of a result")

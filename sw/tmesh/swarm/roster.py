@@ -13,8 +13,11 @@ from tmesh.swarm.scenario import Scenario
 
 @dataclasses.dataclass(frozen=True)
 class Group:
-    """Agents that decide together, `there` (agents,), of which `faults` may lie. decisions: which
-    ones, by number; the same for each of the agents. name: empty for that of all agents."""
+    """A group of agents that decide together.
+
+    name: empty for the whole swarm. there: the mask of its members, (agents,). faults: how many of
+    them may lie. decisions: the run-wide numbers of its decisions.
+    """
 
     name: str
     there: BoolArray
@@ -23,7 +26,7 @@ class Group:
     labels: tuple[str, ...]
 
     def decision(self, number: int) -> Decision:
-        """One of its decisions, as agents sign it."""
+        """Return the `Decision` that agents sign for one of the numbers in `decisions`."""
         agents = sum(1 << agent for agent in np.nonzero(self.there)[0].tolist())
         place = number - self.decisions.start
         resource = f"subset {self.name}" if self.name else "swarm"
@@ -32,13 +35,13 @@ class Group:
 
 @dataclasses.dataclass(frozen=True)
 class Roster:
-    """All groups of a swarm, and the decisions of each, in one order."""
+    """The groups of a swarm, with all their decisions numbered in one sequence."""
 
     groups: tuple[Group, ...]
 
     @classmethod
     def of(cls, scenario: Scenario) -> Self:
-        """Those of a scenario: all agents, if they decide anything, and its subsets."""
+        """Build a scenario's roster: the whole swarm, if it has decisions, and then the subsets."""
         everyone = np.ones(scenario.agents, dtype=np.bool_)
         digits = len(str(scenario.outcomes - 1))
         labels = tuple(f"{outcome:0{digits}}" for outcome in range(scenario.outcomes))
@@ -53,10 +56,10 @@ class Roster:
 
     @cached_property
     def decisions(self) -> list[Decision]:
-        """All decisions, those of all agents first."""
-        return [group.decision(one) for group in self.groups for one in group.decisions]
+        """The decisions of all groups, starting with those of the whole swarm."""
+        return [group.decision(number) for group in self.groups for number in group.decisions]
 
     @cached_property
     def members(self) -> BoolArray:
-        """The agents of each decision, (decisions, agents)."""
+        """Whether each agent is a member of each decision, (decisions, agents)."""
         return np.stack([group.there for group in self.groups for _ in group.decisions])

@@ -51,7 +51,7 @@ class Sampler:
         self.glued.append(counts)
 
     def read_links(self) -> dict[tuple[int, int], float]:
-        """Return the links that honest agents drew last, with the second end's opinion as heard.
+        """Map each link that honest agents drew last to the second end's opinion, as heard.
 
         If the first end has finished or heard nothing yet, the present opinion stands in.
         """

@@ -16,7 +16,7 @@ from tmesh.swarm.rounds_swarm import RoundsSwarm
 
 
 def summarise_run(swarm: RoundsSwarm, sampler: Sampler, cycles: int | None) -> Result:
-    """Build the result of a run that took `cycles` of its device, if that counts them."""
+    """Build the `Result` of a finished run. `cycles` is None for a device without a core."""
     simulation, places = swarm.simulation, range(len(swarm.decisions))
     honest = {number: simulation.agents[number] for number in swarm.honest}
     outcomes = np.full(swarm.roster.members.shape, -1)

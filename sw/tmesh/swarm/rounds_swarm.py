@@ -22,7 +22,7 @@ from tmesh.swarm.simulation import Simulation
 
 
 class RoundsSwarm:
-    """The liars, mesh, evidence and agents that a seed draws for a scenario.
+    """A simulated swarm of *rounds*, with liars, mesh and evidence drawn from a seed.
 
     Raises `InvalidInput` if a subset of the scenario cannot decide.
     """
@@ -72,7 +72,7 @@ class RoundsSwarm:
         return opinions / self.genesis.rules.one
 
     def measure_progress(self) -> float:
-        """Return the share of their certificates that the honest agents hold."""
+        """Return the share of pairs of an honest agent and its decision with a certificate."""
         held = sum(not self.byzantine[agent] for agent, _ in self.simulation.decided)
         return held / int(np.count_nonzero(self.honest_members))
 

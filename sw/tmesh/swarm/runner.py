@@ -1,4 +1,4 @@
-"""`tmesh.run`: one scenario, from its seed to its result."""
+"""`tmesh.run`: simulate one scenario with one seed, and return its result."""
 
 import contextlib
 import gc
@@ -17,8 +17,8 @@ from tmesh.swarm.rounds_swarm import RoundsSwarm
 from tmesh.swarm.scenario import Scenario
 from tmesh.swarm.section_world import SectionWorld
 
-#: New objects between two searches for cyclic garbage. Statements and votes live as long as their
-#: run, so with Python's 700 the searches take long and find little.
+#: Allocations between two garbage collections. Statements and votes live as long as their run, so
+#: with Python's 700 the collections take long and free little.
 COLLECT_AFTER = 20_000
 
 
@@ -35,7 +35,7 @@ def run(
 
     The run ends when all honest agents hold a final certificate for each of their decisions, or
     after the scenario's seconds. `progress` is called with each new row of the result's `history`.
-    A true answer ends the run there.
+    If it returns true, the run ends there.
 
     Raises `InvalidInput` if a subset cannot decide, `NotSupported` for a device that is not exact
     or has another version of the arithmetic.
@@ -59,7 +59,7 @@ def run(
 
 @contextlib.contextmanager
 def collect_seldom() -> Iterator[None]:
-    """Search for cyclic garbage only after `COLLECT_AFTER` new objects, within the block."""
+    """Raise the garbage collector's threshold to `COLLECT_AFTER` within the block."""
     before = gc.get_threshold()
     if before[0]:  # a user may have switched collections off
         gc.set_threshold(max(COLLECT_AFTER, before[0]), *before[1:])

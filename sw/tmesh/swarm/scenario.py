@@ -1,4 +1,4 @@
-"""Scenario files: TOML, validated, with one line per mistake."""
+"""Scenarios: the validated settings of a simulated run, read from TOML files."""
 
 from collections.abc import Mapping, Sequence
 from importlib.resources import files
@@ -34,7 +34,7 @@ Count = Annotated[int, Field(ge=0, le=1 << 31)]
 
 Share = Annotated[float, Field(ge=0, le=1, allow_inf_nan=False)]
 
-#: A beat takes this number of mean delays of the channel, unless the rules say otherwise.
+#: The default beat, in mean delays of the channel.
 BEAT = 4
 
 #: Δ allows this many beats for each link across the mesh, and for one more, to repair losses.
@@ -45,12 +45,12 @@ SHIPPED = ("default", "frames", "thousand")
 
 
 def is_shipped(name: str | Path, folder: Path = Path()) -> bool:
-    """Tell whether a name means a shipped scenario. A file of that name in `folder` goes first."""
+    """Tell whether a name means a shipped scenario. A file of that name in `folder` wins."""
     return str(name) in SHIPPED and not (folder / name).is_file()
 
 
 class Scenario(Settings):
-    """One swarm, its decisions, and everything that happens meanwhile.
+    """The settings of a simulated run: agents, evidence, liars, mesh, channel and faults.
 
     In a scenario file, paths are relative to its folder.
     """
@@ -117,7 +117,7 @@ class Scenario(Settings):
 
     @model_validator(mode="before")
     @classmethod
-    def _named(cls, values: Any) -> Any:
+    def _translate_values(cls, values: Any) -> Any:
         if not isinstance(values, dict):
             return values
         values = translate_keys(values)
@@ -128,7 +128,7 @@ class Scenario(Settings):
         return values
 
     @model_validator(mode="after")
-    def _consistent(self) -> Self:
+    def _check_consistency(self) -> Self:
         check_limits(self)
         device_name(self.device)
         core_config(self.config)
@@ -190,9 +190,9 @@ class Scenario(Settings):
 
     def _check_byzantine(self) -> None:
         named = list[int]()
-        for name, some in self.byzantine.items():
+        for name, agents in self.byzantine.items():
             self.find_adversary(name)
-            named += some if isinstance(some, tuple) else ()
+            named += agents if isinstance(agents, tuple) else ()
         for agent in named:
             if not agent < self.agents:
                 raise InvalidInput(f"byzantine: there is no agent {agent}")
@@ -203,17 +203,17 @@ class Scenario(Settings):
 
     @property
     def declared(self) -> int:
-        """The Byzantine agents that the quorum tolerates."""
+        """The number of Byzantine agents that the quorum tolerates."""
         return tolerated(self.agents) if self.faults is None else self.faults
 
     @property
     def faulty(self) -> int:
-        """The Byzantine agents of the run."""
-        some = self.byzantine.values()
-        return sum(len(one) if isinstance(one, tuple) else one for one in some)
+        """The number of agents that are Byzantine in a run."""
+        entries = self.byzantine.values()
+        return sum(len(entry) if isinstance(entry, tuple) else entry for entry in entries)
 
     def swarm_rules(self, f: int) -> SwarmRules:
-        """The rules of the genesis, for opinions with `f` fraction bits."""
+        """Return the rules of *rounds*, for opinions with `f` fraction bits."""
         try:
             return SwarmRules.model_validate(
                 {"beat": BEAT * self.channel.mean, **self.rules, "f": f}
@@ -227,7 +227,7 @@ class Scenario(Settings):
         return 1 if self.question is None else self.section_rules(16, diameter=1).arithmetic
 
     def section_rules(self, f: int, diameter: int, degree: float = 1) -> SectionRules:
-        """The rules of *sections*, for a core with `f` fraction bits and a mesh this wide.
+        """Return the rules of *sections*, for `f` fraction bits and a mesh of `diameter` links.
 
         On a radio, the mean number of neighbours, `degree`, sets the beat.
         """
@@ -247,23 +247,25 @@ class Scenario(Settings):
         return rules
 
     def varied(self, **changes: Any) -> Self:
-        """The scenario with other values of some keys, checked again."""
+        """Return a validated copy of the scenario with some keys changed."""
         fields = {name: getattr(self, name) for name in self.model_fields_set}
         return type(self)(**{**fields, **changes})
 
     def kinds(self, rng: np.random.Generator) -> dict[int, str]:
-        """The Byzantine agents and the kind of each; the rest are drawn."""
-        found = {
+        """Return the kind of each Byzantine agent. `rng` picks those given only by a count."""
+        kinds = {
             agent: name
-            for name, some in self.byzantine.items()
-            if isinstance(some, tuple)
-            for agent in some
+            for name, agents in self.byzantine.items()
+            if isinstance(agents, tuple)
+            for agent in agents
         }
-        others = rng.permutation([one for one in range(self.agents) if one not in found]).tolist()
-        for name, some in self.byzantine.items():
-            if isinstance(some, int):
-                found |= {others.pop(): name for _ in range(some)}
-        return dict(sorted(found.items()))
+        others = rng.permutation(
+            [agent for agent in range(self.agents) if agent not in kinds]
+        ).tolist()
+        for name, agents in self.byzantine.items():
+            if isinstance(agents, int):
+                kinds |= {others.pop(): name for _ in range(agents)}
+        return dict(sorted(kinds.items()))
 
     @classmethod
     def load(cls, path: str | Path) -> Self:
@@ -275,7 +277,7 @@ class Scenario(Settings):
 
     @classmethod
     def default(cls) -> Self:
-        """The shipped scenario of *rounds*."""
+        """Load the shipped scenario `default`, which runs *rounds*."""
         return cls.shipped("default")
 
     @classmethod
@@ -292,7 +294,7 @@ class Scenario(Settings):
     def beliefs(
         self, rng: np.random.Generator, byzantine: BoolArray, members: BoolArray
     ) -> FloatArray:
-        """Probabilities (agents, outcomes) that the agents give to the outcomes of one decision.
+        """Return each agent's probabilities for the outcomes of a decision, (agents, outcomes).
 
         They come from the file, or each of the `members` (agents,) prefers one outcome. The share
         `majority` prefers outcome 0, both of the honest and of the `byzantine` (agents,).
@@ -311,7 +313,7 @@ class Scenario(Settings):
         return np.asarray(weight / weight.sum(axis=1, keepdims=True))
 
     def edges_given(self) -> IntArray | FloatArray | None:
-        """The edges of the file, (m, 2) or with times (m, 3), or None."""
+        """Return the links in the file `edges`, (m, 2) or with times (m, 3); None without it."""
         edge_list = self.read_edges()
         return None if edge_list is None else edge_list.to_array()
 
@@ -330,7 +332,7 @@ class Scenario(Settings):
         check_same_ids({**mesh, **ids_by_file})
 
     def list_file_notes(self) -> list[str]:
-        """List the assumptions with which `edges` and `evidence` are read. Show them to users."""
+        """List the assumptions made in reading `edges` and `evidence`, as notes for the user."""
         notes = []
         if edge_list := self.read_edges():
             notes += [f"{self.edges}: {note}" for note in edge_list.notes]

@@ -1,4 +1,4 @@
-"""The end of a run of *sections*."""
+"""The result of a simulated run of *sections*."""
 
 import dataclasses
 import json
@@ -37,7 +37,7 @@ class Answer:
     """The swarm's answer to one question."""
 
     question: Question
-    #: The certificate of the lowest honest agent that has one, or None.
+    #: The certificate of the lowest-numbered honest agent that has one, or None.
     certificate: SlotCertificate | None
     #: The simulated time at which each honest agent got its certificate.
     decided_at: Mapping[int, float]
@@ -80,7 +80,7 @@ class Answer:
         return f"Answer(kind={self.question.kind!r}, error={self.error}, right={self.right})"
 
     def to_dict(self) -> dict[str, Any]:
-        """Return the documented keys, for JSON."""
+        """Return the answer as a dict for JSON: value, flags, errors and certificate."""
         certificate, fused = self.certificate, self.fused
         return {
             "kind": self.question.kind,
@@ -112,18 +112,18 @@ class Answer:
 
 @dataclasses.dataclass(frozen=True, repr=False)
 class Air:
-    """The use of a shared radio channel."""
+    """Statistics of a shared radio channel in one run: bytes, airtime and collisions."""
 
     #: The bytes with headers, and the seconds, that each agent was on air.
     bytes: tuple[int, ...]
     airtime: tuple[float, ...]
-    #: The share of the pairs of a frame and an agent in range that a collision spoiled.
+    #: The share of receptions (a frame at an agent in range) that a collision spoiled.
     collided: float
 
 
 @dataclasses.dataclass(frozen=True, repr=False)
 class SectionResult:
-    """The end of a run with a `[question]`."""
+    """The result of a run with a `[question]`: the swarm's answers, the liars and the costs."""
 
     device: str
     seed: int
@@ -146,7 +146,7 @@ class SectionResult:
     bytes: int
     #: Messages on the longest causal chain to an honest agent.
     depth: int
-    #: Signatures that another agent checked, and the checks by all agents.
+    #: Distinct signatures that an agent other than their author verified, and all verifications.
     signed: int
     checked: int
     #: Collapses that agents asked for, and the distinct sections that the device computed.
@@ -157,7 +157,7 @@ class SectionResult:
     #: The cycles of the device's core, if it has one.
     cycles: int | None
     clock_hz: float | None
-    #: The places of the agents (agents, 2), and the rotations from the world into their bodies.
+    #: The agents' positions (agents, 2), and the rotations from the world into their bodies.
     positions: FloatArray
     bodies: Rotation
     #: The pairs in radio range at the start.
@@ -169,7 +169,8 @@ class SectionResult:
     pairings: int = 0
     #: The figures of a shared radio; None on other channels.
     air: Air | None = None
-    #: The agents in each connected part that mute agents leave, largest first; or nothing.
+    #: The sizes of the parts into which mute agents cut the mesh, largest first; empty if none is
+    #: mute or the mesh moves.
     parts: tuple[int, ...] = ()
     #: Whether a fast scheme stood in for BLS. Its certificates prove nothing.
     stand_in: bool = False
@@ -202,16 +203,16 @@ class SectionResult:
 
     @property
     def decided(self) -> float:
-        """The share of the honest agents' questions with a certificate."""
+        """The share of pairs of an honest agent and a question that have a certificate."""
         return self.history[-1]["decided"]
 
     @property
     def disagreements(self) -> int:
-        """Final values of honest agents that differ from the answer, over all questions."""
+        """The number of honest agents' final values that differ from the swarm's answers."""
         return sum(answer.disagreements for answer in self.answers)
 
     def trace_entropy(self, answer: Answer) -> tuple[tuple[int, float], ...]:
-        """Repeat an answer's collapse on `model`, and return its `Fused.trace`."""
+        """Recompute an answer on the device `model`, and return its entropy as (step, nats)."""
         agents, faults = len(self.byzantine), self.genesis.faults
         with open_device(
             "model", CoreConfig(f=self.rules.f, arithmetic=self.rules.arithmetic)
@@ -219,7 +220,7 @@ class SectionResult:
             return collapse(answer.reports, agents, faults, model, trace=True).trace
 
     def compute_entropy_limit(self, answer: Answer) -> float:
-        """Return ε in nat: a direction, an attitude or a frame needs a lower entropy."""
+        """Return the entropy ε, in nats, that a direction, attitude or frame must stay below."""
         size, f = 2 if answer.question.kind == "direction" else 4, self.rules.f
         hundredths = round(100 * answer.question.tolerance_degrees)
         return states.compute_entropy_limit(hundredths, size, f) / (1 << f)
@@ -228,7 +229,7 @@ class SectionResult:
         return f"SectionResult(decided={self.decided}, answers={self.answers})"
 
     def to_dict(self) -> dict[str, Any]:
-        """Return the documented keys, for JSON."""
+        """Return the result as a dict for JSON: answers, Byzantine agents, costs and history."""
         figures = ("decided", "disagreements", "connected", "seconds", "messages", "bytes")
         work = ("signed", "checked", "collapses", "sections", "operations", "cycles")
         return {

@@ -12,7 +12,7 @@ from tmesh.swarm.signatures import CountingKeys
 
 
 class Computation(NamedTuple):
-    """A collapse that ran on the device."""
+    """A collapse that ran on the device: the agent's request and its result."""
 
     request: Collapse
     fused: Fused

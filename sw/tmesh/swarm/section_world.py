@@ -1,4 +1,4 @@
-"""One run of a scenario with a `[question]`."""
+"""Building and running the simulated swarm of a scenario with a `[question]`."""
 
 import random
 from collections import defaultdict
@@ -139,7 +139,7 @@ class SectionWorld:
         )
 
     def _schedule_provisional(self) -> list[tuple[float, int]]:
-        """Return the times of provisional values with their questions, and stop the clock there."""
+        """Return (time, question) for each provisional value, and schedule an event at each."""
         trials = enumerate(self.trials)
         requests = sorted((time, n) for n, trial in trials for time in trial.question.provisional)
         for time, _ in requests:

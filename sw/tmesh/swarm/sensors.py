@@ -23,7 +23,7 @@ def draw_noise(count: int, noise_degrees: float, rng: np.random.Generator) -> Ro
 def measure_links(
     truth: Rotation, neighbours: Sequence[IntArray], noise_degrees: float, rng: np.random.Generator
 ) -> list[dict[int, Rotation]]:
-    """Return each agent's links, as `tmesh.Frames` takes them.
+    """Simulate each agent's noisy rotations to its neighbours, as `tmesh.Frames` takes them.
 
     Parameters
     ----------

@@ -7,10 +7,10 @@ from tmesh.wire.keys import NO_SWARM
 
 
 class CountingKeys(KeySet):
-    """The public keys of all agents, for all agents of a simulation.
+    """A key set that all simulated agents share, and that counts their signature checks.
 
     The simulation sets `reader` to the agent that acts. A signature counts once for each agent that
-    checks it, as an agent remembers the result. Nobody checks an own signature.
+    checks it, as an agent remembers the result. An agent's own signatures do not count.
     """
 
     def __init__(self, keys: tuple[bytes, ...] = (), swarm: bytes = NO_SWARM) -> None:
@@ -20,19 +20,19 @@ class CountingKeys(KeySet):
         self._subjects: dict[bytes, object] = {}
 
     def recall_check(self, author: int, signature: bytes, subject: object) -> bool:
-        """See `KeySet.recall_check`. The reader's check counts, although it is spared."""
+        """Return whether a signature was verified for `subject`; if so, count it for `reader`."""
         if author == self.reader or self._subjects.get(signature) != subject:
             return False
         self._readers[signature] |= 1 << self.reader
         return True
 
     def record_check(self, signature: bytes, subject: object) -> None:
-        """See `KeySet.record_check`."""
+        """Remember that a signature is valid for `subject`, for `recall_check`."""
         if signature in self._readers:
             self._subjects[signature] = subject
 
     def holding(self, message: bytes, signed: Mapping[int, bytes]) -> dict[int, bytes]:
-        """See `KeySet.holding`."""
+        """Return the valid ones among signatures of `message`, and count the reader's checks."""
         for author, signature in signed.items():
             if author != self.reader:
                 self._readers[signature] = self._readers.get(signature, 0) | 1 << self.reader
@@ -40,10 +40,10 @@ class CountingKeys(KeySet):
 
     @property
     def signed(self) -> int:
-        """Different signatures that anybody checked."""
+        """The number of distinct signatures that any agent checked."""
         return len(self._readers)
 
     @property
     def checked(self) -> int:
-        """Checks by all agents together."""
+        """The total number of signature checks by all agents."""
         return sum(readers.bit_count() for readers in self._readers.values())

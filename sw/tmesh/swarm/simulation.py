@@ -36,7 +36,7 @@ class Simulation(EventLoop[Agent]):
 
     @property
     def spent(self) -> Spent:
-        """Work of the device."""
+        """The updates and audits that the device has computed, with their cycles."""
         return self._evaluator.spent
 
     def _handle_effect(self, agent: int, effect: Effect) -> None:

@@ -1,4 +1,4 @@
-"""A fast stand-in for BLS12-381 in simulations. It protects nothing: a public key is its secret."""
+"""A fast, insecure stand-in for BLS12-381 in simulations. Its public key is the secret itself."""
 
 import hashlib
 from collections.abc import Mapping
@@ -8,7 +8,7 @@ from tmesh.wire.bls import BLS_KEY_BYTES, BLS_SIGNATURE_BYTES, ORDER, Scheme
 
 
 class StandIn(Scheme):
-    """Both groups are the integers modulo the order of BLS12-381, and the pairing multiplies.
+    """An insecure imitation of BLS on integers modulo its order, where a pairing is a product.
 
     The sizes and the algebra are those of the curve. So it accepts and rejects the same sums, as
     long as no agent signs with another's public key.

@@ -1,4 +1,4 @@
-"""A scenario's evidence and edges, from a table or an NPZ archive. All raise `InvalidInput`."""
+"""Loading a scenario's evidence and edges from a table or NPZ file; errors are `InvalidInput`."""
 
 import functools
 from pathlib import Path
@@ -15,7 +15,7 @@ _parse_edges_once = functools.lru_cache(maxsize=1)(parse_edges)
 
 
 def is_npz(path: Path) -> bool:
-    """Tell an archive of NumPy from a table, by its name."""
+    """Return whether a path names a NumPy archive, by its suffix."""
     return path.suffix.lower() == ".npz"
 
 

@@ -25,7 +25,7 @@ from tmesh.tables import EvidenceTable, ReadOptions, read_questions
 
 @dataclasses.dataclass(frozen=True)
 class Scene:
-    """The facts of a run that no agent knows."""
+    """The ground truth of a run, which no agent knows: positions, orientations and liars."""
 
     scenario: Scenario
     mesh: Mesh
@@ -42,9 +42,10 @@ class Scene:
 
 
 class Trial(abc.ABC):
-    """One question of a run. Raises `InvalidInput` for a file that does not fit the scenario.
+    """The truth and all agents' evidence for one question of a run.
 
     `truth` is None for evidence from a file. `measured` has each agent's evidence, or None.
+    Raises `InvalidInput` for a file that does not fit the scenario.
     """
 
     #: The unit of an error.
@@ -57,7 +58,7 @@ class Trial(abc.ABC):
         self.measured: list[Any] = list(self.table.evidence)
 
     def state_evidence(self, agent: int, frames: Value | None, *, false: bool) -> Evidence | None:
-        """Return an agent's true or false evidence. `frames` is the last value of that kind."""
+        """Return an agent's true or falsified evidence, given the swarm's last `frames`, if any."""
         evidence = self.measured[agent]
         return self._falsify(evidence, agent) if false and evidence is not None else evidence
 
@@ -105,7 +106,7 @@ class Trial(abc.ABC):
 
 
 class ChoiceTrial(Trial):
-    """The truth is the favourite of most honest agents; any other label has the error 1."""
+    """A trial of a choice. The honest majority's label is true, and any other has the error 1."""
 
     unit = ""
 
@@ -141,13 +142,13 @@ class ChoiceTrial(Trial):
 
 
 class PointTrial(Trial):
-    """The truth is a point in a cube with side 100."""
+    """A trial of a point, drawn uniformly in a cube with side 100."""
 
     unit = "units"
 
     @property
     def _tolerance(self) -> float:
-        """The distance of the farthest corner of the honest reports' bounding box."""
+        """The distance from the truth to the farthest corner of the box of honest reports."""
         reports = np.array([self.measured[agent].coordinates for agent in self._scene.honest])
         return float(np.linalg.norm(np.abs(reports - self.truth).max(axis=0)))
 
@@ -166,7 +167,7 @@ class PointTrial(Trial):
 
 
 class _FramedTrial(Trial):
-    """A kind that each agent measures and reads in its own frame, once the swarm has frames."""
+    """A trial that each agent measures and reads in its own frame, once the swarm has frames."""
 
     def state_evidence(self, agent: int, frames: Value | None, *, false: bool) -> Evidence | None:
         evidence: Any = super().state_evidence(agent, frames, false=false)
@@ -197,7 +198,7 @@ class _FramedTrial(Trial):
 
 
 class DirectionTrial(_FramedTrial):
-    """The truth is the horizontal direction to a distant target."""
+    """A trial of a direction: the horizontal bearing of a distant target."""
 
     def _generate(self) -> list[Any]:
         self.truth = _turn_about_z(self._rng.uniform(0, 360)).apply([1, 0, 0])
@@ -214,7 +215,7 @@ class DirectionTrial(_FramedTrial):
 
 
 class AttitudeTrial(_FramedTrial):
-    """The truth is a uniformly drawn rotation."""
+    """A trial of an attitude: a uniformly drawn rotation."""
 
     def _generate(self) -> list[Any]:
         self.truth = Rotation.random(rng=self._rng)
@@ -229,7 +230,7 @@ class AttitudeTrial(_FramedTrial):
 
 
 class FramesTrial(Trial):
-    """The truth is the rotation of each body. Agents measure their neighbours in the mesh."""
+    """A trial of frames. Agents measure rotations to their neighbours; the bodies are the truth."""
 
     def measure_errors(self, value: Value, frames: Value | None) -> FloatArray:
         return frame_errors(value.result, self.truth, self._scene.honest)

@@ -1,4 +1,4 @@
-"""The keys of a scenario that cannot change its run, each with the reason."""
+"""Finding the keys of a scenario that have no effect on its run, to warn the user."""
 
 from collections.abc import Iterator
 
@@ -35,7 +35,7 @@ def find_unused_settings(scenario: Scenario) -> dict[str, str]:
 
 
 def describe_unused(reasons: dict[str, str]) -> list[str]:
-    """Write a warning for each key."""
+    """Return a warning line for each unused key, given the reasons by key."""
     return [f"{key} has no effect: {reason}" for key, reason in reasons.items()]
 
 

@@ -1,4 +1,4 @@
-"""Whole decisions in the round model: generations and epochs, one after another."""
+"""Running a whole decision in the round model, through its generations and epochs."""
 
 import dataclasses
 from collections.abc import Callable, Sequence
@@ -21,13 +21,13 @@ from tmesh.swarm.round_model.rounds import Adversary, Averaging, average
 from tmesh.swarm.scenario import Scenario
 from tmesh.wire import KeySet, Signer
 
-#: A function that sees each generation at its end.
+#: A callback that gets the rules and the rounds of each generation when it ends.
 Watch = Callable[[PlaceRules, Averaging], None]
 
 
 @dataclasses.dataclass(frozen=True)
 class Ending:
-    """The end of one run of the round model.
+    """The summary of one decision in the round model.
 
     - rounds, generations: over all epochs.
     - decided: enough agents settled on one outcome for a certificate, in the last of `epochs`.
@@ -55,10 +55,11 @@ class Ending:
 
 @dataclasses.dataclass(frozen=True)
 class Course:
-    """Epochs and generations, one after another, until enough agents settle on one outcome.
+    """The state of a decision in the round model after its last generation.
 
-    place, last: the last one. rounds, generations: over all. legal: agents without a proof against
-    them. decided: whether a quorum of them settled on one outcome.
+    place, last: the place and the rounds of that generation. rounds, generations: totals. legal:
+    the mask of agents without a proof against them. decided: whether a quorum of them settled on
+    one outcome.
     """
 
     place: Place
@@ -82,7 +83,7 @@ def course(
     most: int,
     watch: Watch | None = None,
 ) -> Course:
-    """All rounds of one decision, at most `most`.
+    """Run generations and epochs until a quorum settles on one outcome, or for `most` rounds.
 
     An epoch ends without an outcome when every agent has settled, or made its last round.
     """
@@ -96,25 +97,25 @@ def course(
         lied = sum(1 << agent for agent in np.nonzero(ended.lied)[0].tolist())
         proven = place.generation | lied
         legal = np.array([not proven >> agent & 1 for agent in range(len(openings))])
-        found = Course(place, ended, total, generations, legal, False)
-        votes = np.bincount(found.sides[legal & (found.sides >= 0)], minlength=2)
+        so_far = Course(place, ended, total, generations, legal, False)
+        votes = np.bincount(so_far.sides[legal & (so_far.sides >= 0)], minlength=2)
         if not lied and votes.max() >= decision.quorum:
-            return dataclasses.replace(found, decided=True)
+            return dataclasses.replace(so_far, decided=True)
         # The first proven lie proves the later ones too.
         total += ended.diameter if lied else 0
         if total >= most:
-            return dataclasses.replace(found, rounds=min(most, total))
+            return dataclasses.replace(so_far, rounds=min(most, total))
         place = place._replace(epoch=place.epoch + (not lied), generation=proven)
 
 
 def falls(genesis: Genesis, coin: Coin, signers: Sequence[Signer]) -> int:
-    """The side on which a coin with a leader falls, for the first branching: 1 or −1."""
+    """Toss a coin that has a leader, and return its side for the first branching: 1 or −1."""
     assert coin.leader is not None
     return side(coin.sign(signers[coin.leader].within(genesis.id)), 0)
 
 
 def check_round_model(scenario: Scenario) -> None:
-    """Raise `InvalidInput` for a scenario that only messages can simulate."""
+    """Raise `InvalidInput` if the round model cannot simulate a scenario."""
     if scenario.question is not None:
         raise InvalidInput("question: the round model has none; simulate messages instead")
     if scenario.decisions != 1 or scenario.subsets or scenario.outcomes != 2:
@@ -126,10 +127,10 @@ def check_round_model(scenario: Scenario) -> None:
 def decide(
     scenario: Scenario, seed: int = 0, most: int = 100, f: int = 16, watch: Watch | None = None
 ) -> Ending:
-    """One decision of all agents in the round model, in at most this number of rounds.
+    """Simulate a scenario's one decision in the round model, for at most `most` rounds.
 
     Byzantine agents that lied sign nothing that helps a certificate. Raises `InvalidInput` for a
-    scenario with more than one decision, two outcomes or partitions.
+    scenario that `check_round_model` refuses.
     """
     seed = checks.seed("seed", seed)
     check_round_model(scenario)
@@ -144,16 +145,16 @@ def decide(
     decision = Decision(b"swarm", (1 << n) - 1, scenario.declared, ("0", "1"))
     belief = scenario.beliefs(rng, byzantine, np.ones(n, dtype=np.bool_))
     wanted = rival(belief, ~byzantine)
-    for agent, one in kinds.items():
-        belief[agent] = one.believe(belief[agent].tolist(), wanted)
+    for agent, liar_class in kinds.items():
+        belief[agent] = liar_class.believe(belief[agent].tolist(), wanted)
     openings = np.array([quantise_lead(low - high, rules, n) for low, high in belief.tolist()])
 
     def fall(coin: Coin) -> int:
         assert coin.leader is not None
-        found = falls(genesis, coin, signers)
+        coin_side = falls(genesis, coin, signers)
         liar = kinds.get(coin.leader)
-        favours = (0 if found > 0 else 1) == wanted
-        return found if liar is None or liar.publishes(favours) else 0
+        favours = (0 if coin_side > 0 else 1) == wanted
+        return coin_side if liar is None or liar.publishes(favours) else 0
 
     whole = course(genesis, decision, openings, Adversary(kinds, wanted, fall), most, watch)
     settled, sides = whole.last.settled >= 0, whole.sides

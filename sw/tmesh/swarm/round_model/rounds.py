@@ -24,13 +24,13 @@ from tmesh.genesis import Genesis
 from tmesh.golden import fractions
 from tmesh.numeric import BoolArray, IntArray
 
-#: A frontier that is not there.
+#: Stands for the round of an event that has not happened.
 NEVER = -1
 
 
 @dataclasses.dataclass(frozen=True)
 class Averaging:
-    """The rounds of one generation, from its openings to its end."""
+    """The record of one generation in the round model: opinions and events by round."""
 
     #: The opinions in each round, (rounds + 1, agents).
     z: IntArray
@@ -49,18 +49,18 @@ class Averaging:
 
     @property
     def rounds(self) -> int:
-        """The last round."""
+        """The number of the last round; the openings are round 0."""
         return len(self.z) - 1
 
 
 def withheld(coin: Coin) -> int:
-    """A coin that its leader withholds."""
+    """Return 0, which stands for a coin that its leader withholds."""
     return 0
 
 
 @dataclasses.dataclass(frozen=True)
 class Adversary:
-    """The Byzantine agents of a run by their numbers, the outcome that they want, and coins.
+    """The attack in a run: the Byzantine agents' classes, the outcome they want, and the coin.
 
     fall: the side on which a coin falls, 1 or −1, or 0 if its leader withholds it.
     """
@@ -78,7 +78,10 @@ def average(
     place: Place | None = None,
     most: int = 1 << 16,
 ) -> Averaging:
-    """The rounds of one place (default: the first), at most `most`, from openings (agents,)."""
+    """Simulate one generation from `openings` (agents,), for at most `most` rounds.
+
+    `place` names the epoch and generation; by default the first.
+    """
     place = place or Place(decision.id, 1, 0)
     model = _Generation(genesis, decision, openings, adversary or Adversary(), place)
     while model.count < min(most, genesis.rules.last(place.epoch)) and not model.over:
@@ -87,7 +90,10 @@ def average(
 
 
 class _Generation:
-    """Arrays over the agents of the swarm; excluded agents keep their rows, and are never heard."""
+    """The state of all agents in one generation, as arrays with a row for each agent.
+
+    Excluded agents keep their rows, and are never heard.
+    """
 
     def __init__(
         self,
@@ -102,16 +108,16 @@ class _Generation:
         drawn = draw(genesis, decision, epoch, generation)
         self.coin, self.faults = Coin.of(self.rules, drawn, place), decision.faults
         self.side = adversary.fall(self.coin) if self.coin.leader is not None else 0
-        self.members = np.array([drawn.members >> one & 1 == 1 for one in range(n)])
+        self.members = np.array([drawn.members >> agent & 1 == 1 for agent in range(n)])
         self.limit, self.count = self.rules.limit(epoch), 0
         self.kinds = adversary.kinds
         self.claim = self.rules.one if adversary.wanted == 0 else -self.rules.one
-        self.ranks = {one: rank for rank, one in enumerate(sorted(self.kinds))}
-        self.gone = sum(generation >> one & 1 for one in self.kinds)
+        self.ranks = {agent: rank for rank, agent in enumerate(sorted(self.kinds))}
+        self.gone = sum(generation >> agent & 1 for agent in self.kinds)
         self.near = np.zeros((n, n), dtype=np.bool_)
         for agent, others in enumerate(drawn.lists):
             self.near[agent, list(others)] = True
-        self.diameter = _diameter(self.near)
+        self.diameter = _measure_diameter(self.near)
         self.lists, self.silent = [self.near], np.full(n, NEVER)
         self.z = [np.where(self.members, openings, 0)]
         self.amplified = np.full(n, NEVER)
@@ -122,15 +128,15 @@ class _Generation:
         self._reach, self._near_at = self.near, -1
         self.checked = self.rules.level != "off"
         self.launders = np.array(
-            [one in self.kinds and self.kinds[one].launders for one in range(n)]
+            [agent in self.kinds and self.kinds[agent].launders for agent in range(n)]
         )
-        odd = [one for one, rank in self.ranks.items() if rank % 2]
+        odd = [agent for agent, rank in self.ranks.items() if rank % 2]
         self.hidden = self.launders & np.isin(np.arange(n), odd)
         self._rng = np.random.default_rng(list(genesis.id + bytes([epoch % 256])))
         self._sight: _Sight | None = None
         if self.rules.level == "sampled":
             self._sight = _Sight(self.rules.horizon, self.z[0])
-        self.lied = self._lies(0)
+        self.lied = self._find_liars(0)
 
     @property
     def over(self) -> bool:
@@ -138,79 +144,80 @@ class _Generation:
         watched = (
             self.members
             & ~self.launders
-            & ~np.isin(np.arange(len(self.members)), list(self._silent()))
+            & ~np.isin(np.arange(len(self.members)), list(self._find_silent()))
         )
         return bool(self.lied.any() or np.all(self.settled[watched] >= 0))
 
     def advance(self) -> None:
-        """One round of all agents that have not settled."""
+        """Simulate one round of all agents that have not settled."""
         self.count += 1
-        self._shrink()
+        self._shrink_lists()
         self.lists.append(self.near)
         own = self.z[-1]
-        places, there = _padded(self.near)
+        places, there = _pad_neighbours(self.near)
         open_ = self.members & (self.settled < 0)
-        seen = self.known if self._sight is not None else self._past(places, there)
+        seen = self.known if self._sight is not None else self._merge_known_rounds(places, there)
         if self._sight is not None:
             self._sight.advance(self.near & open_[:, None], own)
-        tossing = self._tosses(self._test(seen, open_), seen)
+        tossing = self._find_tossing(self._test_frontier(seen, open_), seen)
         r = np.zeros((len(own), 3), dtype=np.int64)
         r[:, 2] = own
         heard = r[places]
-        r[tossing] = self._tossed(r[tossing])
-        heard[tossing] = self._tossed(heard[tossing])
+        r[tossing] = self._apply_coin(r[tossing])
+        heard[tossing] = self._apply_coin(heard[tossing])
         mean = fractions.mean(r, heard, there, True, self.rules.f)
         results = own.copy()
         high = self.rules.kappa.bit_length() - 1 if self.rules.amplify == "purify" else None
         for amplify in (False, True):
-            some = open_ & ((self.amplified >= 0) == amplify)
+            updating = open_ & ((self.amplified >= 0) == amplify)
             part = fractions.Fraction(
-                mean.numerator[some],
-                mean.denominator[some],
-                mean.saturated[some],
-                mean.vanished[some],
+                mean.numerator[updating],
+                mean.denominator[updating],
+                mean.saturated[updating],
+                mean.vanished[updating],
             )
             if amplify and high is None:
                 other = fractions.settle(part, 0, self.rules.f)[0]
-                met = fractions.interfere(r[some], other, self.rules.f)
-                results[some] = fractions.settle(met, 0, self.rules.f)[0][:, 2]
+                met = fractions.interfere(r[updating], other, self.rules.f)
+                results[updating] = fractions.settle(met, 0, self.rules.f)[0][:, 2]
             else:
                 squarings = high if amplify and high is not None else 0
-                results[some] = fractions.settle(part, squarings, self.rules.f)[0][:, 2]
-        self._claim(results)
+                results[updating] = fractions.settle(part, squarings, self.rules.f)[0][:, 2]
+        self._apply_unchecked_lies(results)
         certain = open_ & (self.amplified >= 0) & (np.abs(results) >= self.rules.certain)
         self.streak = np.where(certain, self.streak + 1, np.where(open_, 0, self.streak))
         self.settled[open_ & (self.streak >= self.rules.beta)] = self.count
         self.z.append(results)
         self.known = seen
         self.known[np.arange(len(own))[open_], np.arange(len(own))[open_]] = self.count
-        self.lied = self._lies(self.count)
+        self.lied = self._find_liars(self.count)
 
-    def _past(self, places: IntArray, there: BoolArray) -> IntArray:
-        """The last rounds that each agent knows of each other one. A settled agent's statement
-        stands for all later rounds."""
-        seen: IntArray = _heard(np.maximum, self.known, places, there)
+    def _merge_known_rounds(self, places: IntArray, there: BoolArray) -> IntArray:
+        """Return the last round of each agent that each agent knows, (agents, agents).
+
+        A settled agent's statement stands for all later rounds.
+        """
+        seen: IntArray = _join_neighbours(np.maximum, self.known, places, there)
         seen[np.arange(len(seen)), np.arange(len(seen))] = self.known.diagonal()
         return seen
 
-    def _claim(self, results: IntArray) -> None:
-        """Replace true opinions by lies that no agent checks."""
-        for agent, one in self.kinds.items():
+    def _apply_unchecked_lies(self, results: IntArray) -> None:
+        """Overwrite `results` with the lies that no agent can detect."""
+        for agent, liar in self.kinds.items():
             amplified = bool(self.amplified[agent] >= 0)
-            lies = one.lies(self.count, amplified, self.ranks[agent], self.gone)
+            lies = liar.lies(self.count, amplified, self.ranks[agent], self.gone)
             if self.hidden[agent] or (lies and not self.checked):
-                results[agent] = one.claims(int(results[agent]), self.claim)
+                results[agent] = liar.claims(int(results[agent]), self.claim)
 
     def ending(self) -> Averaging:
-        """Everything until now."""
+        """Return the record of all rounds so far."""
         z, lists = np.array(self.z), tuple(self.lists)
         return Averaging(
             z, self.amplified, self.settled, self.lied, self.diameter, lists, self.silent
         )
 
-    def _tosses(self, begun: BoolArray, known: IntArray) -> BoolArray:
-        """The agents that toss the coin, among the agents that have just begun to amplify at the
-        limit."""
+    def _find_tossing(self, begun: BoolArray, known: IntArray) -> BoolArray:
+        """Return the mask of agents that adopt the coin, among those that `begun` marks."""
         leader = self.coin.leader
         if not self.side or leader is None or self.count != self.coin.tossed or not begun.any():
             return np.zeros_like(begun)
@@ -222,21 +229,23 @@ class _Generation:
         tied = for_0 == for_1
         return begun & (known[:, leader] >= self.coin.stated) & ~seen & tied
 
-    def _tossed(self, r: IntArray) -> IntArray:
-        """Opinions (..., 3) with the coin's sign."""
-        found = r.copy()
-        found[..., 2] = self.side * np.maximum(np.abs(r[..., 2]), 1)
-        return found
+    def _apply_coin(self, r: IntArray) -> IntArray:
+        """Return a copy of the opinions (..., 3) with the sign of z set by the coin."""
+        tossed = r.copy()
+        tossed[..., 2] = self.side * np.maximum(np.abs(r[..., 2]), 1)
+        return tossed
 
-    def _test(self, known: IntArray, open_: BoolArray) -> BoolArray:
-        """The frontier test of all agents that do not amplify yet. Returns those that begin to
-        amplify without passing it."""
+    def _test_frontier(self, known: IntArray, open_: BoolArray) -> BoolArray:
+        """Run the frontier test for all agents that do not amplify yet.
+
+        Returns the mask of agents that begin to amplify at the round limit without passing it.
+        """
         untested = np.zeros_like(open_)
         if self._sight is not None:
             self._test_sight(self._sight, open_)
             return untested
         if self._near_at < self.changed:
-            self._reach, self._near_at = _reached(self.near), self.changed
+            self._reach, self._near_at = _find_reachable(self.near), self.changed
         last = np.where(self.settled >= 0, 1 << 30, 0)  # a settled statement stands
         stands = known == np.where(self.settled >= 0, self.settled, -2)[None, :]
         latest = np.where(stands, last[None, :], known)
@@ -260,42 +269,41 @@ class _Generation:
 
     def _test_sight(self, sight: "_Sight", open_: BoolArray) -> None:
         present, signs = sight.frontier()
-        some = open_ & (self.amplified < 0) & (present >= self.quorum)
+        starting = open_ & (self.amplified < 0) & (present >= self.quorum)
         if self.count < self.limit:
-            some &= signs != 0
+            starting &= signs != 0
         # An author that amplifies by the test counted the agents that it lists as present.
         stated = np.where(self.settled >= 0, self.settled, self.count - 1)
         amplifies = (self.amplified >= 0) & (self.amplified < self.count) & (stated < self.limit)
-        some |= open_ & (self.amplified < 0) & np.any(self.near & amplifies, axis=1)
-        self.amplified[some] = self.count
+        starting |= open_ & (self.amplified < 0) & np.any(self.near & amplifies, axis=1)
+        self.amplified[starting] = self.count
 
-    def _shrink(self) -> None:
-        """Leave out agents that are silent, and agents that do not list their listener."""
+    def _shrink_lists(self) -> None:
+        """Drop from each agent's list the silent neighbours, and those that do not list it."""
         before = self.near
         near = before.copy()
-        silent = self._silent()
+        silent = self._find_silent()
         near[:, list(silent)] = False
-        self.silent[[one for one in silent if self.silent[one] == NEVER]] = self.count - 1
+        self.silent[[agent for agent in silent if self.silent[agent] == NEVER]] = self.count - 1
         if self.count == 1:
-            for agent, one in self.kinds.items():
+            for agent, liar in self.kinds.items():
                 others = np.nonzero(near[agent])[0].tolist()
                 honest = [other for other in others if other not in self.kinds]
                 fellows = [other for other in others if other in self.kinds]
                 near[agent] = False
-                near[agent, one.keeps(agent, honest, fellows)] = True
+                near[agent, liar.keeps(agent, honest, fellows)] = True
         if self.hidden.any() and self._sight is not None:
             keepers = ~np.isin(np.arange(len(near)), list(self.kinds))
             near[np.ix_(keepers, self.hidden)] = False
             if self.count > 1:
-                near &= ~(self._refused(before) & keepers[:, None])
+                near &= ~(self._draw_refused(before) & keepers[:, None])
         if self.count > 1:  # the list of round r − 1 names the agents that its author hears
             near &= before.T
         if not np.array_equal(near, before):
             self.near, self.changed = near, self.count
 
-    def _refused(self, near: BoolArray) -> BoolArray:
-        """The neighbours (agents, agents) whose walks an agent cannot follow: one of them picks
-        a hidden agent among the citations."""
+    def _draw_refused(self, near: BoolArray) -> BoolArray:
+        """Draw the neighbours (agents, agents) that spot checks catch citing a hidden agent."""
         # How likely one walk behind an agent's statement is to meet a hidden one. Half of the walks
         # go on behind the first citation; an honest agent's citations have shown everything.
         cites = (near | np.eye(len(near), dtype=np.bool_)) & self.launders[:, None]
@@ -305,35 +313,38 @@ class _Generation:
         for _ in range(self.rules.horizon):
             met = weights @ np.where(self.hidden, 1.0, met / 2)
         caught = 1 - (1 - met) ** self.rules.spot
-        found: BoolArray = self._rng.random(near.shape) < caught[None, :]
-        return found
+        refused: BoolArray = self._rng.random(near.shape) < caught[None, :]
+        return refused
 
-    def _silent(self) -> set[int]:
-        found = {
+    def _find_silent(self) -> set[int]:
+        silent = {
             agent
-            for agent, one in self.kinds.items()
-            if one.silent_from is not None
-            and self.count > one.silent_from + one.staggered * self.ranks[agent]
+            for agent, liar in self.kinds.items()
+            if liar.silent_from is not None
+            and self.count > liar.silent_from + liar.staggered * self.ranks[agent]
         }
         leader = self.coin.leader
         if leader in self.kinds and not self.side and self.count > self.coin.stated:
-            found.add(leader)
-        return found
+            silent.add(leader)
+        return silent
 
-    def _lies(self, count: int) -> BoolArray:
-        found = np.zeros(len(self.members), dtype=np.bool_)
-        for agent, one in self.kinds.items():
+    def _find_liars(self, count: int) -> BoolArray:
+        lied = np.zeros(len(self.members), dtype=np.bool_)
+        for agent, liar in self.kinds.items():
             if self.members[agent] and self.checked:
                 amplified = bool(self.amplified[agent] >= 0)
-                lies = one.lies(count, amplified, self.ranks[agent], self.gone)
+                lies = liar.lies(count, amplified, self.ranks[agent], self.gone)
                 # At level `closure` its fellows pass a hidden agent's statements on.
                 shown = self.hidden[agent] and self._sight is None and count > 0
-                found[agent] = lies or shown
-        return found
+                lied[agent] = lies or shown
+        return lied
 
 
 class _Sight:
-    """The sights of all agents at level `sampled`: arrays over agents, one for each level."""
+    """The range of opinions and the authors within 0 to `horizon` hops of each agent.
+
+    The frontier test uses them at level `sampled`.
+    """
 
     def __init__(self, horizon: int, z: IntArray) -> None:
         self._horizon = horizon
@@ -341,19 +352,23 @@ class _Sight:
         self._authors = [np.packbits(np.eye(len(z), dtype=np.bool_), axis=1)]
 
     def advance(self, near: BoolArray, z: IntArray) -> None:
-        """One round: each agent hears itself and these neighbours; a settled one only itself."""
+        """Extend each agent's sight by one round of hearing the neighbours that `near` marks."""
         self._low[0] = self._high[0] = z
-        places, there = _padded(near)
+        places, there = _pad_neighbours(near)
         keep = min(len(self._low), self._horizon)
-        low = [_heard(np.minimum, one, places, there) for one in self._low[:keep]]
-        high = [_heard(np.maximum, one, places, there) for one in self._high[:keep]]
-        authors = [_heard(np.bitwise_or, one, places, there) for one in self._authors[:keep]]
+        low = [_join_neighbours(np.minimum, level, places, there) for level in self._low[:keep]]
+        high = [_join_neighbours(np.maximum, level, places, there) for level in self._high[:keep]]
+        authors = [
+            _join_neighbours(np.bitwise_or, level, places, there) for level in self._authors[:keep]
+        ]
         self._low, self._high = [z, *low], [z, *high]
         self._authors = [self._authors[0], *authors]
 
     def frontier(self) -> tuple[IntArray, IntArray]:
-        """How many authors are in each agent's last level, and the sign that their opinions have in
-        it, 0 where the test fails."""
+        """Return each agent's number of authors in sight, and the common sign of their opinions.
+
+        The sign is 0 where the frontier test fails.
+        """
         low, high, authors = self._low[-1], self._high[-1], self._authors
         signs = np.where(low > 0, 1, np.where(high < 0, -1, 0))
         whole = len(authors) > self._horizon and np.all(authors[-1] == authors[-2], axis=1)
@@ -361,40 +376,40 @@ class _Sight:
         return present, np.where(whole, signs, 0)
 
 
-def _heard(join: np.ufunc, values: Any, places: IntArray, there: BoolArray) -> Any:
-    """Each agent's value (agents, …) joined with those of its neighbours (agents, most)."""
-    found = values.copy()
+def _join_neighbours(join: np.ufunc, values: Any, places: IntArray, there: BoolArray) -> Any:
+    """Combine each agent's value (agents, …) with its neighbours' values by the ufunc `join`."""
+    joined = values.copy()
     for column in range(places.shape[1]):
         rows = there[:, column]
-        found[rows] = join(found[rows], values[places[rows, column]])
-    return found
+        joined[rows] = join(joined[rows], values[places[rows, column]])
+    return joined
 
 
-def _padded(near: BoolArray) -> tuple[IntArray, BoolArray]:
-    """Neighbours (agents, most), and which of these entries are there."""
+def _pad_neighbours(near: BoolArray) -> tuple[IntArray, BoolArray]:
+    """Return each agent's neighbours as a padded array (agents, max degree), and its valid mask."""
     degree = near.sum(axis=1)
-    most = int(degree.max(initial=0))
-    places = np.argsort(~near, axis=1, kind="stable")[:, :most]
-    return places, np.arange(most)[None, :] < degree[:, None]
+    max_degree = int(degree.max(initial=0))
+    places = np.argsort(~near, axis=1, kind="stable")[:, :max_degree]
+    return places, np.arange(max_degree)[None, :] < degree[:, None]
 
 
-def _diameter(near: BoolArray) -> int:
-    """The most links between two agents that a path connects."""
-    places, there = _padded(near)
+def _measure_diameter(near: BoolArray) -> int:
+    """Return the longest shortest path between two connected agents, in links."""
+    places, there = _pad_neighbours(near)
     reached, links = np.packbits(np.eye(len(near), dtype=np.bool_), axis=1), 0
     while True:
-        further = _heard(np.bitwise_or, reached, places, there)
+        further = _join_neighbours(np.bitwise_or, reached, places, there)
         if np.array_equal(further, reached):
             return links
         reached, links = further, links + 1
 
 
-def _reached(near: BoolArray) -> BoolArray:
-    """The agents (agents, agents) that lists lead to, each also to itself."""
-    places, there = _padded(near)
+def _find_reachable(near: BoolArray) -> BoolArray:
+    """Return the reflexive, transitive closure of the adjacency matrix `near`."""
+    places, there = _pad_neighbours(near)
     reached = np.packbits(np.eye(len(near), dtype=np.bool_), axis=1)
     while True:
-        further = _heard(np.bitwise_or, reached, places, there)
+        further = _join_neighbours(np.bitwise_or, reached, places, there)
         if np.array_equal(further, reached):
             return np.unpackbits(reached, axis=1, count=len(near)).astype(np.bool_)
         reached = further

@@ -1,4 +1,4 @@
-"""An estimate of the bytes in the round model, which sends no messages.
+"""An estimate of the bytes that agents would send, for the round model, which has no messages.
 
 Each statement, vote and proof counts with its encoded size, once for each time that the rules send
 it. Losses, headers and repeated requests do not count, so real agents usually send more.
@@ -39,49 +39,51 @@ class Traffic:
         self._rng = random.Random(seed)
 
     def add(self, rules: PlaceRules, ended: Averaging) -> None:
-        """Count one generation."""
-        made = _made(ended)
-        sizes = np.array([_size(rules, count) for count in range(len(made))])
+        """Add the bytes and signatures of one finished generation to the totals."""
+        senders = _find_senders(ended)
+        sizes = np.array([_estimate_statement_bytes(rules, count) for count in range(len(senders))])
         members = [agent for agent, near in enumerate(rules.draw.neighbours) if near]
         if not members:
             return
-        share = len(members) / made.shape[1]  # excluded agents receive no statements
-        self.signed += int(made.sum()) / made.shape[1]
+        share = len(members) / senders.shape[1]  # excluded agents receive no statements
+        self.signed += int(senders.sum()) / senders.shape[1]
         if rules.sampled:
             listeners = self._rng.sample(members, min(LISTENERS, len(members)))
             for listener in listeners:
-                names = list(_Inbox(rules, ended, listener, self._rng).received(made))
+                names = list(_Inbox(rules, ended, listener, self._rng).received(senders))
                 self.bytes += share * float(sizes[[n for n, _ in names]].sum()) / len(listeners)
                 self.checked += share * len(set(names)) / len(listeners)
         else:  # a broadcast tree brings each statement to each member once
-            self.bytes += share * float(made.sum(axis=1) @ sizes)
-            self.checked += share * int(made.sum())
+            self.bytes += share * float(senders.sum(axis=1) @ sizes)
+            self.checked += share * int(senders.sum())
         if ended.lied.any():  # a proof holds a lie and its citations
             count = int((2 + ended.lists[-1][ended.lied].sum(axis=1)).sum())
             self.bytes += count * int(sizes[max(0, ended.rounds - 1)])
         else:
             count = VOTES * int(np.count_nonzero(ended.silent[members] == NEVER))
             self.bytes += count * SIGNATURE_BYTES
-            self.signed += count / made.shape[1]
+            self.signed += count / senders.shape[1]
         self.checked += count
 
 
-def _made(ended: Averaging) -> BoolArray:
-    """Whether each agent sends a statement in each round, (rounds + 1, agents)."""
+def _find_senders(ended: Averaging) -> BoolArray:
+    """Return whether each agent sends a statement in each round, (rounds + 1, agents)."""
     count = np.arange(ended.rounds + 1)[:, None]
     unsettled = (ended.settled == NEVER) | (count <= ended.settled)
     speaking = (ended.silent == NEVER) | (count < ended.silent)
     return ended.lists[0].any(axis=1) & unsettled & speaking
 
 
-def _size(rules: PlaceRules, count: int) -> int:
-    """The bytes of a typical statement of a round."""
+def _estimate_statement_bytes(rules: PlaceRules, count: int) -> int:
+    """Return the bytes of a typical signed statement in the round `count`."""
     z, author = (rules.rules.most,), len(rules.genesis.keys) // 2
     levels = min(count, rules.rules.horizon) if rules.sampled else 0
     sight = (Level(z, z, rules.draw.members),) * levels
     list_, cites = ((1 << rules.rules.k) - 1, digest([])) if count else (0, b"")
-    one = Statement(rules.place, author, count, list_, cites, Opinions.opening(z), sight=sight)
-    return len(one.body) + SIGNATURE_BYTES
+    statement = Statement(
+        rules.place, author, count, list_, cites, Opinions.opening(z), sight=sight
+    )
+    return len(statement.body) + SIGNATURE_BYTES
 
 
 class _Inbox:
@@ -94,34 +96,45 @@ class _Inbox:
         self._known = set[_Name]()
 
     def received(self, made: BoolArray) -> Iterator[_Name]:
-        """Each statement, as often as it arrives."""
+        """Yield (round, author) of each statement that the agent receives, with duplicates."""
         direct = {self._me, *self._near}
         for count, authors in enumerate(made):
             heard = [(count, other) for other in self._near if authors[other]]
-            cited = [one for name in heard for one in self._cited(name) if one[1] not in direct]
+            cited = [
+                citation
+                for name in heard
+                for citation in self._list_citations(name)
+                if citation[1] not in direct
+            ]
             self._known.update(heard, cited, [(count, self._me)])
             yield from heard + cited
             yield from self._walk([[name] * self._spot for name in heard])
 
     def _walk(self, walks: list[list[_Name]]) -> Iterator[_Name]:
-        """Follow the walks. If one citation of a step is missing, the neighbour sends them all."""
+        """Yield the statements that spot checks fetch along random walks through citations.
+
+        If one citation of a step is missing, the neighbour sends them all.
+        """
         while any(walks):
             walks = [
-                [self._rng.choice(self._cited(one)) for one in some if one[0]] for some in walks
+                [self._rng.choice(self._list_citations(step)) for step in steps if step[0]]
+                for steps in walks
             ]
-            replies = [self._reply(some) for some in walks]
+            replies = [self._build_reply(steps) for steps in walks]
             for reply in replies:
                 self._known |= reply
                 yield from reply
-            walks = [[one for one in some if self._rng.random() < 0.5] for some in walks]
+            walks = [[step for step in steps if self._rng.random() < 0.5] for steps in walks]
 
-    def _reply(self, steps: list[_Name]) -> set[_Name]:
-        lists = map(self._cited, steps)
-        return {one for cited in lists if not self._known.issuperset(cited) for one in cited}
+    def _build_reply(self, steps: list[_Name]) -> set[_Name]:
+        lists = map(self._list_citations, steps)
+        return {
+            citation for cited in lists if not self._known.issuperset(cited) for citation in cited
+        }
 
-    def _cited(self, name: _Name) -> list[_Name]:
+    def _list_citations(self, name: _Name) -> list[_Name]:
         count, author = name
         if not count:
             return []
         others = np.flatnonzero(self._ended.lists[count][author]).tolist()
-        return [(count - 1, one) for one in (author, *others)]
+        return [(count - 1, agent) for agent in (author, *others)]

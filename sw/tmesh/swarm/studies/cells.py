@@ -1,4 +1,4 @@
-"""Scenarios as cells of a campaign, with the files that they depend on."""
+"""Encoding scenarios as the cells (parameter sets) of a campaign, with digests of their files."""
 
 import contextlib
 import hashlib

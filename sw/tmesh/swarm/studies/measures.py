@@ -1,4 +1,4 @@
-"""The figures of one run of a campaign: in the round model, with messages, or with questions."""
+"""Running one cell of a campaign with one seed, and reducing the result to its metrics."""
 
 from collections.abc import Mapping
 from typing import Any
@@ -25,7 +25,7 @@ QUESTION_METRICS = {
 
 
 def play_rounds(cell: Mapping[str, Any], seed: int) -> dict[str, Any]:
-    """One run in the round model."""
+    """Simulate a cell with one seed in the round model, and return the run's metrics."""
     with open_cell(cell) as scenario:
         rules = scenario.swarm_rules(16)
         end = decide(scenario, seed, sum(rules.last(1 + epoch) for epoch in range(EPOCHS)))
@@ -44,16 +44,16 @@ def play_rounds(cell: Mapping[str, Any], seed: int) -> dict[str, Any]:
 
 
 def play_messages(cell: Mapping[str, Any], seed: int) -> dict[str, Any]:
-    """One run, message by message."""
+    """Simulate a cell of *rounds* message by message with one seed, and return its metrics."""
     with open_cell(cell) as scenario, open_device("model", scenario.config) as device:
         end = run(scenario, device, seed)
     outcomes = end.outcomes[0, ~end.byzantine & end.members[0]]
-    found = set(outcomes[outcomes >= 0].tolist())
+    distinct = set(outcomes[outcomes >= 0].tolist())
     return {
         "decided": end.decided == 1,
-        "joined": _joined(end),
-        "split": len(found) > 1,
-        "wrong": bool(found - {int(end.preferred[0])}),
+        "joined": _are_honest_connected(end),
+        "split": len(distinct) > 1,
+        "wrong": bool(distinct - {int(end.preferred[0])}),
         "followed": bool(end.outcome == end.preferred[0]),
         "stated": bool(end.outcome == end.stated[0]) if end.margin >= 0.1 else None,
         "rounds": end.rounds,
@@ -67,8 +67,8 @@ def play_messages(cell: Mapping[str, Any], seed: int) -> dict[str, Any]:
     }
 
 
-def _joined(result: Result) -> bool:
-    """Whether links of the genesis connect the honest agents without the Byzantine ones."""
+def _are_honest_connected(result: Result) -> bool:
+    """Return whether the genesis's links connect the honest agents without the Byzantine ones."""
     honest = np.nonzero(~result.byzantine)[0].tolist()
     if result.genesis.links is None:
         return True
@@ -76,13 +76,13 @@ def _joined(result: Result) -> bool:
 
 
 def name_columns(question: Question | None) -> list[str]:
-    """Name the columns of a chain of questions, like its keys: `error`, `then.error` and so on."""
+    """Return the result columns of a chain of questions: `error`, `then.error` and so on."""
     depths = range(len(question.chain) if question else 0)
     return ["then." * depth + metric for depth in depths for metric in QUESTION_METRICS]
 
 
 def play_questions(cell: Mapping[str, Any], seed: int) -> dict[str, Any]:
-    """Run a cell on `model`, and return the figures of a campaign."""
+    """Simulate a cell that has a `[question]` with one seed, and return the run's metrics."""
     result = run_questions(cell, seed)
     verdicts = [answer.right for answer in result.answers if answer.right is not None]
     figures = {

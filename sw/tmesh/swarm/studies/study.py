@@ -52,7 +52,7 @@ MAX_COMBINATIONS = 100_000
 
 
 class Study(Settings):
-    """A campaign file."""
+    """A campaign file: a scenario, the values to vary in it, and the number of seeds."""
 
     scenario: str = ""
     """Scenario file that is varied, or a shipped one: `frames`, or `default` if omitted."""
@@ -78,7 +78,7 @@ class Study(Settings):
 
     @classmethod
     def load(cls, path: Path) -> Self:
-        """Read a file. Raises `InvalidInput` with file, key and reason."""
+        """Read a campaign file. Raises `InvalidInput` with file, key and reason."""
         values = read_toml(path)
         if isinstance(name := values.get("scenario"), str) and not is_shipped(name, path.parent):
             values["scenario"] = str(path.parent / name)
@@ -93,7 +93,7 @@ class Study(Settings):
         return self._source.parent
 
     def combinations(self) -> Iterator[tuple[dict[str, Any], Scenario]]:
-        """Yield each combination of values with its scenario. Raises `InvalidInput` for any."""
+        """Yield each combination of values with its scenario. `InvalidInput` if any is invalid."""
         return iter(self._combinations)
 
     def list_question_columns(self) -> list[str]:
@@ -107,7 +107,7 @@ class Study(Settings):
         return list(dict.fromkeys([*self._list_scenario_files(), *paths]))
 
     def list_warnings(self) -> list[str]:
-        """Warn of each varied key, and each key of the scenario file, that changes no run."""
+        """Return a warning for each varied key, or key of the scenario file, without effect."""
         ignored = {"device": "campaigns compute on the device model"}
         if self.model == "rounds":
             ignored |= UNUSED_IN_ROUND_MODEL
@@ -195,12 +195,12 @@ class Runs:
 
     @property
     def missing(self) -> int:
-        """Runs without a result."""
+        """The number of runs that have no stored result yet."""
         return len(self._campaign.missing)
 
     @property
     def total(self) -> int:
-        """All runs."""
+        """The number of runs, measured or not."""
         return len(self._campaign.runs)
 
     @property
@@ -251,7 +251,7 @@ class Runs:
                 yield {**varied, "seed": seed, **{key: figures.get(key) for key in columns}}
 
     def table(self) -> Iterator[str]:
-        """Lines of Markdown, one for each combination. Figures without a share are medians."""
+        """Yield the lines of a Markdown table with shares and medians for each combination."""
         errors = [key for key in self._question_columns if key.split(".")[-1] == "error"]
         keys, form = (errors, ".2f") if errors else (["rounds"], ".0f")
         titles = ["runs", "decided, %", "right, %", *keys, "kB per agent", "seconds"]
@@ -261,16 +261,19 @@ class Runs:
             runs = self._campaign.results(cell)
             figures = [
                 f"{len(runs)}",
-                *(_mean(_collect_figures(runs, key, 100)) for key in ("decided", "followed")),
-                *(_median(_collect_figures(runs, key), form) for key in keys),
-                _median(_collect_figures(runs, "bytes", 1e-3 / scenario.agents), ",.0f"),
-                _median(_collect_figures(runs, "seconds"), ".2f"),
+                *(
+                    _format_mean(_collect_figures(runs, key, 100))
+                    for key in ("decided", "followed")
+                ),
+                *(_format_median(_collect_figures(runs, key), form) for key in keys),
+                _format_median(_collect_figures(runs, "bytes", 1e-3 / scenario.agents), ",.0f"),
+                _format_median(_collect_figures(runs, "seconds"), ".2f"),
             ]
             yield f"| {escape_controls(_name_values(chosen))} | {' | '.join(figures)} |"
 
 
 def _fit_one_column(values: Sequence[Any]) -> bool:
-    """Tell whether Parquet has a type for these values: a number, a text, or a list of agents."""
+    """Tell whether the values fit one Parquet type: numbers, texts, booleans or integer lists."""
     types = set(map(type, values))
     if types == {list}:
         return all(type(entry) is int for value in values for entry in value)
@@ -281,9 +284,9 @@ def _collect_figures(runs: Sequence[Mapping[str, Any]], key: str, scale: float =
     return [scale * run[key] for run in runs if run.get(key) is not None]
 
 
-def _mean(values: Sequence[float]) -> str:
+def _format_mean(values: Sequence[float]) -> str:
     return f"{np.mean(values):.0f}" if values else "–"
 
 
-def _median(values: Sequence[float], form: str) -> str:
+def _format_median(values: Sequence[float], form: str) -> str:
     return format(float(np.median(values)), form) if values else "–"

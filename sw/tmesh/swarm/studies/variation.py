@@ -28,7 +28,7 @@ Finite = Annotated[float, Field(allow_inf_nan=False)]
 
 
 class Steps(Settings):
-    """Equal steps."""
+    """A range of values from `first` to `last`, inclusive, in equal steps."""
 
     first: Finite
     last: Finite
@@ -87,9 +87,9 @@ def _list_entries(table: dict[str, Any], prefix: str) -> Iterator[tuple[str, Any
 
 
 def vary_scenario(base: Scenario, chosen: Mapping[str, Any], sources: list[Path]) -> Scenario:
-    """Give dotted keys new values, and check only the result.
+    """Return `base` with the dotted keys in `chosen` changed. Only the end result is validated.
 
-    A new table or plug-in lies beside the first of the files `sources` that has it.
+    A table or plug-in is looked for beside each of the files `sources`, in order.
     """
     values = {name: getattr(base, name) for name in base.model_fields_set}
     # A whole table goes first, or it would undo the change of one of its keys.
@@ -125,7 +125,7 @@ def _nest_value(path: list[str], value: Any) -> dict[str, Any]:
 
 
 def _merge_change(table: object, change: dict[str, Any], depth: int) -> dict[str, Any]:
-    """Copy a table with the one entry that `change` has at this depth."""
+    """Copy `table`, and set the single entry that `change` nests `depth` levels deep."""
     if isinstance(table, Settings):
         table = {name: getattr(table, name) for name in table.model_fields_set}
     entries = dict(table) if isinstance(table, Mapping) else {}
