@@ -1,4 +1,4 @@
-"""A result of a campaign against a varied key, with confidence bands."""
+"""Plotting a campaign's metric against a varied key, with confidence bands."""
 
 from pathlib import Path
 
@@ -37,13 +37,18 @@ def plot(runs: pandas.DataFrame, metric: str, key: str = "") -> Figure:
         raise InvalidInput(f"metric: no run has {metric}")
     texts = list(runs[keys].select_dtypes(exclude="number"))
     runs = runs.astype(dict.fromkeys(texts, str))
-    others = [one for one in keys if one != key and runs[one].nunique() > 1]
+    others = [other for other in keys if other != key and runs[other].nunique() > 1]
     figure = Figure(figsize=(7, 4), layout="constrained")
     axes = figure.subplots()
     for values, line in runs.groupby(others, sort=False) if others else [((), runs)]:
-        bands = {x: _band(some) for x, some in line.groupby(key, sort=key not in texts)[metric]}
+        bands = {
+            x: _compute_band(samples)
+            for x, samples in line.groupby(key, sort=key not in texts)[metric]
+        }
         low, middle, high = np.transpose(list(bands.values()))
-        name = ", ".join(f"{other} {one}" for other, one in zip(others, values, strict=True))
+        name = ", ".join(
+            f"{other} {setting}" for other, setting in zip(others, values, strict=True)
+        )
         places = list(map(_escape_label, bands) if key in texts else bands)
         axes.plot(places, middle, "o-", label=_escape_label(name))
         axes.fill_between(places, low, high, alpha=0.2)
@@ -62,7 +67,7 @@ def _escape_label(text: str) -> str:
     return escape_controls(text).replace("$", r"\$")
 
 
-def _band(values: pandas.Series) -> list[float]:
+def _compute_band(values: pandas.Series) -> list[float]:
     if values.dtype == bool:
         low, high = binomtest(int(values.sum()), len(values)).proportion_ci(method="wilson")
         return [low, values.mean(), high]
@@ -71,7 +76,7 @@ def _band(values: pandas.Series) -> list[float]:
 
 
 def check_picture(study: Study, metric: str, path: Path) -> None:
-    """Refuse a picture that cannot be drawn, before the campaign."""
+    """Raise `InvalidInput` before a campaign starts if its picture could not be drawn."""
     check_suffix(path)
     known = list(METRICS)
     if columns := study.list_question_columns():

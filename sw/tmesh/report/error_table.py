@@ -1,4 +1,4 @@
-"""The errors of a swarm beside those of unchecked estimates, as a table in Markdown."""
+"""A Markdown table that compares a swarm's errors with those of unchecked estimates."""
 
 import statistics
 from collections import defaultdict

@@ -19,7 +19,7 @@ _CSV_KEYS = ("backed", "contested", "witnesses", "pruned", "entropy", "digest")
 
 
 def build_record(question: EvidenceTable, fused: Fused) -> Record:
-    """Describe a result in the terms of the user's file."""
+    """Convert a fused result to a JSON record, naming agents by their ids in the user's file."""
     names = question.names
     record = {
         "group": dict(question.group),
@@ -63,7 +63,7 @@ def name_components(question: EvidenceTable) -> Sequence[str]:
 
 
 def format_csv(kind: str, components: Sequence[str], records: Sequence[Record]) -> str:
-    """Write a row for each question or, for frames, for each agent of each question."""
+    """Return CSV text with a row for each question or, for frames, for each of its agents."""
     value_titles = ["agent", *components] if kind == "frames" else components
     rows: list[Sequence[object]] = [_make_unique([*records[0]["group"], *value_titles, *_CSV_KEYS])]
     for record in records:

@@ -18,7 +18,7 @@ _MAX_ROWS, _MAX_LISTED = 10, 6
 
 
 def format_summary(kind: str, components: Sequence[str], records: Sequence[Record]) -> str:
-    """Describe a single result in full, or the results of groups in a row each."""
+    """Return the text that `tmesh fuse` prints: one result in full, or a row for each group."""
     if records[0]["group"]:
         lines = _summarise_groups(kind, components, records)
     else:
@@ -82,7 +82,7 @@ def _list_facts(kind: str, record: Record) -> list[tuple[str, str]]:
 
 
 def describe_value(kind: str, components: Sequence[str], value: Any) -> str:
-    """Put the value of a record into words."""
+    """Format a record's value as a short phrase, such as roll, pitch and yaw of an attitude."""
     if value is None:
         return "inconclusive"
     if kind == "choice":

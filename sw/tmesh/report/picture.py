@@ -1,4 +1,4 @@
-"""The mesh, and figures of the run over time."""
+"""The picture of a run of *rounds*: its mesh, and its metrics over time."""
 
 from pathlib import Path
 
@@ -24,14 +24,14 @@ def save(result: Result, path: Path) -> None:
     """Write the picture of a run; the suffix chooses the format (.svg, .png)."""
     figure = Figure(figsize=(11, 4), layout="constrained")
     mesh, time = figure.subplots(1, 2, width_ratios=(1, 1.7))
-    _mesh(mesh, result)
-    _time(time, result)
+    _draw_mesh(mesh, result)
+    _draw_history(time, result)
     figure.suptitle(format_title(result), parse_math=False)
     write(figure, path)
 
 
-def _mesh(axes: Axes, result: Result) -> None:
-    """Drawn links; honest, legal Byzantine and excluded agents apart."""
+def _draw_mesh(axes: Axes, result: Result) -> None:
+    """Draw the links in use, with separate markers for honest, Byzantine and excluded agents."""
     agents = range(len(result.byzantine))
     places = result.positions
     if places is None:
@@ -39,23 +39,23 @@ def _mesh(axes: Axes, result: Result) -> None:
         places = np.array([circle[agent] for agent in agents])
     for first, second in result.links:
         axes.plot(*places[[first, second]].T, color="0.85", linewidth=0.6, zorder=1)
-    proven = [one.agent for one in result.suspects if one.proven_by]
-    legal = [one.agent for one in result.suspects if not one.proven_by]
+    proven = [suspect.agent for suspect in result.suspects if suspect.proven_by]
+    legal = [suspect.agent for suspect in result.suspects if not suspect.proven_by]
     honest = [agent for agent in agents if not result.byzantine[agent]]
-    for some, label, marker in (
+    for group, label, marker in (
         (honest, "honest", "o"),
         (legal, "Byzantine, nothing to prove", "s"),
         (proven, "Byzantine, proven and excluded", "X"),
     ):
-        if some:
-            x, y = places[some].T
+        if group:
+            x, y = places[group].T
             axes.scatter(x, y, s=28, marker=marker, label=label, zorder=2)
     axes.set_axis_off()
     axes.legend(frameon=False, loc="upper center", bbox_to_anchor=(0.5, 0), fontsize="small")
 
 
-def _time(axes: Axes, result: Result) -> None:
-    """Figures of the honest agents over seconds; partitions and later epochs shaded."""
+def _draw_history(axes: Axes, result: Result) -> None:
+    """Plot the honest agents' metrics over time, marking partitions, generations and epochs."""
     time = [row["time"] for row in result.history]
     for key, label in _LINES:
         axes.plot(time, [row[key] for row in result.history], label=label)

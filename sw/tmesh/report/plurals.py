@@ -1,4 +1,4 @@
-"""Nouns that agree with their counts."""
+"""Singular and plural of nouns after a count."""
 
 
 def inflect_noun(count: int, noun: str) -> str:

@@ -23,7 +23,7 @@ _POINT_RADIUS = 0.3
 
 @dataclasses.dataclass(frozen=True)
 class Arrows:
-    """The content of one map."""
+    """The caption, arrows and points to draw on one map of the swarm."""
 
     caption: str
     #: A vector (2,) of at most unit length, for each agent with an opinion.
@@ -35,7 +35,7 @@ class Arrows:
 
 
 def aim_arrows(result: SectionResult, answer: Answer) -> tuple[Arrows, Arrows]:
-    """Return the stated evidence, and the value as each holder of its certificate reads it."""
+    """Return the arrows of two maps: the agents' evidence, and the certified value."""
     aim = {"frames": _aim_frames, "choice": _aim_choices, "point": _aim_points}
     before, after = aim.get(answer.question.kind, _aim_directions)(result, answer)
     if answer.value is None:

@@ -33,7 +33,7 @@ _SYMBOL_CAPTIONS = {
 
 
 def save_page(result: SectionResult, scenario: Scenario, path: Path) -> None:
-    """Write the page of a run."""
+    """Write the HTML report of a run of *sections* to `path`."""
     template = Template((files("tmesh.report") / "section_page.html").read_text("utf-8"))
     page = template.substitute(
         title=escape(section_summary.state_outcome(result)),

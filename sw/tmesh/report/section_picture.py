@@ -21,7 +21,7 @@ from tmesh.report.section_arrows import Arrows, aim_arrows
 from tmesh.report.section_summary import state_outcome
 from tmesh.swarm.section_result import Answer, SectionResult
 
-#: Draws one panel.
+#: A function that draws one panel on the given axes.
 Panel = Callable[[Axes], None]
 
 PANEL_INCHES = 3.7
@@ -89,7 +89,7 @@ def apply_style() -> Iterator[None]:
 
 
 def list_panels(result: SectionResult, answer: Answer) -> list[Panel]:
-    """List the maps before and after a question, and its entropy if it has one."""
+    """Return functions that draw the maps before and after a question, and any entropy plot."""
     before, after = aim_arrows(result, answer)
     panels: list[Panel] = [
         partial(_draw_before, result, answer, before),
@@ -101,7 +101,7 @@ def list_panels(result: SectionResult, answer: Answer) -> list[Panel]:
 
 
 def draw_progress(result: SectionResult, axes: Axes) -> None:
-    """Draw the spread of openings and certificates, as shares of those of all questions."""
+    """Plot over time the shares of all openings and certificates that honest agents hold."""
     times = [row["time"] for row in result.history]
     for key, label, colour in (("openings", "openings", _GREY), ("decided", "certificates", _BLUE)):
         axes.plot(times, [row[key] for row in result.history], color=colour, label=label)

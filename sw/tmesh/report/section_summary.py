@@ -44,7 +44,7 @@ def format_run(result: SectionResult) -> str:
 
 
 def state_outcome(result: SectionResult) -> str:
-    """Say which values the honest agents certified, and which they did not."""
+    """Return sentences that say which values the honest agents certified, and which not."""
     honest = len(result.honest)
     if result.disagreements:
         return "The honest agents certified conflicting values."
@@ -64,7 +64,7 @@ def state_outcome(result: SectionResult) -> str:
 
 
 def list_answer_rows(answer: Answer) -> list[Row]:
-    """List the error and the evidence of one answer, as far as it has them."""
+    """Return the summary rows of one answer: its error, and its witnesses or pruned evidence."""
     kind, fused, rows = answer.question.kind, answer.fused, list[Row]()
     if answer.error is not None and kind == "choice":
         truth = f"most honest agents favour '{answer.truth}'"
@@ -95,7 +95,7 @@ def list_answer_rows(answer: Answer) -> list[Row]:
 
 
 def list_swarm_rows(result: SectionResult) -> list[Row]:
-    """List the Byzantine agents, and the costs on the radio and on the core."""
+    """Return the summary rows for Byzantine agents, simulated time, traffic and core work."""
     agents, proven = len(result.byzantine), len(result.excluded)
     proofs = f"; {proven:,} excluded by a fraud proof" if result.suspects else ""
     sent = format_count(round(result.messages / agents), "frame" if result.air else "message")

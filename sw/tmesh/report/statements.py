@@ -1,4 +1,4 @@
-"""The audit of the statements of a run, as data for its page."""
+"""Auditing the statements of a run of *rounds*, as data for its HTML report."""
 
 import itertools
 from collections import defaultdict
@@ -19,7 +19,7 @@ MOST = 20_000
 
 
 def audits(result: Result) -> list[dict[str, Any]]:
-    """One entry for each statement of the first decision, and for each statement in a proof.
+    """Recompute each statement of the first decision or of a proof, and return a record of each.
 
     A long decision is cut off after `MOST` statements.
 
@@ -30,35 +30,45 @@ def audits(result: Result) -> list[dict[str, Any]]:
     citations give those in `recomputed`, which is None without citations. If the statement breaks
     a rule, `fault` names that rule.
     """
-    decisions = {one.id: one for one in result.decisions}
-    first = [one for one in result.hypergraph if one.place.decision == result.decisions[0].id]
-    earliest = sorted(first, key=_order)[:MOST]
+    decisions = {decision.id: decision for decision in result.decisions}
+    first = [
+        statement
+        for statement in result.hypergraph
+        if statement.place.decision == result.decisions[0].id
+    ]
+    earliest = sorted(first, key=_make_sort_key)[:MOST]
     shown = itertools.chain(earliest, *(proof.statements for proof in result.proofs))
-    statements = sorted({one.id: one for one in shown}.values(), key=_order)
-    numbers = {one.id: number for number, one in enumerate(statements)}
-    proven = {one.statements[0].id: charge(one, result) for one in result.proofs if one.statements}
-    found = []
-    for place, group in itertools.groupby(statements, lambda one: one.place):
-        rules, some = PlaceRules(result.genesis, decisions[place.decision], place), list(group)
-        index = _Index(rules, some)
-        for one in some:
-            cited = index.cited(one)
-            found.append(
+    statements = sorted(
+        {statement.id: statement for statement in shown}.values(), key=_make_sort_key
+    )
+    numbers = {statement.id: number for number, statement in enumerate(statements)}
+    proven = {
+        proof.statements[0].id: charge(proof, result) for proof in result.proofs if proof.statements
+    }
+    entries = []
+    for place, group in itertools.groupby(statements, lambda statement: statement.place):
+        rules, in_place = PlaceRules(result.genesis, decisions[place.decision], place), list(group)
+        index = _Index(rules, in_place)
+        for statement in in_place:
+            cited = index.cited(statement)
+            entries.append(
                 {
-                    "agent": one.author,
-                    "place": _name(place, list(decisions)),
-                    "round": one.round,
-                    "stated": one.opinions.z,
+                    "agent": statement.author,
+                    "place": _name_place(place, list(decisions)),
+                    "round": statement.round,
+                    "stated": statement.opinions.z,
                     "cited": [numbers[other.id] for other in cited],
-                    "recomputed": _recomputed(rules, one, cited),
-                    "fault": proven.get(one.id) or _fault(rules, one, cited) or index.conflict(one),
+                    "recomputed": _recompute_opinions(rules, statement, cited),
+                    "fault": proven.get(statement.id)
+                    or _find_fault(rules, statement, cited)
+                    or index.conflict(statement),
                 }
             )
-    return found
+    return entries
 
 
 def charge(proof: Proof, result: Result) -> str:
-    """The fault that a proof shows, without the name of its author."""
+    """Return the rule violation that a fraud proof shows, as text without its author's name."""
     return proof.verify(result.genesis).removeprefix(f"agent {proof.author}: ")
 
 
@@ -67,29 +77,31 @@ class _Index:
 
     def __init__(self, rules: PlaceRules, statements: Iterable[Statement]) -> None:
         self._rules, self._by = rules, defaultdict[int, list[tuple[Statement, bool]]](list)
-        for one in statements:
-            self._by[one.author].append((one, rules.stands(one)))
+        for statement in statements:
+            self._by[statement.author].append((statement, rules.stands(statement)))
 
     def conflict(self, statement: Statement) -> str | None:
-        """The fault of a statement whose author signed another one for the same round."""
-        count = sum(one.round == statement.round for one, _ in self._by[statement.author])
+        """Return a fault text if the author signed several statements for this round, or None."""
+        count = sum(other.round == statement.round for other, _ in self._by[statement.author])
         return f"its author signed {count} statements for this round" if count > 1 else None
 
     def cited(self, statement: Statement) -> tuple[Statement, ...]:
-        """The citations with the statement's digest; none if a citation is missing."""
+        """Find the statements that match this statement's digest of citations; () if none do."""
         before = statement.round - 1
         candidates = [
-            [one for one, stands in self._by[author] if stands or one.round == before]
+            [other for other, stands in self._by[author] if stands or other.round == before]
             for author in (statement.author, *statement.heard(self._rules.draw))
         ]
-        earlier = ([one for one in some if one.round <= before] for some in candidates)
+        earlier = (
+            [other for other in by_author if other.round <= before] for by_author in candidates
+        )
         for cited in itertools.islice(itertools.product(*earlier), TRIES):
-            if digest(one.id for one in cited) == statement.cites:
+            if digest(other.id for other in cited) == statement.cites:
                 return cited
         return ()
 
 
-def _recomputed(
+def _recompute_opinions(
     rules: PlaceRules, statement: Statement, cited: tuple[Statement, ...]
 ) -> list[int] | None:
     if not cited or not all(map(rules.in_range, cited)):
@@ -99,7 +111,9 @@ def _recomputed(
     return list(updated(cited[0].opinions, results, statement.opinions.amplified, rules.rules).z)
 
 
-def _fault(rules: PlaceRules, statement: Statement, cited: tuple[Statement, ...]) -> str | None:
+def _find_fault(
+    rules: PlaceRules, statement: Statement, cited: tuple[Statement, ...]
+) -> str | None:
     if not statement.round:
         return rules.opening_fault(statement)
     if not cited:
@@ -107,12 +121,12 @@ def _fault(rules: PlaceRules, statement: Statement, cited: tuple[Statement, ...]
     return rules.step_fault(statement, cited) or rules.number_fault(statement, cited)
 
 
-def _order(one: Statement) -> tuple[bytes, int, int, int, int, int]:
+def _make_sort_key(one: Statement) -> tuple[bytes, int, int, int, int, int]:
     decision, epoch, generation = one.place
     return decision, epoch, generation.bit_count(), generation, one.round, one.author
 
 
-def _name(place: Place, decisions: list[bytes]) -> str:
+def _name_place(place: Place, decisions: list[bytes]) -> str:
     name = f"epoch {place.epoch}, {place.generation.bit_count()} excluded"
     number = decisions.index(place.decision)
     return f"decision {number}, {name}" if number else name

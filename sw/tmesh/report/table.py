@@ -1,4 +1,4 @@
-"""The summary at the end of a run."""
+"""The summary table that `tmesh run` prints after a run of *rounds*."""
 
 import numpy as np
 from rich.table import Table
@@ -8,12 +8,12 @@ from tmesh.text import escape_controls
 
 
 def format_title(result: Result) -> str:
-    """Name a run. A device's name may hold a user's path."""
+    """Return a run's title, with control characters in the device's name escaped."""
     return escape_controls(f"{len(result.byzantine)} agents on {result.device}, seed {result.seed}")
 
 
 def summary(result: Result) -> Table:
-    """One line per figure, each with its unit."""
+    """Return a Rich table of a run's figures, each with its value and unit."""
     table = Table(
         title=format_title(result),
         box=None,
@@ -28,12 +28,12 @@ def summary(result: Result) -> Table:
 
 
 def lines(result: Result) -> list[tuple[str, str, str]]:
-    """Figures with their names and units."""
+    """Return a run's figures as rows of (name, value, unit)."""
     values = result.to_dict()
     shares = np.count_nonzero(result.members)  # of bytes: agents and their decisions
-    found = [
-        *_outcome(result),
-        *_byzantine(result),
+    rows = [
+        *_list_outcome_rows(result),
+        *_list_byzantine_rows(result),
         ("statements", f"{result.events:,}", "of all agents"),
         ("rounds", f"{result.rounds:g}", "statements of an agent, median"),
         ("updates", f"{result.spent.updates:,}", "on the device"),
@@ -47,24 +47,24 @@ def lines(result: Result) -> list[tuple[str, str, str]]:
         ("bytes", f"{sum(result.bytes.values()) / shares:,.0f}", "per agent and decision"),
     ]
     for part, count in sorted(result.bytes.items()):
-        found.append((f"  {part}", f"{count / shares:,.0f}", ""))
-    found += [
+        rows.append((f"  {part}", f"{count / shares:,.0f}", ""))
+    rows += [
         ("signatures", f"{result.signed / shares:,.1f}", "seen by others, per agent and decision"),
         ("  checked", f"{result.checked / shares:,.0f}", ""),
     ]
     if result.cycles is not None and result.clock_hz is not None:
         milliseconds = result.cycles / result.clock_hz * 1e3
         clock = f"ms at {result.clock_hz / 1e6:g} MHz (assumed)"
-        found += [
+        rows += [
             ("core cycles, updates", f"{result.spent.update_cycles:,}", ""),
             ("core cycles, audits", f"{result.spent.audit_cycles:,}", ""),
             ("core stalls", f"{result.stalls:,}", "cycles that took no opinion"),
             ("core time", f"{milliseconds:.3f}", clock),
         ]
-    return found
+    return rows
 
 
-def _outcome(result: Result) -> list[tuple[str, str, str]]:
+def _list_outcome_rows(result: Result) -> list[tuple[str, str, str]]:
     lines = [
         ("decided", f"{result.decided:.0%}", "of the honest agents hold a certificate"),
         ("outcome", str(result.outcome), f"most honest agents preferred {result.preferred[0]}"),
@@ -78,18 +78,22 @@ def _outcome(result: Result) -> list[tuple[str, str, str]]:
     return lines
 
 
-def _byzantine(result: Result) -> list[tuple[str, str, str]]:
+def _list_byzantine_rows(result: Result) -> list[tuple[str, str, str]]:
     if not result.suspects:
         return []
-    proven = [one for one in result.suspects if one.proven_by]
-    names = sorted({one.kind for one in result.suspects})
+    proven = [suspect for suspect in result.suspects if suspect.proven_by]
+    names = sorted({suspect.kind for suspect in result.suspects})
     lines = [
         ("Byzantine agents", str(len(result.suspects)), ", ".join(names)),
         ("  proven", str(len(proven)), "and excluded"),
         ("  honest, but excluded", str(len(result.wrongly_excluded)), "must be 0"),
         ("generations", str(result.generations), "starts of the averaging"),
     ]
-    spans = [one.last - one.first for one in proven if one.last is not None and one.first]
+    spans = [
+        suspect.last - suspect.first
+        for suspect in proven
+        if suspect.last is not None and suspect.first
+    ]
     if spans:
         lines.insert(2, ("  known to all", f"{max(spans):.2f}", "s after the first, at most"))
     return lines

@@ -1,4 +1,4 @@
-"""Tidy data: a file with a line for each run, which pandas, R and spreadsheets read."""
+"""Reading and writing tidy data: CSV or Parquet files with one row for each run."""
 
 import csv
 import importlib.util
@@ -26,8 +26,7 @@ def check_runs(path: Path) -> None:
 
 
 def write_runs(path: Path, rows: Iterable[Mapping[str, Any]]) -> None:
-    """Write rows with the same keys: as Parquet to a file that ends in ``.parquet``, and otherwise
-    as CSV."""
+    """Write rows with the same keys, as Parquet if `path` ends in ``.parquet``, else as CSV."""
     if path.suffix != ".parquet":
         with replacing(path) as new, new.open("w", encoding="utf-8", errors="replace") as file:
             _write_csv(file, rows)
@@ -60,7 +59,7 @@ def load_runs(path: str | Path) -> "pandas.DataFrame":
 
 
 def as_csv(rows: Sequence[Mapping[str, Any]]) -> str:
-    """The text of a CSV file."""
+    """Return rows with the same keys as CSV text, with a header line."""
     text = io.StringIO()
     _write_csv(text, rows)
     return text.getvalue()

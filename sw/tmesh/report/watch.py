@@ -1,4 +1,4 @@
-"""The state of a long command: a bar on a terminal, and otherwise a line now and then."""
+"""Progress of a long command: a bar on a terminal, and otherwise an occasional line."""
 
 import contextlib
 import datetime
@@ -16,14 +16,14 @@ SILENCE = 30.0
 
 
 class Show(Protocol):
-    """Shows how much is done, and a note about it."""
+    """A callback that reports progress: the amount done, and a note to show beside it."""
 
     def __call__(self, done: float, note: str = "") -> None: ...
 
 
 @contextlib.contextmanager
 def watched(name: str, total: float) -> Iterator[Show]:
-    """Show the state of something while a block works on it."""
+    """Show a progress bar from 0 to `total` during the block; yield the callback that moves it."""
     console = Console(stderr=True)
     if not console.is_terminal:
         yield _lines(name, total)
@@ -41,7 +41,10 @@ def watched(name: str, total: float) -> Iterator[Show]:
 
 @contextlib.contextmanager
 def counted(total: int, note: Callable[[], str] = lambda: "") -> Iterator[Callable[[object], None]]:
-    """Show how many runs are done: call the result after each. `note` ends each line."""
+    """Show the progress of `total` runs, and yield a callback to call after each run.
+
+    The text that `note` returns ends each line.
+    """
     start, done = time.monotonic(), 0
     with watched("runs", total) as show:
 
@@ -56,7 +59,7 @@ def counted(total: int, note: Callable[[], str] = lambda: "") -> Iterator[Callab
 
 
 def run_note(row: Mapping[str, float], limit: float, elapsed: float) -> str:
-    """The state of one run, from a row of its history, after `elapsed` real seconds.
+    """Return a progress note from a row of a run's history, after `elapsed` real seconds.
 
     The phase is that of most honest agents. A run ends after `limit` simulated seconds at the
     latest, and usually long before.
@@ -72,7 +75,7 @@ def run_note(row: Mapping[str, float], limit: float, elapsed: float) -> str:
 
 
 def peak_memory() -> int:
-    """The most memory that this process, or one that it started and that ended, had, in bytes."""
+    """Return the peak resident memory, in bytes, of this process or any finished child."""
     peak = max(
         resource.getrusage(who).ru_maxrss
         for who in (resource.RUSAGE_SELF, resource.RUSAGE_CHILDREN)
@@ -81,6 +84,7 @@ def peak_memory() -> int:
 
 
 def _lines(name: str, total: float) -> Show:
+    """Return a callback that prints the progress as a line, at most every `SILENCE` seconds."""
     shown = time.monotonic()
 
     def show(done: float, note: str = "") -> None:
