@@ -42,7 +42,7 @@ _CALLER_KEYS = ("late", "stood", "warnings", "own_value")
 
 
 class _Resource:
-    """The four topics of a resource, and its slots that are not final."""
+    """The four ROS 2 topics of a resource, and the state of its undecided slots."""
 
     def __init__(self, name: str, settings: BridgeSettings, dds: Participant) -> None:
         prefix, message_type = f"{settings.namespace}/{name}", MESSAGE_TYPES[settings.kinds[name]]
@@ -79,7 +79,7 @@ class Bridge:
         self._quiet_until: dict[str, float] = {}
 
     def run_forever(self) -> NoReturn:
-        """Carry messages both ways. Raises `LinkError` when the node stops."""
+        """Carry evidence to the node and results to ROS 2. Raises `LinkError` if the node stops."""
         self._start_call(self._client.watch)
         self._start_call(self._client.questions)
         for name, kind in self._settings.kinds.items():

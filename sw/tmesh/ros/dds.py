@@ -44,7 +44,7 @@ _SENSOR_DATA = (Policy.Reliability.BestEffort, Policy.History.KeepLast(1))
 
 
 class Participant:
-    """This process in a ROS 2 domain. Raises `LinkError` if DDS cannot start.
+    """This process's DDS participant in a ROS 2 domain. Raises `LinkError` if DDS cannot start.
 
     Discovery stays on loopback unless `network` is set; then CYCLONEDDS_URI configures it.
     """

@@ -1,4 +1,4 @@
-"""The checked settings of a bridge."""
+"""The validated settings of the bridge to ROS 2."""
 
 import dataclasses
 import re

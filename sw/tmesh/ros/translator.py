@@ -1,4 +1,4 @@
-"""ROS 2 messages to evidence, and values to messages, without any input or output.
+"""Converting ROS 2 messages to evidence, and certified values to messages, without any I/O.
 
 ROS 2 and SciPy both order a quaternion x, y, z, w. A transform turns vectors of its child frame
 into its parent frame.
@@ -30,7 +30,7 @@ NORM_TOLERANCE = 0.01
 
 
 class Translator:
-    """Converts the messages of one robot. Its methods raise `InvalidInput` with the reason."""
+    """Converts between one robot's ROS 2 messages and T-MESH. Methods raise `InvalidInput`."""
 
     def __init__(self, settings: BridgeSettings, agent: int) -> None:
         self._settings, self._agent = settings, agent
@@ -39,7 +39,7 @@ class Translator:
         self.frames: Value | None = None
 
     def read_evidence(self, resource: str, message: Any) -> Evidence:
-        """Convert a message on a resource's topic `evidence`."""
+        """Convert a message from a resource's topic `evidence` into evidence of its kind."""
         kind, tolerance = self._settings.kinds[resource], self._settings.tolerance_degrees
         if kind == "choice":
             return _read_choice(message.data)
@@ -54,7 +54,7 @@ class Translator:
         return Attitude(_read_rotation(message.quaternion), tolerance, self._get_frames())
 
     def build_result(self, resource: str, verdict: Value, stamp: messages.Time) -> Any:
-        """Convert a certified value, unless the robot must not act on it."""
+        """Convert a certified value to a message. Raises `InvalidInput` if it is not usable."""
         kind = self._settings.kinds[resource]
         self._check_verdict(verdict, kind)
         header = messages.Header(stamp, self._name_frame(kind))
