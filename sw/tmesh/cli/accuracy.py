@@ -1,4 +1,4 @@
-"""`tmesh accuracy`: errors beside their bounds."""
+"""`tmesh measure accuracy`: the errors of the core's arithmetic, beside their bounds."""
 
 from typing import Annotated
 

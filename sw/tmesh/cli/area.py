@@ -1,4 +1,4 @@
-"""`tmesh area`: cells before place and route."""
+"""`tmesh measure area`: FPGA cell counts before place and route."""
 
 from typing import Annotated
 
@@ -6,7 +6,7 @@ import typer
 
 from tmesh.cli.options import JsonPath, check_outputs, write_json
 
-#: Blocks that others use alone.
+#: The standalone blocks that `--families` synthesises.
 BLOCKS = (
     "auditor f=16",
     "complex-multiplier width=18",
@@ -29,5 +29,7 @@ def area(
     from tmesh_hw.synthesis import families as others
 
     check_outputs(json_path)
-    found = others.report({name: block(name) for name in BLOCKS}) if families else area.report()
-    write_json(json_path, found)
+    cell_counts = (
+        others.report({name: block(name) for name in BLOCKS}) if families else area.report()
+    )
+    write_json(json_path, cell_counts)

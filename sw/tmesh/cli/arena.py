@@ -1,4 +1,4 @@
-"""`tmesh arena`: a swarm against every kind of Byzantine agent."""
+"""`tmesh measure arena`: a swarm against every kind of Byzantine agent."""
 
 import contextlib
 import dataclasses
@@ -78,8 +78,8 @@ def arena(
         given["topology"] = {"kind": topology, "hops": hops} if hops > 1 else {"kind": topology}
     elif hops > 1:
         print_warning("--hops has no effect without --topology")
-    given = {key: one for key, one in given.items() if one is not None}
-    rules = {**base.rules, **dict(map(_rule, rule or []))}
+    given = {key: setting for key, setting in given.items() if setting is not None}
+    rules = {**base.rules, **dict(map(_parse_rule, rule or []))}
     base = base.varied(partitions=(), kills=0, byzantine={}, rules=rules, **given)
     warn_of_unused_settings(base.varied(majority=majority[0]) if majority else base)
     kinds = list(map(translate_kind, adversary or names()))
@@ -102,12 +102,12 @@ def arena(
         finally:
             rows = campaign.rows()
             if rows:  # or the file of an earlier measurement stays
-                write_json(json_path, [dataclasses.asdict(one) for one in rows])
+                write_json(json_path, [dataclasses.asdict(row) for row in rows])
                 print("\n".join(measure.table(rows)))
 
 
-def _rule(text: str) -> tuple[str, object]:
-    """A rule and its value, as TOML writes it; a word needs no quotes."""
+def _parse_rule(text: str) -> tuple[str, object]:
+    """Parse `NAME=VALUE` into a rule's name and its TOML value; a word needs no quotes."""
     name, separator, value = text.partition("=")
     if not separator:
         raise InvalidInput(f"--rule: {text!r} is not of the form NAME=VALUE")

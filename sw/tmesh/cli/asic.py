@@ -1,4 +1,4 @@
-"""`tmesh asic`: blocks in an open process."""
+"""`tmesh measure asic`: area, clock and energy of blocks in an open 130 nm process."""
 
 from pathlib import Path
 from typing import Annotated

@@ -1,4 +1,4 @@
-"""`tmesh bench`: the core beside other software."""
+"""`tmesh measure bench`: the core's speed beside that of other software."""
 
 import dataclasses
 from typing import Any
@@ -16,7 +16,7 @@ def bench(seed: Seed = 0, json_path: JsonPath = None) -> None:
     try:
         for row in benchmark.rows(seed):
             measured.append(row)
-            write_json(json_path, [dataclasses.asdict(one) for one in measured])
+            write_json(json_path, [dataclasses.asdict(kept_row) for kept_row in measured])
     except KeyboardInterrupt:
         kept = f"{len(measured)} rows are in {json_path}" if json_path and measured else "no file"
         raise Interrupted(f"{kept}; ratios hold within one run, so the next starts again") from None

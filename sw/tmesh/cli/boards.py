@@ -1,4 +1,4 @@
-"""`tmesh boards`: size and speed of the boards."""
+"""`tmesh measure boards`: size and speed of each board's design."""
 
 from pathlib import Path
 from typing import Annotated

@@ -1,4 +1,4 @@
-"""`tmesh campaign`: combinations of values of a scenario."""
+"""`tmesh campaign`: simulate all combinations of some values of a scenario."""
 
 from pathlib import Path
 from typing import Annotated

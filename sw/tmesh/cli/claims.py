@@ -1,4 +1,4 @@
-"""`tmesh claims`: experiments on superposition, collapse and cohomology."""
+"""`tmesh check claims`: experiments on superposition, collapse and cohomology."""
 
 from tmesh.cli.options import JsonPath, Seed, Seeds, check_outputs, write_json
 
@@ -9,5 +9,5 @@ def claims(seeds: Seeds = 10, seed: Seed = 0, json_path: JsonPath = None) -> Non
 
     check_outputs(json_path)
     tables = superposition(), collapse(range(seed, seed + seeds)), cohomology()
-    write_json(json_path, [one._asdict() for one in tables])
-    print("\n\n".join("\n".join(one.lines()) for one in tables))
+    write_json(json_path, [table._asdict() for table in tables])
+    print("\n\n".join("\n".join(table.lines()) for table in tables))

@@ -1,4 +1,4 @@
-"""`tmesh convergence`: matrices that are hard to solve."""
+"""`tmesh measure convergence`: a search for matrices on which the eigensolver is slow."""
 
 from typing import Annotated
 

@@ -1,4 +1,4 @@
-"""`tmesh doctor`: the installed tools."""
+"""`tmesh doctor`: list the installed and the missing tools."""
 
 import typer
 
@@ -6,7 +6,7 @@ from tmesh.cli.options import console
 
 
 def doctor() -> None:
-    """List the tools found, and how to get what is missing."""
+    """List the installed tools, and how to get the missing ones."""
     from tmesh.cli.findings import findings
 
     missing = 0

@@ -1,4 +1,4 @@
-"""The common frame of all commands: errors, Ctrl-C, and an output that cannot be written.
+"""The wrapper around every command, which handles errors, Ctrl-C and a broken standard output.
 
 Bad input ends with one line and status 2, Ctrl-C with one line and status 130. Any other exception
 is a bug: its traceback goes to a file, one line asks for a report, and the status is 1. If standard
@@ -24,7 +24,7 @@ from tmesh.text import escape_controls
 #: Exit statuses: bad input, a bug, Ctrl-C (128 + SIGINT) and a closed pipe (128 + SIGPIPE).
 BAD_INPUT, BUG, INTERRUPTED, CLOSED = 2, 1, 130, 141
 
-#: Letters of a message, of which values that users gave may be a part.
+#: The most characters of an error message, which may quote long input.
 LONGEST = 500
 
 #: Errors of the operating system that mean a lack of space, of permission or of a usable path.
@@ -36,16 +36,16 @@ _MACHINE_ERRORS = (
 
 
 class Interrupted(Exception):
-    """Ctrl-C, with a message: the results that were kept, and the way to continue."""
+    """Raised after Ctrl-C, with a message that says which results were kept and how to resume."""
 
 
 def guarded(work: Callable[[], int | None]) -> int:
-    """Run a command; the status to exit with, `work`'s own if it returns one."""
+    """Run a command and return its exit status. An error becomes one line on standard error."""
     output = _Output(sys.stdout)
     replaced, sys.stdout = sys.stdout, output  # a writer is enough
-    _lenient(sys.stderr)
+    _replace_unencodable(sys.stderr)
     try:
-        status = _status(work)
+        status = _run_for_status(work)
         output.flush()
     finally:
         sys.stdout = replaced
@@ -57,7 +57,7 @@ def guarded(work: Callable[[], int | None]) -> int:
     return BAD_INPUT
 
 
-def _status(work: Callable[[], int | None]) -> int:
+def _run_for_status(work: Callable[[], int | None]) -> int:
     try:
         return work() or 0
     except TMeshError as error:
@@ -76,7 +76,7 @@ def _status(work: Callable[[], int | None]) -> int:
         return BAD_INPUT
     except Exception as error:
         reason = _find_outside_cause(error)
-        _complain(reason or _report(error))
+        _complain(reason or _report_bug(error))
         return BAD_INPUT if reason else BUG
 
 
@@ -94,7 +94,7 @@ def _find_outside_cause(error: Exception) -> str | None:
 
 
 def _complain(message: str) -> None:
-    """One line on standard error, if there is one; never on standard output."""
+    """Print a message as one line on standard error, unless the process has none."""
     if sys.stderr is None:
         return
     line = escape_controls(" ".join(filter(None, map(str.strip, message.splitlines()))))
@@ -103,8 +103,8 @@ def _complain(message: str) -> None:
         print(f"tmesh: {line}", file=sys.stderr)
 
 
-def _report(error: Exception) -> str:
-    """A line about a bug; the traceback goes to a file."""
+def _report_bug(error: Exception) -> str:
+    """Write a bug's traceback to a file, and return a line that asks the user to report it."""
     frames = traceback.extract_tb(error.__traceback__)
     place = f" at {Path(frames[-1].filename).name}:{frames[-1].lineno}" if frames else ""
     # A plug-in that returns a wrong value raises nothing itself.
@@ -121,8 +121,8 @@ def _report(error: Exception) -> str:
     return f"{line[: LONGEST // 2]}; please report it with {name}"
 
 
-def _lenient(stream: TextIO | None) -> None:
-    """Letters that a stream's encoding lacks become question marks."""
+def _replace_unencodable(stream: TextIO | None) -> None:
+    """Make a stream write question marks for characters that its encoding lacks."""
     if isinstance(stream, io.TextIOWrapper):
         stream.reconfigure(errors="replace")
 
@@ -134,15 +134,15 @@ class _Output:
         self.error: OSError | None = None
         # A process may have been started without a standard output.
         self._stream = stream or io.StringIO()
-        _lenient(self._stream)
+        _replace_unencodable(self._stream)
 
     def write(self, text: str) -> int:
-        """As a text stream."""
+        """Write text, or drop it if the stream has failed."""
         self._attempt(lambda: self._stream.write(text))
         return len(text)
 
     def flush(self) -> None:
-        """As a text stream."""
+        """Flush the stream, unless it has failed."""
         self._attempt(self._stream.flush)
 
     def _attempt(self, action: Callable[[], object]) -> None:

@@ -1,4 +1,4 @@
-"""`tmesh exclusions`: how fast a proof spreads."""
+"""`tmesh measure exclusions`: how fast a fraud proof reaches all honest agents."""
 
 from pathlib import Path
 

@@ -1,4 +1,4 @@
-"""`tmesh exports`: Verilog under other tools."""
+"""`tmesh check exports`: the exported Verilog under Icarus, Verilator and Yosys."""
 
 from typing import Annotated
 

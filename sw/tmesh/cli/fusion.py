@@ -1,4 +1,4 @@
-"""`tmesh fusion`: accuracy and cost of the collapse."""
+"""`tmesh measure fusion`: accuracy and cost of fusing evidence."""
 
 import functools
 from collections.abc import Callable, Iterable

@@ -1,4 +1,4 @@
-"""`tmesh genesis`: the swarm file of all members."""
+"""`tmesh genesis`: make the swarm file from the members' cards."""
 
 import sys
 from pathlib import Path

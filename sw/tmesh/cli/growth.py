@@ -1,4 +1,4 @@
-"""`tmesh growth`: the cost of resident operations."""
+"""`tmesh measure growth`: the cost of operations on resident states as swarms grow."""
 
 from pathlib import Path
 from typing import Annotated

@@ -1,4 +1,4 @@
-"""`tmesh hops`: nodes that reach each other only through relays."""
+"""`tmesh measure hops`: real nodes that reach each other only through relays."""
 
 from pathlib import Path
 from typing import Annotated

@@ -1,4 +1,4 @@
-"""`tmesh journal`: the records of a node."""
+"""`tmesh journal`: print the records in a node's journal."""
 
 from pathlib import Path
 from typing import Annotated

@@ -1,4 +1,4 @@
-"""`tmesh link`: the link over a bad wire."""
+"""`tmesh check link`: the link to a board, over a wire that corrupts bytes."""
 
 from typing import Annotated
 

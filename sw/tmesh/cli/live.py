@@ -1,4 +1,4 @@
-"""`tmesh live`: decisions of real processes."""
+"""`tmesh measure live`: latency of decisions between real node processes."""
 
 from pathlib import Path
 from typing import Annotated

@@ -120,7 +120,7 @@ def _describe(context: typer.Context) -> None:
 
 
 def main(arguments: Sequence[str] | None = None) -> int:
-    """Entry point: the exit status of `arguments`, by default those of the process."""
+    """Run the command in `arguments` (default: `sys.argv`), and return its exit status."""
 
     def work() -> int:
         try:

@@ -1,4 +1,4 @@
-"""`tmesh node`: one agent on a real network."""
+"""`tmesh node`: set up, start and query one agent on a real network."""
 
 import sys
 from pathlib import Path
@@ -163,7 +163,7 @@ def amend(
     swarm: Annotated[Path, typer.Argument(help="The file of `tmesh genesis --replaces`.")],
     timeout: Timeout = None,
 ) -> None:
-    """Approve other members, and wait until a quorum of the present ones has."""
+    """Approve a proposal of new members, and wait until a quorum has approved it."""
     from tmesh import checks
     from tmesh.node.client import Client
     from tmesh.node.members import Swarm

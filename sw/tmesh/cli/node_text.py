@@ -1,4 +1,4 @@
-"""Evidence and results of nodes, as words on the command line."""
+"""Parsing evidence from command-line words, and printing a node's results."""
 
 import json
 import sys
@@ -143,7 +143,7 @@ def print_notes(certificate: Certificate, *, own_frame: bool = False) -> None:
 
 
 def explain_delay(folder: Path) -> str:
-    """Name the likely cause of a missing certificate."""
+    """Ask a node for its status, and return the likely reason why a certificate is late."""
     try:
         status = Client(folder, timeout=1).status()
     except OSError:

@@ -1,4 +1,4 @@
-"""Options that several commands have, and the ways to show and write results."""
+"""Options that several commands share, and helpers to print warnings and write results."""
 
 import contextlib
 from collections.abc import Iterable, Iterator
@@ -28,7 +28,7 @@ Seeds = Annotated[int, typer.Option(min=1, help="Runs, each with another seed.")
 
 @contextlib.contextmanager
 def resumable(path: Path) -> Iterator[None]:
-    """Ctrl-C names the file that keeps finished runs."""
+    """Turn Ctrl-C in the block into a message that finished runs are kept in `path`."""
     try:
         yield
     except KeyboardInterrupt:
@@ -61,6 +61,6 @@ def print_file_notes(file_notes: Iterable[str]) -> None:
 
 
 def write_json(path: Path | None, values: object) -> None:
-    """Write results, if the user wants them. Call it before printing, which may fail."""
+    """Write results as JSON, unless `path` is None. Call it before printing, which may fail."""
     if path is not None:
         write_text(path, format_json(values, indent=2) + "\n")

@@ -1,4 +1,4 @@
-"""`tmesh oracles`: the other protocols against known figures."""
+"""`tmesh check oracles`: the baseline protocols against figures from theory and papers."""
 
 import typer
 

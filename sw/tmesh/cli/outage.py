@@ -1,4 +1,4 @@
-"""`tmesh outage`: machines that are cut off."""
+"""`tmesh measure outage`: how a swarm recovers after machines were cut off."""
 
 from pathlib import Path
 

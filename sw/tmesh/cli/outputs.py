@@ -1,4 +1,4 @@
-"""The check that a command's outputs can be written, and destroy nothing that is still needed."""
+"""Checking that a command's output files are writable, and overwrite nothing that is needed."""
 
 import os
 from collections.abc import Container, Iterable, Mapping

@@ -1,4 +1,4 @@
-"""`tmesh overload`: many decisions at once."""
+"""`tmesh measure overload`: real nodes under many simultaneous decisions."""
 
 from typing import Annotated
 

@@ -1,4 +1,4 @@
-"""`tmesh reality`: simulation and real processes side by side."""
+"""`tmesh measure reality`: the same decisions in simulation and on real nodes."""
 
 from pathlib import Path
 from typing import Annotated

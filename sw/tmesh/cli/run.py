@@ -72,7 +72,7 @@ def run(
         check_files(outputs, [scenario])
         if any((scenario, device, config, picture_path, report)):
             print_warning("only --seed and --json have an effect with --linear")
-        _linear(seed, json_path)
+        _run_linear_baseline(seed, json_path)
         return
     chosen = _choose_scenario(scenario, device, config)
     check_files(outputs, [scenario, *list_inputs(chosen)])
@@ -88,7 +88,7 @@ def run(
     with (
         open_device(chosen.device, core) as opened,
         watched("certificates", 1.0) as show,
-        _stoppable() as stopped,
+        _catch_first_interrupt() as stopped,
     ):
         start = time.monotonic()
 
@@ -164,13 +164,13 @@ def _save_page(result: "Result | SectionResult", scenario: "Scenario", path: Pat
 
 
 def _is_folder(path: Path) -> bool:
-    """Whether a path names a folder. A new path does so if it has no suffix."""
+    """Return whether a path names a folder. A new path does so if it has no suffix."""
     return path.is_dir() if path.exists() else not path.suffix
 
 
 @contextlib.contextmanager
-def _stoppable() -> Iterator[Callable[[], bool]]:
-    """Let Ctrl-C end the run, with its results; a second one drops them."""
+def _catch_first_interrupt() -> Iterator[Callable[[], bool]]:
+    """Yield a function that tells whether Ctrl-C was pressed. A second Ctrl-C aborts."""
     pressed = False
 
     def press(*_: object) -> None:
@@ -186,7 +186,7 @@ def _stoppable() -> Iterator[Callable[[], bool]]:
         signal.signal(signal.SIGINT, before)
 
 
-def _linear(seed: int, json_path: Path | None) -> None:
+def _run_linear_baseline(seed: int, json_path: Path | None) -> None:
     from tmesh import swarm
 
     result = swarm.linear(seed=seed)

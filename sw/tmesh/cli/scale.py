@@ -1,4 +1,4 @@
-"""`tmesh scale`: time and memory of the round model."""
+"""`tmesh measure scale`: time and memory of the round model."""
 
 from typing import Annotated
 

@@ -1,4 +1,4 @@
-"""`tmesh sim`: the cocotb benches."""
+"""`tmesh check sim`: the cocotb benches of all blocks."""
 
 
 def sim() -> int:

@@ -1,4 +1,4 @@
-"""`tmesh start`: the time to the first answer."""
+"""`tmesh measure start`: the time until a Verilated core first answers."""
 
 from tmesh.cli.options import JsonPath, check_outputs, write_json
 

@@ -1,4 +1,4 @@
-"""`tmesh swarms`: 64 agents on four meshes."""
+"""`tmesh measure swarms`: 64 agents on four meshes, against Byzantine agents."""
 
 from pathlib import Path
 from typing import Annotated

@@ -1,4 +1,4 @@
-"""`tmesh ties`: epochs that a tie takes."""
+"""`tmesh measure ties`: the epochs that an evenly split swarm needs to decide."""
 
 from pathlib import Path
 

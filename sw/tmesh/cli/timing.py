@@ -1,4 +1,4 @@
-"""`tmesh timing`: clock rates of routed designs."""
+"""`tmesh measure timing`: clock rates of routed designs."""
 
 from pathlib import Path
 from typing import Annotated

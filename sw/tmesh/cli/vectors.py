@@ -1,4 +1,4 @@
-"""`tmesh vectors`: bytes of the protocol for other implementations."""
+"""`tmesh check vectors`: test vectors of the protocol, for other implementations."""
 
 from pathlib import Path
 

@@ -1,4 +1,4 @@
-"""`tmesh verilog`: the engine or a block as Verilog."""
+"""`tmesh verilog`: export the engine or one block as Verilog."""
 
 from pathlib import Path
 from typing import Annotated

@@ -1,4 +1,4 @@
-"""`tmesh votes`: where aggregate votes begin to pay."""
+"""`tmesh measure votes`: the cost of Ed25519 votes beside aggregate BLS votes."""
 
 from typing import Annotated
 
