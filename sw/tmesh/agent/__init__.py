@@ -1,4 +1,4 @@
-"""One agent of the swarm as a state machine: opinions, statements, audits and votes."""
+"""An agent of the protocol *rounds*, as a state machine: opinions, statements, audits, votes."""
 
 from tmesh.agent.agent import Agent
 from tmesh.agent.context import Memo

@@ -1,4 +1,4 @@
-"""One agent of a swarm: messages, timers and results in, effects out."""
+"""The agent of the protocol *rounds*: messages, timers and results go in, effects come out."""
 
 from collections import defaultdict
 from collections.abc import Callable, Iterable, Mapping, Sequence
@@ -19,25 +19,25 @@ from tmesh.genesis import Genesis, SwarmRules
 from tmesh.wire import Signer
 from tmesh.wire.encoding import array, loaded, number
 
-#: Decisions that one agent opens for another at the same time.
+#: The most undecided decisions that an agent joins at one other agent's invitation.
 OPEN = 64
 
-#: The most bytes of a record of an opening.
+#: The largest journal record of an opening, in bytes.
 LARGEST = 1 << 20
 
 _EMPTY: Mapping[bytes, Certificate] = {}
 
-#: Evidence about a decision: probabilities of its outcomes, in the order of its labels.
+#: A callback that returns the probabilities of a decision's outcomes, in the order of its labels.
 Evidence = Callable[[Decision], Sequence[float]]
 
 
 def undecided(decision: Decision) -> list[float]:
-    """The same probability for every outcome."""
+    """Return the same probability for every outcome."""
     return [1 / len(decision.labels)] * len(decision.labels)
 
 
 class Agent:
-    """The agent of `signer` in the swarm of `genesis`.
+    """A swarm member that runs the protocol *rounds*, as a state machine without I/O.
 
     It has no clock, socket, disk or device. Each call returns a list of effects, and the host
     carries them out in order (`tmesh.agent.effects`). Messages that break a rule change nothing and
@@ -45,6 +45,7 @@ class Agent:
 
     - evidence: the agent's belief about a decision that another agent opened. It is undecided by
       default.
+    - self_check: whether to recompute the device's results in integers before signing them.
     - memo: a cache that the honest agents of a process share.
     - records: the journal of an agent that restarts.
     - archive: certificates of decisions. After `close` the agent has no other memory of them.
@@ -94,17 +95,17 @@ class Agent:
 
     @property
     def excluded(self) -> int:
-        """The agents with a proof against them, as the bits of a number."""
+        """A bitmask of the agents that a fraud proof has excluded."""
         return self._context.generation
 
     @property
     def proofs(self) -> dict[int, Proof]:
-        """One proof for each of them."""
+        """The fraud proof against each excluded agent, by the agent's number."""
         return dict(self._context.proofs)
 
     @property
     def refused(self) -> int:
-        """Messages, statements and votes that broke a rule, and that it left out."""
+        """The number of messages, statements and votes that were dropped for breaking a rule."""
         return self._context.refused
 
     @property
@@ -116,19 +117,24 @@ class Agent:
     def certificates(self) -> dict[bytes, Certificate]:
         """The final certificates, by the ids of their decisions."""
         return {
-            name: one.certificate for name, one in self._open.items() if one.certificate is not None
+            decision: state.certificate
+            for decision, state in self._open.items()
+            if state.certificate is not None
         }
 
     def start(self) -> list[Effect]:
-        """Resume the decisions of the records, unless the agent refuses their deciders."""
+        """Resume the decisions in the journal, and return the effects.
+
+        With `subsets=False`, decisions among a subset of the members are skipped.
+        """
         for decision in list(self._records):
-            opening = self._kept_opening(decision)
+            opening = self._find_stored_opening(decision)
             if opening and decision not in self._open and self._admits_deciders(opening[0]):
                 self._begin(*opening, self.me)
         return self._done()
 
     def open(self, decision: Decision, evidence: Sequence[float] | None = None) -> list[Effect]:
-        """Open a decision with own evidence, the probabilities of its outcomes.
+        """Open a decision and return the effects. `evidence` has a probability for each outcome.
 
         An agent states evidence once: the call has no effect on a decision that is open or closed.
         Raises `InvalidInput` for a decision without labels, or in which the agent has no part.
@@ -138,8 +144,11 @@ class Agent:
         return self._done()
 
     def receive(self, message: bytes, source: int | None = None) -> list[Effect]:
-        """Act on a message. A host that knows from which agent it came names it as `source`, and a
-        message with another sender is refused."""
+        """Handle a received message and return the effects.
+
+        `source` is the agent that the message came from, if the host knows. A message that names
+        another sender is refused.
+        """
         try:
             decoded = self._context.memo.decode(message)
             if source not in (None, decoded.sender):
@@ -154,22 +163,25 @@ class Agent:
         self._context.refused += 1
 
     def expire(self, timer: tuple[bytes, int]) -> list[Effect]:
-        """Act on a timer."""
+        """Handle an expired timer, as named in a `SetTimer` effect, and return the effects."""
         decision, number = timer
         if decision in self._open:
             self._open[decision].expire(number)
         return self._done()
 
     def computed(self, token: bytes, results: Sequence[int]) -> list[Effect]:
-        """Act on the results of a `Compute`."""
+        """Handle the device's results for the `Compute` with this token. Return the effects."""
         decision, name = token[:32], token[32:]
         if decision in self._open:
             self._open[decision].computed(name, tuple(results))
         return self._done()
 
     def settle(self, certificate: Certificate) -> list[Effect]:
-        """Take over what others have made final. Raises `InvalidInput` for a certificate that makes
-        no decision of this swarm final."""
+        """Adopt a certificate that other agents reached, and return the effects.
+
+        Raises `InvalidInput` unless the certificate is valid and final for a decision of this
+        swarm.
+        """
         decision, vote = certificate.decision, certificate.vote
         self._check_deciders(decision)
         self._check_faults(decision)
@@ -184,8 +196,10 @@ class Agent:
         return self._done()
 
     def close(self, decision: bytes) -> bool:
-        """Forget a decision, given by its id, whose certificate is in the archive. Returns whether
-        it did: before, the neighbours have to know."""
+        """Forget a decision, given by its id, once the host has archived its certificate.
+
+        Returns False and keeps the decision until it is final and the neighbours have been told.
+        """
         known = self._open.get(decision)
         if known is not None and known.stage is not None:
             return False
@@ -196,7 +210,7 @@ class Agent:
         return True
 
     def _is_closed(self, decision: bytes) -> bool:
-        """Tell whether the agent may have forgotten its opening. Another would be a fraud proof."""
+        """Tell whether a decision was closed. Opening it again could yield a fraud proof."""
         return decision in self._archive or decision in self._unarchived
 
     def _receive(self, message: Message) -> None:
@@ -225,14 +239,16 @@ class Agent:
                     self._context.refused += 1
 
     def _accept_invitation(self, bundle: Bundle, decision: Decision) -> None:
-        """Join a decision that others opened. It counts for a member that signed a statement or
-        vote in it, since `sender` is not signed. Raises `InvalidInput` without such a signature, if
-        that member opened too many, or if the decision tolerates fewer Byzantine agents than the
-        swarm."""
+        """Join a decision that another agent opened.
+
+        The decision counts against the limit `OPEN` of a member that signed something in the
+        bundle, since `sender` is not signed. Raises `InvalidInput` without such a signature, at
+        that limit, or if the decision tolerates fewer Byzantine agents than the swarm.
+        """
         self._check_faults(decision)
-        opener = self._signer_of(bundle, decision)
-        brought = [self._open[name] for name, one in self._opener.items() if one == opener]
-        if sum(one.certificate is None for one in brought) >= OPEN:
+        opener = self._find_signer(bundle, decision)
+        invited = [self._open[name] for name, agent in self._opener.items() if agent == opener]
+        if sum(state.certificate is None for state in invited) >= OPEN:
             raise InvalidInput(f"decision: agent {opener} opened {OPEN}")
         self._join(decision, None, opener)
 
@@ -249,11 +265,13 @@ class Agent:
         if decision.faults < min(declared, tolerated(decision.agents.bit_count())):
             raise InvalidInput(f"decision: it tolerates {decision.faults} faults, not {declared}")
 
-    def _signer_of(self, bundle: Bundle, decision: Decision) -> int:
-        """The author of a statement or vote in a decision whose signature holds."""
-        for one in bundle.statements:
-            if one.place.decision == decision.id and one.verify(self._context.genesis.keys):
-                return one.author
+    def _find_signer(self, bundle: Bundle, decision: Decision) -> int:
+        """Return the author of the bundle's first validly signed statement or vote."""
+        for statement in bundle.statements:
+            if statement.place.decision == decision.id and statement.verify(
+                self._context.genesis.keys
+            ):
+                return statement.author
         for vote, signed in bundle.votes.items():
             for author in decision.holding(self._context.genesis.keys, vote, signed):
                 return author
@@ -267,12 +285,14 @@ class Agent:
             raise InvalidInput(f"decision: agent {self.me} has no part in it")
         if decision.agents >> len(self._context.genesis.keys):
             raise InvalidInput("decision: it is of agents without keys")
-        kept = self._kept_opening(decision.id)
+        kept = self._find_stored_opening(decision.id)
         if kept is not None:  # two different openings would be a fraud proof
             self._begin(*kept, opener)
             return
-        some = self._evidence(decision) if evidence is None else evidence
-        z = tree(len(decision.labels)).opening(some, self.rules, decision.agents.bit_count())
+        probabilities = self._evidence(decision) if evidence is None else evidence
+        z = tree(len(decision.labels)).opening(
+            probabilities, self.rules, decision.agents.bit_count()
+        )
         body = cbor2.dumps([decision.fields, list(z)], canonical=True)
         effects = self._context.effects
         before = len(effects)
@@ -283,8 +303,8 @@ class Agent:
             del effects[before:]
             raise
 
-    def _kept_opening(self, decision: bytes) -> tuple[Decision, tuple[int, ...]] | None:
-        """The opening of an earlier life in a decision, given by its id."""
+    def _find_stored_opening(self, decision: bytes) -> tuple[Decision, tuple[int, ...]] | None:
+        """Return the decision with this id and the agent's opening, if the journal has them."""
         for record in self._records.get(decision, []):
             if record.kind == RecordKind.OPENING:
                 return opening(record)
@@ -303,7 +323,7 @@ class Agent:
         return Deliberation(self._context, decision, z, records)
 
     def _done(self) -> list[Effect]:
-        """Let every decision know of new proofs, and hand over the effects."""
+        """Tell open decisions of new fraud proofs, then return and clear the queued effects."""
         while self._generation != self.excluded:
             self._generation = self.excluded
             for deliberation in self._open.values():
@@ -315,8 +335,8 @@ class Agent:
 
 
 def opening(record: Record) -> tuple[Decision, tuple[int, ...]]:
-    """The decision of a record, and the agent's opening in it."""
+    """Decode a journal record of an opening into the decision and the agent's first opinions."""
     fields, z = array("opening", loaded(record.body, LARGEST), 2)
     limit = 1 << 16
-    some = (number("z", one, least=-limit, below=limit + 1) for one in array("opening", z))
-    return Decision.read(fields), tuple(some)
+    opinions = (number("z", value, least=-limit, below=limit + 1) for value in array("opening", z))
+    return Decision.read(fields), tuple(opinions)

@@ -1,4 +1,4 @@
-"""Checks the statements of one place before the agent uses or cites them."""
+"""Checks the statements of one epoch and generation before the agent uses or cites them."""
 
 import dataclasses
 from collections.abc import Callable, Sequence
@@ -17,18 +17,20 @@ from tmesh.errors import InvalidInput
 
 @dataclasses.dataclass
 class Checked:
-    """New results of checks, in order: statements that are in the history now, and proofs."""
+    """Collects the results of checks: statements admitted to the history, and fraud proofs."""
 
     admitted: list[Statement] = dataclasses.field(default_factory=list)
     proofs: list[Proof] = dataclasses.field(default_factory=list)
 
 
 class Checker:
-    """Moves statements from waiting to checked, as their citations arrive.
+    """Checks each received statement once its citations have arrived, and admits it to the history.
 
-    A statement is checked, waits for citations or for its audit, is proven false, or is invalid:
-    only its past shows that it amplifies or tosses too early or too late. openings: the first
-    opening of each author, in any place. locked: whether a lock of (outcome, epoch) is known.
+    A statement is checked, waits for citations or its audit, is proven false, or is invalid. An
+    invalid statement amplifies or tosses the coin at the wrong time, which only its past shows.
+
+    - openings: the first opening of each author, in any epoch and generation.
+    - locked: a callback that tells whether a lock on (outcome, epoch) is known.
     """
 
     def __init__(
@@ -46,9 +48,11 @@ class Checker:
         self.spots = Spots(history, rules.rules.spot)
 
     def offer(self, statement: Statement, found: Checked) -> None:
-        """A statement of this place, signed by its author. Raises `InvalidInput` for one that
-        cannot be of it."""
-        entry = self._known(statement)
+        """Check a received, signed statement, or queue it. Results are appended to `found`.
+
+        Raises `InvalidInput` if the statement cannot belong to this epoch and generation.
+        """
+        entry = self._find_shared_entry(statement)
         if entry is not None and self.history.continues(entry):
             self._admit(statement, found)
             self._run(self.history.followers(statement), found)
@@ -59,52 +63,57 @@ class Checker:
             raise InvalidInput(f"round: {statement.round} is after the last one")
         rival = self.history.offer(statement)
         if rival is not None:
-            self._prove(Kind.EQUIVOCATION, _in_order(rival, statement), found)
+            self._prove(Kind.EQUIVOCATION, _order_by_id(rival, statement), found)
         elif self.history.waiting(statement.author, statement.round) is not None:
             self._run([statement], found)
-        elif self._cited(statement) and (statement.round or self._opening_holds(statement, found)):
+        elif self._is_only_cited(statement) and (
+            statement.round or self._opening_holds(statement, found)
+        ):
             self._run(self.history.followers(statement), found)
 
-    def _cited(self, statement: Statement) -> bool:
-        """Whether only other agents cite it. Its opening is checked all the same: that costs
-        nothing."""
+    def _is_only_cited(self, statement: Statement) -> bool:
+        """Tell whether a statement is kept only as a citation in others, at level `sampled`."""
         height = self.history.height(statement.author)
         return self._rules.sampled and height <= statement.round
 
     def resume(self, found: Checked) -> None:
-        """Go on with walks after new citations."""
+        """Continue the spot checks that waited for citations. Results are appended to `found`."""
         if self._rules.sampled:
             self._run(self.spots.waiting(), found)
 
     def retry(self, found: Checked) -> None:
-        """Check openings that wait for a lock again."""
+        """Check again the openings that waited for a lock. Results are appended to `found`."""
         openings = [
             self.history.waiting(agent, 0) for agent in range(len(self._context.genesis.keys))
         ]
-        self._run([one for one in openings if one is not None], found)
+        self._run([opening for opening in openings if opening is not None], found)
 
     def audited(self, name: bytes, valid: bool, found: Checked) -> None:
-        """The result of an audit, by the id of the statement."""
+        """Handle the audit result of the statement with id `name`: admit it, or prove it false."""
         self._context.memo.audits[name] = valid
         statement = self._auditing.pop(name, None)
         if statement is None:
             return
         cited = None if valid else self.history.cited(statement)
-        if cited is not None and digest(one.id for one in cited) == statement.cites:
+        if cited is not None and digest(citation.id for citation in cited) == statement.cites:
             self._prove(Kind.STEP, (statement, *cited), found)
         else:
             self._run([statement], found)
 
     def add(self, statement: Statement, found: Checked) -> None:
-        """The agent's own new statement, which needs no check. Others still check it: its result is
-        in no memo."""
+        """Admit the agent's own new statement without a check.
+
+        It stays out of the shared memo, so other agents of this process still check it.
+        """
         self.history.admit(statement)
         found.admitted.append(statement)
         self._run(self.history.followers(statement), found)
 
     def turn(self, before: int, author: int, count: int, heard: Sequence[int]) -> tuple[int, Toss]:
-        """The branchings that an author amplifies in round `count`, from those of `before`, and the
-        coin that it tosses."""
+        """Return the bitmask of branchings that `author` amplifies in round `count`, and its toss.
+
+        `before` is the bitmask of its previous round, and `heard` has the neighbours that it cites.
+        """
         frontier = self.history.frontier(author, count, heard)
         amplified = self._rules.amplified(before, frontier, count)
         return amplified, self._toss(amplified & ~before, author, count, heard, frontier)
@@ -112,20 +121,20 @@ class Checker:
     def _toss(
         self, begun: int, author: int, count: int, heard: Sequence[int], frontier: Frontier
     ) -> Toss:
-        """The toss in each branching that an author has just begun to amplify."""
+        """Return the author's coin toss for the tied branchings among those in `begun`."""
         coin = self._rules.coin
         if coin.leader is None or count != coin.tossed or not begun:
             return NO_TOSS
         cited = self.history.past(author, count, heard)
         stated = self.history.at(coin.leader, coin.stated)
-        if stated is None or max(one.known[coin.leader] for one in cited) < coin.stated:
+        if stated is None or max(entry.known[coin.leader] for entry in cited) < coin.stated:
             return NO_TOSS
         begun &= self.history.tied(frontier.present, self._rules.decision.faults)
         for place, sign in enumerate(frontier.signs):
             if sign:
                 begun &= ~(1 << place)
-        for one in cited:
-            begun &= ~one.amplified
+        for entry in cited:
+            begun &= ~entry.amplified
         return Toss(stated.statement.toss.signature, begun) if begun else NO_TOSS
 
     def _run(self, statements: list[Statement], found: Checked) -> None:
@@ -141,24 +150,26 @@ class Checker:
         entries.setdefault(statement.id, entry)
         found.admitted.append(statement)
 
-    def _known(self, statement: Statement) -> Entry | None:
-        """The entry that another agent of this process made for the statement. At level `closure`
-        the statement then needs no other check than that its citations are here."""
+    def _find_shared_entry(self, statement: Statement) -> Entry | None:
+        """Return the statement's entry if another agent of this process has checked it.
+
+        Only at level `closure`. The statement is then valid once its citations are in the history.
+        """
         entries = self._context.memo.entries
         return entries.get(statement.id) if self._rules.closure else None
 
     def _check(self, statement: Statement, found: Checked) -> bool:
-        """Whether a statement may be used now."""
+        """Tell whether a statement may be admitted now. This may start an audit or add a proof."""
         if self.history.height(statement.author) != statement.round:
             return False
         if not statement.round:
             return self._check_opening(statement, found)
-        known = self._known(statement)
+        known = self._find_shared_entry(statement)
         if known is not None:
             return self.history.holds(known.cited)
         if not self.spots.begun(statement):
             cited = self.history.cited(statement)
-            if cited is None or digest(one.id for one in cited) != statement.cites:
+            if cited is None or digest(citation.id for citation in cited) != statement.cites:
                 return False
             if self._rules.rules.level == "off":
                 return True
@@ -167,12 +178,12 @@ class Checker:
             if not self._rules.sampled:
                 return self._amplifies_rightly(statement, cited[0])
         passed = self.spots.passed(statement)
-        for one, behind in self.spots.take():
-            self._step_holds(one, behind, found)
+        for earlier, citations in self.spots.take():
+            self._step_holds(earlier, citations, found)
         return passed
 
     def _step_holds(self, statement: Statement, cited: list[Statement], found: Checked) -> bool:
-        """Whether a step is known to be true. If not, it is audited or proven false."""
+        """Tell whether an update is known to be right. If not, audit it or prove fraud."""
         memo = self._context.memo
         if statement.id in memo.entries:
             return True
@@ -190,12 +201,16 @@ class Checker:
         if statement.lock:
             tree, z = self._rules.tree, statement.opinions.z
             outcomes = range(tree.outcomes)
-            (outcome,) = (one for one in outcomes if tree.certain(one, self._rules.rules) == z)
+            (outcome,) = (
+                candidate
+                for candidate in outcomes
+                if tree.certain(candidate, self._rules.rules) == z
+            )
             return self._locked(outcome, statement.lock)
         return True
 
     def _opening_holds(self, statement: Statement, found: Checked) -> bool:
-        """Whether a statement of round 0 breaks no rule; its lock may still be unknown here."""
+        """Tell whether a statement of round 0 keeps the rules. Its lock is not checked here."""
         if self._rules.opening_fault(statement):
             self._prove(Kind.OPENING, (statement,), found)
             return False
@@ -203,12 +218,16 @@ class Checker:
             return True
         first = self._openings.setdefault(statement.author, statement)
         if first.opinions != statement.opinions:
-            self._prove(Kind.SECOND_OPENING, _in_order(first, statement), found)
+            self._prove(Kind.SECOND_OPENING, _order_by_id(first, statement), found)
             return False
         return True
 
     def _amplifies_rightly(self, statement: Statement, before: Statement) -> bool:
-        """Only the past shows this, so a statement that fails is left unused, and no proof."""
+        """Tell whether a statement amplifies and tosses exactly as its past demands.
+
+        A failure yields no fraud proof, which would need the whole past. The statement stays
+        unused.
+        """
         if statement.id in self._invalid:
             return False
         heard = statement.heard(self.history.draw)
@@ -233,5 +252,5 @@ class Checker:
         found.proofs.append(Proof(kind, self._rules.decision, statements))
 
 
-def _in_order(one: Statement, other: Statement) -> tuple[Statement, Statement]:
+def _order_by_id(one: Statement, other: Statement) -> tuple[Statement, Statement]:
     return (one, other) if one.id < other.id else (other, one)

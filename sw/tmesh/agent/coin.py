@@ -1,4 +1,4 @@
-"""The coin that ends a tie: one signature of a drawn leader, in each place from epoch 2 on.
+"""The shared coin that breaks ties from epoch 2 on: the signature of a randomly drawn leader.
 
 The leader states the coin as late as possible: the statement reaches every present author just when
 averaging ends. An author then tosses if its past holds the coin, no author there amplifies, and f +
@@ -18,7 +18,7 @@ from tmesh.finality.encoding import packed
 from tmesh.genesis import SwarmRules
 from tmesh.wire import KeySet, Signer
 
-#: The start of the bytes that a coin signs. Not on air.
+#: The prefix of the bytes that the leader signs for a coin. It is never sent.
 DOMAIN = b"tmesh coin 1"
 
 #: Coins are tossed from this epoch on.
@@ -26,8 +26,11 @@ FIRST_EPOCH = 2
 
 
 class Toss(NamedTuple):
-    """The use of a coin in one statement: the leader's signature (64 bytes, empty for none), and
-    the branchings whose opinions it sets, as the bits of a number."""
+    """A statement's use of the coin.
+
+    - signature: the leader's signature, 64 bytes, or empty if the coin is not used.
+    - branchings: a bitmask of the branchings whose sign the coin sets.
+    """
 
     signature: bytes = b""
     branchings: int = 0
@@ -39,10 +42,12 @@ NO_TOSS = Toss()
 
 @dataclasses.dataclass(frozen=True)
 class Coin:
-    """The coin of one place, by the id of its decision, its epoch and its generation.
+    """The shared coin of one decision, epoch and generation.
 
-    leader: the agent whose signature it is, None in a place without a coin. stated: the round of
-    the leader's statement that carries it. tossed: the round in which authors use it.
+    - message: the bytes that the leader signs.
+    - leader: the agent that signs, or None if this epoch has no coin.
+    - stated: the round in which the leader's statement carries the signature.
+    - tossed: the round in which authors use the coin.
     """
 
     message: bytes
@@ -52,7 +57,7 @@ class Coin:
 
     @classmethod
     def of(cls, rules: SwarmRules, draw: Draw, place: tuple[bytes, int, int]) -> "Coin":
-        """The coin of a place with this draw."""
+        """Derive the coin from the drawn links and `place`: (decision id, epoch, generation)."""
         decision, epoch, generation = place
         tossed = rules.limit(epoch)
         stated = tossed - max(1, draw.reach)
@@ -67,11 +72,11 @@ class Coin:
         return author == self.leader and count == self.stated
 
     def sign(self, signer: Signer) -> bytes:
-        """The leader's signature."""
+        """Sign the coin's message. The leader's signature is the coin's randomness."""
         return signer.sign(self.message)
 
     def fault(self, author: int, count: int, toss: Toss, keys: KeySet) -> str | None:
-        """The fault of a statement's toss that shows without its past, None for a good one."""
+        """Return how a toss in round `count` breaks the rules, or None. Its past is ignored."""
         if toss.branchings and count != self.tossed:
             return f"it tosses a coin in round {count}"
         if bool(toss.signature) != (self.due(author, count) or toss.branchings > 0):
@@ -84,20 +89,24 @@ class Coin:
 
 
 def tossed(opinions: Opinions, toss: Toss) -> Opinions:
-    """The opinions as an update with this toss takes them: with the coin's sign, at least one unit.
+    """Return the opinions with the coin's sign, from `side`, in each branching that was tossed.
 
-    The sign is that of `side`.
+    A tossed opinion keeps its magnitude, but at least one unit.
     """
     if not toss.branchings:
         return opinions
     z = tuple(
-        side(toss.signature, place) * max(abs(one), 1) if toss.branchings >> place & 1 else one
-        for place, one in enumerate(opinions.z)
+        side(toss.signature, place) * max(abs(opinion), 1)
+        if toss.branchings >> place & 1
+        else opinion
+        for place, opinion in enumerate(opinions.z)
     )
     return opinions._replace(z=z)
 
 
 def side(signature: bytes, branching: int) -> int:
-    """The side on which a coin falls: 1 for the lower outcomes of a branching, −1 for the others.
-    It is the lowest bit of the first byte of SHA-256(signature ‖ branching, 2 bytes)."""
+    """Return the coin's sign for a branching: 1 for the lower outcomes, −1 for the others.
+
+    It follows from the lowest bit of the first byte of SHA-256(signature ‖ branching, 2 bytes).
+    """
     return 1 - 2 * (hashlib.sha256(signature + branching.to_bytes(2)).digest()[0] & 1)

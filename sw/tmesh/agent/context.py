@@ -14,11 +14,10 @@ from tmesh.finality.encoding import bitmap, bits
 from tmesh.genesis import Genesis
 from tmesh.wire import Signer
 
-#: Verdicts and entries are forgotten, all together, beyond this number.
+#: A memo is cleared when it holds more checked statements than this.
 REMEMBERED = 1 << 16
 
-#: Messages that a memo keeps until they are received. Beyond this number it forgets them all, as
-#: some were lost.
+#: A memo drops its sent messages when more than this many are unreceived, as lost ones pile up.
 UNREAD = 1 << 14
 
 #: An agent with more neighbours does not pass proofs on: others ask for them. A proof takes
@@ -28,7 +27,7 @@ DIRECT = 32
 
 @dataclasses.dataclass
 class Memo:
-    """Results that the agents of one process share, so that each statement is checked once for all.
+    """A cache shared by the agents of one process, so that each statement is checked only once.
 
     An agent that runs by itself has its own memo. `audits` and `entries` have the results for each
     statement, by its id. `sent` has the messages between the agents that share the memo, by their
@@ -40,12 +39,12 @@ class Memo:
     sent: dict[bytes, Message] | None = None
 
     def decode(self, data: bytes) -> Message:
-        """A message from its bytes. Raises `InvalidInput` for bytes that are none."""
-        found = self.sent.pop(data, None) if self.sent else None
-        return decode(data) if found is None else found
+        """Decode a message, from the cache if possible. Raises `InvalidInput` for bad bytes."""
+        cached = self.sent.pop(data, None) if self.sent else None
+        return decode(data) if cached is None else cached
 
     def trim(self) -> None:
-        """Forget everything if it became too much: it only costs time."""
+        """Clear each cache that has outgrown its limit. This costs time, but changes no result."""
         if self.sent and len(self.sent) > UNREAD:
             self.sent.clear()
         if len(self.entries) > REMEMBERED:
@@ -88,12 +87,12 @@ class Context:
         return self.genesis.neighbours[self.me].bit_count() > DIRECT
 
     def exclude(self, proof: Proof) -> None:
-        """Keep a verified proof."""
+        """Store a verified fraud proof, and mark its author as excluded."""
         self.proofs[proof.author] = proof
         self.generation |= 1 << proof.author
 
     def do(self, effect: Effect) -> None:
-        """One more effect."""
+        """Queue an effect for the host."""
         self.effects.append(effect)
 
     def send(self, other: int, message: Message) -> None:
@@ -103,17 +102,16 @@ class Context:
         self.do(Send(other, message.encoded))
 
     def expose(self, proof: Proof, source: int | None = None) -> None:
-        """Exclude the author of a proof, and pass the proof on.
+        """Verify a fraud proof, exclude the agent that it convicts, and forward the proof.
 
-        It goes to all agents in range but those that its `source` has in range, too. So without
-        losses it reaches each agent over as few links as there are. It also goes to the drawn
-        neighbours, because agents that move may be out of the source's range.
+        The proof goes to the agents in range, except the agents in range of `source`. Without
+        losses it then reaches each agent by a shortest path. It also goes to the drawn neighbours,
+        because moving agents may have left the source's range.
 
         In a `dense` mesh, the agent's next statement tells the others of the proof, and they ask
         for it. An agent without an open decision makes no statement, so it sends the proof.
 
-        Raises `InvalidProof` for one that shows nothing. If this agent made it, its device is
-        wrong; see `fail`.
+        Raises `InvalidProof` if the proof shows no fraud.
         """
         if proof.author in self.proofs:
             return
@@ -132,22 +130,21 @@ class Context:
                 self.send(other, message)
 
     def accuse(self, proof: Proof) -> None:
-        """`expose` an own proof. An audit that the integer model contradicts shows a broken device
-        of this agent."""
+        """Publish a fraud proof that this agent built. If it is invalid, the device is broken."""
         try:
             self.expose(proof)
         except InvalidProof as error:
             self.fail(f"an audit was wrong: {error}")
 
     def fail(self, reason: str) -> None:
-        """The device is broken: make no more statements."""
+        """Mark the device as broken, tell the host once, and stop making statements."""
         if not self.failed:
             self.failed = True
             self.do(Failed(reason))
 
 
 class VoterJournal:
-    """A voter's journal within an agent's: `records` from before, and new ones as effects."""
+    """A journal for a `Voter`: it holds the stored `records`, and turns new ones into effects."""
 
     path = Path("journal of an agent")
 
@@ -155,5 +152,5 @@ class VoterJournal:
         self._context, self._head, self.records = context, head, records
 
     def append(self, record: bytes) -> None:
-        """Write one record."""
+        """Queue a `Persist` effect for one record."""
         self._context.do(Persist(self._head + record))

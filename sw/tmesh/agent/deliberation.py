@@ -23,20 +23,21 @@ from tmesh.finality.rules import Begin, Final, Lock, Start
 #: The most statements and votes of one reply.
 STATEMENTS, VOTES = 48, 128
 
-#: An agent asks for missing statements and votes in every fourth beat. While it makes no statement
-#: it asks in each beat, for at most 32 beats; beyond the grace it asks all that it waits for.
+#: An agent asks for missing statements and votes every `UNPROMPTED` beats. While it is stalled, it
+#: asks in each beat, for at most `HASTE` beats. After the grace period it asks every awaited agent.
 UNPROMPTED, HASTE = 4, 32
 
-#: Timers of a decision: the beat, one to send queued votes, and one to go on with rounds whose
-#: outcome was foreseen. Epochs are timers from 1 on.
+#: A decision's timers: the periodic beat, sending queued votes, and resuming rounds whose outcome
+#: was foreseen. Positive timers are the timeouts of epochs.
 BEAT, FLUSH, RESUME = 0, -1, -2
 
 
 class Deliberation:
-    """State of one decision. Calls append to `context.effects`.
+    """One agent's state in one decision. Its methods append effects to `context.effects`.
 
-    opening: the agent's evidence, z of each branching. records: of an earlier life. `stage` is None
-    once the decision is final and the neighbours have been told; `starts` counts its stages.
+    `opening` is the agent's evidence, as z of each branching. `records` is its journal from before
+    a restart. `stage` is None once the decision is final and the neighbours have been told.
+    `starts` counts the stages so far.
     """
 
     def __init__(
@@ -48,13 +49,13 @@ class Deliberation:
     ) -> None:
         self.decision, self._context, self._opening = decision, context, opening
         self._rules, self._tree = context.genesis.rules, tree(len(decision.labels))
-        some = list(records)
+        stored = list(records)
         head = Record(RecordKind.VOTES, decision.id, b"").encoded
-        votes = [one.body for one in some if one.kind == RecordKind.VOTES]
+        votes = [record.body for record in stored if record.kind == RecordKind.VOTES]
         journal = VoterJournal(context, head, votes)
         self.voter = Voter(decision, context.genesis.keys, context.signer, journal)
-        statements = [one.body for one in some if one.kind == RecordKind.STATEMENT]
-        self._own = [Statement.decode(one) for one in statements]
+        statements = [record.body for record in stored if record.kind == RecordKind.STATEMENT]
+        self._own = [Statement.decode(body) for body in statements]
         self.stage: Stage | None = None
         #: The drawn neighbours of the last stage. They outlast the stage, for reports.
         self.neighbours: tuple[int, ...] = ()
@@ -88,7 +89,7 @@ class Deliberation:
 
     @property
     def opinions(self) -> Opinions:
-        """The agent's last stated opinions, of its evidence before it stated any."""
+        """The agent's last stated opinions, or its opening if it has stated none yet."""
         last = self.stage.history.last(self._context.me) if self.stage else None
         return last.statement.opinions if last else self._opinions
 
@@ -99,23 +100,27 @@ class Deliberation:
 
     @property
     def outcome(self) -> int | None:
-        """The outcome that the agent's settled opinions lead to; it is provisional."""
+        """The provisional outcome of the agent's opinions, or None until they have settled."""
         return self._tree.outcome(self.opinions, self._rules)
 
     @property
     def settled(self) -> bool:
-        """Whether there is such an outcome."""
+        """Whether the agent's opinions have settled on an outcome."""
         return self.outcome is not None
 
     # Inputs
 
     def hear(self, bundle: Bundle) -> None:
-        """Statements and votes."""
+        """Handle a received bundle of statements and votes."""
         self._outbox.acquainted |= 1 << bundle.sender
         if self.certificate is None:
-            signed = [one for one in bundle.statements if one.verify(self._context.genesis.keys)]
+            signed = [
+                statement
+                for statement in bundle.statements
+                if statement.verify(self._context.genesis.keys)
+            ]
             self._context.refused += len(bundle.statements) - len(signed)
-            self._context.silent.difference_update(one.author for one in signed)
+            self._context.silent.difference_update(statement.author for statement in signed)
             if self.stage is not None:
                 self.stage.hear(self._early.sort(signed, self.stage.place))
                 if self._proofs.wanted(signed, bundle.sender):
@@ -142,7 +147,7 @@ class Deliberation:
             self._outbox.send(request.sender, statements, votes)
 
     def expire(self, timer: int) -> None:
-        """A timer has run out."""
+        """Handle an expired timer: `BEAT`, `FLUSH`, `RESUME` or the timeout of an epoch."""
         if timer == BEAT:
             self._beat()
         elif timer == FLUSH:
@@ -155,7 +160,7 @@ class Deliberation:
         self._follow()
 
     def computed(self, name: bytes, results: tuple[int, ...]) -> None:
-        """Results of the device, for the id of a statement or for the own next one."""
+        """Handle a device result: an audit of the statement `name`, or the agent's own update."""
         if self.stage is not None and self.certificate is None:
             statement = self.stage.computed(name, results)
             if statement is not None:
@@ -163,13 +168,13 @@ class Deliberation:
         self._follow()
 
     def exclude(self) -> None:
-        """The agent holds more proofs than before."""
+        """React to a new fraud proof: start a new generation if it excludes one of the deciders."""
         self._follow()
 
     # State
 
     def _follow(self) -> None:
-        """Act on the new state, after each input."""
+        """Handle the voter's replies, advance the rounds and share new votes, after each input."""
         while self.voter.replies:
             match self.voter.replies.pop(0):
                 case Begin(epoch, outcomes):
@@ -183,7 +188,7 @@ class Deliberation:
                     assert self.certificate is not None
                     self._context.do(Decided(self.certificate))
         if self.certificate is None:
-            stage = self._present()
+            stage = self._ensure_stage()
             if self.voter.state.locks != self._locks:
                 self._locks = self.voter.state.locks
                 stage.retry()
@@ -192,8 +197,8 @@ class Deliberation:
                 self._ask(stage, other, ())  # everything else is on its way
         self._share_votes()
 
-    def _present(self) -> Stage:
-        """The stage of the present epoch and generation, begun if it is new."""
+    def _ensure_stage(self) -> Stage:
+        """Return the stage of the current epoch and generation, and start it if it is new."""
         generation = self._context.generation & self.decision.agents
         place = Place(self.decision.id, self._epoch, generation)
         if self.stage is not None and self.stage.place == place:
@@ -210,22 +215,22 @@ class Deliberation:
         return Stage(*self._parts(place))
 
     def _parts(self, place: Place) -> StageParts:
-        """The arguments of a stage."""
+        """Return the arguments for the constructor of a `Stage`."""
         context, decision, patience = self._context, self.decision, self._patience
         return context, decision, place, patience, self._openings, self._locked, self._own
 
     def _first(self, place: Place) -> Statement:
-        """The statement of round 0: the own evidence, or the one outcome that is locked."""
+        """Build the statement of round 0, from the single locked outcome or else the evidence."""
         z, lock = self._opening, 0
         if len(self._begins) == 1:
             (outcome,) = self._begins
-            last = max(one.epoch for one in self.voter.state.locks if one.outcome == outcome)
+            last = max(held.epoch for held in self.voter.state.locks if held.outcome == outcome)
             if last < place.epoch:
                 z, lock = self._tree.certain(outcome, self._rules), last
         return Statement(place, self._context.me, 0, 0, b"", Opinions.opening(z), lock)
 
     def _state(self, stage: Stage, statement: Statement) -> None:
-        """Make a statement, and attest the outcome that it settles."""
+        """Sign and send a statement, and attest its outcome if it settles the opinions."""
         stage.state(statement)
         self._advanced = True
         outcome = self._tree.outcome(statement.opinions, self._rules)
@@ -236,8 +241,11 @@ class Deliberation:
         self._flush()
 
     def _foresee(self, stage: Stage, statement: Statement) -> None:
-        """Attest the outcome of the rounds, if it is known before them. The statement can wait for
-        a beat: by then the decision is final, unless an agent did not hear all others."""
+        """Attest early if the first update determines the outcome; otherwise send the statement.
+
+        After an early attestation the statement is held for a beat. By then the decision is final,
+        unless some agent did not hear all others.
+        """
         outcome = stage.foreseen(statement)
         if outcome is None:
             self._state(stage, statement)
@@ -248,7 +256,7 @@ class Deliberation:
         self._flush()
 
     def _resume(self) -> None:
-        """Go on with the rounds."""
+        """Send the statement that `_foresee` held back, unless the decision is final."""
         stage = self.stage
         if stage is not None and stage.held is not None and self.certificate is None:
             statement, stage.held = stage.held, None
@@ -256,7 +264,7 @@ class Deliberation:
 
     def _locked(self, outcome: int, epoch: int) -> bool:
         locks = self.voter.state.locks
-        return any(one.outcome == outcome and one.epoch >= epoch for one in locks)
+        return any(lock.outcome == outcome and lock.epoch >= epoch for lock in locks)
 
     # Messages
 
@@ -287,8 +295,11 @@ class Deliberation:
         self._flush()
 
     def _ask(self, stage: Stage, other: int, heights: tuple[int, ...]) -> None:
-        """Send a request. A drawn neighbour that never answered may not know the decision, as
-        invitations get lost, so it is invited again."""
+        """Ask another agent for missing statements and votes.
+
+        A drawn neighbour that never answered is invited again, as its invitation may have been
+        lost.
+        """
         last = stage.history.last(self._context.me)
         if last and other in stage.spread.neighbours and not self._outbox.acquainted >> other & 1:
             self._outbox.send(other, [last.statement], {})
@@ -304,19 +315,19 @@ class Deliberation:
         self._context.send(other, request)
 
     def _share_votes(self) -> None:
-        """Send new votes to the neighbours soon, together with votes that come until then."""
-        if self.stage is not None and not self._flushing and self._news():
+        """Schedule the sending of new votes, after a short delay that batches them."""
+        if self.stage is not None and not self._flushing and self._has_unsent_votes():
             self._flushing = True
             self._wake(self._rules.beat / 8, FLUSH)
 
-    def _news(self) -> bool:
-        """Whether the agent has votes that its neighbours were not told."""
+    def _has_unsent_votes(self) -> bool:
+        """Tell whether the agent has votes that it has not sent to its neighbours."""
         summary = self.voter.summary
         return summary is not self._told and summary.known != self._told.known
 
     def _flush(self) -> None:
         if self.stage is not None:
-            if self._news():
+            if self._has_unsent_votes():
                 self.stage.spread.add_votes(self.voter.lacking(self._told))
                 self._told = self.voter.summary
             for other, statements, votes in self.stage.spread.take():
@@ -325,7 +336,7 @@ class Deliberation:
                 self._forget()
 
     def _forget(self) -> None:
-        """The certificate stands for everything that led to it."""
+        """Free the statements of a decision that has its certificate."""
         self._opinions, self.stage = self.opinions, None
         self._openings.clear()
         self._early = Early()

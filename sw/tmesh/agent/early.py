@@ -1,4 +1,4 @@
-"""Statements of later epochs and generations, which an agent keeps until it is there."""
+"""Buffers statements of later epochs and generations until the agent reaches them."""
 
 import itertools
 from collections.abc import Iterable
@@ -10,13 +10,13 @@ MOST = 4
 
 
 class Early:
-    """Sorts the statements of one decision by their place."""
+    """A buffer for statements that arrive before their epoch and generation begin here."""
 
     def __init__(self) -> None:
         self._kept: dict[int, list[Statement]] = {}
 
     def sort(self, statements: Iterable[Statement], place: Place) -> list[Statement]:
-        """Those of the present place. Later ones are kept, and earlier ones forgotten."""
+        """Return the statements of `place`. Buffer later statements, and drop earlier ones."""
         present = list[Statement]()
         for statement in statements:
             theirs = statement.place
@@ -29,6 +29,6 @@ class Early:
         return present
 
     def take(self) -> Iterable[Statement]:
-        """All that were kept."""
+        """Return all buffered statements, and empty the buffer."""
         kept, self._kept = self._kept, {}
         return itertools.chain(*kept.values())

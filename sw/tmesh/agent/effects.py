@@ -12,10 +12,10 @@ __all__ = ["Compute", "Decided", "Effect", "Exposed", "Failed", "Persist", "Send
 
 @dataclasses.dataclass(frozen=True)
 class Compute:
-    """Evaluate updates on the device, and call `Agent.computed` with this token and the results.
+    """Asks the host to evaluate updates on its device, and pass the results to `Agent.computed`.
 
-    Without `claimed` these are new opinions. With it they are an audit: whether each result is the
-    claimed one.
+    Without `claimed`, the results are new opinions. With `claimed` this is an audit, and each
+    result says whether the update gives the claimed value.
     """
 
     token: bytes
@@ -25,7 +25,7 @@ class Compute:
 
 @dataclasses.dataclass(frozen=True)
 class Decided:
-    """A decision is final."""
+    """Tells the host that a decision is final, and carries its certificate."""
 
     certificate: Certificate
 

@@ -1,4 +1,4 @@
-"""The checked statements of one place, and the frontier test on them.
+"""The checked statements of one epoch and generation, and the frontier test on them.
 
 A passed test holds for good. Let it pass in round R with the present authors P, all of whose
 opinions of that round are positive:
@@ -31,7 +31,8 @@ from tmesh.errors import InvalidInput
 from tmesh.finality.encoding import bitmap, bits
 from tmesh.numeric import IntArray
 
-#: Statements of one author that wait for their citations: rounds beyond its last checked one.
+#: A statement may wait for its citations up to this many rounds beyond its author's last checked
+#: one.
 AHEAD = 64
 
 
@@ -43,22 +44,22 @@ class Entry(NamedTuple):
     cited: frozenset[bytes]
     #: The agents on the statement's list.
     heard: tuple[int, ...]
-    #: The same agents as the bits of a number.
+    #: The same agents as a bitmask.
     list_: int
     #: The last round of each agent in the statement's past, (agents,). −1 means none.
     known: IntArray
-    #: The branchings that the statement or its past amplifies, as the bits of a number.
+    #: A bitmask of the branchings that the statement or its past amplifies.
     amplified: int
     #: Whether the author's opinions are settled. The author then makes no more statements.
     stands: bool
 
 
 class History:
-    """Statements of one place: one for each author and round.
+    """Stores the statements of one epoch and generation: one for each author and round.
 
-    A statement is `offer`ed, waits for its citations, and is `admit`ted once it was checked. At
-    level `sampled` only statements of `me` and its drawn neighbours are: those of other authors are
-    citations, which this agent does not check.
+    A statement enters by `offer`, waits for its citations, and is added by `admit` once checked. At
+    level `sampled`, only statements of `me` and its drawn neighbours are admitted. Other authors'
+    statements are kept unchecked, as citations.
     """
 
     def __init__(self, rules: PlaceRules, me: int) -> None:
@@ -77,16 +78,19 @@ class History:
         self._stood = 0  # authors that made their last one, as bits
 
     def height(self, author: int) -> int:
-        """The number of its checked statements, so the round that its next one is of."""
+        """Return the number of an author's checked statements, which is also its next round."""
         return self._heights[author]
 
     def last(self, author: int) -> Entry | None:
-        """The author's last checked statement."""
+        """Return the author's last checked statement, or None."""
         chain = self._chains.get(author)
         return chain[-1] if chain else None
 
     def at(self, author: int, count: int) -> Entry | None:
-        """The author's statement for a round: that of the round, or one before that stands."""
+        """Return the author's checked statement for round `count`, or None.
+
+        A settled statement also counts for all later rounds.
+        """
         chain = self._chains.get(author)
         if not chain or count < 0:
             return None
@@ -95,13 +99,13 @@ class History:
         return chain[-1] if chain[-1].stands else None
 
     def present(self, count: int) -> int:
-        """The authors of which `at` finds a statement, as the bits of a number."""
+        """Return a bitmask of the authors with a checked statement for round `count`."""
         return self._made.get(count, 0) | (self._stood if count >= 0 else 0)
 
     def offer(self, statement: Statement) -> Statement | None:
-        """Let a statement wait for its check. Returns another statement of the same author that it
-        contradicts, if there is one. Raises `InvalidInput` for a statement that cannot be of this
-        place.
+        """Queue a statement for checking. Return a known statement that it contradicts, or None.
+
+        Raises `InvalidInput` if the statement cannot belong to this epoch and generation.
         """
         author, count = statement.author, statement.round
         statement.heard(self.draw)
@@ -121,14 +125,16 @@ class History:
         return None
 
     def _cite(self, statement: Statement) -> Statement | None:
-        """Keep a statement that others may cite. Returns one that it contradicts: after a statement
-        that stands, its author makes no more."""
+        """Store a statement that others may cite. Return a statement that it contradicts, or None.
+
+        A settled statement contradicts every later statement of its author.
+        """
         author, standing = statement.author, self._standing.get(statement.author)
         if standing is not None and standing.round < statement.round:
             return standing
         known = self._cited.setdefault(author, {})
         if self.rules.stands(statement):
-            later = [one for count, one in known.items() if count > statement.round]
+            later = [other for count, other in known.items() if count > statement.round]
             if later:
                 return later[0]
             self._standing[author] = statement
@@ -136,7 +142,7 @@ class History:
         return None
 
     def signed(self, author: int, count: int) -> Statement | None:
-        """The author's statement of a round, checked or not."""
+        """Return the author's statement of round `count`, checked or not, or None."""
         chain = self._chains.get(author, ())
         if count < len(chain):
             return chain[count].statement
@@ -147,7 +153,7 @@ class History:
         return self.signed(statement.author, statement.round) is statement
 
     def waiting(self, author: int, count: int) -> Statement | None:
-        """The statement that waits for a check."""
+        """Return the author's statement of round `count` if it awaits a check, else None."""
         return self._waiting.get(author, {}).get(count)
 
     def holds(self, ids: frozenset[bytes]) -> bool:
@@ -155,8 +161,10 @@ class History:
         return ids <= self._checked
 
     def continues(self, entry: Entry) -> bool:
-        """Whether a statement of a later round than 0 is the next one of its author, all that it
-        cites is here, and no other waits that could contradict it."""
+        """Tell whether an entry can be admitted at once, as its author's next statement.
+
+        Its round must be above 0, its citations checked, and no statement of its author waiting.
+        """
         author, count = entry.statement.author, entry.statement.round
         return (
             0 < count == self._heights[author]
@@ -165,32 +173,36 @@ class History:
         )
 
     def cited(self, statement: Statement) -> list[Statement] | None:
-        """The citations of a statement: its author's last one, then those of its list. None as long
-        as one of them is missing or, but for level `sampled`, not checked."""
+        """Return the statements that a statement cites: its author's previous one, then its list's.
+
+        Returns None while a citation is missing or, except at level `sampled`, unchecked.
+        """
         before, heard = statement.round - 1, statement.heard(self.draw)
-        found = self._found.pop(statement.id, [])
-        for place in range(len(found), len(heard) + 1):
+        citations = self._found.pop(statement.id, [])
+        for place in range(len(citations), len(heard) + 1):
             author = heard[place - 1] if place else statement.author
             chain = self._chains.get(author, ())
             entry = chain[before] if 0 <= before < len(chain) else self.at(author, before)
-            one = entry.statement if entry is not None else self._citation(author, before)
-            if one is None:
-                self._found[statement.id] = found  # the next call continues from here
+            citation = entry.statement if entry is not None else self._citation(author, before)
+            if citation is None:
+                self._found[statement.id] = citations  # the next call continues from here
                 return None
-            found.append(one)
-        return found
+            citations.append(citation)
+        return citations
 
     def _citation(self, author: int, count: int) -> Statement | None:
-        """The author's statement for a round at level `sampled`."""
+        """Return the author's unchecked statement for round `count`, at level `sampled`."""
         standing = self._standing.get(author)
         if standing is not None and standing.round <= count:
             return standing
         return self._cited.get(author, {}).get(count)
 
     def admit(self, statement: Statement, known: Entry | None = None) -> Entry:
-        """Add a checked statement after those that it cites. known: its entry in another agent's
-        history, which is the same."""
-        entry = known or self._entry(statement)
+        """Add a checked statement, whose citations are already admitted, and return its entry.
+
+        `known` is the same statement's entry from another agent's history, for reuse.
+        """
+        entry = known or self._build_entry(statement)
         self._chains.setdefault(statement.author, []).append(entry)
         self._heights[statement.author] += 1
         self._checked.add(statement.id)
@@ -206,33 +218,41 @@ class History:
         return entry
 
     def followers(self, statement: Statement) -> list[Statement]:
-        """Statements that wait, are the next ones of their authors, and may cite this one."""
-        found = list[Statement]()
+        """Return the waiting statements that may cite `statement` and are their authors' next."""
+        followers = list[Statement]()
         if self._waiting:
             near = statement.author, *self.draw.lists[statement.author]
             for author in sorted(self._waiting.keys() & near):
-                one = self._waiting[author].get(self._heights[author])
-                if one is not None and one.round > statement.round:
-                    found.append(one)
-        return found
+                candidate = self._waiting[author].get(self._heights[author])
+                if candidate is not None and candidate.round > statement.round:
+                    followers.append(candidate)
+        return followers
 
     def doubtful(self) -> list[Statement]:
-        """Waiting statements whose digest is not that of the statements that are here: others of
-        the same authors and rounds exist, or none at all. At level `sampled` also those whose
-        citations are missing, which no other agent sends."""
-        found = []
+        """Return the waiting statements whose digest of citations does not match this history.
+
+        They cite other versions of those statements, or nothing real. At level `sampled`,
+        statements with missing citations are returned too, as no agent sends those unasked.
+        """
+        doubtful = []
         for waiting in self._waiting.values():
             for statement in waiting.values():
                 ready = 0 < statement.round == self.height(statement.author)
                 cited = self.cited(statement) if ready else None
-                other = cited is not None and digest(one.id for one in cited) != statement.cites
-                if other or (ready and cited is None and self.rules.sampled):
-                    found.append(statement)
-        return found
+                differs = (
+                    cited is not None
+                    and digest(citation.id for citation in cited) != statement.cites
+                )
+                if differs or (ready and cited is None and self.rules.sampled):
+                    doubtful.append(statement)
+        return doubtful
 
     def beyond(self, heights: Sequence[int], authors: int) -> Iterator[Statement]:
-        """Checked statements of some authors, the bits of a number, from these rounds (agents,) on,
-        the earliest rounds first."""
+        """Yield the checked statements that a peer lacks, the earliest rounds first.
+
+        `heights` has the peer's next round for each agent. `authors` is a bitmask of the authors to
+        include.
+        """
         behind = map(operator.lt, heights, self._heights)
         late = [
             author
@@ -246,11 +266,11 @@ class History:
                     yield self._chains[author][count].statement
 
     def heights(self) -> tuple[int, ...]:
-        """`height` of every agent of the swarm."""
+        """Return the number of checked statements of each agent of the swarm."""
         return tuple(self._heights)
 
     def frontier(self, author: int, count: int, heard: Sequence[int]) -> Frontier:
-        """The frontier test for round `count` of an author with this list.
+        """Run the frontier test for an author that cites the neighbours `heard` in round `count`.
 
         For a round R, the present authors are those that lists lead to from the author: the list
         of round R + 1 where it is in the past, else that of round R. The test takes the latest R of
@@ -259,20 +279,24 @@ class History:
         """
         cited = self.past(author, count, heard)
         known = np.maximum.reduce([entry.known for entry in cited]).tolist()
-        present, reached = self._present(author, count, bitmap(heard), known)
+        present, reached = self._find_present(author, count, bitmap(heard), known)
         none = (0,) * self._branchings
         if not present:
             return Frontier(0, none)
-        entries = [self.at(one, reached) for one in bits(present)]
+        entries = [self.at(agent, reached) for agent in bits(present)]
         z = [entry.statement.opinions.z for entry in entries if entry is not None]
         signs = tuple(
-            1 if min(some) > 0 else -1 if max(some) < 0 else 0 for some in zip(*z, strict=True)
+            1 if min(column) > 0 else -1 if max(column) < 0 else 0
+            for column in zip(*z, strict=True)
         )
         return Frontier(present, signs)
 
     def tied(self, present: int, faults: int) -> int:
-        """The branchings that a coin may decide, as the bits of a number: more than `faults` of the
-        present authors opened for each side, or for neither."""
+        """Return a bitmask of the tied branchings, which a coin may decide.
+
+        A branching is tied if both sides, or neither, have over `faults` openings by `present`
+        authors.
+        """
         sides = self.find_backed_sides(present, faults)
         return bitmap(place for place, side in enumerate(sides) if not side)
 
@@ -292,28 +316,30 @@ class History:
         return sides
 
     def past(self, author: int, count: int, heard: Sequence[int]) -> list[Entry]:
-        """The entries that a statement of round `count` with this list cites."""
+        """Return the entries that the author cites in round `count` when it hears `heard`."""
         return [self._chains[author][count - 1]] + [
-            entry for one in heard if (entry := self.at(one, count - 1)) is not None
+            entry for agent in heard if (entry := self.at(agent, count - 1)) is not None
         ]
 
-    def _present(self, author: int, count: int, list_: int, known: list[int]) -> tuple[int, int]:
-        """The present authors, as the bits of a number, and the latest round R."""
+    def _find_present(
+        self, author: int, count: int, list_: int, known: list[int]
+    ) -> tuple[int, int]:
+        """Return the bitmask of present authors and the round R of `frontier`, or (0, −1)."""
         reached = count - 1
         while reached >= 0:
             present = left = 1 << author
             while left:
                 low = left & -left
                 left ^= low
-                one = low.bit_length() - 1
-                if one == author and reached + 1 == count:
+                agent = low.bit_length() - 1
+                if agent == author and reached + 1 == count:
                     near = list_
                 else:
-                    entry = self._in_past(one, reached + 1, known[one])
-                    entry = entry or self._in_past(one, reached, known[one])
+                    entry = self._in_past(agent, reached + 1, known[agent])
+                    entry = entry or self._in_past(agent, reached, known[agent])
                     if entry is None:
                         # An earlier list has no fewer agents, so this one is present there too.
-                        reached = known[one]
+                        reached = known[agent]
                         break
                     near = entry.list_
                 left |= near & ~present
@@ -323,7 +349,7 @@ class History:
         return 0, -1
 
     def _in_past(self, author: int, count: int, known: int) -> Entry | None:
-        """The author's statement for a round, if it is in a past that ends with round `known`."""
+        """Return the author's entry for round `count`, looking no later than round `known`."""
         if known < 0:
             return None
         chain = self._chains[author]
@@ -331,12 +357,12 @@ class History:
             return chain[count]
         return chain[known] if chain[known].stands else None
 
-    def _entry(self, statement: Statement) -> Entry:
+    def _build_entry(self, statement: Statement) -> Entry:
         heard, count = statement.heard(self.draw), statement.round
         stands = self.rules.stands(statement)
-        behind = frozenset(one.id for one in self.cited(statement) or ())
+        cited_ids = frozenset(citation.id for citation in self.cited(statement) or ())
         if self.rules.sampled:
-            return Entry(statement, behind, heard, bitmap(heard), _NOTHING, 0, stands)
+            return Entry(statement, cited_ids, heard, bitmap(heard), _NOTHING, 0, stands)
         known = np.full(len(self.draw.lists), -1, dtype=np.int64)
         amplified = statement.opinions.amplified
         if count:
@@ -345,7 +371,7 @@ class History:
             for entry in cited:
                 amplified |= entry.amplified
         known[statement.author] = count
-        return Entry(statement, behind, heard, bitmap(heard), known, amplified, stands)
+        return Entry(statement, cited_ids, heard, bitmap(heard), known, amplified, stands)
 
     def _takes_part(self, author: int) -> bool:
         return author < len(self.draw.lists) and self.draw.members >> author & 1 == 1

@@ -34,8 +34,10 @@ class _Kind(enum.IntEnum):
 
 @dataclasses.dataclass(frozen=True)
 class Bundle:
-    """Statements and votes of one decision, and its description for an agent that may not have
-    heard of it."""
+    """A message with statements and votes of one decision.
+
+    `description` is the decision itself, for a receiver that may not know it yet.
+    """
 
     sender: int
     decision: bytes
@@ -45,27 +47,27 @@ class Bundle:
 
     @cached_property
     def encoded(self) -> bytes:
-        """Its bytes."""
+        """The message as canonical CBOR."""
         fields = [] if self.description is None else self.description.fields
-        some = [one.encoded for one in self.statements]
-        parts = [VERSION, int(_Kind.BUNDLE), self.sender, self.decision, fields, some]
+        statements = [statement.encoded for statement in self.statements]
+        parts = [VERSION, int(_Kind.BUNDLE), self.sender, self.decision, fields, statements]
         data = cbor2.dumps([*parts, self.ballots], canonical=True)
         return octets("bundle", data, most=LARGEST)
 
     @cached_property
     def ballots(self) -> bytes:
-        """The bytes of the votes."""
+        """The encoded votes."""
         return pack(self.votes)
 
 
 @dataclasses.dataclass(frozen=True)
 class Request:
-    """The statements and votes that an agent has, so that the receiver can send the missing ones.
+    """A message that lists the sender's statements and votes, and asks for the missing ones.
 
-    heights: for each agent of the swarm, how many of its statements in this epoch and generation
-    the sender checked. Without them it asks for no statements but the citations of its doubts.
-    doubts: authors and rounds of statements that cite others than the sender has. summary: the
-    votes that it has.
+    - heights: for each agent, how many of its statements in this epoch and generation the sender
+      has checked. If empty, only the citations of `doubts` are requested.
+    - doubts: (author, round) of statements whose citations differ from the sender's copies.
+    - summary: the votes that the sender has.
     """
 
     sender: int
@@ -78,23 +80,23 @@ class Request:
 
     @cached_property
     def encoded(self) -> bytes:
-        """Its bytes."""
+        """The message as canonical CBOR."""
         place = [self.decision, self.epoch, packed(self.generation)]
-        doubts = [list(one) for one in self.doubts]
+        doubts = [list(doubt) for doubt in self.doubts]
         parts = [VERSION, int(_Kind.REQUEST), self.sender, *place, list(self.heights), doubts]
         return cbor2.dumps([*parts, self.summary.encoded], canonical=True)
 
 
 @dataclasses.dataclass(frozen=True)
 class Exposure:
-    """A fraud proof."""
+    """A message that carries a fraud proof."""
 
     sender: int
     proof: Proof
 
     @cached_property
     def encoded(self) -> bytes:
-        """Its bytes."""
+        """The message as canonical CBOR."""
         return cbor2.dumps(
             [VERSION, int(_Kind.EXPOSURE), self.sender, self.proof.encoded], canonical=True
         )
@@ -104,68 +106,67 @@ Message = Bundle | Request | Exposure
 
 
 def decode(data: bytes) -> Message:
-    """A message from its bytes, exactly those that `encoded` gives. Raises `InvalidInput` for any
-    others."""
-    return _decoded(octets("message", data, most=LARGEST))
+    """Decode a message. Raises `InvalidInput` unless the bytes are its canonical encoding."""
+    return _decode_message(octets("message", data, most=LARGEST))
 
 
 @decoded_once(count=1 << 12, size=1 << 14)
-def _decoded(data: bytes) -> Message:
+def _decode_message(data: bytes) -> Message:
     parts = array("message", loaded(data, LARGEST))
     if len(parts) < 3 or number("version", parts[0]) != VERSION:
         raise InvalidInput(f"message: it is not of version {VERSION}")
     _, kind, sender, *rest = parts
     sender = number("sender", sender, below=AGENTS)
-    made: Message
+    message: Message
     match number("kind", kind):
         case _Kind.BUNDLE:
-            made = _bundle(sender, rest)
+            message = _read_bundle(sender, rest)
         case _Kind.REQUEST:
-            made = _request(sender, rest)
+            message = _read_request(sender, rest)
         case _Kind.EXPOSURE:
-            made = _exposure(sender, rest)
+            message = _read_exposure(sender, rest)
         case _:
             raise InvalidInput(f"message: there is no kind {kind}")
-    if made.encoded != data:
+    if message.encoded != data:
         raise InvalidInput("message: the encoding is not canonical")
-    return made
+    return message
 
 
-def _bundle(sender: int, rest: list[object]) -> Bundle:
-    decision, fields, some, votes = array("bundle", rest, 4)
+def _read_bundle(sender: int, rest: list[object]) -> Bundle:
+    decision, fields, encoded, votes = array("bundle", rest, 4)
     decision, fields = octets("decision", decision, 32), array("description", fields)
     description = Decision.read(fields) if fields else None
     if description is not None and description.id != decision:
         raise InvalidInput("description: it is of another decision")
-    statements = tuple(Statement.decode(one) for one in array("statements", some))
-    made = Bundle(sender, decision, description, statements, unpack(votes))
-    vars(made)["ballots"] = votes  # `unpack` takes only the bytes that `pack` gives
-    return made
+    statements = tuple(Statement.decode(item) for item in array("statements", encoded))
+    bundle = Bundle(sender, decision, description, statements, unpack(votes))
+    vars(bundle)["ballots"] = votes  # `unpack` takes only the bytes that `pack` gives
+    return bundle
 
 
-def _request(sender: int, rest: list[object]) -> Request:
+def _read_request(sender: int, rest: list[object]) -> Request:
     decision, epoch, generation, heights, doubts, summary = array("request", rest, 6)
-    some = array("doubts", doubts)
-    number("doubts", len(some), below=DOUBTS + 1)
-    pairs = [array("doubt", one, 2) for one in some]
+    listed = array("doubts", doubts)
+    number("doubts", len(listed), below=DOUBTS + 1)
+    pairs = [array("doubt", item, 2) for item in listed]
     return Request(
         sender,
         octets("decision", decision, 32),
         number("epoch", epoch, least=1),
         unpacked("generation", generation),
-        tuple(number("height", one) for one in array("heights", heights)),
+        tuple(number("height", item) for item in array("heights", heights)),
         tuple((number("author", a, below=AGENTS), number("round", r, least=1)) for a, r in pairs),
         Summary.decode(octets("summary", summary)),
     )
 
 
-def _exposure(sender: int, rest: list[object]) -> Exposure:
+def _read_exposure(sender: int, rest: list[object]) -> Exposure:
     (proof,) = array("exposure", rest, 1)
     return Exposure(sender, Proof.decode(octets("proof", proof)))
 
 
 def parts(data: bytes) -> dict[str, int]:
-    """The bytes of a message, by part. Bytes of another shape count as noise."""
+    """Count a message's bytes by category: statements, votes, requests, proofs or noise."""
     with contextlib.suppress(InvalidInput):
         match loaded(data, LARGEST):
             case [_, _Kind.REQUEST, *_]:

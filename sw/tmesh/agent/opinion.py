@@ -1,4 +1,4 @@
-"""Opinions of one decision, and the one integer function that moves them from round to round.
+"""Agents' opinions on a decision, and the integer function that updates them in each round.
 
 Agents compute with it, auditors recompute it, and fraud proofs rest on it. With m outcomes an agent
 holds m − 1 opinions, one for each branching of a binary tree over the outcomes (`Tree`).
@@ -23,10 +23,11 @@ LARGEST_RAISED_LEAD = 1 / 64
 
 
 class Work(NamedTuple):
-    """One update for a device. All opinions are z components in units of 2⁻ᶠ.
+    """One update of an opinion, for a device. All opinions are z components in units of 2⁻ᶠ.
 
-    own: the author's last opinion. heard: the opinions that it cites. order: 1 for the mean alone,
-    κ for the mean and purification of that order, 0 for the mean and interference.
+    - own: the author's previous opinion.
+    - heard: the opinions that it cites.
+    - order: 1 for the mean alone, κ to purify the mean with that order, or 0 for interference.
     """
 
     own: int
@@ -35,11 +36,11 @@ class Work(NamedTuple):
 
 
 class Opinions(NamedTuple):
-    """An agent's opinions in one statement, one entry for each branching.
+    """An agent's opinions in one statement, with one entry for each branching.
 
-    z: in units of 2⁻ᶠ, positive for the lower outcomes. streak: amplified updates in a row whose
-    entropy was below ε, at most β; an opinion with β is settled. amplified: branchings that the
-    agent amplifies, as the bits of a number.
+    - z: in units of 2⁻ᶠ, positive for the lower outcomes.
+    - streak: the consecutive amplified updates with entropy below ε. At β the opinion is settled.
+    - amplified: a bitmask of the branchings that the agent amplifies.
     """
 
     z: tuple[int, ...]
@@ -53,7 +54,7 @@ class Opinions(NamedTuple):
 
 
 class Branching(NamedTuple):
-    """Outcomes from `low` on and below `middle` against those below `high`."""
+    """A node of the outcome tree: outcomes `low` to `middle` − 1 against `middle` to `high` − 1."""
 
     low: int
     middle: int
@@ -62,23 +63,23 @@ class Branching(NamedTuple):
 
 @dataclasses.dataclass(frozen=True)
 class Tree:
-    """A binary tree over `outcomes` outcomes: that of their numbers' bits, the highest first."""
+    """A binary tree that splits a decision's outcomes by their numbers' bits, highest first."""
 
     outcomes: int
 
     @cached_property
     def branchings(self) -> tuple[Branching, ...]:
-        """All branchings, each before those below it."""
+        """All inner nodes of the tree, parents before their children."""
         if self.outcomes < 2:
             raise InvalidInput(f"outcomes: {self.outcomes} leave nothing to decide")
-        found, left = list[Branching](), [(0, self.outcomes)]
+        branchings, left = list[Branching](), [(0, self.outcomes)]
         while left:
             low, high = left.pop()
             if high - low > 1:
                 middle = low + (1 << ((high - low - 1).bit_length() - 1))
-                found.append(Branching(low, middle, high))
+                branchings.append(Branching(low, middle, high))
                 left += [(middle, high), (low, middle)]
-        return tuple(found)
+        return tuple(branchings)
 
     def opening(
         self, evidence: Sequence[float], rules: SwarmRules, agents: int = 1
@@ -102,14 +103,14 @@ class Tree:
         )
 
     def certain(self, outcome: int, rules: SwarmRules) -> tuple[int, ...]:
-        """Opinions of an agent that is certain of an outcome; zero off the path to it."""
+        """Return the opinions of an agent that is certain of `outcome`: ±1 on its path, else 0."""
         return tuple(
             0 if not low <= outcome < high else rules.one if outcome < middle else -rules.one
             for low, middle, high in self.branchings
         )
 
     def outcome(self, opinions: Opinions, rules: SwarmRules) -> int | None:
-        """The outcome that settled opinions lead to, None as long as one of them is open."""
+        """Return the outcome that the opinions select, or None until those on its path settle."""
         settled = [
             z if streak >= rules.beta else 0
             for z, streak in zip(opinions.z, opinions.streak, strict=True)
@@ -117,7 +118,7 @@ class Tree:
         return self.leaning(settled)
 
     def leaning(self, z: Sequence[int]) -> int | None:
-        """The outcome that the signs of opinions lead to, None if one on the way is 0."""
+        """Follow the signs of `z` down the tree to an outcome. Return None at a zero."""
         low, high = 0, self.outcomes
         for place, (first, middle, last) in enumerate(self.branchings):
             if (first, last) == (low, high):
@@ -143,17 +144,17 @@ def quantise_lead(lead: float, rules: SwarmRules, agents: int) -> int:
 def updates(
     own: Opinions, heard: Sequence[Opinions], amplified: int, rules: SwarmRules
 ) -> list[Work]:
-    """The work of one round: an update for each opinion that is not settled."""
+    """Return one round's work for the device: an update for each unsettled opinion."""
     high = rules.kappa if rules.amplify == "purify" else 0
     return [
-        Work(z, tuple(one.z[place] for one in heard), high if amplified >> place & 1 else 1)
+        Work(z, tuple(other.z[place] for other in heard), high if amplified >> place & 1 else 1)
         for place, z in enumerate(own.z)
         if own.streak[place] < rules.beta
     ]
 
 
 def updated(own: Opinions, results: Sequence[int], amplified: int, rules: SwarmRules) -> Opinions:
-    """The next opinions, from the results of `updates`."""
+    """Return the next opinions, given the device's results for the work from `updates`."""
     left, z, streaks = iter(results), list[int](), list[int]()
     for place, streak in enumerate(own.streak):
         if streak >= rules.beta:
@@ -167,50 +168,50 @@ def updated(own: Opinions, results: Sequence[int], amplified: int, rules: SwarmR
 
 
 def evaluate(works: Sequence[Work], f: int) -> list[int]:
-    """The results of updates in whole numbers, the bits of every exact device.
+    """Compute updates in integers with `f` fractional bits, exactly as a bit-exact device does.
 
     These are the formulas of `tmesh.golden.fractions` for states along z.
     """
-    return [_evaluated(work, f) for work in works]
+    return [_evaluate_update(work, f) for work in works]
 
 
-def _evaluated(work: Work, f: int) -> int:
-    mean = _quotient(work.own + sum(work.heard), len(work.heard) + 1, f)
+def _evaluate_update(work: Work, f: int) -> int:
+    mean = _divide_saturating(work.own + sum(work.heard), len(work.heard) + 1, f)
     if not work.order:
-        return _shortened(_interfered(work.own, _shortened(mean, f), f), f)
+        return _shorten(_interfere(work.own, _shorten(mean, f), f), f)
     for _ in range(work.order.bit_length() - 1):  # ρ²/Tr ρ²
-        mean = _quotient(mean << (2 * f + 1), (1 << 2 * f) + mean * mean, f)
-    return _shortened(mean, f)
+        mean = _divide_saturating(mean << (2 * f + 1), (1 << 2 * f) + mean * mean, f)
+    return _shorten(mean, f)
 
 
-def _interfered(a: int, b: int, f: int) -> int:
-    """2 (a + b) / (3 + a·b)."""
+def _interfere(a: int, b: int, f: int) -> int:
+    """Return 2 (a + b) / (3 + a·b), in units of 2⁻ᶠ."""
     denominator = max((3 << 2 * f) + a * b, 2 << 2 * f)
-    return _shortened(_quotient((a + b) << (2 * f + 1), denominator, f), f)
+    return _shorten(_divide_saturating((a + b) << (2 * f + 1), denominator, f), f)
 
 
-def _quotient(n: int, d: int, f: int) -> int:
-    """n/d rounded half to even, in units of 2⁻ᶠ: less than 2."""
-    found = min(_rounded(abs(n), d), (2 << f) - 1)
-    return found if n > 0 else -found
+def _divide_saturating(n: int, d: int, f: int) -> int:
+    """Return n/d, rounded half to even and saturated below ±2 in units of 2⁻ᶠ."""
+    magnitude = min(_divide_rounding(abs(n), d), (2 << f) - 1)
+    return magnitude if n > 0 else -magnitude
 
 
-def _shortened(z: int, f: int) -> int:
-    """A state longer than 1 by half a unit or more, moved back to 1 by at most a quarter."""
+def _shorten(z: int, f: int) -> int:
+    """Pull an opinion whose magnitude exceeds 1 back towards 1, by at most a quarter of itself."""
     if abs(z) <= 1 << f:
         return z
     excess = (z * z - (1 << 2 * f) + (1 << f)) >> (f + 1)
-    less = _rounded(min(excess, 1 << (f - 2)) * abs(z), 1 << f)
+    less = _divide_rounding(min(excess, 1 << (f - 2)) * abs(z), 1 << f)
     return z - less if z > 0 else z + less
 
 
-def _rounded(n: int, d: int) -> int:
-    """n/d rounded half to even, of n ≥ 0."""
-    found, rest = divmod(n, d)
-    return found + (2 * rest > d or (2 * rest == d and found & 1))
+def _divide_rounding(n: int, d: int) -> int:
+    """Return n/d rounded half to even, for n ≥ 0."""
+    quotient, rest = divmod(n, d)
+    return quotient + (2 * rest > d or (2 * rest == d and quotient & 1))
 
 
 @lru_cache(maxsize=64)
 def tree(outcomes: int) -> Tree:
-    """The tree over this number of outcomes."""
+    """Return the cached `Tree` for this number of outcomes."""
     return Tree(outcomes)

@@ -1,4 +1,4 @@
-"""Bundles of one decision to the neighbours."""
+"""Packs one decision's statements and votes into messages for the neighbours."""
 
 from collections.abc import Iterator, Sequence
 
@@ -14,7 +14,7 @@ MESSAGE_BYTES = 1 << 18
 class Outbox:
     """Sends statements and votes, with the decision's description to agents that may not know it.
 
-    acquainted: the agents that are known to have the decision, as the bits of a number.
+    `acquainted` is a bitmask of the agents that are known to have the decision.
     """
 
     def __init__(self, context: Context, decision: Decision) -> None:
@@ -22,9 +22,9 @@ class Outbox:
         self._last = Bundle(context.me, decision.id)
 
     def send(self, other: int, statements: Sequence[Statement], votes: Signed) -> None:
-        """Send them to another agent, in as many messages as it takes."""
+        """Send statements and votes to agent `other`, in as many messages as they need."""
         description = None if self.acquainted >> other & 1 else self._decision
-        for part in _parts(statements):
+        for part in _split_statements(statements):
             bundle = Bundle(self._context.me, self._decision.id, description, part, votes)
             if bundle != self._last:  # most neighbours get the same, which is encoded once
                 self._last = bundle
@@ -32,8 +32,8 @@ class Outbox:
             votes = {}
 
 
-def _parts(statements: Sequence[Statement]) -> Iterator[tuple[Statement, ...]]:
-    """The statements of each message, of one even if there are none."""
+def _split_statements(statements: Sequence[Statement]) -> Iterator[tuple[Statement, ...]]:
+    """Split statements into batches of about `MESSAGE_BYTES`. Yields at least one batch."""
     part, size = list[Statement](), 0
     for statement in statements:
         size += len(statement.encoded)

@@ -8,7 +8,7 @@ from tmesh.genesis import SwarmRules
 
 
 class Wait(NamedTuple):
-    """A listener waits for an author's statement of a round, and the author has all it needs."""
+    """A listener's wait for an author's statement, which the author has all inputs to make."""
 
     listener: int
     author: int
@@ -16,8 +16,10 @@ class Wait(NamedTuple):
 
 
 class Patience:
-    """Counts the beats of such waits in one epoch: each is free for `grace` beats, and beyond that
-    a listener has `patience` beats for each author.
+    """Decides when an agent stops waiting for a silent neighbour, within one epoch.
+
+    Each wait is free for `grace` beats. Further beats use up the listener's `patience` with that
+    author.
 
     When the agent runs out of patience with an author, it adds the author to `silent`. That set
     outlives the decision. Until the author makes a statement, the agent waits only for `grace`.
@@ -35,11 +37,11 @@ class Patience:
         self._waited, self._charged = Counter[Wait](), Counter[tuple[int, int]]()
 
     def begin(self) -> None:
-        """A new generation: rounds begin again."""
+        """Reset the current waits, as a new generation restarts the rounds."""
         self._waited.clear()
 
     def beat(self, waits: Iterable[Wait]) -> None:
-        """One beat passed."""
+        """Count one more beat for each of these waits."""
         for wait in waits:
             self._waited[wait] += 1
             if self._waited[wait] > self._grace + self._slack(wait.listener):
@@ -48,7 +50,7 @@ class Patience:
                     self._silent.add(wait.author)
 
     def exhausted(self, listener: int, author: int) -> bool:
-        """Whether a listener waits no more for an author, which leaves its list."""
+        """Tell whether `listener` has stopped waiting for `author`, and no longer cites it."""
         known = listener == self._me and author in self._silent
         patience = 0 if known else self._patience + self._slack(listener)
         return self._charged[listener, author] > patience

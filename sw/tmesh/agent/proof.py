@@ -25,7 +25,7 @@ from tmesh.finality import Decision, Signed, pack, unpack
 from tmesh.genesis import Genesis
 from tmesh.wire.encoding import array, check_version, loaded, number, octets
 
-#: First in the bytes of a proof.
+#: The domain separator that starts an encoded proof.
 DOMAIN = "tmesh proof 1"
 
 #: The most bytes of a proof.
@@ -52,10 +52,10 @@ _KINDS = frozenset(Kind)
 
 @dataclasses.dataclass(frozen=True)
 class Proof:
-    """Statements or votes in one decision that show a fault of the first one's author.
+    """A fraud proof: signed statements or votes that show that their author broke a rule.
 
-    A step is shown by the statement, its author's last one, and those of its list; a double vote by
-    two `votes`. `verify` needs the genesis and nothing else. Raises `InvalidInput` for fields that
+    A wrong step is shown by the statement, followed by all statements that it cites. A double vote
+    is shown by two `votes`. `verify` needs only the genesis. Raises `InvalidInput` for fields that
     `decode` would refuse.
     """
 
@@ -90,33 +90,33 @@ class Proof:
 
     @cached_property
     def encoded(self) -> bytes:
-        """Its bytes: deterministic CBOR."""
-        some = [one.encoded for one in self.statements]
-        parts = [DOMAIN, int(self.kind), self.decision.fields, some, pack(self.votes)]
+        """The proof as canonical CBOR."""
+        statements = [statement.encoded for statement in self.statements]
+        parts = [DOMAIN, int(self.kind), self.decision.fields, statements, pack(self.votes)]
         return octets("proof", cbor2.dumps(parts, canonical=True), most=LARGEST)
 
     @classmethod
     def decode(cls, data: bytes) -> "Proof":
-        """From its bytes, exactly those that `encoded` gives. Raises `InvalidInput` for others."""
+        """Decode a proof. Raises `InvalidInput` unless the bytes are its canonical encoding."""
         check_version(parts := loaded(data, LARGEST), DOMAIN)
-        domain, kind, fields, some, votes = array("proof", parts, 5)
+        domain, kind, fields, encoded, votes = array("proof", parts, 5)
         if domain != DOMAIN:
             raise InvalidInput("proof: it is of another kind")
-        statements = tuple(Statement.decode(one) for one in array("statements", some))
-        made = cls(kind, Decision.read(fields), statements, unpack(votes))
-        if made.encoded != data:
+        statements = tuple(Statement.decode(item) for item in array("statements", encoded))
+        proof = cls(kind, Decision.read(fields), statements, unpack(votes))
+        if proof.encoded != data:
             raise InvalidInput("proof: the encoding is not canonical")
-        return made
+        return proof
 
     def verify(self, genesis: Genesis) -> str:
-        """The fault that it shows. Raises `InvalidProof` if it shows none."""
+        """Verify the proof and describe the fraud. Raises `InvalidProof` if it shows none."""
         if self.decision.agents >> len(genesis.keys):
             raise InvalidProof("it is of agents without keys")
-        for one in self.statements:
-            if one.place.decision != self.decision.id:
+        for statement in self.statements:
+            if statement.place.decision != self.decision.id:
                 raise InvalidProof("a statement is of another decision")
-            if not one.verify(genesis.keys):
-                raise InvalidProof(f"agent {one.author} did not sign a statement")
+            if not statement.verify(genesis.keys):
+                raise InvalidProof(f"agent {statement.author} did not sign a statement")
         for vote, signed in self.votes.items():
             if not self.decision.holding(genesis.keys, vote, signed):
                 raise InvalidProof(f"agent {self.author} did not sign a vote")
@@ -129,7 +129,7 @@ class Proof:
         first, second = self.statements[0], self.statements[-1]
         rules = PlaceRules(genesis, self.decision, first.place)
         branchings = len(rules.tree.branchings)
-        if any(len(one.opinions.z) != branchings for one in self.statements):
+        if any(len(statement.opinions.z) != branchings for statement in self.statements):
             raise InvalidProof("a statement has opinions that the decision has not")
         match self.kind:
             case Kind.EQUIVOCATION:
@@ -138,14 +138,16 @@ class Proof:
                     return None
                 if first.round == second.round:
                     return f"two statements of round {first.round}"
-                earlier = min(first, second, key=lambda one: one.round)
+                earlier = min(first, second, key=lambda statement: statement.round)
                 if rules.stands(earlier):
                     return f"it had settled in round {earlier.round}"
             case Kind.OPENING:
                 if not first.round:
                     return rules.opening_fault(first)
             case Kind.SECOND_OPENING:
-                openings = not any(one.round or one.lock for one in (first, second))
+                openings = not any(
+                    statement.round or statement.lock for statement in (first, second)
+                )
                 if openings and first.author == second.author and first.id < second.id:
                     return "two openings" if first.opinions != second.opinions else None
             case Kind.STEP:
@@ -160,16 +162,18 @@ class Proof:
 
     def _step_fault(self, rules: PlaceRules) -> str | None:
         first, *cited = self.statements
-        if not first.round or any(one.place != first.place for one in cited):
+        if not first.round or any(statement.place != first.place for statement in cited):
             return None
-        if digest(one.id for one in cited) != first.cites:  # before the draw, which takes long
+        if (
+            digest(statement.id for statement in cited) != first.cites
+        ):  # before the draw, which takes long
             return None
-        if not all(rules.draw.members >> one.author & 1 for one in self.statements):
+        if not all(rules.draw.members >> statement.author & 1 for statement in self.statements):
             return None
-        if [one.author for one in cited] != [first.author, *first.heard(rules.draw)]:
+        if [statement.author for statement in cited] != [first.author, *first.heard(rules.draw)]:
             return None
-        for one in cited:
-            late = first.round - 1 - one.round
-            if late and not (late > 0 and rules.stands(one)):
+        for statement in cited:
+            late = first.round - 1 - statement.round
+            if late and not (late > 0 and rules.stands(statement)):
                 return "it cites a statement of another round"
         return rules.step_fault(first, cited) or rules.number_fault(first, cited)

@@ -1,4 +1,4 @@
-"""Requests for proofs, in a mesh that is too dense to send them to everybody."""
+"""Requests for fraud proofs, in a mesh that is too dense to send them to every neighbour."""
 
 from collections.abc import Sequence
 
@@ -6,26 +6,26 @@ from tmesh.agent.context import Context
 from tmesh.agent.statement import Statement
 from tmesh.finality import Decision
 
-#: Agents that are asked in one beat. A Byzantine agent may claim to have proofs.
+#: The most agents to ask in one beat. A Byzantine agent may falsely claim to have proofs.
 MOST = 3
 
 
 class ProofRequests:
-    """Chooses the agents to ask. `asked` has those of this beat."""
+    """Chooses the agents to ask for fraud proofs. `asked` has the agents asked in this beat."""
 
     def __init__(self, context: Context, decision: Decision) -> None:
         self._context, self._decision = context, decision
         self.asked = set[int]()
 
     def wanted(self, statements: Sequence[Statement], sender: int) -> bool:
-        """Whether to ask the sender of statements that tell of proofs unknown here."""
+        """Tell whether to ask `sender` for the unknown fraud proofs that its statements imply."""
         if not self._context.dense or len(self.asked) == MOST or sender in self.asked:
             return False
         known = self._context.generation
         told = any(
-            one.place.generation & self._decision.agents & ~known
-            for one in statements
-            if one.place.decision == self._decision.id and not known >> one.author & 1
+            statement.place.generation & self._decision.agents & ~known
+            for statement in statements
+            if statement.place.decision == self._decision.id and not known >> statement.author & 1
         )
         if told:
             self.asked.add(sender)

@@ -22,7 +22,7 @@ _KINDS = frozenset(RecordKind)
 
 
 class Record(NamedTuple):
-    """One record: its kind, a decision's id (32 bytes), and bytes."""
+    """A journal record: its kind, the decision's id (32 bytes), and an encoded body."""
 
     kind: RecordKind
     decision: bytes
@@ -30,12 +30,12 @@ class Record(NamedTuple):
 
     @property
     def encoded(self) -> bytes:
-        """Its bytes."""
+        """The record's bytes: kind, decision id and body."""
         return bytes([self.kind]) + octets("decision", self.decision, _HEAD - 1) + self.body
 
     @classmethod
     def decode(cls, data: bytes) -> "Record":
-        """From its bytes. Raises `InvalidInput` for any that `encoded` does not give."""
+        """Decode a journal record. Raises `InvalidInput` for too few bytes or an unknown kind."""
         if len(octets("record", data)) < _HEAD or data[0] not in _KINDS:
             raise InvalidInput("record: it is not of an agent's journal")
         return cls(RecordKind(data[0]), data[1:_HEAD], data[_HEAD:])

@@ -1,4 +1,4 @@
-"""What a statement of level `sampled` says about the rounds before it.
+"""The *sight*: a summary of earlier rounds, which each statement carries at level `sampled`.
 
 At level `closure` an agent has the whole past, and tests the frontier on it. At `sampled` it has
 only the last steps, so each statement carries a summary of J rounds, recomputed at each step.
@@ -11,13 +11,16 @@ from tmesh.errors import InvalidInput
 from tmesh.finality.encoding import AGENTS, packed, unpacked
 from tmesh.wire.encoding import array, number
 
-#: The most rounds back.
+#: The most rounds that a sight covers.
 HORIZON = 32
 
 
 class Level(NamedTuple):
-    """A number of citations back: the least and greatest opinion of each branching in units of
-    2⁻ᶠ, and the authors, as the bits of a number."""
+    """A summary of the statements at one depth of citation.
+
+    `low` and `high` are the extreme opinions of each branching, in units of 2⁻ᶠ. `authors` is a
+    bitmask.
+    """
 
     low: tuple[int, ...]
     high: tuple[int, ...]
@@ -29,26 +32,29 @@ Sight = tuple[Level, ...]
 
 
 class Frontier(NamedTuple):
-    """Result of the frontier test: the present authors, as the bits of a number, and for each
-    branching the sign that all their opinions have, 0 for none."""
+    """The result of the frontier test.
+
+    `present` is a bitmask of the present authors. `signs` has, for each branching, the sign that
+    all their opinions share, or 0.
+    """
 
     present: int
     signs: tuple[int, ...]
 
 
 def joined(levels: Iterable[Level]) -> Level:
-    """One level from those of several statements."""
+    """Merge the levels of several statements: their extreme opinions, and all their authors."""
     low, high, authors = zip(*levels, strict=True)
     together = 0
-    for one in authors:
-        together |= one
+    for mask in authors:
+        together |= mask
     return Level(
         tuple(map(min, zip(*low, strict=True))), tuple(map(max, zip(*high, strict=True))), together
     )
 
 
 def frontier(sight: Sight, horizon: int, branchings: int) -> Frontier:
-    """The frontier test on a new statement's sight.
+    """Run the frontier test on a new statement's sight, its summary of earlier rounds.
 
     Its round R is `horizon` citations back. If the authors within `horizon` − 1 citations are those
     within `horizon`, they heard no other author since R. No author is certain to be present before.
@@ -65,29 +71,31 @@ def frontier(sight: Sight, horizon: int, branchings: int) -> Frontier:
 
 
 def fields(sight: Sight) -> list[object]:
-    """A sight for CBOR."""
-    return [[list(one.low), list(one.high), packed(one.authors)] for one in sight]
+    """Convert a sight to lists that CBOR can encode."""
+    return [[list(level.low), list(level.high), packed(level.authors)] for level in sight]
 
 
 def read(value: object, z: Sequence[int], limit: int) -> Sight:
-    """A sight from CBOR or from a caller, for as many opinions as `z`, each of at most `limit`.
-    Raises `InvalidInput` for anything else."""
+    """Validate and build a sight from decoded CBOR or from a caller's levels.
+
+    Each level needs `len(z)` opinions within ±`limit`. Raises `InvalidInput` otherwise.
+    """
     rows = array("sight", value)
     if len(rows) > HORIZON:
         raise InvalidInput(f"sight: {len(rows)} rounds are more than {HORIZON}")
-    found = []
+    levels = []
     for row in rows:
         low, high, authors = array("sight", row, 3)
         if isinstance(authors, bytes):
             authors = unpacked("authors", authors)
-        found.append(
+        levels.append(
             Level(
-                tuple(_z(one, limit) for one in array("low", low, len(z))),
-                tuple(_z(one, limit) for one in array("high", high, len(z))),
+                tuple(_z(bound, limit) for bound in array("low", low, len(z))),
+                tuple(_z(bound, limit) for bound in array("high", high, len(z))),
                 number("authors", authors, below=1 << AGENTS),
             )
         )
-    return tuple(found)
+    return tuple(levels)
 
 
 def _z(value: object, limit: int) -> int:

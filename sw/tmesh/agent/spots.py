@@ -1,4 +1,4 @@
-"""Checks further back than the last step, at level `sampled`.
+"""Spot checks of earlier updates, by random walks along citations, at level `sampled`.
 
 Byzantine agents could show false statements to each other only, and cite them in statements whose
 last step holds. So an agent follows random walks back from each statement that it hears, and checks
@@ -16,8 +16,10 @@ from tmesh.agent.statement import Statement, digest
 
 
 class Walk(NamedTuple):
-    """A random walk that waits for the citations of `statement`. `number` then picks one of them,
-    unless this statement is the last."""
+    """A random walk along citations, paused at `statement`.
+
+    `number` picks the next citation, unless `last` ends the walk here.
+    """
 
     statement: Statement
     number: int
@@ -25,7 +27,7 @@ class Walk(NamedTuple):
 
 
 class Spots:
-    """The walks behind statements that wait for a check, the same number from each."""
+    """Runs `spot` random walks back from each unchecked statement, to find updates to audit."""
 
     def __init__(self, history: History, spot: int) -> None:
         self._history, self._spot = history, spot
@@ -35,38 +37,37 @@ class Spots:
         self._seen = set[bytes]()
 
     def begun(self, statement: Statement) -> bool:
-        """Whether walks from a statement wait, so its last step holds."""
+        """Tell whether a statement has unfinished walks. If so, its own update was found right."""
         return statement.id in self._walks
 
     def passed(self, statement: Statement) -> bool:
-        """Go on with the walks from a statement whose last step holds; whether all have ended."""
+        """Start or continue the walks from a statement whose update is right. Tell if all ended."""
         if statement.id in self._walks:
             _, walks = self._walks.pop(statement.id)
         else:
             numbers = range(self._spot if statement.round else 0)
             walks = [self._next(statement, number) for number in numbers]
-        left = [one for walk in walks if (one := self._follow(walk)) is not None]
+        left = [paused for walk in walks if (paused := self._follow(walk)) is not None]
         if left:
             self._walks[statement.id] = statement, left
         return not left
 
     def take(self) -> list[tuple[Statement, list[Statement]]]:
-        """New statements on the walks, with their citations: the steps to check."""
+        """Return and clear the statements that the walks newly visited, each with its citations."""
         steps, self._steps = self._steps, []
         return steps
 
     def waiting(self) -> list[Statement]:
-        """Statements whose walks have not ended."""
+        """Return the statements whose walks have not ended."""
         return [statement for statement, _ in self._walks.values()]
 
     def missing(self) -> Iterator[tuple[int, Statement]]:
-        """Authors of such statements, and the statements behind them whose citations are missing:
-        the author can show these."""
+        """Yield, for each paused walk, the agent to ask and the statement that lacks citations."""
         for statement, walks in self._walks.values():
             yield from ((statement.author, walk.statement) for walk in walks)
 
     def _follow(self, walk: Walk) -> Walk | None:
-        """Go on with a walk until it ends, or until citations are missing."""
+        """Follow a walk. Return None at its end, or the paused walk if citations are missing."""
         while walk.statement.round:
             cited = self._citations(walk.statement)
             if cited is None:
@@ -80,7 +81,7 @@ class Spots:
         return None
 
     def _next(self, statement: Statement, number: int) -> Walk:
-        """The citation that a number picks, from SHA-256(digest of the citations ‖ number)."""
+        """Step to the citation that SHA-256(digest of the citations ‖ number) picks."""
         cited = self._citations(statement)
         assert cited is not None
         data = hashlib.sha256(statement.cites + bytes([number])).digest()
@@ -88,12 +89,11 @@ class Spots:
         return Walk(cited[place], data[4] % self._spot, data[5] % 2 == 1)
 
     def _citations(self, statement: Statement) -> list[Statement] | None:
-        """The statements that a statement of a later round than 0 cites; None while one of them is
-        missing."""
+        """Return the citations of a statement after round 0; None if any is missing or wrong."""
         known = self._cited.get(statement.id)
         if known is None:
             known = self._history.cited(statement)
-            if known is None or digest(one.id for one in known) != statement.cites:
+            if known is None or digest(citation.id for citation in known) != statement.cites:
                 return None
             self._cited[statement.id] = known
         return known

@@ -29,17 +29,16 @@ class Spread:
             self._statements.setdefault(other, []).append(statement)
 
     def add_own(self, statement: Statement, cited: Iterable[Statement]) -> None:
-        """Pass an own statement to the neighbours, at level `sampled`, with the citations that a
-        neighbour does not hear itself."""
-        some = list(cited)
+        """Queue this agent's statement at level `sampled`, with citations each neighbour lacks."""
+        citations = list(cited)
         for other in self.neighbours:
             hears = self._draw.neighbours[other] | 1 << other
             queue = self._statements.setdefault(other, [])
-            queue += [one for one in some if not hears >> one.author & 1]
+            queue += [citation for citation in citations if not hears >> citation.author & 1]
             queue.append(statement)
 
     def add_votes(self, votes: Signed) -> None:
-        """Pass votes on, in the trees of their authors."""
+        """Queue votes for the neighbours below this agent in each voter's broadcast tree."""
         for vote, signed in votes.items():
             for author, signature in signed.items():
                 for other in self._below(author):
@@ -47,7 +46,7 @@ class Spread:
                     queue.setdefault(vote, {})[author] = signature
 
     def take(self) -> list[tuple[int, list[Statement], Signed]]:
-        """The contents of the queues, by neighbour; they are empty afterwards."""
+        """Return (neighbour, statements, votes) for each queue, and empty the queues."""
         statements, self._statements = self._statements, {}
         votes, self._votes = self._votes, {}
         return [
@@ -56,8 +55,10 @@ class Spread:
         ]
 
     def _below(self, author: int) -> list[int]:
-        """The neighbours below this agent in an author's tree. An excluded author has no tree: its
-        votes, which still count, go to all neighbours."""
+        """Return the neighbours below this agent in an author's broadcast tree.
+
+        An excluded author has no tree. Its votes still count, so they go to all neighbours.
+        """
         if author not in self._trees:
             tree = self._members >> author & 1
             self._trees[author] = [

@@ -35,7 +35,10 @@ StageParts = tuple[
 
 @dataclasses.dataclass(frozen=True)
 class _Making:
-    """The statement that waits for its results. cited: the own last statement, then the list's."""
+    """The agent's next statement, while the device computes its updates.
+
+    `cited` has the agent's previous statement, then the statements of its list.
+    """
 
     cites: bytes
     cited: list[Statement]
@@ -46,12 +49,15 @@ class _Making:
 
 
 class Stage:
-    """The rounds of one `place`. It ends when an epoch or a generation begins.
+    """One agent's rounds in one epoch and generation, which `place` names.
 
-    The next statement is made in two steps: `advance` asks for its updates once the whole list is
-    there, and `computed` signs their results. patience: of the whole epoch. openings: the first
-    opening of each author. locked: whether a lock of (outcome, epoch) is known. own: statements of
-    an earlier life.
+    Each statement takes two steps. `advance` requests its updates once all cited statements have
+    arrived, and `computed` builds it from the results.
+
+    - patience: the waits of the whole epoch.
+    - openings: the first opening of each author.
+    - locked: a callback that tells whether a lock on (outcome, epoch) is known.
+    - own: the agent's statements from before a restart.
     """
 
     def __init__(
@@ -72,21 +78,21 @@ class Stage:
         self._reported: dict[int, tuple[int, ...]] = {}
         self._questions = set[tuple[int, bytes]]()
         self._patience, self._making = patience, _NONE
-        #: An own statement that the agent keeps to itself for a while: see `foreseen`.
+        #: The agent's statement, while it is held back after an early attestation: see `foreseen`.
         self.held: Statement | None = None
-        # The agent makes no statement of a round up to this one: it signed another life's.
+        # The last round that the agent has signed, also before a restart. It never signs one twice.
         self._signed = -1
-        found = Checked()
+        checked = Checked()
         for statement in own:
             if statement.place == place:
                 self._signed = max(self._signed, statement.round)
-                self._offer(statement, found)
-        self._use(found)
+                self._offer(statement, checked)
+        self._use(checked)
         patience.begin()
 
     @property
     def takes_part(self) -> bool:
-        """Whether the agent is not excluded itself."""
+        """Whether this agent is a member of the draw, and so not excluded."""
         return self.history.draw.members >> self._context.me & 1 == 1
 
     @property
@@ -96,12 +102,12 @@ class Stage:
 
     @property
     def coin(self) -> Coin:
-        """The coin of the place."""
+        """The shared coin of this epoch and generation."""
         return self._rules.coin
 
     @property
     def started(self) -> bool:
-        """Whether the agent has signed a statement of this place."""
+        """Whether the agent has signed a statement in this epoch and generation."""
         return self._signed >= 0
 
     @property
@@ -111,30 +117,33 @@ class Stage:
 
     @property
     def exhausted(self) -> bool:
-        """Whether the agent makes no more statements here, although its opinions are open."""
+        """Whether the agent has reached the last round without settling its opinions."""
         last = self.history.last(self._context.me)
         return last is not None and last.statement.round >= self._rules.last and not last.stands
 
     def hear(self, statements: Iterable[Statement]) -> None:
-        """Signed statements of this place."""
-        found = Checked()
+        """Check received statements of this epoch and generation, whose signatures are verified."""
+        checked = Checked()
         for statement in statements:
-            self._offer(statement, found)
-        self._checker.resume(found)
-        self._use(found)
+            self._offer(statement, checked)
+        self._checker.resume(checked)
+        self._use(checked)
 
     def retry(self) -> None:
         """Check openings again: a new lock is known."""
-        found = Checked()
-        self._checker.retry(found)
-        self._use(found)
+        checked = Checked()
+        self._checker.retry(checked)
+        self._use(checked)
 
     def computed(self, name: bytes, results: tuple[int, ...]) -> Statement | None:
-        """Results for the own next statement, which is returned, or of an audit."""
+        """Handle a device result. Return this agent's next statement, or None after an audit.
+
+        A result that fails the self-check also gives None, and stops the agent.
+        """
         if name != self._making.cites:
-            found = Checked()
-            self._checker.audited(name, all(results), found)
-            self._use(found)
+            checked = Checked()
+            self._checker.audited(name, all(results), checked)
+            self._use(checked)
             return None
         making, self._making = self._making, _NONE
         works = self._updates(making)
@@ -155,7 +164,7 @@ class Stage:
         )
 
     def foreseen(self, statement: Statement) -> int | None:
-        """The outcome of the rounds from the agent's first update, None if it has to wait for them.
+        """Return the outcome if the agent's first update already determines it, else None.
 
         If all members hear each other, and each heard the openings of all, then their updates are
         the same. Their sign stays, so the rounds only repeat what each agent can compute by itself.
@@ -190,20 +199,20 @@ class Stage:
         return self._rules.tree.leaning(signs)
 
     def state(self, statement: Statement) -> None:
-        """Sign a statement, write it, and only then use it."""
+        """Sign a statement, journal it, and only then admit it and queue it for sending."""
         if self._context.failed:
             return
         # Read back from its bytes, it is the one object that all agents of this process hold.
         signed = Statement.decode(statement.signed(self._context.signer).encoded)
-        found = Checked()
+        checked = Checked()
         record = Record(RecordKind.STATEMENT, self.decision.id, signed.encoded)
         self._context.do(Persist(record.encoded))
         self._signed = signed.round
-        self._checker.add(signed, found)
-        self._use(found)
+        self._checker.add(signed, checked)
+        self._use(checked)
 
     def advance(self) -> None:
-        """Ask for the updates of the next statement, if all of the list is there."""
+        """Ask the device for the next statement's updates, once all its citations have arrived."""
         me, last = self._context.me, self.history.last(self._context.me)
         if self._context.failed:
             return
@@ -216,7 +225,7 @@ class Stage:
         heard = self.listen(last.list_)
         if heard is None or not (heard or self.decision.quorum == 1):
             return
-        entries = [self.history.at(one, self.round - 1) for one in (me, *heard)]
+        entries = [self.history.at(agent, self.round - 1) for agent in (me, *heard)]
         cited = [entry.statement for entry in entries if entry is not None]
         before, sight = last.statement.opinions.amplified, self._rules.sight(cited, self.round)
         if self._rules.sampled:
@@ -225,15 +234,17 @@ class Stage:
             amplified, toss = self._checker.turn(before, me, self.round, heard)
         if self.coin.due(me, self.round):
             toss = Toss(self.coin.sign(self._context.signer))
-        cites = digest(one.id for one in cited)
+        cites = digest(citation.id for citation in cited)
         list_ = mark(self.history.draw, me, heard)
         self._making = _Making(cites, cited, amplified, toss, sight, list_)
         works = tuple(self._updates(self._making))
         self._context.do(Compute(self.decision.id + cites, works))
 
     def listen(self, before: int) -> list[int] | None:
-        """The list of the next statement, from that of the last one, the bits of a number. None as
-        long as the agent waits for some of it."""
+        """Return the neighbours that the next statement cites, or None while some are awaited.
+
+        `before` is the bitmask of the neighbours that the previous statement cited.
+        """
         me, count = self._context.me, self.round - 1
         present = self.history.present(count)
         if any(not self._patience.exhausted(me, other) for other in bits(before & ~present)):
@@ -242,8 +253,10 @@ class Stage:
         return [other for other, entry in entries if entry and entry.list_ >> me & 1]
 
     def beat(self, entered: bool) -> list[int]:
-        """One beat passed. Returns the neighbours that the agent waits for. entered: whether a
-        quorum is in the epoch. Before that, authors may be silent because they are not."""
+        """Count one beat, and return the neighbours that the agent waits for.
+
+        `entered` says that a quorum has entered the epoch. Until then, silence uses up no patience.
+        """
         last = self.history.last(self._context.me)
         if self._making is not _NONE or self.held is not None or last is None or last.stands:
             return []
@@ -254,54 +267,59 @@ class Stage:
     def lacking(
         self, other: int, heights: tuple[int, ...], doubts: Iterable[tuple[int, int]], most: int
     ) -> list[Statement]:
-        """Checked statements that another agent lacks, from these rounds on, at most `most`; and
-        all that doubted statements, given by author and round, cite. At level `sampled` it needs
-        those that it hears, and everything that they cite."""
-        found = list[Statement]()
+        """Return the statements that agent `other` requests.
+
+        These are up to `most` checked statements from its `heights` on, and the citations of its
+        `doubts`, given as (author, round). At level `sampled` it gets only its neighbours'
+        statements, with their citations.
+        """
+        lacking = list[Statement]()
         if len(heights) == len(self._context.genesis.keys) and other < len(heights):
             self._reported[other] = heights
             wanted = self._rules.draw
             authors = wanted.neighbours[other] if self._rules.sampled else wanted.members
-            found += itertools.islice(self.history.beyond(heights, authors), most)
+            lacking += itertools.islice(self.history.beyond(heights, authors), most)
             if self._rules.sampled:
-                cited = [self.history.cited(one) or [] for one in found if one.round]
-                found = [*itertools.chain(*cited), *found]
+                cited = [self.history.cited(item) or [] for item in lacking if item.round]
+                lacking = [*itertools.chain(*cited), *lacking]
         for author, count in doubts:
             statement = self.history.signed(author, count)
             if statement is not None:
-                found += self.history.cited(statement) or []
-        return list({one.id: one for one in found}.values())
+                lacking += self.history.cited(statement) or []
+        return list({item.id: item for item in lacking}.values())
 
     def doubts(self, other: int) -> list[tuple[int, int]]:
-        """Authors and rounds of statements whose citations another agent is asked for."""
-        behind = [one for author, one in self._checker.spots.missing() if author == other]
+        """Return (author, round) of the statements whose citations agent `other` should send."""
+        behind = [
+            statement for author, statement in self._checker.spots.missing() if author == other
+        ]
         doubtful = self.history.doubtful() + behind
-        return list(dict.fromkeys((one.author, one.round) for one in doubtful))
+        return list(dict.fromkeys((statement.author, statement.round) for statement in doubtful))
 
     def questions(self) -> set[int]:
-        """Authors with something new to show, at level `sampled`."""
+        """Return the authors to ask for citations that spot checks newly need."""
         if not self._rules.sampled:
             return set()
-        missing = {(author, one.id) for author, one in self._checker.spots.missing()}
+        missing = {(author, statement.id) for author, statement in self._checker.spots.missing()}
         new, self._questions = missing - self._questions, missing
         return {author for author, _ in new}
 
     def _waits(self) -> list[Wait]:
-        """The waits that this agent's next statement depends on, its own and those of others."""
+        """Return the waits that block this agent's next statement: its own, and other agents'."""
         me, missing = self._context.me, functools.cache(self._missing)
-        found, seen, left = list[Wait](), {me}, [me]
+        waits, seen, left = list[Wait](), {me}, [me]
         while left:
             listener = left.pop()
             for author in missing(listener):
                 if not missing(author):
-                    found.append(Wait(listener, author, self.history.height(author)))
+                    waits.append(Wait(listener, author, self.history.height(author)))
                 if author not in seen:
                     seen.add(author)
                     left.append(author)
-        return found
+        return waits
 
     def _missing(self, listener: int) -> list[int]:
-        """The authors whose statements a listener's next one lacks, as far as this agent knows."""
+        """Return the authors that `listener` still waits for, as far as this agent knows."""
         last, count = self.history.last(listener), self.history.height(listener)
         absent = last.list_ & ~self.history.present(count - 1) if last is not None else 0
         return [
@@ -312,25 +330,27 @@ class Stage:
         ]
 
     def _may_know(self, one: int, other: int) -> bool:
-        """Whether an author may have what its next statement cites of another, although this agent
-        does not: at level `sampled` it was not told otherwise."""
+        """Tell whether agent `one` may already hold the statement of `other` that it needs.
+
+        At level `sampled` this agent assumes so, unless `one` has reported otherwise.
+        """
         if not self._rules.sampled or one == self._context.me:
             return False
         count, heights = self.history.height(one), self._reported.get(one)
         return heights is None or heights[one] != count or heights[other] >= count
 
     def _updates(self, making: _Making) -> list[Work]:
-        own, *heard = (tossed(one.opinions, making.toss) for one in making.cited)
+        own, *heard = (tossed(citation.opinions, making.toss) for citation in making.cited)
         return updates(own, heard, making.amplified, self._rules.rules)
 
     def _offer(self, statement: Statement, found: Checked) -> None:
         try:
             self._checker.offer(statement, found)
         except InvalidInput:
-            return  # signed by its author, and of no use to anybody
+            return  # a signed statement that fits no round here is dropped
 
     def _use(self, found: Checked) -> None:
-        """Pass on what was checked, and expose what is false."""
+        """Forward the admitted statements, and publish the fraud proofs."""
         for statement in found.admitted:
             if not self._rules.sampled:
                 self.spread.add(statement)

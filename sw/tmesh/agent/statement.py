@@ -1,4 +1,4 @@
-"""A statement: a signed hyperedge from an agent to the statements that it used."""
+"""Statements: an agent's signed opinions in one round, with a digest of the statements it used."""
 
 import dataclasses
 import hashlib
@@ -18,7 +18,7 @@ from tmesh.wire import KeySet, Signer
 from tmesh.wire.encoding import array, decoded_once, loaded, number, octets
 from tmesh.wire.keys import SIGNATURE_BYTES
 
-#: The start of the signed bytes, so that no signature is valid elsewhere. Not on air.
+#: The prefix of the signed bytes, so that the signature is valid nowhere else. It is never sent.
 DOMAIN = b"tmesh statement 1"
 
 #: The most bytes of a statement. Each of up to 1,023 opinions takes 10 bytes, and as many in each
@@ -32,8 +32,10 @@ LIMIT = 1 << 18
 
 
 class Place(NamedTuple):
-    """The rounds that a statement belongs to: those of one decision (its id), epoch and generation
-    (agents with a fraud proof, as the bits of a number)."""
+    """Identifies the series of rounds that a statement belongs to.
+
+    `decision` is the decision's id, and `generation` a bitmask of the excluded agents.
+    """
 
     decision: bytes
     epoch: int
@@ -42,7 +44,7 @@ class Place(NamedTuple):
 
 @dataclasses.dataclass(frozen=True)
 class Statement:
-    """The opinions of `author` after `round` updates in one place.
+    """The signed opinions of `author` after `round` updates, in one epoch and generation.
 
     Round 0 cites nothing: it states the author's evidence, or with `lock` an outcome that a quorum
     attested in that epoch. Round r cites the statements of round r − 1 of its author and of the
@@ -81,8 +83,8 @@ class Statement:
             "list_": number("list", self.list_, below=1 << 512 if count else 1),
             "cites": octets("cites", self.cites, _ID if count else 0),
             "opinions": Opinions(
-                tuple(_z(one) for one in array("z", z)),
-                tuple(number("streak", one) for one in array("streak", streak, len(z))),
+                tuple(_z(opinion) for opinion in array("z", z)),
+                tuple(number("streak", opinion) for opinion in array("streak", streak, len(z))),
                 number("amplified", amplified, below=1 << len(z)),
             ),
             "lock": number("lock", self.lock, below=1 if count else epoch),
@@ -114,45 +116,49 @@ class Statement:
 
     @cached_property
     def id(self) -> bytes:
-        """SHA-256 of the body, 32 bytes."""
+        """The SHA-256 of `DOMAIN` and the body, 32 bytes."""
         return hashlib.sha256(DOMAIN + self.body).digest()
 
     @cached_property
     def encoded(self) -> bytes:
-        """The bytes that travel. Raises `InvalidInput` for a statement without signature."""
+        """The body followed by the signature. Raises `InvalidInput` if it is unsigned."""
         octets("signature", self.signature, SIGNATURE_BYTES)
         return self.body + self.signature
 
     @classmethod
     def decode(cls, data: bytes) -> "Statement":
-        """From its bytes, exactly those that `encoded` gives; `verify` checks the signature.
+        """Decode a statement without verifying its signature.
 
-        Raises `InvalidInput` for any others.
+        Raises `InvalidInput` unless the bytes are its canonical encoding.
         """
-        return _decoded(octets("statement", data, most=LARGEST))
+        return _decode_statement(octets("statement", data, most=LARGEST))
 
     def signed(self, signer: Signer) -> Self:
-        """The statement with its author's signature."""
+        """Return a copy of the statement, signed by `signer`."""
         return dataclasses.replace(self, signature=signer.sign(DOMAIN + self.body))
 
     def verify(self, keys: KeySet) -> bool:
-        """Whether its author, one of `keys`, signed it."""
+        """Tell whether the signature is valid under the author's key in `keys`."""
         return keys.verify(self.author, DOMAIN + self.body, self.signature)
 
     def heard(self, draw: Draw) -> tuple[int, ...]:
-        """The agents in its list, ascending. Round 0 lists the whole draw. Raises `InvalidInput`
-        for a list that marks more agents than were drawn."""
+        """Return the neighbours that the statement cites, ascending; in round 0, all drawn ones.
+
+        Raises `InvalidInput` if `list_` marks more agents than were drawn.
+        """
         return draw.heard(self.author, self.list_) if self.round else draw.lists[self.author]
 
 
 def digest(cited: Iterable[bytes]) -> bytes:
-    """The citations of a statement: one digest over the ids of its author's last statement and of
-    those of its list, by ascending author."""
+    """Hash the ids of the cited statements into a statement's `cites` field.
+
+    The author's previous statement comes first, then its neighbours' by ascending author.
+    """
     return hashlib.sha256(b"".join(cited)).digest()
 
 
 def mark(draw: Draw, author: int, heard: Iterable[int]) -> int:
-    """The list of a statement, from the agents in it."""
+    """Encode the agents `heard` as a bitmask over the author's drawn neighbours, for `list_`."""
     drawn = draw.lists[author]
     return sum(1 << drawn.index(agent) for agent in heard)
 
@@ -162,7 +168,7 @@ def _z(value: object) -> int:
 
 
 @decoded_once(count=1 << 14, size=1 << 12)
-def _decoded(data: bytes) -> Statement:
+def _decode_statement(data: bytes) -> Statement:
     body, signature = data[:-SIGNATURE_BYTES], data[-SIGNATURE_BYTES:]
     parts = array("statement", loaded(body, LARGEST), 14)
     decision, epoch, generation, author, count, marked, cites, z, streak, amplified = parts[:10]
@@ -172,7 +178,7 @@ def _decoded(data: bytes) -> Statement:
     )
     place = Place(decision, epoch, unpacked("generation", generation))
     toss = Toss(coin, unpacked("tossed", branchings))
-    made = Statement(
+    statement = Statement(
         place,
         author,
         count,
@@ -184,6 +190,6 @@ def _decoded(data: bytes) -> Statement:
         read(sight, z, LIMIT),
         signature,
     )
-    if made.encoded != data:
+    if statement.encoded != data:
         raise InvalidInput("statement: the encoding is not canonical")
-    return made
+    return statement

@@ -15,10 +15,10 @@ from tmesh.genesis import Genesis, SwarmRules
 
 @dataclasses.dataclass(frozen=True)
 class PlaceRules:
-    """Everything that a fraud proof of one place can show.
+    """The rules that a statement must keep, in one decision, epoch and generation.
 
-    An agent makes its statements by these functions, others check them, and proofs are verified by
-    them. `cited` is always a statement's own author's last one, then those of its list, ascending.
+    Authors, checkers and fraud proofs all use these methods. `cited` always has the author's
+    previous statement first, then its neighbours' statements by ascending author.
     """
 
     genesis: Genesis
@@ -32,7 +32,7 @@ class PlaceRules:
 
     @cached_property
     def sampled(self) -> bool:
-        """Whether statements carry a sight."""
+        """Whether the audit level is `sampled`, where statements carry a summary of their past."""
         return self.rules.level == "sampled"
 
     @cached_property
@@ -42,46 +42,48 @@ class PlaceRules:
 
     @cached_property
     def last(self) -> int:
-        """The last round."""
+        """The number of the last round of this epoch."""
         return self.rules.last(self.place.epoch)
 
     @cached_property
     def tree(self) -> Tree:
-        """The branchings of the decision."""
+        """The binary tree over the decision's outcomes."""
         return tree(len(self.decision.labels))
 
     @cached_property
     def draw(self) -> Draw:
-        """The links of the place."""
+        """The links drawn for this epoch and generation."""
         return draw(self.genesis, self.decision, self.place.epoch, self.place.generation)
 
     @cached_property
     def coin(self) -> Coin:
-        """The coin of the place."""
+        """The shared coin of this epoch and generation."""
         return Coin.of(self.rules, self.draw, self.place)
 
     def stands(self, statement: Statement) -> bool:
-        """Whether a statement's settled opinions lead to one outcome."""
+        """Tell whether a statement's opinions have settled on an outcome."""
         return self.tree.outcome(statement.opinions, self.rules) is not None
 
     def in_range(self, statement: Statement) -> bool:
-        """Whether a statement's opinions are from −1 to 1: a device takes no others."""
+        """Tell whether a statement's opinions are within ±1, as a device requires."""
         return max(map(abs, statement.opinions.z)) <= self.rules.one
 
     def opening_fault(self, statement: Statement) -> str | None:
-        """The fault of a statement of round 0, None for a good one."""
+        """Return how a statement of round 0 breaks the rules, or None."""
         z = statement.opinions.z
         if statement.lock:
             outcomes = range(self.tree.outcomes)
             if not any(z == self.tree.certain(outcome, self.rules) for outcome in outcomes):
                 return "it cites a lock, and states no outcome"
-        elif any(abs(one) > self.rules.most for one in z):
+        elif any(abs(opinion) > self.rules.most for opinion in z):
             return f"it states more than the cap, {self.rules.most}"
         return None
 
     def step_fault(self, statement: Statement, cited: Sequence[Statement]) -> str | None:
-        """The fault of a statement of a later round, None for a good one; its numbers are left to
-        `number_fault`."""
+        """Return how a statement after round 0 breaks the rules, or None.
+
+        The arithmetic of its update is left to `number_fault`.
+        """
         before, heard = cited[0], cited[1:]
         rules, count = self.rules, statement.round
         fault = self.coin.fault(statement.author, count, statement.toss, self.genesis.keys)
@@ -93,11 +95,11 @@ class PlaceRules:
             return "it states an opinion beyond ±1"
         if not set(statement.heard(self.draw)) <= set(before.heard(self.draw)):
             return "its list grew"
-        for one in heard:
-            if statement.author not in one.heard(self.draw):
-                return f"agent {one.author} does not list its author"
-            if not self.in_range(one):
-                return f"it cites an opinion of agent {one.author} beyond ±1"
+        for citation in heard:
+            if statement.author not in citation.heard(self.draw):
+                return f"agent {citation.author} does not list its author"
+            if not self.in_range(citation):
+                return f"it cites an opinion of agent {citation.author} beyond ±1"
         if statement.sight != self.sight(cited, count):
             return "its sight is not that of its citations"
         amplified, earlier = statement.opinions.amplified, before.opinions.amplified
@@ -113,7 +115,7 @@ class PlaceRules:
         return None
 
     def number_fault(self, statement: Statement, cited: Sequence[Statement]) -> str | None:
-        """The fault in the numbers of a statement, recomputed on the integer model."""
+        """Recompute a statement's updates in integers. Return the first mismatch, or None."""
         works, claimed = self.claims(statement, cited)
         for result, claim in zip(evaluate(works, self.rules.f), claimed, strict=True):
             if result != claim:
@@ -123,16 +125,18 @@ class PlaceRules:
     def claims(
         self, statement: Statement, cited: Sequence[Statement]
     ) -> tuple[list[Work], list[int]]:
-        """The updates behind a statement, and the results that it claims for them."""
-        before, *heard = (tossed(one.opinions, statement.toss) for one in cited)
+        """Return the updates behind a statement, and the results that it claims for them."""
+        before, *heard = (tossed(citation.opinions, statement.toss) for citation in cited)
         works = updates(before, heard, statement.opinions.amplified, self.rules)
         beta = self.rules.beta
         open_ = [place for place, streak in enumerate(before.streak) if streak < beta]
         return works, [statement.opinions.z[place] for place in open_]
 
     def amplified(self, before: int, seen: Frontier, count: int) -> int:
-        """The branchings that an author amplifies in round `count`, from those of `before` and the
-        result of its frontier test."""
+        """Return the bitmask of branchings that an author amplifies in round `count`.
+
+        `before` is the bitmask of its previous round, and `seen` the result of its frontier test.
+        """
         if seen.present.bit_count() >= self.decision.quorum:
             limit = self.rules.limit(self.place.epoch)
             for place, sign in enumerate(seen.signs):
@@ -141,32 +145,36 @@ class PlaceRules:
         return before
 
     def caught(self, cited: Sequence[Statement], sight: Sight, count: int) -> int:
-        """The branchings that an author amplifies in round `count` at level `sampled`: as
-        `amplified` says, and those that somebody amplifies in `cited`. That author has passed the
-        test, and counted this one as present, for it lists it."""
-        found = self.amplified(cited[0].opinions.amplified, self.frontier(sight), count)
+        """Return the bitmask of branchings to amplify in round `count`, at level `sampled`.
+
+        It adds to `amplified` the branchings that a cited statement amplifies before the averaging
+        limit. That statement's author passed the frontier test with this author present.
+        """
+        amplified = self.amplified(cited[0].opinions.amplified, self.frontier(sight), count)
         limit = self.rules.limit(self.place.epoch)
-        for one in cited:
-            found |= one.opinions.amplified if one.round < limit else 0
-        return found
+        for citation in cited:
+            amplified |= citation.opinions.amplified if citation.round < limit else 0
+        return amplified
 
     def frontier(self, sight: Sight) -> Frontier:
-        """The frontier test on the sight of a statement of round 1 or later."""
+        """Run the frontier test on the sight of a statement after round 0."""
         return frontier(sight, self.rules.horizon, len(self.tree.branchings))
 
     def sight(self, cited: Sequence[Statement], count: int) -> Sight:
-        """The sight of a statement of round `count`; empty unless the level is `sampled`."""
+        """Summarise the past of a statement of round `count`. Empty except at level `sampled`."""
         if not self.sampled:
             return ()
         return tuple(
-            joined(_level(one, back, count - 1 - one.round) for one in cited)
+            joined(_level(citation, back, count - 1 - citation.round) for citation in cited)
             for back in range(min(self.rules.horizon, count))
         )
 
 
 def _level(statement: Statement, back: int, late: int) -> Level:
-    """A level of a statement that stands for as many later rounds as it is `late`: in these its
-    author hears itself alone."""
+    """Return the summary `back` citations behind a statement that is cited `late` rounds late.
+
+    A settled statement counts for later rounds, in which its author hears only itself.
+    """
     if late < back <= late + len(statement.sight):
         return statement.sight[back - late - 1]
     z = statement.opinions.z
