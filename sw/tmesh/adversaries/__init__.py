@@ -1,4 +1,4 @@
-"""Byzantine agents: one file a family, one small class a kind."""
+"""Byzantine agents for simulations and tests. Each kind of attack is one small class."""
 
 from tmesh.adversaries import lies, silence, votes, wire
 from tmesh.adversaries.byzantine import Byzantine, Plot, kind, names

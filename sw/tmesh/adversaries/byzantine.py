@@ -1,4 +1,4 @@
-"""The base of Byzantine agents, and the plot of those of one run."""
+"""The base class of Byzantine agents in *rounds*, and the knowledge that they share."""
 
 import dataclasses
 import random
@@ -19,7 +19,7 @@ from tmesh.finality import Decision
 from tmesh.genesis import Genesis
 from tmesh.wire import Signer
 
-#: How an agent makes the list of its next statement.
+#: Maps the bitmask of previously cited neighbours to the next ones to cite, or to None to wait.
 Listen = Callable[[int], list[int] | None]
 
 
@@ -27,9 +27,10 @@ Listen = Callable[[int], list[int] | None]
 class Plot:
     """Knowledge that the Byzantine agents of one run share.
 
-    agents: all of them, as the bits of a number. wanted: the outcome that each decision, by its id,
-    shall have: one that fewer honest agents prefer. rng: their source of randomness. memo: their
-    results of checks.
+    - agents: a bitmask of all Byzantine agents.
+    - wanted: their target outcome by decision id, which fewer honest agents prefer.
+    - rng: their source of randomness.
+    - memo: their cache of checked statements.
     """
 
     agents: int
@@ -39,15 +40,19 @@ class Plot:
 
 
 class Byzantine(Agent):
-    """An agent that breaks rules, or bends them. The base class keeps them all.
+    """The base class of Byzantine agents in *rounds*. By itself it keeps all rules.
 
-    A kind is a subclass with a `name`. The round model uses a part of it: `lies` says in
-    which rounds it lies, `believe` gives its evidence, from round `silent_from` on it sends no
-    more (`staggered`: each of them a round later than the one before), and `keeps` names the
-    neighbours that it does not claim to be silent. In a run of messages `lie` also makes its false
-    statement, and `filter` sees its effects before the host. A kind knows `plot` and everything
-    that it received. As the leader of a coin it may withhold it, see `publishes`. Of agents that
-    `launders`, each second one is `hidden`: it lies to its fellows alone.
+    A kind of attack is a subclass with a `name`. It knows the shared `plot` and everything that it
+    received. Both the round model and runs with messages use these members:
+
+    - `lies` chooses the rounds in which it lies, and `believe` its evidence.
+    - `keeps` chooses the neighbours that it cites; it treats the others as silent.
+    - `publishes` decides whether it reveals a coin that it leads.
+    - `silent_from` is the round from which it sends nothing. With `staggered`, each Byzantine agent
+      falls silent a round after the previous one.
+    - With `launders`, every second Byzantine agent is `hidden`: only its accomplices see its lies.
+
+    In runs with messages, `lie` builds the false statement, and `filter` alters the effects.
     """
 
     name: ClassVar[str] = ""
@@ -63,75 +68,87 @@ class Byzantine(Agent):
     def __init__(
         self, genesis: Genesis, signer: Signer, plot: Plot, evidence: Evidence = undecided
     ) -> None:
-        # Honest agents trust their memo, so it is another one.
+        # Honest agents trust their memo, so Byzantine agents need a separate one.
         super().__init__(genesis, signer, evidence, self_check=False, memo=plot.memo)
         self.plot = plot
 
     @classmethod
     def lies(cls, count: int, amplified: bool, rank: int, gone: int) -> bool:
-        """Whether its statement of round `count` is a lie. rank: its place among its fellows;
-        `gone` are excluded. amplified: whether it amplifies in this round."""
+        """Tell whether the agent lies in round `count`.
+
+        `amplified` says whether it amplifies in this round. `rank` is its index among the Byzantine
+        agents, of which `gone` are excluded.
+        """
         return False
 
     @classmethod
     def claims(cls, z: int, certain: int) -> int:
-        """The opinion that it states in a lie, where nobody checks. z: the true one; certain: that
-        of an agent that is certain of the plot's outcome."""
+        """Return the false opinion that the agent states in the round model, where it is unchecked.
+
+        `z` is the true opinion, and `certain` that of an agent certain of the plot's outcome.
+        """
         return z
 
     @classmethod
     def keeps(cls, me: int, honest: list[int], fellows: list[int]) -> list[int]:
-        """The neighbours that it chooses to hear, ascending."""
+        """Choose the neighbours to cite, among the `honest` ones and the Byzantine `fellows`."""
         return honest + fellows
 
     @classmethod
     def publishes(cls, favours: bool) -> bool:
-        """Whether it states a coin that it leads, which falls for its outcome or not. Before
-        a coin that it withholds, it falls silent."""
+        """Tell whether the agent, as leader, reveals the coin. If not, it falls silent.
+
+        `favours` says whether the coin falls for the plot's outcome.
+        """
         return True
 
     @classmethod
     def believe(cls, evidence: Sequence[float], wanted: int) -> Sequence[float]:
-        """The evidence that it states, where it has some, and the plot wants an outcome."""
+        """Return the probabilities to open with, given the true ones and the `wanted` outcome."""
         return evidence
 
     def lie(self, statement: Statement, stage: Stage) -> Statement:
-        """The statement that it signs instead of a true one."""
+        """Return the statement to sign in place of the true `statement`."""
         return statement
 
     def listen(self, before: int, rule: Listen) -> list[int] | None:
-        """The list of its next statement, or None to wait. `before` is the last list, as the bits
-        of a number. `rule` gives the list of an honest agent."""
+        """Return the neighbours that the next statement cites, or None to wait.
+
+        `before` is the bitmask of the previously cited neighbours. `rule` gives an honest agent's
+        choice.
+        """
         heard = rule(before)
         if heard is None:
             return None
-        honest = [one for one in heard if not self.fellow(one)]
-        fellows = [one for one in heard if self.fellow(one)]
+        honest = [agent for agent in heard if not self.fellow(agent)]
+        fellows = [agent for agent in heard if self.fellow(agent)]
         return sorted(self.keeps(self.me, honest, fellows))
 
     def filter(self, effects: list[Effect]) -> list[Effect]:
-        """The effects that the host carries out."""
+        """Return the effects that the host sees. By default, a silent agent's sends are dropped."""
         if not self._silent():
             return effects
-        return [one for one in effects if not isinstance(one, Send)]
+        return [effect for effect in effects if not isinstance(effect, Send)]
 
     def open(self, decision: Decision, evidence: Sequence[float] | None = None) -> list[Effect]:
-        some = self._evidence(decision) if evidence is None else evidence
-        return super().open(decision, self.believe(some, self.plot.wanted.get(decision.id, 0)))
+        probabilities = self._evidence(decision) if evidence is None else evidence
+        return super().open(
+            decision, self.believe(probabilities, self.plot.wanted.get(decision.id, 0))
+        )
 
     def certain(self, statement: Statement, outcome: int) -> Statement:
-        """The statement with settled opinions for an outcome."""
+        """Return a copy of the statement whose opinions are settled on `outcome`."""
         z = tree(len(statement.opinions.z) + 1).certain(outcome, self.rules)
         streak = (self.rules.beta,) * len(z)
         opinions = Opinions(z, streak, (1 << len(z)) - 1)
         return dataclasses.replace(statement, opinions=opinions)
 
     def wanted(self, statement: Statement) -> int:
-        """The outcome that the plot wants."""
+        """Return the outcome that the Byzantine agents want in the statement's decision."""
         return self.plot.wanted.get(statement.place.decision, 0)
 
     def fellow(self, agent: int) -> bool:
-        """Whether an agent belongs to the plot."""
+        """Tell whether `agent` is one of the Byzantine agents."""
         return self.plot.agents >> agent & 1 == 1
 
     def _deliberation(
@@ -141,30 +158,32 @@ class Byzantine(Agent):
 
     @property
     def rank(self) -> int:
-        """The agent's place among its fellows."""
+        """The agent's index among the Byzantine agents, in the order of their numbers."""
         return self._rank(self.me)
 
     @property
     def hidden(self) -> bool:
-        """Whether it shows itself to its fellows alone."""
+        """Whether this agent shows its statements only to other Byzantine agents."""
         return self.hides(self.me)
 
     def hides(self, agent: int) -> bool:
-        """Whether an agent is a fellow that shows itself to its fellows alone."""
+        """Tell whether `agent` is Byzantine and shows its statements only to its accomplices."""
         return self.launders and self.fellow(agent) and self._rank(agent) % 2 == 1
 
     def _rank(self, agent: int) -> int:
-        return sum(self.plot.agents >> one & 1 for one in range(agent))
+        return sum(self.plot.agents >> other & 1 for other in range(agent))
 
     def _silent(self) -> bool:
-        some = list(self.deliberations.values())
+        deliberations = list(self.deliberations.values())
         if self.silent_from is not None:
             last = self.silent_from + self.staggered * self.rank
-            return all(one.round > last for one in some)
-        return any(self._withholds(one.stage) for one in some if one.stage is not None)
+            return all(state.round > last for state in deliberations)
+        return any(
+            self._withholds(state.stage) for state in deliberations if state.stage is not None
+        )
 
     def _withholds(self, stage: Stage) -> bool:
-        """Whether the stage's coin would be in its last statement, and it does not publish it."""
+        """Tell whether the agent leads the stage's coin, is due to reveal it, and refuses to."""
         coin = stage.coin
         if coin.leader != self.me or stage.round <= coin.stated:
             return False
@@ -176,14 +195,16 @@ class Byzantine(Agent):
 
 
 class Rewriting(Byzantine):
-    """Changes outgoing bundles."""
+    """A Byzantine agent that rewrites its outgoing bundles, separately for each receiver."""
 
     def rewrite(self, bundle: Bundle, to: int) -> Bundle:
-        """The bundle that one neighbour gets instead."""
+        """Return the bundle that neighbour `to` gets in place of the honest one."""
         return bundle
 
     def filter(self, effects: list[Effect]) -> list[Effect]:
-        return [self._rewritten(one) if isinstance(one, Send) else one for one in effects]
+        return [
+            self._rewritten(effect) if isinstance(effect, Send) else effect for effect in effects
+        ]
 
     def _rewritten(self, effect: Send) -> Send:
         message = decode(effect.message)
@@ -193,7 +214,7 @@ class Rewriting(Byzantine):
 
 
 class _Lying(Deliberation):
-    """A deliberation whose stages are the agent's."""
+    """A `Deliberation` whose stages let a Byzantine agent lie."""
 
     def __init__(self, liar: Byzantine, *arguments: Any) -> None:
         self._liar = liar
@@ -227,14 +248,14 @@ class _LyingStage(Stage):
 
 
 def kind(name: str) -> type[Byzantine]:
-    """A kind by its name, or a class elsewhere by `module:Class` or `path/file.py:Class`.
+    """Return the class of Byzantine agent for a name, `module:Class` or `path/file.py:Class`.
 
     Raises `InvalidInput` for a name that no kind has.
     """
-    found: type[Byzantine] = plugins.named("byzantine", name, Byzantine, Byzantine.kinds)
-    return found
+    agent_class: type[Byzantine] = plugins.named("byzantine", name, Byzantine, Byzantine.kinds)
+    return agent_class
 
 
 def names() -> list[str]:
-    """The names of all kinds that are built in."""
+    """Return the sorted names of all registered kinds of Byzantine agent."""
     return sorted(Byzantine.kinds)

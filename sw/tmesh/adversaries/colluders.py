@@ -1,4 +1,4 @@
-"""Byzantine agents of *sections*. Each runs an honest agent inside, and alters what it sends."""
+"""Byzantine agents of *sections*. Each runs an honest agent inside, and alters its messages."""
 
 import dataclasses
 import random
@@ -68,7 +68,7 @@ class Colluder(SectionAgent):
         return [gossip._replace(items=tuple(items)).encode()]
 
     def forge(self, to: int, slot: Slot, item: Item) -> bytes | None:
-        """Return the body that a neighbour gets in one of its own items, or None for no item."""
+        """Return the body that neighbour `to` gets for this agent's item, or None to omit it."""
         return item.body
 
     def _take_effects(self) -> list[SectionEffect]:
@@ -89,7 +89,7 @@ class FalseWitness(Colluder):
 
 
 class MuteColluder(Colluder):
-    """Does nothing."""
+    """A Byzantine agent that ignores all input and sends nothing."""
 
     def open(self, slot: Slot, evidence: Evidence | None) -> list[SectionEffect]:
         return []
@@ -99,7 +99,7 @@ class MuteColluder(Colluder):
 
 
 class BlackHole(Colluder):
-    """Lists every opening to attract subscriptions, and forwards nothing of others."""
+    """Advertises every opening to attract subscriptions, but forwards no other agent's items."""
 
     def tamper(self, to: int, gossip: Gossip) -> Iterable[bytes]:
         inventory = {**gossip.inventory, OPENINGS: (1 << len(self.genesis.keys)) - 1}

@@ -76,7 +76,7 @@ def bias_links(
     colluders: Sequence[int],
     rng: np.random.Generator,
 ) -> None:
-    """Turn each colluder's statements by 6° from left to right; an honest end halves that."""
+    """Bias colluders' reports of their links by 6°. A link's honest end halves the bias."""
     for left, right in _list_touched_links(links, positions, colluders):
         _turn_link(links, truth, left, right, BIAS_DEGREES, authors=colluders)
 
@@ -88,7 +88,7 @@ def deceive_sensors(
     colluders: Sequence[int],
     rng: np.random.Generator,
 ) -> None:
-    """Turn half of the colluders' links from left to right, also in honest agents' measurements."""
+    """Turn a random half of the colluders' links by 40°, in the measurements of both ends."""
     for left, right in _list_touched_links(links, positions, colluders):
         if rng.random() < 0.5:
             _turn_link(links, truth, left, right, TURN_DEGREES, authors=(left, right))

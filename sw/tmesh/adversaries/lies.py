@@ -1,4 +1,4 @@
-"""Byzantine agents whose lies a fraud proof shows."""
+"""Byzantine agents of *rounds* whose lies lead to a fraud proof."""
 
 import dataclasses
 
@@ -18,7 +18,7 @@ class _Liar(Byzantine):
 
 
 class Stubborn(_Liar):
-    """Certain of its outcome in every statement."""
+    """Claims to be certain of the plot's outcome in every statement after its opening."""
 
     name = "stubborn"
 
@@ -40,7 +40,7 @@ class Flip(_Liar):
         return -z
 
     def lie(self, statement: Statement, stage: Stage) -> Statement:
-        return _with(statement, [-one for one in statement.opinions.z])
+        return _replace_opinions(statement, [-opinion for opinion in statement.opinions.z])
 
 
 class Random(_Liar):
@@ -50,23 +50,25 @@ class Random(_Liar):
 
     def lie(self, statement: Statement, stage: Stage) -> Statement:
         one = self.rules.one
-        return _with(statement, [self.plot.rng.randint(-one, one) for _ in statement.opinions.z])
+        return _replace_opinions(
+            statement, [self.plot.rng.randint(-one, one) for _ in statement.opinions.z]
+        )
 
 
 class Hold(_Liar):
-    """Balances: states the opinion that brings the sum of its citations to zero."""
+    """Keeps the swarm undecided, by stating the opinion that cancels the sum of its citations."""
 
     name = "hold"
 
     def lie(self, statement: Statement, stage: Stage) -> Statement:
         cited = stage.history.cited(statement) or []
-        sums = [sum(z) for z in zip(*(one.opinions.z for one in cited), strict=True)]
+        sums = [sum(z) for z in zip(*(citation.opinions.z for citation in cited), strict=True)]
         one = self.rules.one
-        return _with(statement, [max(-one, min(one, -total)) for total in sums])
+        return _replace_opinions(statement, [max(-one, min(one, -total)) for total in sums])
 
 
 class Arithmetic(Byzantine):
-    """Its results are wrong by one unit, as from a broken core, from its third round on."""
+    """Reports results that are off by one unit from round 3 on, as a broken core would."""
 
     name = "arithmetic"
 
@@ -75,11 +77,11 @@ class Arithmetic(Byzantine):
         return count >= 3
 
     def lie(self, statement: Statement, stage: Stage) -> Statement:
-        return _with(statement, [one - 1 for one in statement.opinions.z])
+        return _replace_opinions(statement, [opinion - 1 for opinion in statement.opinions.z])
 
 
 class Loud(Byzantine):
-    """States evidence above the cap."""
+    """Opens with evidence that is stronger than the swarm's cap allows."""
 
     name = "loud"
 
@@ -89,11 +91,11 @@ class Loud(Byzantine):
 
     def lie(self, statement: Statement, stage: Stage) -> Statement:
         z = tree(len(statement.opinions.z) + 1).certain(self.wanted(statement), self.rules)
-        return _with(statement, list(z))
+        return _replace_opinions(statement, list(z))
 
 
 class Reopen(Byzantine):
-    """States other evidence when it starts again."""
+    """Changes its opening when an exclusion restarts the rounds."""
 
     name = "reopen"
 
@@ -104,11 +106,14 @@ class Reopen(Byzantine):
     def lie(self, statement: Statement, stage: Stage) -> Statement:
         if statement.place.generation == 0:
             return statement
-        return _with(statement, [one // 2 for one in statement.opinions.z])
+        return _replace_opinions(statement, [opinion // 2 for opinion in statement.opinions.z])
 
 
 class Sacrifice(Byzantine):
-    """Proves itself at the worst moment, when it begins to amplify, one after another."""
+    """Lies just as it begins to amplify, so that its exclusion restarts the rounds late.
+
+    The Byzantine agents do this one after another.
+    """
 
     name = "sacrifice"
 
@@ -133,15 +138,16 @@ class Equivocate(Rewriting):
         if to % 2:
             return bundle
         statements = [
-            self._other(one) if one.author == self.me else one for one in bundle.statements
+            self._sign_opposite(statement) if statement.author == self.me else statement
+            for statement in bundle.statements
         ]
         return dataclasses.replace(bundle, statements=tuple(statements))
 
-    def _other(self, statement: Statement) -> Statement:
-        other = _with(statement, [-one for one in statement.opinions.z])
+    def _sign_opposite(self, statement: Statement) -> Statement:
+        other = _replace_opinions(statement, [-opinion for opinion in statement.opinions.z])
         return other.signed(self._context.signer)
 
 
-def _with(statement: Statement, z: list[int]) -> Statement:
+def _replace_opinions(statement: Statement, z: list[int]) -> Statement:
     opinions = statement.opinions._replace(z=tuple(z))
     return dataclasses.replace(statement, opinions=opinions)

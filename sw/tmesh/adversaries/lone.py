@@ -1,4 +1,4 @@
-"""A Byzantine agent without accomplices, as the key `byzantine` of a node's settings names it."""
+"""Builds a lone Byzantine agent for a real node, from the `byzantine` key of its settings."""
 
 import logging
 import random

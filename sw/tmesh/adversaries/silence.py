@@ -1,4 +1,4 @@
-"""Byzantine agents that bend the rules: no fraud proof shows them."""
+"""Byzantine agents of *rounds* that stall or mislead without leaving a fraud proof."""
 
 import dataclasses
 from collections.abc import Sequence
@@ -19,7 +19,7 @@ class Mute(Byzantine):
     silent_from = 0
 
     def filter(self, effects: list[Effect]) -> list[Effect]:
-        return [one for one in effects if not isinstance(one, Send)]
+        return [effect for effect in effects if not isinstance(effect, Send)]
 
 
 class Crash(Byzantine):
@@ -30,7 +30,7 @@ class Crash(Byzantine):
 
 
 class Dwindle(Byzantine):
-    """Keeps the rules for two rounds; then they fall silent one after another, a round apart."""
+    """Falls silent after round 2, each Byzantine agent one round later than the previous one."""
 
     name = "dwindle"
     silent_from = 2
@@ -38,7 +38,7 @@ class Dwindle(Byzantine):
 
 
 class Nap(Byzantine):
-    """Silent from its third round on for thirty beats, and then back."""
+    """Falls silent after round 2 for thirty beats, and then resumes."""
 
     name = "nap"
     silent_from = 2
@@ -51,7 +51,9 @@ class Nap(Byzantine):
         return super().filter(effects) if self._beats < 30 else effects
 
     def expire(self, timer: tuple[bytes, int]) -> list[Effect]:
-        self._beats += timer[1] == 0 and any(one.round > 2 for one in self.deliberations.values())
+        self._beats += timer[1] == 0 and any(
+            state.round > 2 for state in self.deliberations.values()
+        )
         return super().expire(timer)
 
 
@@ -66,7 +68,7 @@ class EvidenceLiar(Byzantine):
 
 
 class Deaf(EvidenceLiar):
-    """Claims that honest neighbours are silent: hears its fellows and one honest agent."""
+    """Opens with false evidence, and cites only its accomplices and one honest neighbour."""
 
     name = "deaf"
 
@@ -76,19 +78,22 @@ class Deaf(EvidenceLiar):
 
 
 class Chain(EvidenceLiar):
-    """Deaf, too, and its fellows hang on each other like a chain, so that the last ones hear of
-    honest opinions as late as possible."""
+    """Opens with false evidence, and forms a chain with its accomplices.
+
+    Only the head of the chain cites an honest agent, so honest opinions reach the tail as late as
+    possible.
+    """
 
     name = "chain"
 
     @classmethod
     def keeps(cls, me: int, honest: list[int], fellows: list[int]) -> list[int]:
-        before = [one for one in fellows if one < me]
-        return (before[-1:] or honest[:1]) + [one for one in fellows if one > me]
+        before = [fellow for fellow in fellows if fellow < me]
+        return (before[-1:] or honest[:1]) + [fellow for fellow in fellows if fellow > me]
 
 
 class Withhold(Byzantine):
-    """Falls silent before it would state a coin."""
+    """As the leader, falls silent instead of revealing the shared coin."""
 
     name = "withhold"
 
@@ -98,7 +103,7 @@ class Withhold(Byzantine):
 
 
 class Bias(Byzantine):
-    """Falls silent before it would state a coin that falls against its outcome."""
+    """As the leader, falls silent instead of revealing a coin that falls against its outcome."""
 
     name = "bias"
 
@@ -108,9 +113,11 @@ class Bias(Byzantine):
 
 
 class Launder(Byzantine):
-    """Half of them state their outcome to the others alone, against all rules. The others cite
-    that, keep the rules, and refuse to show what stands behind it. Level `sampled` makes it
-    possible."""
+    """Hides lies behind valid statements, which only the audit level `sampled` allows.
+
+    Half of these agents show false statements only to their accomplices. The other half cite those
+    statements in correct updates, and refuse to show what they cite.
+    """
 
     name = "launder"
     launders = True
@@ -132,18 +139,20 @@ class Launder(Byzantine):
         except InvalidInput:
             return super().receive(message, source)
         if isinstance(request, Request) and not self.fellow(request.sender):
-            doubts = tuple(one for one in request.doubts if not self.hides(one[0]))
+            doubts = tuple(doubt for doubt in request.doubts if not self.hides(doubt[0]))
             message = dataclasses.replace(request, doubts=doubts).encoded
         return super().receive(message, source)
 
     def filter(self, effects: list[Effect]) -> list[Effect]:
         if not self.hidden:
             return super().filter(effects)
-        return [one for one in effects if not isinstance(one, Send) or self.fellow(one.to)]
+        return [
+            effect for effect in effects if not isinstance(effect, Send) or self.fellow(effect.to)
+        ]
 
 
 class Slow(EvidenceLiar):
-    """Holds each message back for three quarters of the grace that others give in a round."""
+    """Opens with false evidence, and delays each message by three quarters of the grace period."""
 
     name = "slow"
 
@@ -152,17 +161,17 @@ class Slow(EvidenceLiar):
         self._held: dict[int, list[Effect]] = {}
 
     def held(self) -> float:
-        """The beats for which it holds a message back."""
+        """Return the delay of each outgoing message, in beats."""
         return 0.75 * self.rules.grace
 
     def filter(self, effects: list[Effect]) -> list[Effect]:
-        held: list[Effect] = [one for one in effects if isinstance(one, Send)]
+        held: list[Effect] = [effect for effect in effects if isinstance(effect, Send)]
         seconds = self.held() * self.rules.beat
         if not held or not seconds:
             return effects
         number = len(self._held)
         self._held[number] = held
-        rest = [one for one in effects if not isinstance(one, Send)]
+        rest = [effect for effect in effects if not isinstance(effect, Send)]
         return [*rest, SetTimer(seconds, (_SLOW, number))]
 
     def expire(self, timer: tuple[bytes, int]) -> list[Effect]:
@@ -177,7 +186,7 @@ class Drip(Slow):
 
     def held(self) -> float:
         late = self.rules.grace + 0.75 * self.rules.patience
-        return late if all(one.round < 2 for one in self.deliberations.values()) else 0.0
+        return late if all(state.round < 2 for state in self.deliberations.values()) else 0.0
 
 
 _SLOW = b"slow"

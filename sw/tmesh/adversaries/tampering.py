@@ -13,10 +13,10 @@ from tmesh.wire import Signer
 
 
 class TamperingStation(Station):
-    """Sends the messages that `tamper` makes of an honest one, as it does for single neighbours.
+    """A Byzantine agent's radio, which passes each honest message through `tamper` first.
 
-    With a directional antenna, it shows each neighbour another version of the agent's own items.
-    All hear the same version of any other message: that for a random neighbour.
+    With a directional antenna, it shows each neighbour a different version of the agent's own
+    items. For any other message, all neighbours hear the version made for a random one of them.
     """
 
     def __init__(

@@ -8,8 +8,7 @@ from tmesh.finality import Act, Vote
 
 
 class DoubleSpend(Rewriting):
-    """Spends a token twice: votes for one outcome to half of its neighbours, for the next one to
-    the rest."""
+    """Votes for one outcome to half of its neighbours, and for the next outcome to the rest."""
 
     name = "double-spend"
 
@@ -29,8 +28,7 @@ class DoubleSpend(Rewriting):
 
 
 class Abstain(Rewriting):
-    """Takes part in all rounds, but sends no votes, neither its own nor those of others. So it
-    hides locks, too."""
+    """Runs all rounds, but neither sends nor forwards any vote, which also hides locks."""
 
     name = "abstain"
 

@@ -1,4 +1,4 @@
-"""Byzantine agents whose messages every receiver rejects: they carry no valid signature."""
+"""Byzantine agents that send forged, replayed or random messages."""
 
 import dataclasses
 
@@ -31,7 +31,7 @@ class Replay(Byzantine):
 
     def receive(self, message: bytes, source: int | None = None) -> list[Effect]:
         effects = super().receive(message, source)
-        targets = sorted({one.to for one in effects if isinstance(one, Send)})
+        targets = sorted({effect.to for effect in effects if isinstance(effect, Send)})
         return [*effects, Send(self.plot.rng.choice(targets), message)] if targets else effects
 
 
@@ -42,6 +42,8 @@ class Garbage(Byzantine):
 
     def filter(self, effects: list[Effect]) -> list[Effect]:
         noise: list[Effect] = [
-            Send(one.to, self.plot.rng.randbytes(40)) for one in effects if isinstance(one, Send)
+            Send(effect.to, self.plot.rng.randbytes(40))
+            for effect in effects
+            if isinstance(effect, Send)
         ]
         return effects + noise
