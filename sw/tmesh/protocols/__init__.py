@@ -1,4 +1,4 @@
-"""Other protocols for the same question, to compare T-MESH with."""
+"""Other consensus protocols, simulated as baselines for T-MESH."""
 
 from tmesh.protocols.ben_or import BenOr
 from tmesh.protocols.flooded_sum import FloodedSum
@@ -10,10 +10,10 @@ from tmesh.protocols.protocol import Ending, Protocol
 from tmesh.protocols.quorums import HotStuff2, Pbft
 from tmesh.protocols.snow import Snowball, Snowflake
 
-#: All of them, by name.
+#: The baseline protocols by name.
 PROTOCOLS: dict[str, type[Protocol]] = {
-    one.name: one
-    for one in (
+    protocol.name: protocol
+    for protocol in (
         FloodedSum,
         LinearGossip,
         GeodesicGossip,

@@ -1,4 +1,4 @@
-"""Protocols whose decision has a certificate: signed votes of a quorum, which convince anybody."""
+"""The base of protocols that end in a certificate: the signed votes of a quorum."""
 
 import abc
 
@@ -7,17 +7,17 @@ import numpy as np
 from tmesh.numeric import IntArray
 from tmesh.protocols.protocol import Heard, Protocol
 
-#: The word of an agent with a certificate is this number plus the outcome.
+#: An agent with a certificate answers with this number plus the outcome.
 CERTIFIED = 1e6
 
 
 class Certifying(Protocol):
-    """An agent answers later questions with its certificate."""
+    """A protocol in which a decided agent answers all later questions with its certificate."""
 
     lockstep = True
 
     def hear(self, heard: Heard) -> None:
-        """Take a certificate if there is one, and otherwise work."""
+        """Adopt a certificate from the answers. Agents that got none run the step in `work`."""
         best = np.max(np.nan_to_num(heard.answers), axis=1)
         told = best >= CERTIFIED
         self.certify(heard.agents[told], (best[told] - CERTIFIED).astype(np.int64))
@@ -28,9 +28,9 @@ class Certifying(Protocol):
 
     @abc.abstractmethod
     def work(self, heard: Heard) -> None:
-        """One step of agents without a certificate."""
+        """Run one step for the agents that have no certificate yet."""
 
     def certify(self, agents: IntArray, outcomes: IntArray) -> None:
-        """Give a certificate to some agents."""
+        """Give `agents` a certificate for their `outcomes`, which ends their run."""
         self.words[agents] = CERTIFIED + outcomes
         self.decide(agents, outcomes)

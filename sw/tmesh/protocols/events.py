@@ -1,4 +1,4 @@
-"""Protocols over a channel: each agent works at its own pace, and messages are late or lost."""
+"""Runs a baseline protocol asynchronously, over a channel that delays and loses messages."""
 
 import math
 from typing import NamedTuple
@@ -13,8 +13,8 @@ from tmesh.protocols.protocol import ANSWER, QUESTION, RELAYED, Ending, Heard, P
 #: An agent asks again after this number of mean delays: question and answer take two.
 WAIT = 4
 
-#: Questions to one agent in a step. Then it continues without the missing answers, if faulty
-#: agents could explain them. Polls of a few neighbours continue after the first question.
+#: Timeouts in a step before an agent continues without the missing answers, if faulty agents could
+#: explain them. Protocols that poll a few neighbours continue after the first timeout.
 PATIENCE = 3
 
 
@@ -25,7 +25,7 @@ class _Question(NamedTuple):
 
 
 class _Answer(NamedTuple):
-    """last: the sender takes no more steps, so its word holds for all later ones."""
+    """A reply with the sender's `word`. With `last`, the word also holds for all later steps."""
 
     sender: int
     step: int
@@ -40,7 +40,7 @@ class _Alarm(NamedTuple):
 
 
 class _Desk:
-    """The present step of one agent."""
+    """One agent's bookkeeping for its current step: the peers asked, and their answers so far."""
 
     def __init__(self) -> None:
         self.step = -1
@@ -65,7 +65,7 @@ class _Desk:
             self.missing.setdefault(peer, []).append(place)
 
     def take(self, answer: _Answer) -> bool:
-        """Use an answer now or in a later step; whether it is new."""
+        """Store an answer for the current or a later step, and tell whether it was new."""
         sender, word = answer.sender, answer.word
         if answer.last:
             self.last[sender] = word
@@ -83,8 +83,10 @@ class _Desk:
 
 
 def play(kind: type[Protocol], game: Game, network: Network) -> Ending:
-    """One run. `network` has the mesh of the game. Raises `InvalidInput` for a game that the
-    protocol is not made for."""
+    """Simulate one run of a protocol over `network`, which must have the game's mesh.
+
+    Raises `InvalidInput` if the protocol does not support the game.
+    """
     return _Run(kind(game), network).play()
 
 
@@ -98,7 +100,7 @@ class _Run:
         self._ended = False
 
     def play(self) -> Ending:
-        """To the end."""
+        """Simulate until all honest agents stop or time runs out, and return the result."""
         run, network = self._run, self._network
         for agent in range(self._game.agents):
             self._begin(agent)
@@ -145,7 +147,7 @@ class _Run:
                 self._expire(agent)
 
     def _begin(self, agent: int) -> None:
-        """Begin a step: ask the peers, or in lockstep tell those who will ask."""
+        """Begin an agent's next step: ask its peers or, in lockstep, send its word unasked."""
         desk, run = self._desks[agent], self._run
         desk.step += 1
         peers, word = run.ask(np.array([agent]), desk.step)[0], float(run.words[agent])
@@ -169,7 +171,7 @@ class _Run:
             self._end(agent)
 
     def _expire(self, agent: int) -> None:
-        """Ask again, or go on."""
+        """Handle a timeout: ask again, or end the step without the missing answers."""
         desk, run = self._desks[agent], self._run
         desk.tries += 1
         if not run.lockstep or (desk.tries >= PATIENCE and len(desk.missing) <= self._game.faults):
@@ -198,7 +200,7 @@ class _Run:
             self._network.send(agent, peer, question, QUESTION)
 
     def _tell(self, agent: int, others: list[int], step: int) -> None:
-        """Send some agents the word of a step."""
+        """Send the agent's word for a step to `others`. A Byzantine agent may lie to each."""
         run, desk = self._run, self._desks[agent]
         relayed = int(run.relayed[agent])
         last = bool(run.stopped[agent]) and not self._game.byzantine[agent]
@@ -214,11 +216,11 @@ class _Run:
                 self._network.send(agent, other, answer, ANSWER + RELAYED * relayed)
 
     def _listeners(self, agent: int, step: int) -> list[int]:
-        """The agents that need the word of an agent in a step."""
+        """Return the agents that need this agent's word in a step."""
         if step not in self._audience:
             agents = np.arange(self._game.agents)
             asked = self._run.ask(agents, step)
             self._audience[step] = [
-                agents[np.any(asked == one, axis=1) & (agents != one)].tolist() for one in agents
+                agents[np.any(asked == peer, axis=1) & (agents != peer)].tolist() for peer in agents
             ]
         return self._audience[step][agent]

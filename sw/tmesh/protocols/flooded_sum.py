@@ -11,9 +11,11 @@ from tmesh.protocols.protocol import Heard
 
 
 class FloodedSum(Certifying):
-    """The simplest protocol with signatures. All send their openings, and relay what they hear as
-    often as the mesh is wide. Then votes take the same way, and a quorum of them decides. Two
-    different statements of one agent show a lie, and neither counts."""
+    """A simple baseline: flood signed openings, then flood votes for the sign of their sum.
+
+    Each flood lasts as many steps as the mesh's diameter, and a quorum of votes decides. If an
+    agent signs two different statements, neither counts.
+    """
 
     name, source = "flooded sum", "the evidence rule of T-MESH, without its rounds"
 
@@ -30,11 +32,11 @@ class FloodedSum(Certifying):
         self._state(np.arange(n), 0, np.zeros(n, dtype=np.int64))
 
     def ask(self, agents: IntArray, step: int) -> IntArray:
-        """All neighbours."""
+        """Return all neighbours of each agent as its peers."""
         return self.game.neighbours[agents]
 
     def claims(self, lies: IntArray, truth: FloatArray, step: int) -> FloatArray:
-        """Only votes are lies, and openings in two versions."""
+        """Return the Byzantine answers: false votes, and two openings if they equivocate."""
         if step < self._width and self.game.adversary != "equivocate":
             lies = np.zeros_like(lies)
         return super().claims(lies, truth, step)
@@ -68,12 +70,12 @@ class FloodedSum(Certifying):
             self.stopped[agents] |= step > 3 * self._width  # no other vote comes
 
     def _state(self, agents: IntArray, step: int, version: IntArray) -> None:
-        """Let agents begin a flood with their own statement."""
+        """Start a new flood at `step`, in which each agent knows only its own statement."""
         known = np.zeros((len(agents), self.game.agents, 2), dtype=np.bool_)
         known[np.arange(len(agents)), agents, version] = True
         self._keep(agents, step, known)
         self.relayed[agents] = 0
 
     def _keep(self, agents: IntArray, step: int, known: BoolArray) -> None:
-        there = self._known.setdefault(step, np.zeros_like(self._known[0]))
-        there[agents] = known
+        stored = self._known.setdefault(step, np.zeros_like(self._known[0]))
+        stored[agents] = known

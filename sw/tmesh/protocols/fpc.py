@@ -6,15 +6,18 @@ from tmesh.numeric import IntArray
 from tmesh.protocols.game import Game
 from tmesh.protocols.protocol import Heard, Protocol
 
-#: Neighbours in a poll, equal opinions in a row that decide, and the thresholds: that of the first
-#: round, and the distance of later ones from 0 and 1.
+#: `K` neighbours are polled, and `ROW` equal opinions in a row decide. `FIRST` is the threshold of
+#: the first round, and later thresholds stay `BETA` away from 0 and 1.
 K, ROW, FIRST, BETA = 11, 10, 0.666, 0.3
 
 
 class Fpc(Protocol):
-    """Each agent takes an outcome if more than a threshold of K answers do, and else the other one.
-    All use one threshold, which a new random number sets in each round. The outcome that needs more
-    than half in the first round is a random one here."""
+    """Fast probabilistic consensus: poll K neighbours, and compare with a random threshold.
+
+    An agent takes an outcome if its share of the answers exceeds the threshold, and else the other
+    outcome. All agents use the same threshold, which is redrawn in each round. The first round's
+    fixed threshold applies to a randomly chosen outcome here.
+    """
 
     name, source = "FPC", "Müller et al., arXiv 1905.10895"
 
@@ -24,11 +27,11 @@ class Fpc(Protocol):
         self._outcome = int(game.rng.integers(2))
 
     def ask(self, agents: IntArray, step: int) -> IntArray:
-        """A sample of the neighbours."""
+        """Return K random neighbours of each agent."""
         return self.game.sample(agents, K)
 
     def hear(self, heard: Heard) -> None:
-        """One round."""
+        """Update opinions from one poll, and decide after `ROW` unchanged opinions in a row."""
         agents, own = heard.agents, self.words[heard.agents]
         given = np.sum(~np.isnan(heard.answers), axis=1)
         share = heard.counts()[:, self._outcome] / np.maximum(given, 1)

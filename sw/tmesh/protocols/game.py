@@ -1,4 +1,4 @@
-"""One run between two outcomes: evidence, links, and the answers of Byzantine agents."""
+"""The setup of a run of a baseline protocol: evidence, links and Byzantine behaviour."""
 
 import dataclasses
 from functools import cached_property
@@ -20,13 +20,13 @@ KINDS = {
     "mute": "answer nothing",
 }
 
-#: An agent, an opinion or an outcome that does not exist.
+#: Marks a missing agent, opinion or outcome in an array.
 NONE = -1
 
 
 @dataclasses.dataclass
 class Game:
-    """A run between two outcomes.
+    """The setup of one run, in which agents choose between outcomes 0 and 1.
 
     - evidence: the opinion of each agent, from −1 for outcome 1 to 1 for outcome 0.
     - near: a symmetric matrix of the pairs in range of each other.
@@ -64,8 +64,11 @@ class Game:
         mesh: Topology | None = None,
         most: int = 2000,
     ) -> Self:
-        """A game in which a share of the honest agents prefers outcome 0, as strongly as the others
-        outcome 1. mesh: by default all hear each other. faults: by default as many as possible."""
+        """Build a game in which `share` of the honest agents prefer outcome 0, and the rest 1.
+
+        `liars` agents are Byzantine, of the kind `adversary`. The mesh is complete by default, and
+        `faults` the largest tolerable number. The run ends after `most` steps.
+        """
         rng = np.random.default_rng(seed)
         order = rng.permutation(agents)
         byzantine = np.isin(np.arange(agents), order[:liars])
@@ -77,7 +80,7 @@ class Game:
 
     @property
     def agents(self) -> int:
-        """Their number."""
+        """The number of agents."""
         return len(self.evidence)
 
     @cached_property
@@ -87,7 +90,7 @@ class Game:
 
     @cached_property
     def neighbours(self) -> IntArray:
-        """The neighbours of each agent, (agents, most of an agent), and then `NONE`."""
+        """Each agent's neighbours, padded with `NONE`: (agents, largest degree)."""
         order = np.argsort(~self.near, axis=1, kind="stable")[:, : self._degree.max()]
         return np.where(np.arange(order.shape[1]) < self._degree[:, None], order, NONE)
 
@@ -97,31 +100,33 @@ class Game:
 
     @property
     def complete(self) -> bool:
-        """Whether all hear each other."""
+        """Whether every agent is in range of every other."""
         return int(self.near.sum()) == self.agents * (self.agents - 1)
 
     def sample(self, agents: IntArray, count: int) -> IntArray:
-        """Random neighbours (some, count) of some agents, one after another, so perhaps twice."""
+        """Draw `count` neighbours for each of `agents`, with replacement: (len(agents), count)."""
         places = self.rng.random((len(agents), count)) * self._degree[agents, None]
         return self.neighbours[agents[:, None], places.astype(np.int64)]
 
     def common(self, step: int) -> float:
-        """A random number below 1 for a step, the same for all agents."""
+        """Return a step's common random number in [0, 1), which is the same for all agents."""
         while len(self._common) <= step:
             self._common.append(self.rng.random())
         return self._common[step]
 
     def lies(self, opinions: IntArray, askers: IntArray) -> IntArray:
-        """The outcome that Byzantine agents claim to each of some askers, `NONE` for no answer.
-        opinions (agents,): the true ones."""
+        """Return the outcome that Byzantine agents claim to each asker, or `NONE` for silence.
+
+        `opinions` has the true opinion of every agent.
+        """
         match self.adversary:
             case "mute":
                 return np.full(len(askers), NONE)
             case "equivocate":
                 return askers % 2
             case "hold":
-                there = opinions[~self.byzantine]
-                fewer = np.count_nonzero(there == 1) < np.count_nonzero(there == 0)
+                honest = opinions[~self.byzantine]
+                fewer = np.count_nonzero(honest == 1) < np.count_nonzero(honest == 0)
                 return np.full(len(askers), int(fewer))
             case _:
                 return np.ones(len(askers), dtype=np.int64)

@@ -6,7 +6,7 @@ from tmesh.numeric import FloatArray, IntArray
 from tmesh.protocols.game import Game
 from tmesh.protocols.protocol import Heard, Protocol
 
-#: A value that changes by less in each of `CALM` steps has settled.
+#: A value has settled once it changes by less than `STEP` in `CALM` consecutive steps.
 STEP, CALM = 1e-4, 5
 
 #: The largest opinion with 16 fraction bits below 1.
@@ -26,19 +26,19 @@ class LinearGossip(Protocol):
 
     @property
     def opinions(self) -> IntArray:
-        """The sign of each value."""
+        """The outcome that each agent's value favours: 1 if it is negative, else 0."""
         return (self.words < 0).astype(np.int64)
 
     def claims(self, lies: IntArray, truth: FloatArray, step: int) -> FloatArray:
-        """The most extreme values."""
+        """Return the Byzantine answers: the extreme value ±1 for each claimed outcome."""
         return super().claims(1 - 2 * lies, truth, step)
 
     def ask(self, agents: IntArray, step: int) -> IntArray:
-        """All neighbours."""
+        """Return all neighbours of each agent as its peers."""
         return self.game.neighbours[agents]
 
     def hear(self, heard: Heard) -> None:
-        """One step of averaging."""
+        """Average each agent's value with its answers, and decide once the value has settled."""
         agents, own = heard.agents, self.words[heard.agents]
         new = self.mix(own, heard.answers, self.game.faults)
         self._calm[agents] = np.where(np.abs(new - own) < STEP, self._calm[agents] + 1, 0)
@@ -48,22 +48,26 @@ class LinearGossip(Protocol):
 
     @staticmethod
     def mix(own: FloatArray, heard: FloatArray, faults: int) -> FloatArray:
-        """The next values (m,), from the own and the heard ones (m, k); NaN stands for a missing
-        one."""
+        """Return the mean of each own value (m,) and the heard values (m, k), ignoring NaN."""
         count = 1 + np.sum(~np.isnan(heard), axis=1)
         return np.asarray((own + np.nansum(heard, axis=1)) / count)
 
 
 class GeodesicGossip(LinearGossip):
-    """Gossip with the log-Euclidean mean of density matrices, exp(mean(log ρ))/Tr: certain opinions
-    count for more. An agent is at most `CERTAIN`, as log ρ of a pure state is infinite."""
+    """Gossip with the log-Euclidean mean of density matrices, exp(mean(log ρ))/Tr.
+
+    Confident opinions weigh more. Values are clipped to `CERTAIN`, as log ρ of a pure state is
+    infinite.
+    """
 
     name, source = "geodesic gossip", "Arsigny, Fillard, Pennec and Ayache 2006"
 
     @staticmethod
     def mix(own: FloatArray, heard: FloatArray, faults: int) -> FloatArray:
-        """The mean, for states with Bloch vectors along z: log ρ has the entries log((1 ± z)/2).
-        NumPy's logarithm is four times as fast as its artanh."""
+        """Return the log-Euclidean mean, for states with Bloch vectors along z.
+
+        log ρ has the entries log((1 ± z)/2). NumPy's log is four times as fast as its artanh.
+        """
 
         def logarithm(z: FloatArray) -> FloatArray:
             z = np.clip(z, -CERTAIN, CERTAIN)
@@ -73,14 +77,13 @@ class GeodesicGossip(LinearGossip):
 
 
 class Wmsr(LinearGossip):
-    """Linear gossip without the F neighbours whose values are highest above the own one, and the F
-    lowest below it."""
+    """W-MSR: linear gossip that drops up to F extreme values on each side of the agent's own."""
 
     name, source = "W-MSR", "LeBlanc, Zhang, Koutsoukos and Sundaram 2013"
 
     @staticmethod
     def mix(own: FloatArray, heard: FloatArray, faults: int) -> FloatArray:
-        """The mean of the others."""
+        """Return the mean without up to `faults` extreme values on each side of the own value."""
         order = np.sort(heard, axis=1)  # NaN last
         place, given = np.arange(order.shape[1]), np.sum(~np.isnan(order), axis=1)[:, None]
         low = (place < faults) & (order < own[:, None])

@@ -1,4 +1,4 @@
-"""Dynamics in which each agent holds one outcome, and looks at a few others.
+"""Opinion dynamics, in which each agent holds one outcome and polls a few random neighbours.
 
 They converge, but no agent knows when: here the run ends when all honest agents agree.
 """
@@ -14,26 +14,26 @@ from tmesh.protocols.protocol import Heard, Protocol
 
 
 class _Dynamics(Protocol):
-    """Steps until all honest agents hold one outcome."""
+    """The base of opinion dynamics, which run until all honest agents hold the same outcome."""
 
     #: Neighbours that each agent asks in a step.
     asked: ClassVar[int]
 
     def ask(self, agents: IntArray, step: int) -> IntArray:
-        """A few random neighbours."""
+        """Return `asked` random neighbours of each agent."""
         return self.game.sample(agents, self.asked)
 
     def hear(self, heard: Heard) -> None:
-        """One update."""
+        """Update the agents' outcomes, and end the run if all honest agents agree."""
         self.words[heard.agents] = self.update(self.words[heard.agents], heard.answers)
-        there = self.words[~self.game.byzantine]
-        if there[0] != NONE and np.all(there == there[0]):
+        honest = self.words[~self.game.byzantine]
+        if honest[0] != NONE and np.all(honest == honest[0]):
             self.decide(np.arange(self.game.agents), self.opinions)
 
     @staticmethod
     @abc.abstractmethod
     def update(own: FloatArray, answers: FloatArray) -> FloatArray:
-        """The next outcomes (m,) of some agents, from their own and the answers (m, asked)."""
+        """Return the next outcomes (m,), from the agents' own (m,) and their answers (m, asked)."""
 
 
 class Voter(_Dynamics):
@@ -43,7 +43,7 @@ class Voter(_Dynamics):
 
     @staticmethod
     def update(own: FloatArray, answers: FloatArray) -> FloatArray:
-        """The neighbour's, if it answered."""
+        """Return the polled neighbour's outcome, or the agent's own if no answer came."""
         return np.where(np.isnan(answers[:, 0]), own, answers[:, 0])
 
 
@@ -54,7 +54,7 @@ class ThreeMajority(_Dynamics):
 
     @staticmethod
     def update(own: FloatArray, answers: FloatArray) -> FloatArray:
-        """That majority; a tie after a missing answer changes nothing."""
+        """Return the majority of the three answers. On a tie the agent keeps its outcome."""
         lead = np.sum(answers == 1, axis=1) - np.sum(answers == 0, axis=1)
         return np.where(lead == 0, own, lead > 0)
 
@@ -66,7 +66,7 @@ class ApproximateMajority(_Dynamics):
 
     @staticmethod
     def update(own: FloatArray, answers: FloatArray) -> FloatArray:
-        """Three states; `NONE` is blank."""
+        """Return the next of three states: outcome 0, outcome 1, or `NONE` for blank."""
         met = np.where(np.isnan(answers[:, 0]), NONE, answers[:, 0])
         other = (met != NONE) & (own != NONE) & (met != own)
         return np.where(other, NONE, np.where(own == NONE, met, own))

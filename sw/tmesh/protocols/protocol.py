@@ -1,4 +1,4 @@
-"""The base of all protocols: agents that take one step after another.
+"""The base class of the baseline protocols, in which agents poll their peers step by step.
 
 `rounds` and `events` run any of them. A protocol chooses the agents to ask in a step, and
 computes the next state from their answers. All arrays have a row for each agent, so one call serves
@@ -22,8 +22,10 @@ QUESTION, ANSWER, RELAYED = 56, 124, 72
 
 @dataclasses.dataclass(frozen=True)
 class Heard:
-    """Answers of one step: `agents` (m,) asked `peers` (m, k), `NONE` for a gap, and got `answers`
-    (m, k), NaN for none."""
+    """The answers that m agents received in one step.
+
+    `agents` (m,) asked `peers` (m, k), padded with `NONE`. `answers` (m, k) is NaN for no answer.
+    """
 
     agents: IntArray
     peers: IntArray
@@ -31,13 +33,13 @@ class Heard:
     step: int
 
     def counts(self) -> IntArray:
-        """Answers for each outcome, (m, 2)."""
+        """Count each agent's answers for outcomes 0 and 1, as an array (m, 2)."""
         return np.stack([np.sum(self.answers == side, axis=1) for side in (0, 1)], axis=1)
 
 
 @dataclasses.dataclass(frozen=True)
 class Ending:
-    """The end of a run."""
+    """The result of one run of a baseline protocol: each agent's decision, and the costs."""
 
     #: The decision of each agent or `NONE`, (agents,).
     outcomes: IntArray
@@ -59,12 +61,14 @@ class Ending:
 
 
 class Protocol(abc.ABC):
-    """One run of a protocol. A subclass has a `name` and the `source` of its rules.
+    """The base class of baseline protocols. An instance holds all agents' state in one run.
 
-    - words (agents,): the number that each agent answers at present.
-    - decided (agents,): its outcome, `NONE` before.
-    - stopped (agents,): whether it takes no more steps. It still answers with its last word.
-    - relayed (agents,): statements of others in its answer.
+    A subclass sets its `name` and the `source` of its rules. Each array has an entry per agent:
+
+    - words: the number that the agent currently answers with.
+    - decided: its decided outcome, or `NONE`.
+    - stopped: whether it takes no more steps. It still answers with its last word.
+    - relayed: how many statements of other agents its answer carries.
     """
 
     name: ClassVar[str]
@@ -73,11 +77,11 @@ class Protocol(abc.ABC):
     #: Whether all agents must hear each other.
     complete: ClassVar[bool] = False
 
-    #: Whether a step needs the words that others have in the same step. They then send them
-    #: unasked, and the agents asked depend on the step alone.
+    #: Whether a step needs the peers' words from the same step. Peers then send them unasked, and
+    #: the choice of peers depends on the step alone.
     lockstep: ClassVar[bool] = False
 
-    #: Answers with which a step may be `ready` at the earliest.
+    #: The fewest answers with which a step can be `ready`.
     least: int = 1 << 31
 
     def __init__(self, game: Game) -> None:
@@ -91,19 +95,21 @@ class Protocol(abc.ABC):
 
     @abc.abstractmethod
     def ask(self, agents: IntArray, step: int) -> IntArray:
-        """The peers (m, k) of some agents (m,) in a step. `NONE` is a gap."""
+        """Return the peers (m, k) that `agents` (m,) ask in a step, padded with `NONE`."""
 
     @abc.abstractmethod
     def hear(self, heard: Heard) -> None:
-        """Change the state of the agents that heard something."""
+        """Update the state of `heard.agents` from their answers in one step."""
 
     def ready(self, heard: Heard) -> bool:
-        """Whether one agent can end a step although it misses answers, if it has `least`."""
+        """Tell whether one agent, with at least `least` answers, can end its step early."""
         return False
 
     def claims(self, lies: IntArray, truth: FloatArray, step: int) -> FloatArray:
-        """Answers (m, k) of Byzantine agents that claim to hold the outcomes `lies` (m,).
-        truth (m, k): those of honest agents in their place."""
+        """Return the answers (m, k) of Byzantine agents that claim the outcomes `lies` (m,).
+
+        `truth` (m, k) has the answers that honest agents would give.
+        """
         return np.broadcast_to(lies[:, None].astype(np.float64), truth.shape)
 
     @property
@@ -113,16 +119,16 @@ class Protocol(abc.ABC):
 
     @property
     def ended(self) -> bool:
-        """Whether no honest agent takes another step."""
+        """Whether all honest agents have stopped."""
         return bool(np.all(self.stopped[~self.game.byzantine]))
 
     def decide(self, agents: IntArray, outcomes: IntArray) -> None:
-        """End the run for some agents."""
+        """Record the `outcomes` that `agents` decided, and stop these agents."""
         self.decided[agents] = outcomes
         self.stopped[agents] = True
 
     def told(self, agents: IntArray, peers: IntArray, truth: FloatArray, step: int) -> FloatArray:
-        """The answers (m, k) of `peers` to some agents (m,). Honest ones say the `truth` (m, k)."""
+        """Return the answers (m, k) of `peers`: the `truth`, except where a Byzantine peer lies."""
         byzantine = np.append(self.game.byzantine, False)  # the last one stands for `NONE`
         lying = byzantine[peers] & (peers != agents[:, None])
         if not lying.any():

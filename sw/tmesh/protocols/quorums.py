@@ -12,7 +12,7 @@ from tmesh.protocols.protocol import Heard
 
 
 class _Views(Certifying):
-    """Views with one leader each, until a quorum decides.
+    """The base of protocols that rotate through views, each with one leader, until one decides.
 
     An agent locks the outcome that a quorum accepted. It then accepts another one only from a
     leader that shows a later lock. A proposal is the outcome, plus twice the view of its lock.
@@ -32,26 +32,26 @@ class _Views(Certifying):
         self._locked = np.zeros(game.agents, dtype=np.int64)  # the view, counted from 1; 0: never
 
     def leader(self, step: int) -> int:
-        """Of the view."""
+        """Return the leader of the view that contains `step`."""
         return int(self.leaders[step // self.steps % self.game.agents])
 
     def everybody(self, agents: IntArray) -> IntArray:
-        """All agents, for each of some."""
+        """Return an array (len(agents), n) that lists all n agents in each row."""
         return np.tile(np.arange(self.game.agents), (len(agents), 1))
 
     def accept(self, heard: Heard) -> None:
-        """Answer with the leader's outcome, or `NONE`. `answers` (m, 1) are its proposals."""
+        """Make each agent accept the leader's proposal, unless a later lock forbids it."""
         agents, proposal = heard.agents, heard.answers[:, 0]
         side, view = np.nan_to_num(proposal) % 2, np.nan_to_num(proposal) // 2
         bound = (self._locked[agents] > view) & (self._outcome[agents] != side)
         self.words[agents] = np.where(np.isnan(proposal) | bound, NONE, side)
 
     def lock(self, agents: IntArray, outcomes: IntArray, step: int) -> None:
-        """Bind some agents to the outcome of a quorum."""
+        """Lock `agents` on `outcomes`, in the view that contains `step`."""
         self._outcome[agents], self._locked[agents] = outcomes, step // self.steps + 1
 
     def propose(self, heard: Heard) -> None:
-        """Take up the latest lock that was heard, and get ready to lead."""
+        """Change the view: adopt the latest lock among the answers, as the next proposal."""
         agents = heard.agents
         best = np.max(np.nan_to_num(heard.answers, nan=NONE), axis=1, initial=NONE)
         later = best // 2 > self._locked[agents]
@@ -60,7 +60,7 @@ class _Views(Certifying):
         self.show(agents)
 
     def show(self, agents: IntArray) -> None:
-        """Answer with the outcome and its lock."""
+        """Set the agents' answers to their outcome and the view of its lock."""
         self.words[agents] = self._outcome[agents] + 2 * self._locked[agents]
 
     def work(self, heard: Heard) -> None:
@@ -75,30 +75,35 @@ class _Views(Certifying):
 
     @abc.abstractmethod
     def agree(self, heard: Heard, phase: int) -> None:
-        """A step between the proposal and the change of the view."""
+        """Run a voting step, between the proposal and the view change."""
 
 
 class Pbft(_Views):
-    """Practical Byzantine fault tolerance: the leader proposes, and all prepare and commit. Without
-    a quorum, all send their locks, and the next leader proposes."""
+    """Practical Byzantine fault tolerance: the leader proposes, and all prepare and commit.
+
+    Without a quorum, all agents send their locks, and the next leader proposes.
+    """
 
     name, source, steps = "PBFT", "Castro and Liskov 1999", 4
 
     def ask(self, agents: IntArray, step: int) -> IntArray:
-        """The leader, and then everybody. A proposal is also the leader's vote."""
+        """Return the leader in a view's first step, and all agents in the others.
+
+        The prepare step omits the leader, whose proposal counts as its vote.
+        """
         if step % self.steps == 0:
             return np.full((len(agents), 1), self.leader(step))
-        found = self.everybody(agents)
+        peers = self.everybody(agents)
         if step % self.steps == 1:
-            found[:, self.leader(step)] = NONE
-        return found
+            peers[:, self.leader(step)] = NONE
+        return peers
 
     def ready(self, heard: Heard) -> bool:
-        """With a quorum."""
+        """Tell whether a quorum has prepared, or committed, the same outcome."""
         return heard.step % self.steps in (1, 2) and self._votes(heard).max() >= self._quorum
 
     def agree(self, heard: Heard, phase: int) -> None:
-        """Prepare or commit, if a quorum does."""
+        """Lock an outcome that a quorum prepared, or decide one that a quorum committed."""
         agents, votes = heard.agents, self._votes(heard)
         enough, side = votes.max(axis=1) >= self._quorum, votes.argmax(axis=1)
         if phase == 1:
@@ -117,31 +122,32 @@ class Pbft(_Views):
 
 
 class HotStuff2(_Views):
-    """HotStuff-2: only the leader and the others exchange messages. Votes of a quorum lock an
-    outcome, and votes for the lock decide it."""
+    """HotStuff-2, in which all messages go to or from the leader.
+
+    A quorum's votes lock an outcome, and a quorum's votes for the lock decide it.
+    """
 
     name, source, steps = "HotStuff-2", "Malkhi and Nayak, IACR 2023/397", 6
 
     def ask(self, agents: IntArray, step: int) -> IntArray:
-        """The others tell the leader something in odd steps, and the leader tells them in even
-        ones."""
+        """Return the peers: all hear the leader in even steps, and it hears all in odd steps."""
         phase = step % self.steps
         if phase % 2 == 0:
             return np.full((len(agents), 1), self.leader(step))
-        found = self.everybody(agents)
-        found[agents != self.leader(step + (phase == 5))] = NONE
-        return found
+        peers = self.everybody(agents)
+        peers[agents != self.leader(step + (phase == 5))] = NONE
+        return peers
 
     def claims(self, lies: IntArray, truth: FloatArray, step: int) -> FloatArray:
-        """A certificate cannot be forged."""
+        """Return the Byzantine answers, which are true in steps that carry a certificate."""
         return truth if step % self.steps in (2, 4) else super().claims(lies, truth, step)
 
     def ready(self, heard: Heard) -> bool:
-        """With a quorum."""
+        """Tell whether the leader has a quorum of equal votes."""
         return heard.step % self.steps in (1, 3) and heard.counts().max() >= self._quorum
 
     def agree(self, heard: Heard, phase: int) -> None:
-        """The leader counts votes, and the others lock and decide."""
+        """Let the leader count votes in odd phases, and the agents lock or decide in even ones."""
         agents = heard.agents
         if phase % 2:
             votes = heard.counts()
@@ -149,10 +155,10 @@ class HotStuff2(_Views):
             self.words[agents] = np.where(enough, votes.argmax(axis=1), NONE)
         else:
             told = np.nan_to_num(heard.answers[:, 0], nan=NONE).astype(np.int64)
-            some, side = agents[told != NONE], told[told != NONE]
+            informed, side = agents[told != NONE], told[told != NONE]
             if phase == 2:
                 self.words[agents] = told
-                self.lock(some, side, heard.step)
+                self.lock(informed, side, heard.step)
             else:
                 self.show(agents)
-                self.certify(some, side)
+                self.certify(informed, side)

@@ -1,4 +1,4 @@
-"""Protocols in synchronous rounds: all agents take each step together, and nothing is lost."""
+"""Runs a baseline protocol in synchronous rounds, without delays or losses."""
 
 import numpy as np
 
@@ -7,7 +7,10 @@ from tmesh.protocols.protocol import ANSWER, QUESTION, RELAYED, Ending, Heard, P
 
 
 def play(kind: type[Protocol], game: Game) -> Ending:
-    """One run. Raises `InvalidInput` for a game that the protocol is not made for."""
+    """Simulate one run in synchronous rounds, and return its decisions and costs.
+
+    Raises `InvalidInput` if the protocol does not support the game.
+    """
     run, asked, answered, signed, relayed, step = kind(game), 0, 0, 0, 0, 0
     while step < game.most and not run.ended:
         agents = np.nonzero(~run.stopped)[0]

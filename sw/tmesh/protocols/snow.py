@@ -22,27 +22,27 @@ class Snowflake(Protocol):
         self._row = np.zeros(game.agents, dtype=np.int64)
 
     def ask(self, agents: IntArray, step: int) -> IntArray:
-        """A sample of the neighbours."""
+        """Return K random neighbours of each agent."""
         return self.game.sample(agents, K)
 
     def hear(self, heard: Heard) -> None:
-        """One poll."""
+        """Count one poll, and decide after `BETA` consecutive successes for the same outcome."""
         agents, counts = heard.agents, heard.counts()
         won = np.where(counts.max(axis=1) >= ALPHA, counts.argmax(axis=1), NONE)
         success, again = won != NONE, won == self._last[agents]
         self._row[agents] = np.where(success, np.where(again, self._row[agents] + 1, 1), 0)
-        some, side = agents[success], won[success]
-        self._last[some] = side
-        self.prefer(some, side)
+        successful, side = agents[success], won[success]
+        self._last[successful] = side
+        self.prefer(successful, side)
         done = agents[self._row[agents] >= BETA]
         self.decide(done, self._last[done])
 
     def ready(self, heard: Heard) -> bool:
-        """With a success."""
+        """Tell whether a poll already has `ALPHA` equal answers."""
         return bool(heard.counts().max() >= ALPHA)
 
     def prefer(self, agents: IntArray, sides: IntArray) -> None:
-        """Take up the outcome of a successful poll."""
+        """Make `agents` prefer `sides`, the outcomes of their successful polls."""
         self.words[agents] = sides
 
 
@@ -56,7 +56,7 @@ class Snowball(Snowflake):
         self._polls = np.zeros((game.agents, 2), dtype=np.int64)
 
     def prefer(self, agents: IntArray, sides: IntArray) -> None:
-        """Count the poll."""
+        """Count a successful poll, and prefer the outcome with more successes so far."""
         self._polls[agents, sides] += 1
         zeros, ones = self._polls[agents].T
         self.words[agents] = np.where(zeros == ones, self.words[agents], ones > zeros)
