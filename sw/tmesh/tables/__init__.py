@@ -1,4 +1,4 @@
-"""The reader of users' tables, which goes by the names in the header.
+"""Readers for users' tables. Column names in the header determine how each column is read.
 
 The lower layer knows no meaning of a column. `text` decodes a file, and `delimited`,
 `optional_header` or `g2o` parses it into a `table`. `numbers`, `ids` and `times` read the cells.

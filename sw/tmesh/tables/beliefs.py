@@ -1,4 +1,4 @@
-"""A scenario's `evidence`: a row for each agent, and a column for each outcome."""
+"""Reads a scenario's `evidence` table: a row for each agent, and a column for each outcome."""
 
 from collections.abc import Sequence
 from pathlib import Path

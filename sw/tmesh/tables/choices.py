@@ -1,4 +1,4 @@
-"""Evidence for a choice, in the three shapes of table that people keep it in."""
+"""Reads evidence for a choice: a column of labels, a column per label, or a column per agent."""
 
 from collections import Counter
 from collections.abc import Sequence
@@ -160,7 +160,11 @@ def _read_distribution(
 
 
 def read_probabilities(table: Table, row: Row, columns: Sequence[Column], fix: str) -> list[float]:
-    """Read probabilities as written. Their sum is the only sign that each column is a label."""
+    """Read a row's probabilities without normalising them.
+
+    Raises `InvalidInput`, with `fix` as advice, unless they sum to about 1 or 100. That sum is the
+    only sign that each column is a label.
+    """
     weights = []
     for column in columns:
         cell = row.cells[column.position]

@@ -1,4 +1,4 @@
-"""CSV and its relatives. The `csv` module splits the cells; this one finds separator and header.
+"""Parses CSV and similar files: finds the separator and the header, and splits the cells.
 
 `csv.Sniffer` takes decimal commas for separators and knows no title rows. So each separator is
 tried on the start of the file, and the caller's column names help to tell the header.
@@ -99,7 +99,7 @@ def build_table(path: Path, header: Row, body: Sequence[Row], separator: str) ->
 
 
 def _states_units(row: Row, next_row: Row) -> bool:
-    """Tell a row of units or dashes. Each unit stands above a number, so it is no label or id."""
+    """Detect a row of units or dashes. Each unit must stand above a number."""
     units = [cell.strip("[]()-") for cell in row.cells]
     return len(units) > 1 and all(
         not unit or (unit in _UNITS and parse_share(below) is not None)
@@ -189,7 +189,7 @@ def _score_separator(separator: str, rows: Sequence[Row], known_keys: Set[str]) 
 
 
 def find_header(rows: Sequence[Row], known_keys: Set[str]) -> Row:
-    """Choose the first row that is as full as a typical one, unless a rival has more known names.
+    """Find the header: the first row of typical width, unless a rival has more known column names.
 
     Rivals are the rows above it, and those after an empty line. Any other row is data, even if
     its labels happen to be ``x`` and ``y``. A single column has no shape, so all its rows compete.
@@ -205,12 +205,12 @@ def find_header(rows: Sequence[Row], known_keys: Set[str]) -> Row:
 
 
 def count_known(titles: Iterable[str], known_keys: Set[str]) -> int:
-    """Count the known keys that some titles have."""
+    """Count how many of `known_keys` occur among the column titles."""
     return len(known_keys & {Column.from_title(0, title).key for title in titles})
 
 
 def _check_rows(table: Table, titles: Sequence[str]) -> None:
-    """Refuse rows that would shift cells into other columns, or pass for data."""
+    """Raise `InvalidInput` for no rows, a wrong width, a repeated header or a row of totals."""
     if not table.rows:
         raise table.blame_header("no rows follow the header", "write a header and at least one row")
     width = measure_width(Row(table.header_line, titles))

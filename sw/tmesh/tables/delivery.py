@@ -19,20 +19,26 @@ DELIVERY_KEYS = (*_FORWARD_KEYS, *_BACKWARD_KEYS)
 
 
 def find_delivery_columns(table: Table) -> list[Column]:
-    """Find no column, the forward one, or the forward and the backward one."""
+    """Return the columns of delivery ratios: none, [forward], or [forward, backward]."""
     forward, backward = table.find_column(_FORWARD_KEYS), table.find_column(_BACKWARD_KEYS)
     return [column for column in (forward, backward) if column] if forward else []
 
 
 def find_survey_channel(table: Table) -> Column | None:
-    """Find the channel of a K7 survey, whose times tell when a link was measured, not its life."""
+    """Return the `channel` column if the table is a K7 radio survey, else None.
+
+    A survey's times say when a link was measured, not when it exists.
+    """
     keys = {column.key for column in table.columns}
     is_survey = {"src", "dst", "pdr"} <= keys and keys.isdisjoint(_BACKWARD_KEYS)
     return table.find_column(["channel"]) if is_survey else None
 
 
 def measure_delivery(table: Table, pairs: Sequence[tuple[int, int]]) -> Delivery:
-    """Average each direction's shares. `pairs` has the ends of each row. Raises `InvalidInput`."""
+    """Return the mean delivery ratio of each directed link. Raises `InvalidInput`.
+
+    `pairs` has the numbers of source and target for each row.
+    """
     shares = defaultdict[tuple[int, int], list[float]](list)
     for column, is_forward in zip(find_delivery_columns(table), (True, False), strict=False):
         for (source, target), share in zip(pairs, _read_shares(table, column), strict=True):
@@ -61,7 +67,10 @@ def _read_shares(table: Table, column: Column) -> list[float]:
 
 
 def _count_bursts(table: Table, channel: Column, pairs: Sequence[tuple[int, int]]) -> Counter[int]:
-    """Count each sender's bursts by its best link on each channel, as a lost burst has no row."""
+    """Estimate how many bursts each sender sent, from its best link on each channel.
+
+    A lost burst has no row, so the rows of a single link would count too few.
+    """
     channels = [row.cells[channel.position] for row in table.rows]
     if len(set(channels)) > 1:
         table.add_note("all channels are averaged; edges_where = { channel = … } selects one")

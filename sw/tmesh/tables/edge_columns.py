@@ -1,4 +1,4 @@
-"""The roles of the columns of an edge list: by their names, or else by their cells."""
+"""Finds the source, target and time columns of an edge list, by their names or their cells."""
 
 from collections import Counter
 from collections.abc import Sequence
@@ -50,7 +50,7 @@ class EdgeColumns(NamedTuple):
 
 
 def choose_edge_columns(table: Table, agents: int | None, *, is_named: bool) -> EdgeColumns:
-    """Find the single meaning of the columns. Raises `InvalidInput` for none or several.
+    """Choose the source, target and time columns. Raises `InvalidInput` if they are unclear.
 
     `is_named` says that the user or the format chose the titles, so an unknown one has no role.
     """
@@ -124,7 +124,7 @@ def _infer_from_cells(table: Table, columns: Sequence[Column], agents: int | Non
 
 
 def _holds_times(table: Table, column: Column) -> bool:
-    """Judge by the first row, so that a bad cell further down is refused with its line."""
+    """Tell whether a column's first cell is a time. Bad cells further down get an error later."""
     return is_time(table.rows[0].cells[column.position])
 
 

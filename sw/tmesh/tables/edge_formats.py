@@ -24,7 +24,10 @@ class PlainEdges(NamedTuple):
 
 
 def simplify_format(path: Path, text: str) -> PlainEdges:
-    """Remove the parts of a known format that are no links. Raises `InvalidInput`."""
+    """Reduce a Matrix Market, KONECT or networkx file to a plain table of links.
+
+    Other text is returned unchanged. Raises `InvalidInput`.
+    """
     if banner := _MATRIX_MARKET.match(text):
         if "coordinate" not in banner[1].lower():
             raise blame_line(path, 1, "this matrix is dense", _LIST_THE_LINKS)

@@ -1,4 +1,4 @@
-"""From a user's edge list, contact list or radio survey to the links of a mesh."""
+"""Reads the links of a mesh from an edge list, a contact list or a radio survey."""
 
 import math
 from collections.abc import Mapping, Sequence
@@ -49,8 +49,8 @@ class EdgeList:
     pairs: IntArray
     #: For a trace, the second of the run from which each link holds, (m,).
     times: FloatArray | None
-    #: If measured, the mean share of delivered frames by (sender, receiver). It also has the
-    #: directions that are heard one way only, and so are no link. A missing one delivers nothing.
+    #: If measured, the mean share of delivered frames by (sender, receiver). It includes one-way
+    #: pairs, which are not links. A missing pair delivers nothing.
     delivery: Mapping[tuple[int, int], float] | None
     #: The reader's assumptions and omissions. Show them to the user.
     notes: Sequence[str]
@@ -105,7 +105,7 @@ def parse_edges(path: Path, text: str, options: EdgeOptions) -> EdgeList:
 
 
 def _build_table(grid: Grid, titles: Sequence[str], agents: int | None) -> Table:
-    """Name the columns. The header 0,1 of pandas passes for a link, unless the ids forbid it."""
+    """Build the table. A first row 0,1 is a link, unless the ids show it to be a pandas header."""
     if grid.header or grid.separator != "," or tuple(grid.rows[0].cells) != ("0", "1"):
         return grid.to_table(2, titles)
     other_ids = {cell for row in grid.rows[1:] for cell in row.cells}

@@ -1,4 +1,4 @@
-"""From a user's file to the evidence that `tmesh.fuse` takes."""
+"""Reads a user's file into the evidence that `tmesh.fuse` takes."""
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace

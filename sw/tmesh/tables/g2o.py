@@ -22,7 +22,7 @@ _POSE_RECORD = re.compile(r"^[ \t]*(VERTEX|EDGE)_SE(2|3:QUAT)[ \t]", re.MULTILIN
 
 
 def is_g2o(path: Path, text: str) -> bool:
-    """Tell a pose graph by its name or, as a pipe has none, by its records."""
+    """Detect a g2o pose graph by its file name or, for a pipe, by its records."""
     return path.name.lower().endswith((".g2o", ".g2o.gz")) or bool(_POSE_RECORD.search(text))
 
 

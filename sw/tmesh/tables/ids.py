@@ -1,4 +1,4 @@
-"""Cells that name an agent or a label. Ids are names, or numbers that count from anywhere."""
+"""Reads and sorts agents' ids and labels. An id is a name or a whole number."""
 
 import itertools
 import re
@@ -45,7 +45,7 @@ def sort_ids(ids: Iterable[str]) -> list[str]:
 
 
 def check_same_ids(ids_by_file: Mapping[str, Sequence[str]]) -> None:
-    """Raise `InvalidInput` if two files name different agents, which their order would confuse.
+    """Raise `InvalidInput` if two files name different agents, so that their numbers would differ.
 
     A file with the ids 0 to n − 1, or without any, fits every other file.
     """
@@ -63,7 +63,10 @@ def _split_digits(name: str) -> list[str | int]:
 
 
 def assign_rows(table: Table, agent: Column | None) -> dict[str, Row]:
-    """Give each agent its single row. Without a column of ids, the rows count from 0."""
+    """Map each agent's id to its row. Raises `InvalidInput` if an agent has two rows.
+
+    Without a column of ids, the rows count from 0.
+    """
     if agent is None:
         table.add_note("no column names the agents, so the rows that are not empty count from 0")
     rows: dict[str, Row] = {}

@@ -1,4 +1,4 @@
-"""The meaning of a header: the kind of evidence, and the columns that hold it."""
+"""Infers from a header the kind of evidence, and the columns that hold it."""
 
 from collections import Counter
 from collections.abc import Iterator, Sequence
@@ -103,9 +103,9 @@ class Layout:
 
 
 def choose_layout(table: Table, kind: str | None, chosen: Sequence[Column] = ()) -> Layout:
-    """Find the single meaning of a header. Raises `InvalidInput` for none or several.
+    """Choose the one layout that fits a header. Raises `InvalidInput` if none or several fit.
 
-    `kind` restricts the meanings, and `chosen` restricts the columns that may hold the evidence.
+    `kind` restricts the kind of evidence, and `chosen` the columns that may hold it.
     """
     agent = table.find_column(AGENT_KEYS)
     candidates = replace(table, columns=chosen or table.columns)
@@ -166,7 +166,7 @@ def _is_part_of(layout: Layout, other: Layout) -> bool:
 
 
 def _refuse_lone_link_end(table: Table) -> None:
-    """Keep links that lost a column from passing for attitudes."""
+    """Refuse a header with only one end of a link, as its rows would pass for attitudes."""
     if end := table.find_column(key for keys in LINK_KEYS for key in keys if key != "agent"):
         cause = f"column {list_titles([end])} is only one end of a link"
         raise table.blame_header(cause, "name both ends source,target, or give --kind attitude")

@@ -1,4 +1,4 @@
-"""Longitudes across a wrap-around, where neighbours differ by 360° and a plain median fails."""
+"""Unwraps longitudes near 180° or 360°, where a plain median fails."""
 
 from collections.abc import Sequence
 
@@ -7,7 +7,7 @@ _CLUSTER_RADIUS = 45
 
 
 def unwrap_longitudes(longitudes: Sequence[float]) -> list[float]:
-    """Add or remove whole turns if the cluster of a majority spans a wrap-around.
+    """Shift longitudes by multiples of 360° if most of them cluster around a wrap-around.
 
     Every longitude still names the same meridian, and the new median keeps its written value.
     """

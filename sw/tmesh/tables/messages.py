@@ -1,4 +1,4 @@
-"""The parts of a message about a table: its line, and quoted cells."""
+"""Builds error messages about a table, with line numbers and quoted cells."""
 
 from collections.abc import Sequence
 from pathlib import Path

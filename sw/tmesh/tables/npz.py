@@ -1,4 +1,4 @@
-"""A scenario's evidence and edges from NumPy's archives. Messages count the rows from 0."""
+"""Reads a scenario's evidence and edges from NPZ archives. Error messages count rows from 0."""
 
 import io
 import math
@@ -56,7 +56,7 @@ def read_edge_array(path: Path, options: EdgeOptions) -> EdgeList:
 
 
 def _check_rows(path: Path, name: str, good: BoolArray, cause: str) -> None:
-    """Refuse the first row that is not good."""
+    """Raise `InvalidInput` for the first row where `good` is False."""
     if not np.all(good):
         raise InvalidInput(f"{path}: {name}: row {int(np.argmin(good))} {cause}")
 

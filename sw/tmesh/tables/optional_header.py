@@ -1,4 +1,4 @@
-"""Tables that may lack a header and have comments, as programs write links and matrices."""
+"""Parses tables that may have comments and no header, such as edge lists and matrices."""
 
 import re
 from collections.abc import Sequence, Set
@@ -99,7 +99,10 @@ def is_counting(cells: Sequence[str]) -> bool:
 
 
 def _find_data(rows: Sequence[Row], start: int, known_keys: Set[str]) -> int:
-    """Skip rows of names. An id is no such name: in a connected mesh, it occurs again."""
+    """Return the index of the first row of data, after any rows of column names.
+
+    A row of ids is data: in a connected mesh, its ids occur again in later rows.
+    """
     for index in range(start, min(len(rows), start + _MAX_PREAMBLE)):
         cells = rows[index].cells[: measure_width(rows[index])]
         if len(cells) > 2 and is_counting(cells[1:]):  # pandas, with an index or a column of ids
@@ -116,7 +119,7 @@ def _find_data(rows: Sequence[Row], start: int, known_keys: Set[str]) -> int:
 
 
 def _fits_rows(header: Row, body: Sequence[Row], known_keys: Set[str]) -> bool:
-    """Tell a header from a title, which has unknown words and another width than the rows."""
+    """Tell whether a row is the header. A title line has unknown words and a different width."""
     if not body or count_known(header.cells, known_keys) >= 2 or has_row_names(header, body):
         return True
     return measure_width(body[0]) <= measure_width(header) <= len(body[0].cells)

@@ -66,7 +66,10 @@ def _infer_angle_unit(table: Table, layout: Layout) -> str:
 
 
 def _is_majority(layout: Layout, part: Sequence[Row], whole: Sequence[Row]) -> bool:
-    """Check for most rows and most agents, as a single agent may write any number of rows."""
+    """Tell whether `part` has most of the rows and most of the agents of `whole`.
+
+    Rows alone do not suffice, as a single agent may write any number of them.
+    """
 
     def count_agents(rows: Sequence[Row]) -> int:
         return len({row.cells[layout.agent.position] for row in rows} if layout.agent else rows)

@@ -1,4 +1,4 @@
-"""A table of text cells, whose columns go by name and whose rows know their lines."""
+"""A table of text cells, with named columns and the line number of each row."""
 
 import contextlib
 import re
@@ -62,14 +62,14 @@ class Table:
 
     @contextlib.contextmanager
     def blaming(self, row: Row, fix: str) -> Iterator[None]:
-        """Add the line and a fix to a refusal by code that knows no files."""
+        """Add the row's line and a fix to any `InvalidInput` raised inside the `with` block."""
         try:
             yield
         except InvalidInput as error:
             raise self.blame_row(row, str(error), fix) from None
 
     def add_note(self, note: str) -> None:
-        """Record an assumption, once."""
+        """Record a note for the user, such as an assumption. Duplicates are dropped."""
         if note not in self.notes:
             self.notes.append(note)
 
@@ -93,7 +93,7 @@ class Table:
         return matches
 
     def require_column(self, name: str) -> Column:
-        """Find the single column that a user means."""
+        """Return the one column that matches `name`. Raises `InvalidInput` for none or several."""
         return self._require_single(self.match_columns(name))
 
     def _require_single(self, matches: Sequence[Column]) -> Column:
@@ -143,5 +143,5 @@ class Table:
 
 
 def list_titles(columns: Iterable[Column]) -> str:
-    """Name columns in a message."""
+    """Quote the columns' titles for an error message or a note."""
     return list_names([column.title for column in columns])

@@ -36,7 +36,7 @@ _SAVE_AS_UTF8 = "save the table as CSV in UTF-8"
 def read_text(path: Path, limits: Limits = MEASUREMENT_LIMITS) -> str:
     """Read a file or pipe as `decode_text` does. Raises `InvalidInput`.
 
-    The first bytes tell gzip, whatever the file's name.
+    Gzip data is detected by its first bytes, whatever the file's name.
     """
     try:
         data = read_at_most(path, limits.bytes)
@@ -68,5 +68,5 @@ def _decompress_gzip(path: Path, data: bytes, max_bytes: int) -> bytes:
 
 
 def clean_cell(cell: str) -> str:
-    """Remove differences that a reader cannot see: outer spaces, and forms of space and accent."""
+    """Strip a cell, replace no-break spaces, and normalise its Unicode to NFC."""
     return unicodedata.normalize("NFC", cell.strip().replace("\N{NO-BREAK SPACE}", " "))

@@ -120,7 +120,7 @@ def read_times(table: Table, column: Column, run_seconds: float) -> FloatArray:
 
 
 def _choose_slash_format(table: Table, column: Column) -> str:
-    """Tell day from month by a number over 12. Within a single date, the order does not matter."""
+    """Choose day-first or month-first for dates with slashes, by looking for a number over 12."""
     cells = (row.cells[column.position] for row in table.rows)
     matches = filter(None, map(_DATE_WITH_SLASHES.match, cells))
     dates = {(int(match[1]), int(match[2])) for match in matches}
@@ -135,7 +135,10 @@ def _choose_slash_format(table: Table, column: Column) -> str:
 def align_times(
     times: FloatArray, unit: str | None, run_seconds: float, add_note: Callable[[str], None]
 ) -> FloatArray:
-    """Convert times to seconds, and count those of another clock from the earliest one."""
+    """Convert times in `unit` to seconds of the run. A missing unit is inferred from their size.
+
+    Times on another clock, such as Unix times, are shifted so that the earliest is 0.
+    """
     first = float(times.min())
     if not unit:
         # The Unix times of 1973 to 5138 have a range of their own in each unit.
