@@ -1,4 +1,4 @@
-"""Many runs of one function: every cell with every seed, on all cores.
+"""Parameter sweeps: run a function for every parameter set (*cell*) and seed, on all cores.
 
 Workers hand in their results every few seconds, and a file keeps them. After Ctrl-C, a kill or a
 power failure the same campaign measures only the missing runs.

@@ -1,4 +1,4 @@
-"""Cells × seeds on an executor."""
+"""Runs a function for every combination of parameter set (*cell*) and seed, in parallel."""
 
 import concurrent.futures
 import contextlib
@@ -30,7 +30,7 @@ MAX_RUNS = 2_000_000
 
 @dataclasses.dataclass(frozen=True)
 class Effort:
-    """The cost of measuring some runs."""
+    """The number of runs and workers of a call of `Campaign.measure`, and the time it took."""
 
     runs: int
     workers: int
@@ -46,12 +46,12 @@ class Effort:
 
 
 class Campaign:
-    """Runs of `measure`: each of `cells`, mappings of JSON values, with each of `seeds`.
+    """A parameter sweep: calls `measure(cell, seed)` for each of `cells` and each of `seeds`.
 
-    Equal cells are one. A result in `store` of the same function, cell, seed and code is not
-    measured again; without a store, results last as long as the campaign. Raises `InvalidInput`
-    for a function that worker processes cannot import, for cells of anything but JSON values, and
-    for more than `MAX_RUNS` runs.
+    A cell is a mapping of JSON values, and duplicates run once. A run is skipped if `store` has a
+    result for the same function, cell, seed and code. Without a store, results stay in memory.
+    Raises `InvalidInput` for a function that worker processes cannot import, for cells that are not
+    JSON, and for more than `MAX_RUNS` runs.
 
     `failed` is the run whose exception ended the last call of `measure`, or None.
     """
@@ -82,7 +82,7 @@ class Campaign:
     @property
     def missing(self) -> list[Run]:
         """The runs without a result."""
-        return [one for one in self.runs if one.key not in self._results]
+        return [run for run in self.runs if run.key not in self._results]
 
     def measure(
         self,
@@ -90,7 +90,7 @@ class Campaign:
         executor: Executor | None = None,
         workers: int | None = None,
     ) -> Effort:
-        """Measure the missing runs; `done` is called with each run once its result is kept.
+        """Execute the missing runs, and call `done` with each run once its result is stored.
 
         executor: by default `workers` processes, one for each core. They end with this call, also
         after Ctrl-C or if `done` or a run raises an exception; the exception of a run names its
@@ -113,11 +113,11 @@ class Campaign:
         return Effort(backlog.finished, count, time.monotonic() - start, backlog.busy)
 
     def result(self, run: Run) -> Any:
-        """The result of a finished run."""
+        """Return the result of a finished run. Raises `KeyError` for an unfinished one."""
         return self._results[run.key]
 
     def results(self, cell: Mapping[str, Any]) -> list[Any]:
-        """The results of a cell in the order of the seeds, of those runs that have one."""
+        """Return the results of a cell's finished runs, in the order of the seeds."""
         return [self._results[key] for key in self._list_keys(cell) if key in self._results]
 
     def _spread(self, executor: Executor, backlog: Backlog, done: Callable[[Run], object]) -> None:
@@ -151,8 +151,10 @@ class Campaign:
                 done(run)
 
     def _submit(self, executor: Executor, chunk: list[Run]) -> Future[Answer]:
-        """Hand a chunk to a worker. The error of a broken executor waits in the future, so that
-        chunks which ended before it are kept."""
+        """Submit a chunk. If the executor is broken, return a future that holds the error.
+
+        Chunks that finished earlier are then still stored.
+        """
         try:
             return executor.submit(work, self._measure, chunk, self._code)
         except BrokenExecutor as error:
@@ -196,7 +198,10 @@ def check_run_count(count: int) -> None:
 
 
 def _list_within_limit(name: str, values: Iterable[T]) -> list[T]:
-    """List some values, which may never end. A generator may yield one dict again and again."""
+    """List a possibly endless iterable, or raise `InvalidInput` beyond `MAX_RUNS` values.
+
+    A generator's dicts are copied, since it may yield the same dict again and again.
+    """
     head = itertools.islice(values, MAX_RUNS + 1)
     taken = list(head if isinstance(values, Sized) else map(_copy_dict, head))
     if len(taken) > MAX_RUNS:

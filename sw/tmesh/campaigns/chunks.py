@@ -1,4 +1,4 @@
-"""Groups of runs for one worker.
+"""Batches a campaign's runs into chunks, each of which is one task for a worker.
 
 A task costs a Dask cluster milliseconds, and so does a short run. Runs therefore travel in chunks.
 """
@@ -20,7 +20,7 @@ SECONDS = 2.0
 
 
 class Run(NamedTuple):
-    """One run. `key` is a digest of function, cell, seed and code."""
+    """One call of a campaign's function. `key` is a digest of function, cell, seed and code."""
 
     cell: Mapping[str, Any]
     seed: int
@@ -28,7 +28,7 @@ class Run(NamedTuple):
 
 
 class Answer(NamedTuple):
-    """The results of the first runs of a chunk, and the seconds that they took.
+    """A worker's reply: the results of a chunk's first runs, and the seconds that they took.
 
     `error` is the exception of the next run, if that run failed.
     """
@@ -47,7 +47,7 @@ def _unpack_answer(results: list[Any], seconds: float, packed: PackedError | Non
 
 
 def as_json(name: str, value: object) -> str:
-    """A value as JSON with sorted keys. Raises `InvalidInput`, which names the value."""
+    """Encode `value` as JSON with sorted keys. Raises `InvalidInput`, which cites `name`."""
     try:
         return json.dumps(value, sort_keys=True, allow_nan=False)
     except (TypeError, ValueError, RecursionError) as error:
@@ -55,7 +55,7 @@ def as_json(name: str, value: object) -> str:
 
 
 def work(measure: Measure, chunk: Sequence[Run], code: Code | None = None) -> Answer:
-    """Measure the runs of a chunk for `SECONDS`, or until a run fails.
+    """Execute a chunk's runs in a worker, until all end, one fails or `SECONDS` have passed.
 
     If this process has other code than `code`, the answer has that error and no results.
     """
@@ -100,7 +100,7 @@ class Backlog:
         self._fitting = 1  # runs in `SECONDS`, at the pace of the last answer
 
     def take(self) -> list[Run]:
-        """The next chunk, which is empty if no run waits.
+        """Remove and return the next chunk, which is empty if no run waits.
 
         The first chunks are short, because the pace is still unknown. The last chunks are
         short, so all workers end together.
@@ -110,7 +110,7 @@ class Backlog:
         return [self._runs.popleft() for _ in range(min(size, waiting))]
 
     def settle(self, chunk: Sequence[Run], answer: Answer) -> None:
-        """Count an answer, and take back the runs that it lacks."""
+        """Record a worker's answer, and requeue the chunk's runs that have no result."""
         count = len(answer.results)
         self._runs.extendleft(reversed(chunk[count:]))
         self.finished += count

@@ -46,7 +46,7 @@ def open_cluster(address: str, warn: Callable[[str], object]) -> Iterator[tuple[
 
 
 class _Cluster(Executor):
-    """Runs tasks that raise nothing themselves, so every exception is the cluster's."""
+    """An executor on Dask. Tasks never raise, so any exception is reported as a cluster failure."""
 
     def __init__(self, client: Any, address: str, warn: Callable[[str], object]) -> None:
         self._client, self._address, self._warn = client, address, warn

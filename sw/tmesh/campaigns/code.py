@@ -1,4 +1,4 @@
-"""The code that a run's key names, and the check that a worker runs the same."""
+"""Fingerprints a campaign's code, and checks that each worker runs the same code."""
 
 import functools
 import hashlib
@@ -44,7 +44,7 @@ class Code(NamedTuple):
 
 
 def identify_code(measure: Measure) -> Code:
-    """Digest a function's file, the user's modules that it imports, and the packages.
+    """Fingerprint a function by its file, the user's modules it imports, and package versions.
 
     In an interactive session, the function's bytecode stands for its file. Raises `InvalidInput`
     for a function that worker processes cannot import.
@@ -73,7 +73,7 @@ def identify_code(measure: Measure) -> Code:
     if source and _is_from_module_file(function, function.__module__):
         modules[function.__module__] = digest_bytes(source)
     for name in modules:
-        digest_loaded(name)  # a thread of this process runs them as they are now, for good
+        digest_loaded(name)  # pin the version that threads of this process will run
     return Code(digest.digest(), released, packages, modules)
 
 

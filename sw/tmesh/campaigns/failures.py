@@ -1,4 +1,4 @@
-"""The way of a run's exception from a worker to its campaign.
+"""Carries a run's exception from a worker process to its campaign.
 
 An executor that cannot unpickle an answer reports a dead worker. So the exception travels as
 bytes, beside a description that always arrives.

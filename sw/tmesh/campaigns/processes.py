@@ -39,7 +39,7 @@ def open_processes(workers: int) -> Iterator[Executor]:
 
 @contextlib.contextmanager
 def defer_interrupt() -> Iterator[None]:
-    """Keep Ctrl-C from processes that start here; this one gets it a moment later."""
+    """Block Ctrl-C inside the context, so that new processes miss it. It arrives afterwards."""
     before = signal.pthread_sigmask(signal.SIG_BLOCK, {signal.SIGINT})
     try:
         yield

@@ -1,4 +1,4 @@
-"""A file of results, one line of JSON each, that only grows."""
+"""An append-only file of a campaign's results, with one line of JSON for each."""
 
 import contextlib
 import errno
@@ -24,7 +24,7 @@ _UNSUPPORTED = (errno.ENOSYS, errno.ENOTSUP, errno.EOPNOTSUPP, errno.ENOLCK, err
 
 
 class Store:
-    """Results by key. Once `add` has returned, its result outlives a kill and a power failure.
+    """A file of results by key. Once `add` returns, its result survives a kill or a power failure.
 
     Opening the file removes a last line that an interrupted `add` left incomplete, and skips lines
     that a power failure left with zeros. Raises `FileError` if the file cannot be written or
@@ -68,7 +68,7 @@ class Store:
         return len(self._results)
 
     def add(self, key: str, result: object, about: object = None) -> None:
-        """Append a result, a JSON value. `about` tells a reader of the file which run it is of."""
+        """Append a JSON result under `key`. `about` describes the run for readers of the file."""
         self.add_all([(key, result, about)])
 
     def add_all(self, runs: Iterable[tuple[str, object, object]]) -> None:
@@ -104,7 +104,7 @@ class Store:
             lines.seek(0)
             line, is_result = b"", False
             for number, line in enumerate(lines, 1):
-                is_result = self._enter(line)
+                is_result = self._load_line(line)
                 if not (is_result or line.isspace() or _is_interrupted(line)):
                     raise InvalidInput(f"{self.path}: line {number} is no result")
             end = lines.tell()
@@ -115,8 +115,8 @@ class Store:
         else:
             self._file.truncate(end - len(line))
 
-    def _enter(self, line: bytes) -> bool:
-        """Take in a line, and tell whether it is a result."""
+    def _load_line(self, line: bytes) -> bool:
+        """Load a line into memory if it is a result, and tell whether it was."""
         if not line.startswith(BEGIN):
             return False
         try:
