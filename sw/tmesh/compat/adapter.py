@@ -48,7 +48,7 @@ def _find_old_class(name: str) -> type[Adversary] | None:
 
 
 class _Adapter(Byzantine):
-    """States what the old class returns. It cannot see the agents that it does not hear."""
+    """Wraps an old `Adversary`, and states the opinions that it returns."""
 
     old_class: ClassVar[type[Adversary]]
 
@@ -76,7 +76,7 @@ class _Adapter(Byzantine):
         return self._is_mute
 
     def _build_view(self, statement: Statement, stage: Stage) -> View:
-        """Describe one broadcast. The mean of its citations stands in for unheard agents."""
+        """Build the old `View` of one message. Unheard agents get the mean of the citations."""
         agents, one = len(self._context.genesis.keys), self.rules.one
         cited = stage.history.cited(statement) or [statement]
         heard = {other.author: other.opinions.z[0] / one for other in cited}

@@ -77,7 +77,10 @@ class Poll:
 
 
 class Adversary:
-    """The base of a kind. It may forge, replay, or hold messages back for `held` round trips."""
+    """The base class of Byzantine behaviour in the first release.
+
+    A subclass may forge, replay, or hold messages back for `held` round trips.
+    """
 
     name: ClassVar[str] = ""
     forges: ClassVar[bool] = False
@@ -95,16 +98,16 @@ class Adversary:
         return not (self.forges or self.replays)
 
     def statements(self, view: View) -> FloatArray:
-        """Return the Bloch vectors (m, 3) that it states; NaN is silence."""
+        """Return the Bloch vectors (m, 3) that the Byzantine agents send; NaN means silence."""
         return view.honest
 
     def votes(self, poll: Poll) -> BoolArray:
-        """Return whether it attests, and commits to, each outcome, (m, 2, outcomes)."""
+        """Return which outcomes the Byzantine agents attest and commit to, (m, 2, outcomes)."""
         return poll.nothing
 
 
 def adversary(name: str) -> Adversary:
-    """Make a kind from its name or from `module:Class`. Raises `InvalidInput`."""
+    """Create an `Adversary` from its name or from `module:Class`. Raises `InvalidInput`."""
     try:
         kind = pkgutil.resolve_name(name) if ":" in name else Adversary.kinds.get(name)
     except (ImportError, AttributeError, ValueError) as error:

@@ -13,7 +13,7 @@ def add_subtract(
 
 
 def copies(m: Any, value: Any, count: int, platform: Any, *, name: str, init: int = 0) -> list[Any]:
-    """Return a bit one cycle later, for `count` loads."""
+    """Return `count` copies of a bit, one cycle later, to spread its fan-out."""
     return vendor_of(platform).duplicate_register(m, value, count, name=name, init=init)
 
 
@@ -23,5 +23,5 @@ def delayed(m: Any, value: Any, cycles: int, platform: Any, *, moves: Any = 1) -
 
 
 def multiply(m: Any, a: Any, b: Any, platform: Any, enable: Any = 1) -> Any:
-    """Return the product, `MULTIPLY_LATENCY` cycles later."""
+    """Return ``a * b``, `MULTIPLY_LATENCY` cycles later."""
     return vendor_of(platform).multiply(m, a, b, enable)

@@ -8,20 +8,24 @@ import hashlib
 import math
 from typing import Literal, NamedTuple, get_args
 
-#: What Byzantine agents know: nothing (`ideal`), the open numbers (`rushing`), or all (`known`).
+#: How much of the coin Byzantine agents know: nothing (`ideal`), revealed numbers (`rushing`), or
+#: all (`known`).
 Kind = Literal["none", "ideal", "rushing", "known"]
 KINDS: tuple[Kind, ...] = get_args(Kind)
 
 
 class Round(NamedTuple):
-    """The place of one number of the coin."""
+    """The epoch and round that identify one number of the coin."""
 
     epoch: int
     round: int
 
 
 class Coin:
-    """Numbers in [−1, 1] for each round, which depend on `name`. `needed` agents open one."""
+    """A common coin: a number in [−1, 1] for each round, derived from `name`.
+
+    A round's number is revealed, or *open*, once `needed` agents have committed to that round.
+    """
 
     def __init__(self, kind: Kind, name: str, needed: int) -> None:
         self.kind, self._name, self._needed = kind, name, needed
@@ -44,17 +48,17 @@ class Coin:
         return round_
 
     def opened(self, round_: Round) -> bool:
-        """Tell whether everybody can know the number of a round."""
+        """Tell whether enough agents have committed to a round to reveal its number."""
         return len(self._committed.get(round_, ())) >= self._needed
 
     def number(self, round_: Round) -> float:
-        """Return the number of a round."""
+        """Return the coin's number for a round, in [−1, 1]; 0 for the kind `none`."""
         if self.kind == "none":
             return 0.0
         text = f"tmesh coin {self._name} {round_.epoch} {round_.round}"
         return int.from_bytes(hashlib.sha256(text.encode()).digest()[:8]) / 2**63 - 1
 
     def betrayed(self, round_: Round) -> float:
-        """Return the number if Byzantine agents know it, or else NaN."""
+        """Return a round's number if Byzantine agents can know it, or else NaN."""
         known = self.kind == "known" or (self.kind == "rushing" and self.opened(round_))
         return self.number(round_) if known else math.nan

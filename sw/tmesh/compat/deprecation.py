@@ -1,4 +1,4 @@
-"""The warning about an old name, key or flag."""
+"""Deprecation warnings for names, keys and flags of earlier releases."""
 
 import contextlib
 import sys
@@ -22,7 +22,7 @@ converted_files: set[Path] = set()
 
 
 def warn_deprecated(old: str, advice: str) -> None:
-    """Warn at the user's line, since Python shows a deprecation only for the main program."""
+    """Warn that `old` is deprecated, attributed to the user's line so that Python shows it."""
     frame: FrameType | None = sys._getframe()
     level = 1
     while frame and frame.f_globals.get("__name__", "").partition(".")[0] in _INTERMEDIATE:

@@ -1,4 +1,4 @@
-"""Serve the tables of `moved` from Python's import system, so that no other module knows them.
+"""An import hook that keeps the old module paths and names in `moved` importable.
 
 An old module is a stand-in that forwards its names. A module that lost a name gets a `__getattr__`
 (PEP 562). Nothing is loaded before it is used, so `import tmesh` stays light.
@@ -15,12 +15,12 @@ from typing import Any
 from tmesh.compat.deprecation import warn_deprecated
 from tmesh.compat.moved import IMPLICIT, MOVED, PATCHES, SCRIPTS, SUCCESSORS
 
-#: The modules that need more than their source.
+#: The modules whose import needs the hook: for old names, patches or old scripts.
 _WATCHED = {*(old.partition(":")[0] for old in MOVED if ":" in old), *PATCHES, *SCRIPTS}
 
 
 def serve_old_names() -> None:
-    """Start serving the tables. `import tmesh` calls this."""
+    """Install the import hook for old module paths and names. `import tmesh` calls this."""
     if _Finder not in sys.meta_path:
         sys.meta_path.insert(0, _Finder)
     _forward_missing_names(sys.modules["tmesh"])
@@ -36,7 +36,7 @@ def find_moved_module(old: str) -> str | None:
 
 
 class _Finder:
-    """The entry of `sys.meta_path`."""
+    """A finder on `sys.meta_path` for modules that moved or lost names."""
 
     @classmethod
     def find_spec(

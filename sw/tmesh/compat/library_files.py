@@ -1,4 +1,4 @@
-"""Show and verify files that programs wrote with `tmesh.ledger` and `tmesh.finality`.
+"""Shows and verifies files that users' programs wrote with `tmesh.ledger` and `tmesh.finality`.
 
 The first release had no nodes and no swarm file, so all its files are of this sort.
 """
@@ -32,7 +32,7 @@ _JOURNAL = b"tmesh journal "
 
 
 def describe_library_journal(path: Path) -> list[str] | None:
-    """Return the lines of a ledger's, a voter's or a program's journal; None for a node's."""
+    """Describe each record of a journal that a program wrote. Return None for a node's journal."""
     records = stored(path)
     contents = [_load_or_none(record) for record in records]
     if all(isinstance(each, list) and all(type(x) is bytes for x in each) for each in contents):
@@ -85,7 +85,7 @@ def read_keys(source: str) -> KeySet:
 
 
 def _read_start(path: Path) -> bytes:
-    """Read the bytes that hold a format's name. A pipe stays unread, for its one real reader."""
+    """Read a file's first bytes, which name its format. A pipe is left unread, and gives b""."""
     if not path.is_file():
         return b""
     with named(path), path.open("rb") as file:
@@ -139,7 +139,7 @@ def _describe_certificate(certificate: Certificate) -> str:
 
 
 def _verify_certificate(data: bytes, keys: KeySet) -> dict[str, Any]:
-    """The file names its deciders itself, so the finding sets them beside the keys."""
+    """Verify a certificate. It names its own deciders, so report their number beside the keys'."""
     certificate = Certificate.decode(data)
     certificate.verify(keys)
     decision, signers = certificate.decision, certificate.signers.bit_count()

@@ -1,7 +1,7 @@
 """The tables of old names. To move a module or a name, add a row to `MOVED`."""
 
-#: Old places, each with today's. A place is `module` or `module:name`. The row of a module also
-#: covers its names and submodules, unless these have their own rows.
+#: Maps each old import path, `module` or `module:name`, to today's. The row of a module also covers
+#: its names and submodules, unless these have their own rows.
 MOVED = {
     # Numbers, commands and models
     "tmesh.blocks": "tmesh_hw.catalogue",

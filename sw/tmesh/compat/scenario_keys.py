@@ -55,7 +55,7 @@ ADVICE = {
 
 
 def translate_keys(values: dict[str, Any], folder: Path = Path()) -> dict[str, Any]:
-    """Return the keys of a scenario without old ones, and warn about each of these.
+    """Replace a scenario's old keys with today's, and warn about each old key.
 
     An old key replaces the value of its successor, so that `varied(k=4)` works. Old paths are
     relative to `folder`. Raises `InvalidInput`.
@@ -96,7 +96,7 @@ def _translate_byzantine(old: Mapping[str, Any], present: Mapping[str, Any]) -> 
 
 
 def _count_beats(key: str, rounds: Any) -> int:
-    """Convert rounds to beats. Programs wrote huge numbers for no limit, so the result has one."""
+    """Convert rounds to beats, at most 2²⁴: programs wrote huge numbers to mean no limit."""
     return min(BEATS_PER_ROUND * checks.integer(key, rounds, least=1), 1 << 24)
 
 

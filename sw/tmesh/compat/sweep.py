@@ -1,4 +1,4 @@
-"""`sweep` of the first release, which ran one scenario for many seeds, on today's round model."""
+"""The first release's `sweep`, which runs one scenario for many seeds, on today's round model."""
 
 import dataclasses
 from typing import NamedTuple, Self
@@ -22,7 +22,7 @@ EPOCHS = 2
 
 @dataclasses.dataclass(frozen=True)
 class Sweep:
-    """The ends of many runs. Each array has one entry for each seed."""
+    """The results of one scenario over many seeds. Each array has one entry for each seed."""
 
     #: Rounds until 95 % of the honest agents had an outcome, or NaN.
     rounds: FloatArray
@@ -52,7 +52,10 @@ class Sweep:
         lying: BoolArray,
         epochs: IntArray,
     ) -> Self:
-        """Sum up each agent's last round (NaN for none) and outcome (−1), both (seeds, agents)."""
+        """Summarise runs from arrays (seeds, agents) of each agent's settling round and outcome.
+
+        An agent that never settled has the round NaN and the outcome −1.
+        """
         outcomes, seeds = np.where(lying, -1, outcomes), np.arange(len(lying))
         labels = range(int(max(outcomes.max(), preferred.max())) + 1)
         counts = np.stack([np.sum(outcomes == label, axis=1) for label in labels], axis=1)

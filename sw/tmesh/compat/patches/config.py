@@ -1,4 +1,4 @@
-"""The old method of `CoreConfig`."""
+"""Restores the removed method `CoreConfig.has`."""
 
 from typing import Any
 

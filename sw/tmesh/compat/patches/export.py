@@ -1,4 +1,4 @@
-"""`verilog` with the platform as its second argument."""
+"""Lets `verilog` take the platform as its second argument, as it did in an earlier release."""
 
 import sys
 from typing import Any

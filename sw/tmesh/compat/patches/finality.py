@@ -1,4 +1,4 @@
-"""Votes as a list of `Signed`, and the number of a voter's outcomes."""
+"""Restores two old forms: votes as a list of `Signed`, and the `outcomes` argument of `Voter`."""
 
 import operator
 from collections.abc import Iterable, Mapping
@@ -54,7 +54,7 @@ def _make_voter(
     *rest: Any,
     **options: Any,
 ) -> None:
-    """Take `outcomes`, which stood before `journal`."""
+    """Accept the old argument `outcomes`, which came before `journal`."""
     if rest and hasattr(rest[0], "__index__"):
         options["outcomes"], rest = rest[0], rest[1:]
     if "outcomes" in options:

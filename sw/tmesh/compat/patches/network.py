@@ -1,4 +1,4 @@
-"""`Channel` as the one channel model, and the argument `k` of `Mesh`."""
+"""Restores two old forms: constructing `Channel` directly, and the argument `k` of `Mesh`."""
 
 from typing import Any
 
@@ -29,7 +29,7 @@ def _make_mesh(
     k: int | None = None,
     **options: Any,
 ) -> None:
-    """Take `k`, the least number of neighbours in a mesh from `edges`."""
+    """Accept the old argument `k`: the fewest neighbours that an agent may have in `edges`."""
     make(self, topology, agents, rng, edges, **options)
     if k is not None:
         warn_deprecated("the argument `k` of Mesh", "agents draw among the neighbours they have")

@@ -1,4 +1,4 @@
-"""`far`, the old name of `long_wires` in `PauliLane`."""
+"""Accepts `far`, the old name of `long_wires` in `PauliLane`."""
 
 from typing import Any
 

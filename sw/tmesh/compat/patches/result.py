@@ -37,7 +37,7 @@ def _list_accused(result: Result) -> tuple[int, ...]:
 
 
 def _list_heals(result: Result) -> tuple[dict[str, float | None], ...]:
-    """For each partition that is over, measure the way from its end to the last certificate."""
+    """Return the seconds and rounds from the end of each partition to the last certificate."""
     last, heals = result.history[-1:], list[dict[str, float | None]]()
     for end in sorted(end for _, end in result.partitions):
         if last and last[0]["decided"] == 1 and end <= result.seconds:

@@ -1,4 +1,4 @@
-"""`run` as it was: on `reference`, with a share for `progress`, and with plain simulated keys."""
+"""Keeps old calls of `run` working: device `reference`, numeric progress, and plain keys."""
 
 import contextlib
 from typing import Any
@@ -17,7 +17,7 @@ _SWARM = "_swarm_of_run"
 
 
 class ProgressRow(dict[str, float]):
-    """A row of the history that also computes as its share `decided`, which callbacks once got."""
+    """A row of the history that also acts as a number, its share `decided`, for old callbacks."""
 
     def __float__(self) -> float:
         warn_deprecated("the argument of `progress` as a number", 'use its entry "decided"')
@@ -71,7 +71,7 @@ def _replace_reference(scenario: Scenario, device: Any) -> contextlib.AbstractCo
 
 @wrap("verify", Certificate)
 def _verify(verify: Function, self: Certificate, keys: KeySet) -> None:
-    """Let keys without a swarm check the certificate of a run, within that run's swarm."""
+    """Verify a run's certificate with keys that name no swarm, by binding them to the run's."""
     if _SWARM in vars(self) and keys.swarm == NO_SWARM:
         warn_deprecated("verifying a run with keys of no swarm", "use result.genesis.keys")
         keys = keys.within(vars(self)[_SWARM])

@@ -1,4 +1,4 @@
-"""The old attributes and methods of `Scenario`. An attribute describes the run of today."""
+"""Restores the old attributes and methods of `Scenario`, computed from today's keys."""
 
 from collections.abc import Mapping
 from typing import Any
@@ -52,7 +52,7 @@ def checked(cls: type[Scenario], **values: Any) -> Scenario:
 def initial_evidence(
     self: Scenario, rng: np.random.Generator, lying: BoolArray, there: BoolArray
 ) -> FloatArray:
-    """Return the probabilities (m, outcomes) of the m agents that are `there`."""
+    """Return the probabilities (m, outcomes) of the m agents that the mask `there` selects."""
     return self.beliefs(rng, lying, there)[there]
 
 
@@ -60,7 +60,7 @@ def initial_evidence(
 def initial_states(
     self: Scenario, rng: np.random.Generator, lying: BoolArray, there: BoolArray
 ) -> FloatArray:
-    """Return the Bloch vectors (m, 3) of the m agents that are `there`."""
+    """Return the Bloch vectors (m, 3) of the m agents that the mask `there` selects."""
     return np.outer(2 * self.beliefs(rng, lying, there)[there, 0] - 1, [0.0, 0.0, 1.0])
 
 

@@ -1,4 +1,4 @@
-"""Ways to add an old member or argument."""
+"""Helpers that add deprecated attributes, methods and arguments to today's classes."""
 
 import functools
 from collections.abc import Callable
@@ -23,12 +23,12 @@ class _OldAttribute:
 
 
 def add_attribute(owner: type, name: str, advice: str, compute: Function) -> None:
-    """Give a class an old attribute, which `compute` derives from an instance."""
+    """Add a deprecated attribute to a class. `compute` derives its value from an instance."""
     setattr(owner, name, _OldAttribute(f"{owner.__name__}.{name}", advice, compute))
 
 
 def add_method(owner: type, advice: str, *, of_class: bool = False) -> Callable[[Function], None]:
-    """Give a class the decorated function as an old method."""
+    """Return a decorator that adds its function to the class `owner` as a deprecated method."""
 
     def add(function: Function) -> None:
         @functools.wraps(function)
@@ -42,9 +42,10 @@ def add_method(owner: type, advice: str, *, of_class: bool = False) -> Callable[
 
 
 def wrap(name: str, *owners: object) -> Callable[[Function], None]:
-    """Put the decorated function in front of a function of a class, or of some modules.
+    """Return a decorator that wraps the function `name` of a class or of several modules.
 
-    It gets today's function as its first argument. The visible signature stays today's.
+    The decorated function gets the wrapped one as its first argument. The visible signature stays
+    the same.
     """
 
     def replace(translate: Function) -> None:
