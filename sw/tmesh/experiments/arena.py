@@ -1,4 +1,4 @@
-"""`tmesh arena`: one swarm against every kind of Byzantine agent, in rounds and in messages."""
+"""`tmesh measure arena`: one swarm of *rounds* against every kind of Byzantine agent."""
 
 import dataclasses
 import itertools
@@ -16,7 +16,7 @@ from tmesh.text import escape_controls
 
 @dataclasses.dataclass(frozen=True)
 class Row:
-    """All runs with one kind and number of Byzantine agents.
+    """Statistics over all runs with one kind and number of Byzantine agents.
 
     Shares of runs:
 
@@ -70,17 +70,17 @@ def scenarios(
     faulty: Sequence[int],
     adversaries: Sequence[str],
 ) -> list[Scenario]:
-    """The scenario with each share, number and kind; without Byzantine agents once."""
-    made = list[Scenario]()
+    """Vary `base` over all majorities, Byzantine counts and kinds, without duplicates."""
+    variants = list[Scenario]()
     for majority, count in itertools.product(majorities, faulty):
         for name in adversaries if count else [""]:
             varied = {"majority": majority, "byzantine": {name: count} if count else {}}
-            made.append(base.varied(**varied))
-    return list({one.model_dump_json(): one for one in made}.values())
+            variants.append(base.varied(**varied))
+    return list({variant.model_dump_json(): variant for variant in variants}.values())
 
 
 class Arena:
-    """Scenarios in the round model, and message by message over channels, for some seeds.
+    """Runs scenarios for many seeds, in the round model and message by message on each channel.
 
     Runs with a result in `store` are not measured again.
     """
@@ -107,7 +107,7 @@ class Arena:
 
     @property
     def missing(self) -> int:
-        """Runs without a result."""
+        """The number of runs without a result."""
         return len(self._rounds.missing) + len(self._messages.missing)
 
     def measure(self, done: Callable[[object], object]) -> None:
@@ -116,18 +116,20 @@ class Arena:
         self._messages.measure(done)
 
     def rows(self) -> list[Row]:
-        """A row of each scenario and channel of which all runs are measured."""
+        """Return a row for each scenario and channel whose runs have all been measured."""
         rows = list[Row]()
         for scenario, channel, cell in self._rows:
-            ends = (self._rounds if channel is None else self._messages).results(cell)
-            if len(ends) == self._seeds:
-                rows.append(_row(scenario, channel, ends))
+            results = (self._rounds if channel is None else self._messages).results(cell)
+            if len(results) == self._seeds:
+                rows.append(_summarise_runs(scenario, channel, results))
         return rows
 
 
-def _row(scenario: Scenario, channel: str | None, ends: Sequence[Mapping[str, Any]]) -> Row:
-    rounds = [one["rounds"] for one in ends if one["decided"]]
-    stated = [one["stated"] for one in ends if one["stated"] is not None]
+def _summarise_runs(
+    scenario: Scenario, channel: str | None, ends: Sequence[Mapping[str, Any]]
+) -> Row:
+    rounds = [end["rounds"] for end in ends if end["decided"]]
+    stated = [end["stated"] for end in ends if end["stated"] is not None]
     names, rules = list(scenario.byzantine), scenario.swarm_rules(16)
     return Row(
         protocol="t-mesh",
@@ -143,17 +145,17 @@ def _row(scenario: Scenario, channel: str | None, ends: Sequence[Mapping[str, An
         faulty=scenario.faulty,
         seeds=len(ends),
         decided=len(rounds) / len(ends),
-        stalled=float(np.mean([one["joined"] and not one["decided"] for one in ends])),
-        split=float(np.mean([one["split"] for one in ends])),
-        wrong=float(np.mean([one["wrong"] for one in ends])),
-        followed=float(np.mean([one["followed"] for one in ends])),
+        stalled=float(np.mean([end["joined"] and not end["decided"] for end in ends])),
+        split=float(np.mean([end["split"] for end in ends])),
+        wrong=float(np.mean([end["wrong"] for end in ends])),
+        followed=float(np.mean([end["followed"] for end in ends])),
         stated=float(np.mean(stated)) if stated else None,
         rounds_p50=_quantile(rounds, 0.5),
         rounds_p95=_quantile(rounds, 0.95),
-        generations=float(np.median([one["generations"] for one in ends])),
-        excluded=max(one["excluded"] for one in ends),
+        generations=float(np.median([end["generations"] for end in ends])),
+        excluded=max(end["excluded"] for end in ends),
         **{
-            key: _quantile([one[name] for one in ends if name in one], 0.5)
+            key: _quantile([end[name] for end in ends if name in end], 0.5)
             for key, name in (
                 ("delays_p50", "delays"),
                 ("frames", "frames"),
@@ -169,7 +171,7 @@ def _quantile(values: Sequence[float], q: float) -> float | None:
 
 
 def table(measured: Sequence[Row]) -> Iterator[str]:
-    """Lines of Markdown, one for each row. Shares are of runs, and other figures are medians."""
+    """Yield the lines of a Markdown table. Percentages are of runs; other figures are medians."""
     titles = ("decided, %", "right, %", "rounds", "kB per agent", "seconds")
     yield f"| swarm | Byzantine agents | {' | '.join(titles)} |"
     yield f"|---|---|{'--:|' * len(titles)}"
@@ -178,17 +180,17 @@ def table(measured: Sequence[Row]) -> Iterator[str]:
         size = None if row.bytes is None else row.bytes / row.agents / 1000
         figures = [f"{100 * row.decided:.0f}", f"{100 * row.followed:.0f}"]
         figures += [
-            "–" if one is None else format(one, form)
-            for one, form in ((row.rounds_p50, ".0f"), (size, ",.0f"), (row.seconds, ".2f"))
+            "–" if figure is None else format(figure, form)
+            for figure, form in ((row.rounds_p50, ".0f"), (size, ",.0f"), (row.seconds, ".2f"))
         ]
         kappa = f", κ = {row.kappa}" if len({each.kappa for each in measured}) > 1 else ""
-        yield f"| {_swarm(row)}{kappa} | {liars} | {' | '.join(figures)} |"
+        yield f"| {_describe_swarm(row)}{kappa} | {liars} | {' | '.join(figures)} |"
     split = sum(round(row.split * row.seeds) for row in measured)
     yield f"\nRuns in which honest agents got different outcomes: {split}"
 
 
-def _swarm(row: Row) -> str:
-    """Mesh and start; then the channel, if any, and the level, unless it is `closure`."""
+def _describe_swarm(row: Row) -> str:
+    """Name a row's mesh and majority, and its channel and audit level unless they are default."""
     percent = round(100 * row.majority)
     parts = [row.topology, f"{percent}/{100 - percent}" if percent < 100 else "unanimous"]
     if row.channel is not None:

@@ -1,4 +1,4 @@
-"""`tmesh claims`: three experiments on promises that are not true as they stand."""
+"""`tmesh check claims`: experiments that test three promises of quantum-inspired consensus."""
 
 from collections.abc import Iterator, Sequence
 from typing import NamedTuple
@@ -23,11 +23,11 @@ class Table(NamedTuple):
     rows: dict[str, tuple[float, ...]]
 
     def lines(self) -> Iterator[str]:
-        """The table in Markdown."""
+        """Yield the lines of the table in Markdown."""
         yield f"| {' | '.join(self.titles)} |"
         yield "|---|" + "--:|" * (len(self.titles) - 1)
         for name, figures in self.rows.items():
-            yield f"| {name} | {' | '.join(f'{round(one, 2):g}' for one in figures)} |"
+            yield f"| {name} | {' | '.join(f'{round(figure, 2):g}' for figure in figures)} |"
 
 
 def superposition() -> Table:
@@ -37,7 +37,7 @@ def superposition() -> Table:
         for name, x in (("superposition", np.sqrt(1 - 0.2**2)), ("without coherence", 0.0)):
             before = density([x, 0, 0.2])
             after = device.purify(device.purify(before, 8), 8)
-            chances = (float(one[0, 0].real) for one in (before, after))
+            chances = (float(state[0, 0].real) for state in (before, after))
             rows[name] = (float(device.entropy(before)), *chances)
     return Table(("opinion", "entropy, nat", "P(outcome 0)", "P(outcome 0), purified"), rows)
 
@@ -51,19 +51,19 @@ def collapse(seeds: Sequence[int]) -> Table:
     rows = dict[str, tuple[float, ...]]()
     for name, rules in (("after 8 rounds", {"averaging": 8}), ("by the frontier test", {})):
         results = [run(ring.varied(rules=rules, channel="lan"), seed=seed) for seed in seeds]
-        agreed = sum(one.decided == 1 and not one.disagreements for one in results)
+        agreed = sum(result.decided == 1 and not result.disagreements for result in results)
         rows[name] = len(results), sum(map(_split, results)), agreed
     titles = "runs", "runs that settle on both outcomes", "runs that certify one outcome"
     return Table(("agents amplify", *titles), rows)
 
 
 def _split(result: Result) -> bool:
-    first = (one.opinions for one in result.hypergraph if one.place.epoch == 1)
-    return {tree(2).outcome(one, result.genesis.rules) for one in first} >= {0, 1}
+    first = (statement.opinions for statement in result.hypergraph if statement.place.epoch == 1)
+    return {tree(2).outcome(opinions, result.genesis.rules) for opinions in first} >= {0, 1}
 
 
 def cohomology() -> Table:
-    """Put equal and opposite opinions on a line and on a ring."""
+    """Compare dim H¹ and the consistency radius on a line and a ring, with and without dissent."""
     line = [(agent, agent + 1) for agent in range(AGENTS - 1)]
     opinions = {"all agree": np.ones(AGENTS), "halves disagree": np.repeat([1, -1], AGENTS // 2)}
     rows = dict[str, tuple[float, ...]]()

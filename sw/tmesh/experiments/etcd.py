@@ -1,4 +1,4 @@
-"""etcd, a crash-tolerant store that people use for such decisions, as a peer in `tmesh live`.
+"""Runs etcd, a crash-tolerant store, as a baseline for `tmesh measure live`.
 
 Its members are processes of this machine. Relays between them delay each byte.
 """
@@ -29,14 +29,16 @@ DEADLINE = 30.0
 
 
 def found() -> bool:
-    """Whether etcd is installed (Debian: apt-get install etcd-server)."""
+    """Tell whether etcd is installed (Debian: apt-get install etcd-server)."""
     return shutil.which("etcd") is not None
 
 
 @dataclasses.dataclass(frozen=True)
 class Member:
-    """Addresses of a member, `HOST:PORT`: where it listens for others, where they reach it, and
-    where clients do."""
+    """The addresses of an etcd member, each as `HOST:PORT`.
+
+    It binds `listen` for other members, which reach it at `peers`. Clients connect to `clients`.
+    """
 
     listen: str
     peers: str
@@ -47,17 +49,19 @@ class Member:
 def running(
     members: Sequence[Member], command: Command = lambda member, command: command
 ) -> Iterator[None]:
-    """A cluster of processes, which end with the block. command: makes another one of the command
-    that runs a member."""
-    cluster = ",".join(f"m{number}=http://{one.peers}" for number, one in enumerate(members))
+    """Run an etcd process for each member while the context lasts.
+
+    `command(number, arguments)` may wrap a member's command line, as for a network namespace.
+    """
+    cluster = ",".join(f"m{number}=http://{member.peers}" for number, member in enumerate(members))
     with tempfile.TemporaryDirectory() as place, contextlib.ExitStack() as stack:
-        for number, one in enumerate(members):
+        for number, member in enumerate(members):
             start = [
                 *("etcd", "--name", f"m{number}", "--data-dir", f"{place}/{number}"),
-                *("--listen-peer-urls", f"http://{one.listen}"),
-                *("--initial-advertise-peer-urls", f"http://{one.peers}"),
-                *("--listen-client-urls", f"http://{one.clients}"),
-                *("--advertise-client-urls", f"http://{one.clients}"),
+                *("--listen-peer-urls", f"http://{member.listen}"),
+                *("--initial-advertise-peer-urls", f"http://{member.peers}"),
+                *("--listen-client-urls", f"http://{member.clients}"),
+                *("--advertise-client-urls", f"http://{member.clients}"),
                 *("--initial-cluster", cluster, "--heartbeat-interval", str(HEARTBEAT)),
                 *("--election-timeout", str(ELECTION)),
             ]
@@ -69,7 +73,7 @@ def running(
 
 
 class Client:
-    """A connection to one member."""
+    """An HTTP client of one etcd member, which reads and writes a single key."""
 
     def __init__(self, member: Member) -> None:
         host, _, port = member.clients.rpartition(":")
@@ -84,13 +88,13 @@ class Client:
             time.sleep(0.2)
 
     def write(self, value: str) -> bool:
-        """Write a value; whether that worked."""
-        return self._ask("put", value=_coded(value)) is not None
+        """Write a value, and tell whether the write succeeded."""
+        return self._ask("put", value=_encode_base64(value)) is not None
 
     def read(self) -> str:
-        """The value that this member knows, perhaps an old one."""
-        found = self._ask("range", serializable=True) or {}
-        (pair,) = found.get("kvs", [{"value": ""}])
+        """Read the value from this member's local copy, which may be stale."""
+        reply = self._ask("range", serializable=True) or {}
+        (pair,) = reply.get("kvs", [{"value": ""}])
         return base64.b64decode(pair["value"]).decode()
 
     def leads(self) -> bool:
@@ -104,26 +108,29 @@ class Client:
         self._http.close()
 
     def _ask(self, command: str, **fields: object) -> dict[str, Any] | None:
-        question = json.dumps({"key": _coded("slot"), **fields})
+        question = json.dumps({"key": _encode_base64("slot"), **fields})
         try:
             self._http.request("POST", f"/v3/kv/{command}", question)
             answer = self._http.getresponse()
-            found: dict[str, Any] = json.loads(answer.read())
+            reply: dict[str, Any] = json.loads(answer.read())
         except OSError:
             self._http.close()
             return None
-        return found if answer.status == 200 else None
+        return reply if answer.status == 200 else None
 
 
 def writes(members: int, count: int, delay: float, port: int) -> list[float]:
-    """The seconds of `count` writes, one after another, each to another member. `delay` is that of
-    a byte between members, in seconds."""
+    """Start a local etcd cluster, and return the seconds of each of `count` sequential writes.
+
+    The writes rotate through the members. `delay` is the one-way delay between members, in seconds,
+    and `port` the first port to use.
+    """
     public = [port + 3 * member for member in range(members)]
-    some = [Member(*(f"127.0.0.1:{one + n}" for n in (1, 0, 2))) for one in public]
+    cluster = [Member(*(f"127.0.0.1:{base + n}" for n in (1, 0, 2))) for base in public]
     with contextlib.ExitStack() as stack:
-        stack.enter_context(relays({one: one + 1 for one in public}, delay))
-        stack.enter_context(running(some))
-        clients = [stack.enter_context(contextlib.closing(Client(one))) for one in some]
+        stack.enter_context(relays({base: base + 1 for base in public}, delay))
+        stack.enter_context(running(cluster))
+        clients = [stack.enter_context(contextlib.closing(Client(member))) for member in cluster]
         for client in clients:
             client.wait()
         seconds = list[float]()
@@ -135,5 +142,5 @@ def writes(members: int, count: int, delay: float, port: int) -> list[float]:
         return seconds
 
 
-def _coded(text: str) -> str:
+def _encode_base64(text: str) -> str:
     return base64.b64encode(text.encode()).decode()

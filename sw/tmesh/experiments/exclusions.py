@@ -1,7 +1,7 @@
-"""`tmesh exclusions`: how fast all honest agents learn that an agent lied.
+"""`tmesh measure exclusions`: how fast all honest agents learn that an agent lied.
 
-64 agents on a geometric mesh, one of each provable kind. Each message
-takes the same time, so the time from the first proof to the last honest agent counts links.
+64 agents run on a geometric mesh, with one liar of each provable kind. Each message takes the same
+time, so the time from the first proof to the last honest agent counts hops.
 """
 
 from collections.abc import Mapping
@@ -30,8 +30,10 @@ KINDS = (
 
 
 def play(cell: Mapping[str, Any], seed: int) -> dict[str, Any]:
-    """Messages from the first proof to the last honest agent, for each kind; None if an honest
-    agent never learned of it."""
+    """Simulate one run, and return the hops until all honest agents hold each liar's proof.
+
+    The entry of a liar's kind is None if some honest agent never got the proof.
+    """
     scenario = Scenario(
         majority=0.8,
         byzantine=dict.fromkeys(KINDS, 1),
@@ -42,16 +44,16 @@ def play(cell: Mapping[str, Any], seed: int) -> dict[str, Any]:
         end = run(scenario, device, seed)
     honest = int(np.count_nonzero(~end.byzantine))
     spread = {
-        one.kind: round((one.last - one.first) / CHANNEL.mean)
-        if one.proven_by == honest and one.first is not None and one.last is not None
+        suspect.kind: round((suspect.last - suspect.first) / CHANNEL.mean)
+        if suspect.proven_by == honest and suspect.first is not None and suspect.last is not None
         else None
-        for one in end.suspects
+        for suspect in end.suspects
     }
     return {"spread": spread, "wrongly_excluded": list(end.wrongly_excluded)}
 
 
 def report() -> dict[str, Any]:
-    """Print the table; all runs by level."""
+    """Measure and print the table. Return the results of all runs, by audit level."""
     cells = [{"level": level} for level in LEVELS]
     campaign = Campaign(play, cells, range(SEEDS))
     with counted(len(campaign.missing)) as step:
@@ -61,8 +63,8 @@ def report() -> dict[str, Any]:
     print("|---|---|--:|--:|--:|")
     for kind in KINDS:
         for level in LEVELS:
-            found = [one["spread"][kind] for one in runs[level]]
-            known = [one for one in found if one is not None]
+            hops = [result["spread"][kind] for result in runs[level]]
+            known = [count for count in hops if count is not None]
             p50, p95 = np.quantile(known, [0.5, 0.95]) if known else (np.nan, np.nan)
             print(f"| {kind} | {level} | {100 * len(known) / SEEDS:.0f} | {p50:.0f} | {p95:.0f} |")
     return runs

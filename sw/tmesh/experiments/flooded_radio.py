@@ -1,4 +1,4 @@
-"""The flooded sum with the signatures, messages and relaying of *sections*, as its baseline."""
+"""A baseline for *sections*: the flooded sum, with the same signatures, messages and relaying."""
 
 from tmesh.fusion import Value
 from tmesh.sections import SectionAgent

@@ -1,4 +1,4 @@
-"""`tmesh fusion`: accuracy and cost of the collapse, on drawn evidence with a known truth.
+"""`tmesh measure fusion`: accuracy and cost of fusion, on random evidence with a known truth.
 
 Each measurement yields the rows of one table, as figures by column title.
 """

@@ -1,4 +1,4 @@
-"""`tmesh growth`: the cost of operations on resident states, and how busy the lanes are."""
+"""`tmesh measure growth`: the cost of operations on resident states, and the use of the lanes."""
 
 import dataclasses
 import time
@@ -24,10 +24,10 @@ AGENTS, EVENTS = (100, 1_000, 10_000, 100_000), (20_000, 40_000, 80_000, 160_000
 #: Multipliers of a lane, and the contracting ones among them: a new state takes 45.
 MULTIPLIERS, USEFUL = 48, 45
 
-#: Rounds one after another.
+#: The commands in a batch, for the throughput of back-to-back commands.
 ROUNDS = 2_000
 
-#: Why slots are not useful: see `Use`.
+#: The reasons for an idle lane: see `Use`.
 CAUSES = ("empty", "held", "starved", "other")
 
 #: Devices that are compared.
@@ -36,7 +36,7 @@ DEVICES = ("reference", "model", "verilator")
 
 @dataclasses.dataclass(frozen=True)
 class Point:
-    """Random pairs, the first written: nanoseconds and core cycles of one event."""
+    """The time and core cycles of one gossip event on random pairs, in one configuration."""
 
     device: str
     lanes: int
@@ -47,7 +47,7 @@ class Point:
 
 
 def points(seed: int) -> Iterator[Point]:
-    """More agents, more events, more lanes."""
+    """Yield the cost of an event as the numbers of agents, of events and of lanes grow."""
     for agents in AGENTS:
         yield from (_point(device, 1, agents, EVENTS[0], seed) for device in DEVICES)
     for events in EVENTS:
@@ -57,7 +57,7 @@ def points(seed: int) -> Iterator[Point]:
 
 
 def _point(name: str, lanes: int, agents: int, events: int, seed: int) -> Point:
-    pairs = _pairs(agents, events, seed)
+    pairs = _draw_pairs(agents, events, seed)
     with open_device(name, _config(lanes, agents)) as device:
         device.load(np.zeros((agents, 3)))
         seconds = []
@@ -69,7 +69,7 @@ def _point(name: str, lanes: int, agents: int, events: int, seed: int) -> Point:
     return Point(name, lanes, agents, events, min(seconds) / events * 1e9, cycles)
 
 
-def _pairs(agents: int, events: int, seed: int) -> IntArray:
+def _draw_pairs(agents: int, events: int, seed: int) -> IntArray:
     rng = np.random.default_rng(seed)
     first = rng.integers(0, agents, events)
     return np.stack([first, (first + rng.integers(1, agents, events)) % agents], axis=1)
@@ -81,7 +81,7 @@ def _config(lanes: int, agents: int) -> CoreConfig:
 
 
 def rounds(seed: int) -> Iterator[tuple[str, int, float]]:
-    """Core cycles of a round alone, and of one after another, of random agents."""
+    """Yield each command's name, its core cycles alone, and its mean cycles back to back."""
     rng = np.random.default_rng(seed)
     agents, heard = rng.integers(0, 4096, ROUNDS), rng.integers(0, 4096, (ROUNDS, 8))
     pairs = np.arange(4096).reshape(-1, 2)[:ROUNDS]
@@ -118,9 +118,14 @@ def rounds(seed: int) -> Iterator[tuple[str, int, float]]:
 
 @dataclasses.dataclass(frozen=True)
 class Use:
-    """Where the slots of lanes and cycles went, as shares: an event, a bundle that leaves it empty,
-    a bundle that waits for a result, one that waits for the link or the drain, and the rest:
-    operator, headers and replies."""
+    """How the lanes spent their cycles, as shares that sum to 1.
+
+    - useful: computing an event.
+    - empty: idle in a bundle that other lanes use.
+    - held: waiting for an earlier result.
+    - starved: waiting for the link, or for the pipeline to drain.
+    - other: loading the operator, headers and replies.
+    """
 
     lanes: int
     write: str
@@ -132,9 +137,9 @@ class Use:
 
 
 def uses(seed: int, most: int = 3, events: int = EVENTS[-1]) -> Iterator[Use]:
-    """Of random pairs of 4 096 agents, by up to `most` lanes, the first written and both."""
+    """Yield the use of 1 to `most` lanes by random pairs of 4,096 agents, in both write modes."""
     kinds: tuple[Literal["first", "both"], ...] = ("first", "both")
-    pairs = _pairs(4096, events, seed)
+    pairs = _draw_pairs(4096, events, seed)
     for lanes in range(1, most + 1):
         with open_device("verilator", _config(lanes, 4096)) as device:
             assert isinstance(device, EngineDevice)
@@ -147,13 +152,13 @@ def uses(seed: int, most: int = 3, events: int = EVENTS[-1]) -> Iterator[Use]:
                 useful = spent[Counter.EVENTS] / lanes / cycles
                 held, starved = (spent[k] / cycles for k in (Counter.HELD, Counter.STARVED))
                 # For second halves of events the core may take fewer bundles than were scheduled.
-                filled = max(useful, sum(_bundles(pairs, kind == "both", lanes)) / cycles)
+                filled = max(useful, sum(_count_bundles(pairs, kind == "both", lanes)) / cycles)
                 rest = 1 - filled - held - starved
                 yield Use(lanes, kind, useful, filled - useful, held, starved, rest)
 
 
-def _bundles(pairs: IntArray, both: bool, lanes: int) -> Iterator[int]:
-    """Bundles of each packet."""
+def _count_bundles(pairs: IntArray, both: bool, lanes: int) -> Iterator[int]:
+    """Yield the number of scheduled bundles in each packet."""
     from tmesh_hw.resident import distance
 
     for first in range(0, len(pairs), PACKET):
@@ -162,10 +167,10 @@ def _bundles(pairs: IntArray, both: bool, lanes: int) -> Iterator[int]:
 
 
 def picture(measured: list[Point], path: Path) -> None:
-    """Left, the roof: useful multiplications in a cycle; right, the cost of an event."""
+    """Save two plots at `path`: useful multiplications per cycle, and the time of an event."""
     figure = Figure(figsize=(9, 3.8), layout="constrained")
     roof, cost = figure.subplots(1, 2)
-    # Of each number of lanes the last point, that of the most events.
+    # For each number of lanes, keep the last point, which has the most events.
     widest = {p.lanes: p for p in measured if p.cycles is not None}
     multipliers = [MULTIPLIERS * lanes for lanes in widest]
     useful = [USEFUL / (p.cycles or 1) for p in widest.values()]
@@ -184,7 +189,7 @@ def picture(measured: list[Point], path: Path) -> None:
 
 
 def report(seed: int, path: Path) -> dict[str, Any]:
-    """Print the tables, and draw the picture; the figures as JSON values."""
+    """Measure, print the tables and save the plots at `path`. Return the figures as JSON values."""
     measured = []
     print("| device | lanes | agents | events | ns per event | cycles per event |")
     print("|---|--:|--:|--:|--:|--:|")
@@ -209,7 +214,7 @@ def report(seed: int, path: Path) -> dict[str, Any]:
         print(f"| {work} | {alone} | {following:.0f} |", flush=True)
     picture(measured, path)
     return {
-        "events": [dataclasses.asdict(one) for one in measured],
-        "slots": [dataclasses.asdict(one) for one in slots],
+        "events": [dataclasses.asdict(entry) for entry in measured],
+        "slots": [dataclasses.asdict(entry) for entry in slots],
         "commands": commands,
     }

@@ -1,4 +1,4 @@
-"""`tmesh hops`: real nodes on meshes in which neighbours must relay, in network namespaces."""
+"""`tmesh measure hops`: real nodes in network namespaces, on meshes that need relaying."""
 
 import contextlib
 import dataclasses
@@ -61,7 +61,7 @@ class _MeasuredMedium:
 
 
 def link_perfectly(graph: nx.Graph) -> Delivery:
-    """Return the delivery of a graph whose links lose nothing."""
+    """Return a delivery ratio of 1 for both directions of each edge of a graph."""
     return dict.fromkeys(graph.to_directed().edges, 1.0)
 
 
@@ -74,7 +74,7 @@ def find_good_links(delivery: Mapping[Any, float]) -> nx.Graph:
 
 
 def read_well_connected(trace: Path, channel: int) -> Delivery:
-    """Return all links among the most radios of a K7 trace that good links connect."""
+    """Return the delivery ratios within a K7 trace's largest group of well-connected radios."""
     delivery = read_delivery(trace, channel)
     parts = list(nx.connected_components(find_good_links(delivery)))
     if not parts:
@@ -86,7 +86,10 @@ def read_well_connected(trace: Path, channel: int) -> Delivery:
 
 
 def measure_mesh(delivery: Delivery, decisions: int) -> dict[str, Any]:
-    """Let a node at the rim ask for points. Agent i believes i, so the median is known."""
+    """Time decisions on a point, each asked by a node at the rim of the mesh.
+
+    Agent i believes the point i, so the right median is known.
+    """
     graph = find_good_links(delivery)
     asker, seconds, right = nx.periphery(graph)[0], list[float](), 0
     with _run_swarm(delivery) as (_, clients):
@@ -131,7 +134,7 @@ def measure_split() -> dict[str, Any]:
 
 @contextlib.contextmanager
 def _run_swarm(delivery: Delivery) -> Iterator[tuple[Ether, Sequence[Client]]]:
-    """Run a node with the default rules in each namespace, once it hears its good neighbours."""
+    """Run a node in each network namespace. Yield once all hear their good neighbours."""
     graph, channel = (
         find_good_links(delivery),
         MeasuredLinks(minimum=DELAY, delivery=dict(delivery)),

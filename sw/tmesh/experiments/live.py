@@ -1,4 +1,4 @@
-"""`tmesh live`: decisions of real processes over UDP, one after another, beside writes to etcd.
+"""`tmesh measure live`: times decisions of real nodes over UDP, beside writes to etcd.
 
 Each node delays, and in some cases loses, the datagrams that it sends. So the figures need no
 network: the channel is a model, and everything else is real.
@@ -44,7 +44,7 @@ PORTS = range(20_000, 30_000, 200)
 
 
 class Pauses(NamedTuple):
-    """A process that runs for some seconds, and then stops for some."""
+    """A duty cycle for a process: the seconds that it runs, and then the seconds that it stops."""
 
     runs: float
     stops: float
@@ -52,9 +52,14 @@ class Pauses(NamedTuple):
 
 @dataclasses.dataclass(frozen=True)
 class Case:
-    """One swarm: the loss and delay of its channel, and the kind of its last ⌊(n − 1)/3⌋ nodes.
-    far: the delay of the last node's datagrams, if it is another one. pauses: of that node.
-    kind: of the evidence. rounds: whether it runs that protocol instead of *sections*."""
+    """The setup of one measured swarm.
+
+    - loss, delay: the share of lost datagrams, and their delay in seconds.
+    - byzantine: the Byzantine kind of the last ⌊(n − 1)/3⌋ nodes, or empty.
+    - far, pauses: a different delay and a duty cycle for the last node.
+    - kind: the kind of evidence.
+    - rounds: whether the swarm runs *rounds* instead of *sections*.
+    """
 
     nodes: int = NODES
     loss: float = 0.0
@@ -113,19 +118,21 @@ CASES = (
 
 
 def report(decisions: int, only: str) -> list[dict[str, Any]]:
-    """Print the table; a row for each case whose name has the pattern `only`. Larger swarms make
-    fewer decisions."""
+    """Measure the cases whose name matches `only`, print the table, and return its rows.
+
+    Larger swarms make proportionally fewer than `decisions` decisions.
+    """
     print("| channel and agents | certificate, ms, p50 | p99 | kB sent | CPU, ms | memory, MB |")
     print("|---|--:|--:|--:|--:|--:|")
     rows = []
     peers = {"etcd, writes": etcd, "PySyncObj, writes": raft}
     names = checks.matching("only", only, [*map(str, CASES), *peers])
-    some = [case for case in CASES if str(case) in names]
-    for case, port in zip(some, PORTS, strict=False):
+    cases = [case for case in CASES if str(case) in names]
+    for case, port in zip(cases, PORTS, strict=False):
         rows.append(row := measure(case, decisions * NODES // case.nodes or 1, port))
         costs = f"{row['kb_sent']:.1f} | {row['cpu_ms']:.1f} | {row['memory_mb']:.0f}"
         print(f"| {case} | {_times(row)} | {costs} |", flush=True)
-    for (name, peer), port in zip(peers.items(), PORTS[len(some) :], strict=False):
+    for (name, peer), port in zip(peers.items(), PORTS[len(cases) :], strict=False):
         if name in names and peer.found():
             rows.append({"case": name, "seconds": peer.writes(NODES, decisions, DELAY, port)})
             print(f"| {name} | {_times(rows[-1])} | – | – | – |")
@@ -133,8 +140,7 @@ def report(decisions: int, only: str) -> list[dict[str, Any]]:
 
 
 def measure(case: Case, decisions: int, port: int) -> dict[str, Any]:
-    """The seconds until the asking node has each certificate, and the mean costs of a node for a
-    decision."""
+    """Run a case. Return the latency of each decision, and a node's mean costs per decision."""
     evidence, slow = case.list_evidence(), case.far is not None or case.pauses is not None
     with run_case(case, port) as (swarm, last_process):
         asked = swarm[: case.honest - slow]
@@ -175,7 +181,7 @@ def run_case(case: Case, port: int) -> Iterator[tuple[list[Path], Process]]:
 
 
 def _decide(swarm: Sequence[Path], evidence: Sequence[Evidence], decisions: int) -> Iterator[float]:
-    """The seconds of each decision; one node after the other asks."""
+    """Yield the seconds until each decision is final. The nodes take turns to ask."""
     for number in range(decisions):
         node, start = number % len(swarm), time.perf_counter()
         Client(swarm[node]).decide("slot", evidence[node], number)

@@ -1,4 +1,4 @@
-"""Drawn meshes with a known truth, for measuring the collapse of frames."""
+"""Random meshes with known true rotations, for measuring the fusion of frames."""
 
 import dataclasses
 import math
@@ -24,7 +24,7 @@ MUTE = "mute"
 
 @dataclasses.dataclass(frozen=True)
 class Mesh:
-    """The stated links of a swarm, and the facts to judge a result by."""
+    """A test case for frames: the reported links, the true rotations, and the honest agents."""
 
     links: Links
     truth: Rotation
@@ -36,7 +36,7 @@ class Mesh:
 
 
 def draw_mesh(agents: int, seed: int, liars: int = 0, lie: str = MUTE) -> Mesh:
-    """Scatter agents over the unit square, until the honest ones are connected by themselves.
+    """Draw a random geometric mesh whose honest agents are connected, with `liars` colluders.
 
     `lie` is `MUTE` or a key of `tmesh.adversaries.false_links.LINK_LIES`.
     """

@@ -1,4 +1,4 @@
-"""`tmesh oracles`: other protocols, each against a figure from its theory or its paper."""
+"""`tmesh check oracles`: checks each baseline protocol against a figure from theory or a paper."""
 
 import dataclasses
 from collections.abc import Callable, Sequence
@@ -15,8 +15,8 @@ from tmesh.protocols.game import NONE
 from tmesh.protocols.means import GeodesicGossip, LinearGossip
 from tmesh.protocols.protocol import Heard
 
-#: Runs or steps behind each random figure, and the confidence of its interval. There are so few
-#: figures that chance puts none of them outside.
+#: The runs behind each figure, and the confidence of its interval. At this confidence, a correct
+#: figure hardly ever falls outside by chance.
 SEEDS, CONFIDENCE = 20, 0.9999
 
 
@@ -27,8 +27,10 @@ HEAD = """| protocol | figure | source | known | measured | from | to |
 
 @dataclasses.dataclass(frozen=True)
 class Oracle:
-    """A known figure of a protocol. measure: its value for a seed. rounding: half a unit of the
-    last digit that the source gives."""
+    """A known figure of a protocol, and a way to measure it.
+
+    `measure` returns the figure for a seed. `rounding` is half a unit of the source's last digit.
+    """
 
     protocol: str
     figure: str
@@ -40,7 +42,7 @@ class Oracle:
 
 @dataclasses.dataclass(frozen=True)
 class Measured:
-    """The mean of an oracle's figure, and its interval."""
+    """The measured mean of an oracle's figure, and its confidence interval."""
 
     oracle: Oracle
     mean: float
@@ -55,7 +57,7 @@ class Measured:
 
 
 def measured(oracle: Oracle) -> Measured:
-    """Measure one of them."""
+    """Measure an oracle's figure over `SEEDS` seeds, with its confidence interval."""
     values = [oracle.measure(seed) for seed in range(SEEDS)]
     mean, spread = float(np.mean(values)), float(sem(values))
     half = spread * float(t.ppf((1 + CONFIDENCE) / 2, len(values) - 1))
@@ -63,7 +65,7 @@ def measured(oracle: Oracle) -> Measured:
 
 
 def row(one: Measured) -> str:
-    """A line of the table under `HEAD`."""
+    """Format a measurement as a line of the Markdown table under `HEAD`."""
     known = one.oracle
     figures = (f"{value:.5g}" for value in (known.expected, one.mean, one.low, one.high))
     return f"| {known.protocol} | {known.figure} | {known.source} | {' | '.join(figures)} |"
@@ -74,15 +76,17 @@ def _end(name: str, share: float, agents: int, seed: int, **fields: Any) -> Endi
 
 
 def _wins(name: str, share: float, agents: int, seed: int, runs: int = 1, **fields: Any) -> float:
-    """The share of runs that decide outcome 0 everywhere."""
+    """Return the share of runs in which all honest agents decide outcome 0."""
     ends = (_end(name, share, agents, runs * seed + run, **fields) for run in range(runs))
     honest = agents - fields.get("liars", 0)
-    return float(np.mean([np.count_nonzero(one.outcomes == 0) == honest for one in ends]))
+    return float(np.mean([np.count_nonzero(end.outcomes == 0) == honest for end in ends]))
 
 
 def _after(name: str, share: float, seed: int) -> FloatArray:
-    """Agents with outcome 0, 1 and none, as shares, after one step of 500 agents, of which a
-    share began with outcome 0."""
+    """Return the shares of 500 agents with outcome 0, 1 and none after one step.
+
+    `share` of them start with outcome 0.
+    """
     run = PROTOCOLS[name](Game.between(500, share, seed=seed))
     everybody = np.arange(500)
     peers = run.ask(everybody, 0)
@@ -91,7 +95,7 @@ def _after(name: str, share: float, seed: int) -> FloatArray:
 
 
 def _polls(seed: int) -> float:
-    """The mean polls of an honest Snowball agent, if a tenth of its neighbours contradict it."""
+    """Return an honest Snowball agent's mean polls when a tenth of its neighbours contradict it."""
     game = Game.between(501, 1, liars=50, seed=seed)
     run, polls = PROTOCOLS["snowball"](game), 0
     while not run.ended:
@@ -103,7 +107,7 @@ def _polls(seed: int) -> float:
 
 
 def _decay(seed: int) -> float:
-    """The factor by which a step of gossip on a ring of 30 shrinks its slowest wave."""
+    """Return the factor by which a gossip step shrinks the slowest mode on a ring of 30."""
     ring = Game.between(30, 0.5, seed=seed, mesh=Topology(kind="ring"))
     wave = np.cos(2 * np.pi / 30 * np.arange(30))
     return float(LinearGossip.mix(wave, wave[ring.neighbours], 0)[0] / wave[0])

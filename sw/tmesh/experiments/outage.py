@@ -1,4 +1,4 @@
-"""`tmesh outage`: two of seven machines are cut off for a while, with T-MESH and with etcd.
+"""`tmesh measure outage`: cuts off two of seven machines for a while, with T-MESH and etcd.
 
 Each machine is a network namespace (`tmesh.network.ether`), and real packets take `DELAY` between
 them. etcd's leader is one of the two, which is its worst case. T-MESH has no leader.
@@ -27,7 +27,7 @@ BEFORE, CUT = 3.0, 10.0
 
 
 class System(NamedTuple):
-    """A running system.
+    """A running T-MESH swarm or etcd cluster, as the outage experiment drives it.
 
     - write: make one decision at a machine.
     - last: the number of the latest decision that a machine knows.
@@ -41,7 +41,7 @@ class System(NamedTuple):
 
 
 def report() -> list[dict[str, Any]]:
-    """Print the table; its rows."""
+    """Measure each system, print the table, and return its rows."""
     print("| system | longest gap before, s | longest gap in the cut, s | all agree after, s |")
     print("|---|--:|--:|--:|")
     rows = []
@@ -56,16 +56,19 @@ def report() -> list[dict[str, Any]]:
 
 
 def measure(ether: Ether, system: System) -> dict[str, float]:
-    """The longest times between two decisions in a row, and the time from the end of the cut until
-    the machines that were cut off know all decisions."""
+    """Keep a system deciding through a partition, and return its timings in seconds.
+
+    `before` and `cut` are the longest gaps between decisions. `agreed` is the time from healing
+    until the cut-off machines know all decisions.
+    """
     ends, stopped = [time.monotonic()], threading.Event()
-    there = [one for one in range(MACHINES) if one not in system.apart]
+    connected = [machine for machine in range(MACHINES) if machine not in system.apart]
 
     def work() -> None:
         for number in itertools.count(1):
             if stopped.is_set():
                 return
-            system.write(there[number % len(there)], number)
+            system.write(connected[number % len(connected)], number)
             ends.append(time.monotonic())
 
     thread = threading.Thread(target=work)
@@ -77,7 +80,7 @@ def measure(ether: Ether, system: System) -> dict[str, float]:
     stopped.set()
     thread.join()
     healed, ether.apart = time.monotonic(), frozenset()
-    wanted = system.last(there[0])
+    wanted = system.last(connected[0])
     while min(map(system.last, system.apart)) < wanted:
         time.sleep(0.02)
     agreed = time.monotonic() - healed
@@ -110,24 +113,26 @@ def _mesh(ether: Ether) -> Iterator[System]:
 @contextlib.contextmanager
 def _etcd(ether: Ether) -> Iterator[System]:
     hosts = [ether.address(machine) for machine in range(MACHINES)]
-    members = [etcd.Member(f"{one}:2380", f"{one}:2380", f"{one}:2379") for one in hosts]
+    members = [etcd.Member(f"{host}:2380", f"{host}:2380", f"{host}:2379") for host in hosts]
     with contextlib.ExitStack() as stack:
         stack.enter_context(etcd.running(members, ether.command))
-        clients = [stack.enter_context(contextlib.closing(etcd.Client(one))) for one in members]
+        clients = [
+            stack.enter_context(contextlib.closing(etcd.Client(member))) for member in members
+        ]
 
         def at(machine: int, work: Callable[[], Any]) -> Any:
             return ether.call(machine, work)  # a client reaches its own machine alone
 
         for machine, client in enumerate(clients):
             at(machine, client.wait)
-        leader = next(one for one, client in enumerate(clients) if at(one, client.leads))
+        leader = next(index for index, client in enumerate(clients) if at(index, client.leads))
 
         def write(machine: int, number: int) -> None:
             while not at(machine, lambda: clients[machine].write(str(number))):
                 time.sleep(0.01)
 
         def last(machine: int) -> int:
-            found = at(machine, clients[machine].read)
-            return int(found) if found.isdigit() else 0
+            value = at(machine, clients[machine].read)
+            return int(value) if value.isdigit() else 0
 
         yield System("etcd", write, last, (leader, (leader + 1) % MACHINES))

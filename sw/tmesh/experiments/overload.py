@@ -1,4 +1,4 @@
-"""`tmesh overload`: many decisions at once, by nodes whose cores are busy with other work."""
+"""`tmesh measure overload`: many decisions at once, on nodes whose cores are busy."""
 
 import contextlib
 import os

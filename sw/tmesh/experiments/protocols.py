@@ -73,7 +73,7 @@ FIGURES = ("steps", "depth", "seconds", "frames", "bytes", "airtime_seconds", "s
 
 @dataclasses.dataclass(frozen=True)
 class Row:
-    """All runs of one protocol with one kind and number of Byzantine agents.
+    """Statistics over all runs of one protocol with one kind and number of Byzantine agents.
 
     `shares` has shares of runs, each with its 95 % interval (Wilson):
 
@@ -96,7 +96,7 @@ class Row:
 
 
 def suits_baselines(scenario: Scenario) -> bool:
-    """Tell whether the other protocols can run a scenario: one choice between two labels."""
+    """Tell whether the baselines can run a scenario: one choice between two labels."""
     question, kinds = scenario.question, list(scenario.byzantine)
     if question and (question.kind != "choice" or question.file or question.then):
         return False
@@ -119,7 +119,7 @@ def _build_scenario(cell: Mapping[str, Any]) -> Scenario:
 
 
 def play(cell: Mapping[str, Any], seed: int) -> dict[str, Any]:
-    """One run."""
+    """Simulate one cell of the comparison with one seed, and return its figures."""
     if "given" not in cell:
         return _play_protocol(cell, _build_scenario(cell), seed)
     with open_cell(cell["given"]) as scenario:
@@ -148,9 +148,9 @@ def _play_protocol(cell: Mapping[str, Any], scenario: Scenario, seed: int) -> di
 
 
 def _figures(ended: Ending, byzantine: BoolArray, preferred: int) -> dict[str, Any]:
-    found, agents = set(ended.outcomes[~byzantine].tolist()), len(byzantine)
+    outcomes, agents = set(ended.outcomes[~byzantine].tolist()), len(byzantine)
     return {
-        **_shares(-1 not in found, len(found - {-1}) > 1, found == {preferred}),
+        **_shares(-1 not in outcomes, len(outcomes - {-1}) > 1, outcomes == {preferred}),
         "steps": ended.steps,
         "depth": ended.depth,
         "seconds": ended.seconds or None,
@@ -228,10 +228,11 @@ def _ours_in_rounds(scenario: Scenario, seed: int) -> dict[str, Any]:
 
 
 class Comparison:
-    """Runs of all protocols with each kind and share of Byzantine agents.
+    """Compares all protocols, over each kind and share of Byzantine agents.
 
     An empty `channel` stands for synchronous rounds, and `topology` is a kind of mesh. `only` and
-    `adversary` are patterns for the names of protocols and of kinds."""
+    `adversary` are patterns for the names of protocols and of kinds.
+    """
 
     def __init__(
         self,
@@ -246,7 +247,7 @@ class Comparison:
             ((*OURS, *WORLDS), KINDS, FIFTH) if channel else ((CLOSURE, SAMPLED), FEW_KINDS, SHARES)
         )
         dense = Topology.model_validate({"kind": topology}).kind == "complete"
-        others = [name for name, one in PROTOCOLS.items() if dense or not one.complete]
+        others = [name for name, baseline in PROTOCOLS.items() if dense or not baseline.complete]
         protocols = checks.matching("only", only, [*ours, *others])
         self.cells: list[dict[str, Any]] = [
             {
@@ -279,8 +280,7 @@ class Comparison:
         return comparison
 
     def measure(self) -> tuple[list[Row], list[dict[str, Any]]]:
-        """Measure the runs without a result in `RUNS`; a row for each cell, and one for each
-        run."""
+        """Execute the runs that the file `RUNS` lacks. Return a row per cell, and one per run."""
         RUNS.parent.mkdir(exist_ok=True)
         with Store(RUNS) as store:
             campaign = Campaign(play, self.cells, self._seeds, store)
@@ -288,22 +288,22 @@ class Comparison:
                 campaign.measure(step)
             results = [campaign.results(cell) for cell in self.cells]
         runs = [
-            {**{key: cell[key] for key in cell if key != "given"}, "seed": seed, **one}
+            {**{key: cell[key] for key in cell if key != "given"}, "seed": seed, **result}
             for cell, ends in zip(self.cells, results, strict=True)
-            for seed, one in zip(self._seeds, ends, strict=True)
+            for seed, result in zip(self._seeds, ends, strict=True)
         ]
-        return [_row(*one) for one in zip(self.cells, results, strict=True)], runs
+        return [_row(*pair) for pair in zip(self.cells, results, strict=True)], runs
 
 
 def _row(cell: Mapping[str, Any], ends: list[dict[str, Any]]) -> Row:
     def share(key: str) -> tuple[float, float, float]:
-        found = sum(one[key] for one in ends)
-        low, high = binomtest(found, len(ends)).proportion_ci(method="wilson")
-        return found / len(ends), float(low), float(high)
+        count = sum(end[key] for end in ends)
+        low, high = binomtest(count, len(ends)).proportion_ci(method="wilson")
+        return count / len(ends), float(low), float(high)
 
     def median(key: str) -> float | None:
-        found = [one[key] for one in ends if one[key] is not None]
-        return float(np.median(found)) if found else None
+        values = [end[key] for end in ends if end[key] is not None]
+        return float(np.median(values)) if values else None
 
     return Row(
         cell["protocol"],
@@ -317,8 +317,10 @@ def _row(cell: Mapping[str, Any], ends: list[dict[str, Any]]) -> Row:
 
 
 def tables(rows: Sequence[Row]) -> Iterator[str]:
-    """Three tables in Markdown. They show decisions, costs, and each protocol beside T-MESH. The
-    last one needs runs of T-MESH."""
+    """Yield Markdown tables of decisions, of costs, and of each protocol relative to T-MESH.
+
+    The last table appears only if `rows` has runs of T-MESH.
+    """
     timed = any(row.medians["seconds"] for row in rows)
     time, unit, scale = ("seconds", "ms", 1e3) if timed else ("steps", "rounds", 1.0)
     yield f"| Byzantine agents | protocol | decided, % | split, % | right, % | {unit} | kB |"
@@ -332,7 +334,7 @@ def tables(rows: Sequence[Row]) -> Iterator[str]:
     yield "|---|---|--:|--:|--:|--:|"
     scales = {"depth": 1.0, "airtime_seconds": 1e3, "signed": 1.0, "checked": 1.0}
     for row in rows:
-        work = (_text(row.medians[key], one) for key, one in scales.items())
+        work = (_text(row.medians[key], factor) for key, factor in scales.items())
         yield f"{_start(row)} | {' | '.join(work)} |"
     yield from _relations(rows, "time" if timed else "rounds", time)
     if any(row.estimated for row in rows):
@@ -340,7 +342,7 @@ def tables(rows: Sequence[Row]) -> Iterator[str]:
 
 
 def _relations(rows: Sequence[Row], title: str, time: str) -> Iterator[str]:
-    """Each protocol beside the T-MESH of its `PEERS`: medians as ratios, shares as differences."""
+    """Yield the table that compares each baseline with T-MESH, by ratios and differences."""
     variants = {*OURS, SECTIONS}
     ours = {(_who(row), row.protocol): row for row in rows if row.protocol in variants}
     if not ours:
@@ -381,11 +383,11 @@ def _text(value: float | None, scale: float) -> str:
 
 
 def draw(rows: Sequence[Row], path: Path) -> None:
-    """The share of right runs of each protocol, by the Byzantine agents."""
+    """Save a heat map of the share of right runs, by protocol and Byzantine agents."""
     columns = list(dict.fromkeys((row.byzantine, row.adversary) for row in rows))
     lines = list(dict.fromkeys(row.protocol for row in rows))
-    found = {(row.protocol, (row.byzantine, row.adversary)): row.shares["right"][0] for row in rows}
-    shares = 100 * np.array([[found[line, column] for column in columns] for line in lines])
+    right = {(row.protocol, (row.byzantine, row.adversary)): row.shares["right"][0] for row in rows}
+    shares = 100 * np.array([[right[line, column] for column in columns] for line in lines])
     figure = Figure(figsize=(2 + 1.1 * len(columns), 1 + 0.3 * len(lines)), layout="constrained")
     axes = figure.subplots()
     axes.imshow(shares, cmap="RdBu", vmin=-40, vmax=140, aspect="auto")

@@ -1,4 +1,4 @@
-"""The errors of a swarm's answers, beside those of plain means that trust all evidence."""
+"""Compares the errors of a swarm's answers with those of plain means that trust all evidence."""
 
 from collections import defaultdict
 from collections.abc import Mapping
@@ -23,7 +23,7 @@ _UNCHECKED = {"frames": "unchecked least squares", "choice": "unchecked sum"}
 
 
 def plan_comparison(scenario: Scenario, seeds: int, store: Store) -> Campaign:
-    """List the runs of `compare_errors`. Raises `InvalidInput` if a question has no truth."""
+    """Build the campaign of `compare_errors`. Raises `InvalidInput` for evidence from a file."""
     assert scenario.question is not None
     if any(question.file for question in scenario.question.chain):
         raise InvalidInput("question: evidence from a file has no truth to compare errors with")

@@ -17,17 +17,20 @@ from tmesh.swarm.section_world import SectionWorld
 from tmesh.wire import KeySet, Signer
 from tmesh.wire.vote_keys import VoteKeys
 
-#: The share of the agents that drop what they should relay, in the variant `droppers`.
+#: The share of the agents that relay nothing, in the variant `droppers`.
 DROPPERS = 0.2
 
-#: The signatures whose times give the cost of one.
+#: The number of signatures that are timed to get the cost of one.
 _SAMPLES = 20
 
 _SINGLE_VOTES = {"rules": {}, "stand_in": False}
 
 
 class Costs(NamedTuple):
-    """The processor seconds that the simulator spares an agent."""
+    """Processor seconds of an Ed25519 check, a BLS pairing check and a BLS signature.
+
+    The simulator skips or shares this work, so the measurement adds it back.
+    """
 
     check: float
     pairing: float

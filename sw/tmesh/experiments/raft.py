@@ -1,4 +1,4 @@
-"""PySyncObj, a library with the Raft protocol, as a peer in `tmesh live`.
+"""Runs PySyncObj, a Raft library, as a baseline for `tmesh measure live`.
 
 A member is a process that runs this module. For each line that it reads, it writes a value to the
 cluster, and answers with a line.
@@ -20,25 +20,28 @@ def found() -> bool:
 
 
 def writes(members: int, count: int, delay: float, port: int) -> list[float]:
-    """The seconds of `count` writes, one after another, each to another member. `delay` is that of
-    a byte between members, in seconds."""
+    """Start a local Raft cluster, and return the seconds of each of `count` sequential writes.
+
+    The writes rotate through the members. `delay` is the one-way delay between members, in seconds,
+    and `port` the first port to use.
+    """
     public = [port + 2 * member for member in range(members)]
     with contextlib.ExitStack() as stack:
-        stack.enter_context(relays({one: one + 1 for one in public}, delay))
-        some = list[subprocess.Popen[str]]()
+        stack.enter_context(relays({base: base + 1 for base in public}, delay))
+        processes = list[subprocess.Popen[str]]()
         for own in public:
-            others = [str(one) for one in public if one != own]
+            others = [str(base) for base in public if base != own]
             command = [sys.executable, "-m", __name__, str(own), *others]
             pipe = subprocess.PIPE
             process = subprocess.Popen(command, stdin=pipe, stdout=pipe, text=True)
-            some.append(stack.enter_context(process))
+            processes.append(stack.enter_context(process))
             stack.callback(process.kill)
-        for process in some:  # each has found a leader then
+        for process in processes:  # each has found a leader then
             _write(process)
         seconds = list[float]()
         for number in range(count):
             start = time.perf_counter()
-            _write(some[number % members])
+            _write(processes[number % members])
             seconds.append(time.perf_counter() - start)
         return seconds
 
@@ -53,7 +56,7 @@ def _write(member: subprocess.Popen[str]) -> None:
 
 
 def main() -> None:
-    """One member. Arguments: its port and those of the others."""
+    """Run one Raft member. The process's arguments are its port and the other members' ports."""
     from pysyncobj import SyncObj, SyncObjConf
     from pysyncobj.batteries import ReplDict
 

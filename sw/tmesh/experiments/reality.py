@@ -1,4 +1,4 @@
-"""`tmesh reality`: the same decisions of *rounds* in simulated time and by real processes.
+"""`tmesh measure reality`: the same decisions of *rounds*, simulated and by real processes.
 
 Seven nodes have a channel that takes 50 ms, so their computations on shared cores count little. One
 node after another opens a decision, and the time ends when it has the certificate.
@@ -33,25 +33,25 @@ PAUSE = 5.0
 
 
 def report(decisions: int) -> list[dict[str, Any]]:
-    """Print the table; its rows."""
+    """Measure both worlds at each loss, print the table, and return its rows."""
     print("| channel | world | certificate, ms, p50 | p95 | statements | kB sent |")
     print("|---|---|--:|--:|--:|--:|")
     rows = []
     for number, loss in enumerate(LOSSES):
         port = PORT + 100 * number
-        for world, found in (
+        for world, figures in (
             ("simulated", simulated(loss, decisions, port)),
             ("real", measure(Case(loss=loss, delay=DELAY, rounds=True), decisions, port)),
         ):
-            rows.append({"loss": loss, "world": world, **found})
-            p50, p95 = np.quantile(found["seconds"], [0.5, 0.95]) * 1e3
-            costs = f"{found['statements']:.1f} | {found['kb_sent']:.1f}"
+            rows.append({"loss": loss, "world": world, **figures})
+            p50, p95 = np.quantile(figures["seconds"], [0.5, 0.95]) * 1e3
+            costs = f"{figures['statements']:.1f} | {figures['kb_sent']:.1f}"
             print(f"| {100 * loss:.0f} % lost | {world} | {p50:.0f} | {p95:.0f} | {costs} |")
     return rows
 
 
 def simulated(loss: float, decisions: int, port: int) -> dict[str, Any]:
-    """The agents of such a swarm, with the same keys and rules, in simulated time."""
+    """Simulate the seven nodes with their real keys and rules. Return latencies and costs."""
     with tempfile.TemporaryDirectory() as place:
         homes = [Home(folder) for folder in folders(Path(place), NODES, port, rules=ROUNDS_RULES)]
         genesis, signers = homes[0].swarm.genesis, [home.signer for home in homes]
@@ -67,7 +67,7 @@ def simulated(loss: float, decisions: int, port: int) -> dict[str, Any]:
     with open_device("model") as device:
         world = Simulation(agents, network, device, _immortal)
         order = [signer.author for signer in signers]
-        seconds = [_decide(world, order[one % NODES], one) for one in range(decisions)]
+        seconds = [_decide(world, order[number % NODES], number) for number in range(decisions)]
     sent = sum(world.bytes.values()) + (DATAGRAM - 16) * network.frames
     return {
         "seconds": seconds,
@@ -77,7 +77,7 @@ def simulated(loss: float, decisions: int, port: int) -> dict[str, Any]:
 
 
 def _decide(world: Simulation, agent: int, number: int) -> float:
-    """Let an agent open a decision; the seconds until it has the certificate."""
+    """Let an agent open a decision, and return the simulated seconds until its certificate."""
     start, faults = world.network.now, (NODES - 1) // 3
     decision = Decision.of_all(b"slot", NODES, faults, ("no", "yes"), number)
     world.act(agent, world.agents[agent].open(decision))

@@ -1,4 +1,4 @@
-"""Relays between TCP ports of this machine, which make a fast network slow."""
+"""TCP relays on this machine that add a delay, to imitate a network between local processes."""
 
 import asyncio
 import contextlib
@@ -12,7 +12,7 @@ from tmesh.errors import ToolError
 
 @contextlib.contextmanager
 def relays(ports: dict[int, int], delay: float) -> Iterator[None]:
-    """Pass bytes on from each port to another one, and back, `delay` seconds later."""
+    """Forward TCP from each key of `ports` to its value, with `delay` seconds each way."""
 
     writers = list[asyncio.StreamWriter]()
 
@@ -26,12 +26,12 @@ def relays(ports: dict[int, int], delay: float) -> Iterator[None]:
     async def serve(to: int, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         writers.append(writer)
         try:
-            there = await asyncio.open_connection("127.0.0.1", to)
+            upstream = await asyncio.open_connection("127.0.0.1", to)
         except OSError:  # this member has not started yet
             writer.close()
             return
-        writers.append(there[1])
-        await asyncio.gather(copy(reader, there[1]), copy(there[0], writer))
+        writers.append(upstream[1])
+        await asyncio.gather(copy(reader, upstream[1]), copy(upstream[0], writer))
 
     async def relay() -> None:
         servers = [

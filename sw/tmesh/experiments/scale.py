@@ -1,4 +1,4 @@
-"""`tmesh scale`: time and memory of the round model as swarms grow."""
+"""`tmesh measure scale`: time and memory of the round model as swarms grow."""
 
 import dataclasses
 import time
@@ -17,7 +17,7 @@ AGENTS = (250, 1_000, 4_000)
 
 @dataclasses.dataclass(frozen=True)
 class Point:
-    """One swarm: processor seconds for all its rounds, and the process's peak memory in bytes."""
+    """The cost of one swarm size: processor seconds for all rounds, and peak memory in bytes."""
 
     agents: int
     rounds: int
@@ -26,7 +26,10 @@ class Point:
 
 
 def points(agents: Sequence[int], rounds: int, seed: int) -> Iterator[Point]:
-    """Swarms without evidence: no agent amplifies, so every agent computes in every round."""
+    """Yield the cost of `rounds` rounds for each swarm size in `agents`.
+
+    The agents have no evidence, so none settles and all compute in every round.
+    """
     for count in agents:
         scenario = Scenario(
             agents=count,
@@ -44,13 +47,13 @@ def points(agents: Sequence[int], rounds: int, seed: int) -> Iterator[Point]:
 
 
 def report(agents: Sequence[int], rounds: int, seed: int) -> list[dict[str, Any]]:
-    """Print the table; its rows."""
+    """Measure each swarm size, print the table, and return its rows."""
     print("| agents | rounds | processor seconds | µs per agent and round | peak, MB |")
     print("|--:|--:|--:|--:|--:|")
-    found = []
+    rows = []
     for p in points(agents, rounds, seed):
-        found.append(dataclasses.asdict(p))
+        rows.append(dataclasses.asdict(p))
         each = p.seconds / p.agents / p.rounds * 1e6
         figures = f"{p.seconds:,.1f} | {each:.0f} | {p.memory / 1e6:,.0f}"
         print(f"| {p.agents:,} | {p.rounds} | {figures} |", flush=True)
-    return found
+    return rows

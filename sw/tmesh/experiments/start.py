@@ -1,4 +1,4 @@
-"""`tmesh start`: seconds until a Verilated core answers, the first time and once it is built."""
+"""`tmesh measure start`: seconds until a Verilated core answers, with and without a build."""
 
 import os
 import subprocess
@@ -20,7 +20,7 @@ with tmesh.open_device("verilator", sys.argv[1]) as device:
 
 
 def seconds(config: str, cache: str) -> float:
-    """From the start of a process to its end, with whatever `cache` holds already built."""
+    """Return the run time of a process that opens a Verilated core, with `cache` for its builds."""
     start = time.perf_counter()
     environment = {**os.environ, "TMESH_CACHE": cache}
     subprocess.run([sys.executable, "-c", _PROGRAM, config], env=environment, check=True)
@@ -28,7 +28,7 @@ def seconds(config: str, cache: str) -> float:
 
 
 def report() -> list[dict[str, Any]]:
-    """Print the table; its rows."""
+    """Time each configuration, print the table, and return its rows."""
     print("| configuration | first time, s | once built, s |\n|---|--:|--:|")
     rows = []
     for config in CONFIGURATIONS:

@@ -1,8 +1,8 @@
-"""`tmesh swarms`: 64 agents on four meshes against the strongest kinds of Byzantine agents.
+"""`tmesh measure swarms`: 64 agents on four meshes against the strongest Byzantine kinds.
 
-50 runs a cell are in the round model. Those on the first mesh are simulated message by message,
-too, on the device `model`, over the channel `wifi`. `RUNS` keeps finished runs, so the same command
-continues.
+Each scenario runs 50 times in the round model. Scenarios on the first mesh also run message by
+message, on the device `model` and the channel `wifi`. The file `RUNS` keeps finished runs, so an
+interrupted command resumes.
 """
 
 import dataclasses
@@ -41,8 +41,7 @@ KINDS = ("stubborn", "evidence", "deaf", "mute", "slow", "sacrifice")
 
 
 def cells() -> Iterator[Scenario]:
-    """Each mesh with each start and kind; the first mesh without audits, too, where no lie can be
-    proven."""
+    """Yield a scenario for each mesh, majority and Byzantine kind, and some without audits."""
     base = Scenario(channel=PROFILES["wifi"], seconds=SECONDS)
     for mesh in MESHES:
         for majority, count in STARTS.items():
@@ -53,15 +52,18 @@ def cells() -> Iterator[Scenario]:
 
 
 def report(seeds: int) -> list[dict[str, Any]]:
-    """Measure `seeds` runs a cell message by message, and print the table; its rows."""
-    some = list(cells())
+    """Measure all scenarios, print the table, and return its rows.
+
+    `seeds` is the number of runs of each scenario that is simulated message by message.
+    """
+    variants = list(cells())
     rows = list[Row]()
     RUNS.parent.mkdir(exist_ok=True)
     with Store(RUNS) as store:
-        near = [one for one in some if one.topology == MESHES[0]]
-        for arena in (Arena(some, [], SEEDS, 0, store), Arena(near, ["wifi"], seeds, 0, store)):
+        near = [variant for variant in variants if variant.topology == MESHES[0]]
+        for arena in (Arena(variants, [], SEEDS, 0, store), Arena(near, ["wifi"], seeds, 0, store)):
             with counted(arena.missing) as step:
                 arena.measure(step)
-            rows += [one for one in arena.rows() if one.channel or one.seeds == SEEDS]
+            rows += [row for row in arena.rows() if row.channel or row.seeds == SEEDS]
     print("\n".join(table(rows)))
     return [dataclasses.asdict(row) for row in rows]

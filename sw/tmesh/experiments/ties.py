@@ -1,4 +1,4 @@
-"""`tmesh ties`: epochs until a certificate when half of the agents start for each outcome.
+"""`tmesh measure ties`: epochs until a certificate when the agents start evenly split.
 
 Agents are in the round model with the default rules. Those of one half of the
 ring prefer outcome 0, the others outcome 1, all with the same strength.
@@ -34,7 +34,7 @@ SWARMS = {
 
 
 def cells() -> Iterator[dict[str, Any]]:
-    """Each swarm without Byzantine agents, and with some that withhold or bias coins."""
+    """Yield each swarm without Byzantine agents, and with agents that withhold or bias coins."""
     for swarm, (_, _, _, counts) in SWARMS.items():
         yield {"swarm": swarm, "kind": "", "byzantine": 0}
         for name in ("withhold", "bias"):
@@ -43,7 +43,7 @@ def cells() -> Iterator[dict[str, Any]]:
 
 
 def play(cell: Mapping[str, Any], seed: int) -> dict[str, Any]:
-    """One run. The plot of the Byzantine agents wants outcome 1."""
+    """Simulate one tie, and return its epochs, rounds and outcome. Byzantine agents want 1."""
     agents, k, span, _ = SWARMS[cell["swarm"]]
     rules, keys = SwarmRules(k=k, cap=0.8), KeySet.simulated(agents, seed)
     links = [(a, (a + d) % agents) for a in range(agents) for d in range(1, span + 1)]
@@ -51,13 +51,13 @@ def play(cell: Mapping[str, Any], seed: int) -> dict[str, Any]:
     genesis = Genesis(keys[0], (agents - 1) // 3, near or None, rules)
     decision = Decision.of_all(b"tie", agents, labels=("0", "1"), number=seed)
     openings = np.where(np.arange(agents) < agents // 2, 1, -1) * (rules.most // 2)
-    some = np.random.default_rng(seed).choice(agents, cell["byzantine"], replace=False).tolist()
-    kinds = {agent: kind(cell["kind"]) for agent in some}
+    liars = np.random.default_rng(seed).choice(agents, cell["byzantine"], replace=False).tolist()
+    kinds = {agent: kind(cell["kind"]) for agent in liars}
 
     def fall(coin: Coin) -> int:
-        found = falls(genesis, coin, keys[1])
+        side = falls(genesis, coin, keys[1])
         liar = kinds.get(-1 if coin.leader is None else coin.leader)
-        return found if liar is None or liar.publishes(found < 0) else 0
+        return side if liar is None or liar.publishes(side < 0) else 0
 
     end = course(genesis, decision, openings, Adversary(kinds, 1, fall), MOST)
     settled = end.sides[end.sides >= 0]
@@ -69,17 +69,17 @@ def play(cell: Mapping[str, Any], seed: int) -> dict[str, Any]:
 
 
 def report() -> list[dict[str, Any]]:
-    """Print the table; its rows, with all runs."""
-    some = list(cells())
-    campaign = Campaign(play, some, range(SEEDS))
+    """Measure all cells, print the table, and return its rows with the results of all runs."""
+    all_cells = list(cells())
+    campaign = Campaign(play, all_cells, range(SEEDS))
     with counted(len(campaign.missing)) as step:
         campaign.measure(step)
-    rows = [{**cell, "runs": campaign.results(cell)} for cell in some]
+    rows = [{**cell, "runs": campaign.results(cell)} for cell in all_cells]
     print("| mesh | Byzantine agents | epoch 1 | epoch 2 | epoch 3 | later | for outcome 1 |")
     print("|---|---|--:|--:|--:|--:|--:|")
     for row in rows:
-        epochs = Counter(min(one["epochs"] or 4, 4) for one in row["runs"])
-        ones = sum(one["outcome"] == 1 for one in row["runs"])
+        epochs = Counter(min(run["epochs"] or 4, 4) for run in row["runs"])
+        ones = sum(run["outcome"] == 1 for run in row["runs"])
         liars = f"{row['byzantine']} {row['kind']}" if row["byzantine"] else "none"
         shares = " | ".join(str(epochs[epoch]) for epoch in range(1, 5))
         print(f"| {row['swarm']} | {liars} | {shares} | {ones} |")

@@ -1,4 +1,4 @@
-"""The cost of a trace of links, from its file to its last moment."""
+"""`tmesh measure traces`: the time and memory to read a trace of links and to play it."""
 
 import tempfile
 import time
@@ -15,7 +15,7 @@ AGENTS, LINKS_PER_MOMENT = 50, 10
 
 
 class TraceCost(NamedTuple):
-    """Processor seconds to build the mesh and to visit each moment, and the peak of building."""
+    """Processor seconds to load a trace and to play it, and the peak bytes while loading."""
 
     load_seconds: float
     play_seconds: float
@@ -23,7 +23,7 @@ class TraceCost(NamedTuple):
 
 
 def measure_trace(rows: int, seed: int) -> TraceCost:
-    """Write a CSV with a moment of random links for each second, and load and play it."""
+    """Generate a CSV trace with `rows` random links, and measure loading and playing it."""
     rng = np.random.default_rng(seed)
     times, sources = np.arange(rows) // LINKS_PER_MOMENT, rng.integers(AGENTS, size=rows)
     targets = (sources + rng.integers(1, AGENTS, size=rows)) % AGENTS

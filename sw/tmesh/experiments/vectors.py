@@ -1,4 +1,4 @@
-"""`tmesh vectors`: bytes of every message of the protocol, for other implementations.
+"""`tmesh check vectors`: test vectors of the messages of *rounds*, for other implementations.
 
 Four agents with known secret keys settle one decision; then one proof of each kind is made. The
 file has hexadecimal digits, and everything that they depend on.
@@ -24,25 +24,25 @@ AGENTS = 4
 
 
 def vectors() -> dict[str, Any]:
-    """All of them, as JSON values."""
+    """Generate the test vectors as JSON values: keys, statements, votes, certificate and proofs."""
     keys, signers = KeySet.simulated(AGENTS, 0)
     genesis = Genesis(keys, 1, None, SwarmRules(k=2))
-    signers = [one.within(genesis.id) for one in signers]
+    signers = [signer.within(genesis.id) for signer in signers]
     decision = Decision.of_all(b"landing pad 3", AGENTS, labels=("east", "west"))
-    swarm = [Agent(genesis, one) for one in signers]
+    swarm = [Agent(genesis, signer) for signer in signers]
     statements = dict[bytes, Statement]()
     votes = dict[tuple[int, Vote], bytes]()
     for bundle in _play(swarm, genesis, decision):
-        statements |= {one.id: one for one in bundle.statements}
+        statements |= {statement.id: statement for statement in bundle.statements}
         for vote, signed in bundle.votes.items():
             votes |= {(author, vote): signature for author, signature in signed.items()}
-    first = [one for one in statements.values() if one.place.epoch == 1]
-    first.sort(key=lambda one: (one.round, one.author))
+    first = [statement for statement in statements.values() if statement.place.epoch == 1]
+    first.sort(key=lambda statement: (statement.round, statement.author))
     certificate = swarm[0].certificates[decision.id]
     drawn = draw(genesis, decision, 1, 0)
     works = [Work(100, (200, -300), 1), Work(-30_000, (-20_000, -1), 4), Work(9, (8,), 0)]
     return {
-        "secrets": [one.secret.hex() for one in signers],
+        "secrets": [signer.secret.hex() for signer in signers],
         "genesis": genesis.encoded.hex(),
         "swarm id": genesis.id.hex(),
         "decision": {"labels": list(decision.labels), "id": decision.id.hex()},
@@ -52,9 +52,12 @@ def vectors() -> dict[str, Any]:
             {**work._asdict(), "result": result}
             for work, result in zip(works, evaluate(works, genesis.rules.f), strict=True)
         ],
-        "statements": [{"id": one.id.hex(), "bytes": one.encoded.hex()} for one in first],
+        "statements": [
+            {"id": statement.id.hex(), "bytes": statement.encoded.hex()} for statement in first
+        ],
         "votes": [
-            pack({vote: {author: one}}).hex() for (author, vote), one in sorted(votes.items())
+            pack({vote: {author: signature}}).hex()
+            for (author, vote), signature in sorted(votes.items())
         ],
         "certificate": certificate.encoded.hex(),
         "proofs": [
@@ -79,15 +82,15 @@ def _coin(genesis: Genesis, signers: list[Signer], decision: Decision) -> dict[s
 
 
 def _play(swarm: list[Agent], genesis: Genesis, decision: Decision) -> Iterator[Bundle]:
-    """Settle a decision in a fixed order of events; every bundle that is sent."""
+    """Run a decision to its end in a fixed order of events, and yield every bundle that is sent."""
     queue, timers = deque[tuple[int, Effect]](), list[tuple[int, tuple[bytes, int]]]()
     for number, agent in enumerate(swarm):
         evidence = [0.2, 0.8] if number == 3 else [0.9, 0.1]
-        queue += [(number, one) for one in agent.open(decision, evidence)]
+        queue += [(number, caused) for caused in agent.open(decision, evidence)]
     while any(not agent.certificates for agent in swarm):
         if not queue:
             number, timer = timers.pop(0)
-            queue += [(number, one) for one in swarm[number].expire(timer)]
+            queue += [(number, caused) for caused in swarm[number].expire(timer)]
             continue
         number, effect = queue.popleft()
         match effect:
@@ -95,21 +98,23 @@ def _play(swarm: list[Agent], genesis: Genesis, decision: Decision) -> Iterator[
                 sent = decode(message)
                 if isinstance(sent, Bundle):
                     yield sent
-                queue += [(to, one) for one in swarm[to].receive(message)]
+                queue += [(to, caused) for caused in swarm[to].receive(message)]
             case SetTimer(_, timer):
                 timers.append((number, timer))
             case Compute(token, works, claimed):
                 results: list[int] = evaluate(works, genesis.rules.f)
                 if claimed is not None:
-                    results = [one == claim for one, claim in zip(results, claimed, strict=True)]
-                queue += [(number, one) for one in swarm[number].computed(token, results)]
+                    results = [
+                        result == claim for result, claim in zip(results, claimed, strict=True)
+                    ]
+                queue += [(number, caused) for caused in swarm[number].computed(token, results)]
 
 
 def _proofs(
     first: list[Statement], signers: list[Signer], genesis: Genesis, decision: Decision
 ) -> Iterator[Proof]:
-    """One of each kind, against agent 2."""
-    found = {(one.author, one.round): one for one in first}
+    """Yield a fraud proof of each kind against agent 2."""
+    by_round = {(stated.author, stated.round): stated for stated in first}
 
     def changed(one: Statement, **fields: Any) -> Statement:
         return dataclasses.replace(one, **fields).signed(signers[one.author])
@@ -117,14 +122,16 @@ def _proofs(
     def moved(one: Statement, z: int) -> Statement:
         return changed(one, opinions=one.opinions._replace(z=(z,)))
 
-    opening, later = found[2, 0], found[2, 2]
-    for kind, one in ((Kind.EQUIVOCATION, later), (Kind.SECOND_OPENING, opening)):
-        pair = sorted([one, moved(one, one.opinions.z[0] - 1)], key=lambda some: some.id)
+    opening, later = by_round[2, 0], by_round[2, 2]
+    for kind, original in ((Kind.EQUIVOCATION, later), (Kind.SECOND_OPENING, opening)):
+        pair = sorted(
+            [original, moved(original, original.opinions.z[0] - 1)], key=lambda version: version.id
+        )
         yield Proof(kind, decision, tuple(pair))
     loud = changed(opening, opinions=Opinions.opening((genesis.rules.one,)))
     yield Proof(Kind.OPENING, decision, (loud,))
     heard = later.heard(draw(genesis, decision, 1, 0))
-    cited = [found[author, 1] for author in (2, *heard)]
+    cited = [by_round[author, 1] for author in (2, *heard)]
     yield Proof(Kind.STEP, decision, (moved(later, later.opinions.z[0] + 1), *cited))
     both = [Vote(Act.ATTEST, 1, outcome) for outcome in (0, 1)]
     votes = {vote: {2: decision.sign(signers[2], vote)} for vote in both}

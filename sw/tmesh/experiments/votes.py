@@ -1,4 +1,4 @@
-"""Single against aggregate votes: the size and check of a certificate, and the cost of a choice."""
+"""Compares Ed25519 votes with aggregate BLS votes, by certificate size and cost of a decision."""
 
 import math
 import multiprocessing
@@ -56,7 +56,7 @@ class Prices(NamedTuple):
 
 
 def measure_certificates(agents: int) -> list[CertificateCost]:
-    """Return the cost of a bare quorum's certificate with Ed25519, and with BLS."""
+    """Return the size and check time of a minimal certificate, for Ed25519 and for BLS."""
     swarms = [_sign_certificates(agents, aggregate=aggregate) for aggregate in (False, True)]
     # Signing has filled the caches of this process.
     with ProcessPoolExecutor(1, multiprocessing.get_context("spawn")) as process:
@@ -66,7 +66,7 @@ def measure_certificates(agents: int) -> list[CertificateCost]:
 
 
 def measure_prices() -> list[Prices]:
-    """Return the prices of Ed25519 and of BLS, from certificates of a small swarm."""
+    """Measure the seconds to sign and to verify a vote, for Ed25519 and for BLS."""
     signers = [_make_swarm(1, aggregate=aggregate)[1][0] for aggregate in (False, True)]
     slots = _list_slots("price")
     signing = _time_fastest(
@@ -138,7 +138,7 @@ def _time_checks(swarms: list[tuple[bytes, list[bytes]]]) -> list[float]:
 
 
 def _time_fastest(series: Sequence[Sequence[Callable[[], object]]]) -> list[float]:
-    """Return the least processor time of each series. They take turns, and so share any load."""
+    """Return each series' least processor time. The series take turns, to share any load."""
     fastest = [math.inf] * len(series)
     for calls in zip(*series, strict=True):
         for place, call in enumerate(calls):
