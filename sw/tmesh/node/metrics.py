@@ -23,7 +23,7 @@ GAUGES: dict[str, tuple[str, Callable[[dict[str, Any]], float]]] = {
         "Other members that answer",
         lambda s: sum(peer["answers"] for peer in s["peers"].values()),
     ),
-    "tmesh_quorum": ("Signatures that a certificate needs", lambda s: s["quorum"]),
+    "tmesh_quorum": ("Members that a decision needs", lambda s: s["quorum"]),
     "tmesh_reachable": (
         "Members in reach, directly or through relays, this one included",
         lambda s: s["reachable"],

@@ -22,8 +22,8 @@ class Records:
 
     Records of the decisions in `final` are dropped, since the archive has their certificates.
 
-    `add` keeps a record, and `write` returns once all are on disk. A kill leaves all records of one
-    `write` or none.
+    `add` keeps a record, and `write` returns once all are on disk. A kill during a `write` leaves
+    a prefix of its records. That is safe, since no message leaves before `write` returns.
     """
 
     def __init__(self, journal: Journal, final: Container[bytes]) -> None:

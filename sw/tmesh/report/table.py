@@ -92,7 +92,7 @@ def _list_byzantine_rows(result: Result) -> list[tuple[str, str, str]]:
     spans = [
         suspect.last - suspect.first
         for suspect in proven
-        if suspect.last is not None and suspect.first
+        if suspect.last is not None and suspect.first is not None
     ]
     if spans:
         lines.insert(2, ("  known to all", f"{max(spans):.2f}", "s after the first, at most"))
