@@ -6,7 +6,8 @@ BIN := $(VENV)/bin
 RUN := PATH="$(CURDIR)/$(BIN):$$PATH" VIRTUAL_ENV="$(CURDIR)/$(VENV)"
 TMESH := $(RUN) $(BIN)/tmesh
 WORKERS ?= 2
-PYTEST := $(RUN) PYTHONWARNINGS=error $(BIN)/python -m pytest -n $(WORKERS)
+# Tests start Python hundreds of times, so they keep bytecode even where a container turns that off.
+PYTEST := $(RUN) PYTHONDONTWRITEBYTECODE= PYTHONWARNINGS=error $(BIN)/python -m pytest -n $(WORKERS)
 
 # Figures and checks that are commands of `tmesh`, too: `make growth ARGS="--seed 1"`, and
 # `.venv/bin/tmesh growth --help` for all options.
@@ -14,7 +15,7 @@ REPORTS := accuracy area arena asic bench claims convergence doctor exclusions e
   start swarms ties vectors votes
 ARGS ?=
 
-.PHONY: setup run quick test check lint docs bitstream verilog timing figures tables mutants fuzz finality schedules \
+.PHONY: setup run quick test check long lint docs bitstream verilog timing figures tables mutants fuzz finality schedules \
   exploration perturbations lock clean fpga $(REPORTS)
 
 # Set-up: a line for each step, with its seconds.
@@ -78,7 +79,11 @@ test: setup
 	$(PYTEST) --dist worksteal -m "not slow"
 
 check: lint test docs
-	$(PYTEST) --dist worksteal -m slow
+	$(PYTEST) --dist worksteal -m "slow and not long"
+
+# Further formats, sizes and vendors of tests that `make check` has: before a release.
+long: setup
+	$(PYTEST) --dist worksteal -m long
 
 # The documentation as a site in build/site. Warnings are errors.
 docs: $(VENV)/.docs

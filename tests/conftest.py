@@ -2,7 +2,6 @@
 
 import os
 from collections.abc import Iterator
-from fnmatch import fnmatch
 from pathlib import Path
 
 import pytest
@@ -11,9 +10,6 @@ from hypothesis import settings
 # Examples are the same in each run, and a busy machine fails no test.
 settings.register_profile("tests", deadline=None, derandomize=True)
 settings.load_profile("tests")
-
-_LINES = Path(__file__).with_name("slow.txt").read_text(encoding="utf-8").splitlines()
-SLOW = [line for line in _LINES if line and not line.startswith("#")]
 
 #: The folder of IHP-Open-PDK: named by the user, or beside this repository.
 PDK = Path(os.environ.get("PDK_ROOT") or Path(__file__).parents[2] / "shared" / "pdk")
@@ -29,13 +25,14 @@ def pdk() -> Iterator[None]:
         yield
 
 
-def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
-    """Mark the tests that slow.txt names. A line without a test is an error."""
-    unused = set(SLOW)
+@pytest.hookimpl(tryfirst=True)  # before `-m` selects
+def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
+    """Turn `slow_cases` and `long_cases` into markers of single cases. A long test is slow, too."""
     for item in items:
-        found = {line for line in SLOW if fnmatch(item.nodeid, line) or fnmatch(item.name, line)}
-        unused -= found
-        if found:
-            item.add_marker(pytest.mark.slow)
-    if unused and config.args == config.getini("testpaths"):
-        raise pytest.UsageError(f"tests/slow.txt: no test matches {', '.join(sorted(unused))}")
+        arguments = item.callspec.params if hasattr(item, "callspec") else {}
+        for speed in ("slow", "long"):
+            for marker in item.iter_markers(f"{speed}_cases"):
+                if any(arguments.get(name) in values for name, values in marker.kwargs.items()):
+                    item.add_marker(speed)
+        if item.get_closest_marker("long"):
+            item.add_marker("slow")

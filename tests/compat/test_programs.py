@@ -46,6 +46,7 @@ def test_an_old_block_runs(block):
     exec(compile(block, "block", "exec"), {"__name__": "__main__"})
 
 
+@pytest.mark.slow
 def test_the_old_default_scenario_decides_for_its_majority(run_tmesh):
     output = run_tmesh("run default.toml --device model --json new.json")
     result = read_json("new.json")
@@ -73,6 +74,7 @@ def test_the_old_flag_genesis_gives_the_old_numbers(run_tmesh):
     assert read_json("new.json") == pytest.approx(read_json("linear.json"))
 
 
+@pytest.mark.slow
 def test_the_arena_takes_its_old_flags_and_writes_its_old_keys(run_tmesh):
     flags = "--k 3 --kappa 2 --kappa 8 --rounds 60 --timeout 16 --coin none --no-finality"
     swarm = "--agents 8 --topology complete --faulty 1 --adversary minority --seeds 1"

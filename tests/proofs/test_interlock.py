@@ -258,6 +258,7 @@ def test_no_conflict_is_overlooked(lanes: int, span: int) -> None:
     assert not proven(Looking(lanes, span, forgets=True))
 
 
+@pytest.mark.slow_cases(lanes=[1, 3])
 @pytest.mark.parametrize(("lanes", "distance"), [(1, 8), (2, 4), (3, 6)])
 def test_no_read_passes_a_write(lanes: int, distance: int) -> None:
     assert proven(Issuing(lanes, distance, distance))
@@ -267,6 +268,7 @@ def test_no_read_passes_a_write(lanes: int, distance: int) -> None:
     assert not proven(Issuing(lanes, distance, distance + 1))
 
 
+@pytest.mark.slow_cases(lanes=[3])
 @pytest.mark.parametrize("lanes", [1, 2, 3])
 def test_nothing_waits_for_nothing(lanes: int) -> None:
     """`LastWriterTable` agrees with a list of the last writers, for random bundles with gaps and

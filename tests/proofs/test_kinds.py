@@ -17,6 +17,8 @@ from tmesh_hw.resident import Resident
 from tmesh_hw.rounds.rounds import Rounds
 from tmesh_sim.solver import proven
 
+pytestmark = pytest.mark.slow
+
 CONFIG = CoreConfig(
     f=8, lanes=0, gossip_lanes=1, agents=4, operators=1, rounds=2, link=64, cordics=0
 )

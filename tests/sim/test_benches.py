@@ -16,7 +16,11 @@ from tmesh_sim.vectors import LARGE
 #: Each block but the large ones, once. `make sim` runs all benches.
 SOME = [case for case in BENCHES if case[1:] == (14, 1) and case[0] not in LARGE]
 
+#: The benches of `make test`, which compares the other blocks with their models without cocotb.
+QUICK = ("complex_multiply", "kronecker", "queue")
 
+
+@pytest.mark.slow_cases(name=[name for name, *_ in SOME if name not in QUICK])
 @pytest.mark.parametrize(("name", "f", "lanes"), SOME)
 def test_bench(name: str, f: int, lanes: int, tmp_path: Path) -> None:
     run(name, f, lanes, tmp_path, transactions=40, seed=f + lanes)
@@ -47,6 +51,7 @@ FAULTS = {
 }
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("fault", FAULTS)
 def test_an_export_that_breaks_axi_is_found(
     fault: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch

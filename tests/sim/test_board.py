@@ -28,6 +28,8 @@ from tmesh_sim import bad_wire
 from tmesh_sim.board import SimulatedBoard
 from typer.testing import CliRunner
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture(scope="module")
 def board() -> Iterator[SimulatedBoard]:

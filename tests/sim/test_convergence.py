@@ -17,22 +17,26 @@ def start(n: int, count: int, seed: int) -> IntArray:
     return np.concatenate(list(spectra(np.random.default_rng(seed), count, n, 16).values()))
 
 
+@pytest.mark.slow
 def test_the_search_for_4x4_eigenvalues_beats_nine_steps_but_not_ten() -> None:
     _, largest = climb(start(4, 1_000, 1), 16, 10, 12, 1, eigenvalue_errors)
     assert largest[9] > 4
     assert largest[10] < bounds.INNER_EIGENVALUE[4]
 
 
+@pytest.mark.slow
 def test_the_search_does_not_beat_twelve_steps_for_4x4_eigenvectors() -> None:
     _, largest = climb(start(4, 1_000, 1), 16, 12, 6, 1, residuals)
     assert largest[12] < bounds.RESIDUAL[4]
 
 
+@pytest.mark.slow
 def test_the_search_for_8x8_eigenvectors_does_not_beat_the_solver() -> None:
     _, largest = climb(start(8, 25, 2), 16, 56, 6, 2, residuals, survivors=20)
     assert largest[56] < bounds.RESIDUAL[8]
 
 
+@pytest.mark.slow
 def test_the_search_for_8x8_eigenvalues_does_not_beat_the_solver() -> None:
     """Graded spectra are the worst."""
     graded = spectra(np.random.default_rng(3), 400, 8, 16)["graded"]
@@ -40,6 +44,7 @@ def test_the_search_for_8x8_eigenvalues_does_not_beat_the_solver() -> None:
     assert largest[49] < bounds.INNER_EIGENVALUE[8]
 
 
+@pytest.mark.slow
 def test_the_search_beats_seven_sweeps_that_spare_no_pair(monkeypatch: pytest.MonkeyPatch) -> None:
     """Rotations inside a cluster of eigenvalues bring back what sweeps remove between clusters."""
     with monkeypatch.context() as plain:
@@ -49,6 +54,7 @@ def test_the_search_beats_seven_sweeps_that_spare_no_pair(monkeypatch: pytest.Mo
     assert residuals(hard, 16).max() < bounds.RESIDUAL[8]
 
 
+@pytest.mark.slow_cases(n=[8])
 @pytest.mark.parametrize("f", [16, 14, 9, 4])
 @pytest.mark.parametrize("n", [2, 4, 8])
 def test_every_spectrum_stays_within_its_limits(n: int, f: int) -> None:
@@ -76,6 +82,7 @@ def test_the_command_prints_what_it_writes(
     assert f"{found['search']['residual'][steps]:.2f}" in printed
 
 
+@pytest.mark.slow
 def test_the_search_for_orthogonality_stays_within_its_limit() -> None:
     _, largest = climb(start(4, 100, 3), 16, 12, 4, 3, orthogonality)
     assert largest[12] < bounds.ORTHOGONALITY[4]

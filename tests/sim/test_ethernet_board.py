@@ -9,6 +9,8 @@ from tmesh.golden.reference import partial_swap
 from tmesh.link import UdpTransport
 from tmesh_sim.ethernet_board import SimulatedEthernetBoard
 
+pytestmark = pytest.mark.slow
+
 #: The smallest engine with words of 64 bits.
 SMALL = CoreConfig(lanes=0, gossip_lanes=1, agents=64, operators=1, rounds=0, cordics=0)
 

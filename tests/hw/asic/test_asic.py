@@ -114,6 +114,7 @@ def test_energy_follows_the_wires_and_the_work(block: Netlist) -> None:
         measure(dut, broken, near, busy)
 
 
+@pytest.mark.slow
 @pytest.mark.skipif(not shutil.which("iverilog"), reason="Icarus Verilog is missing")
 def test_a_lane_is_measured_with_its_coefficients_loaded() -> None:
     """The source stands in for the cells, which take minutes to make. `measure` fails unless the

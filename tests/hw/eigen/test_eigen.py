@@ -45,6 +45,7 @@ def test_no_unit_does_two_things_at_once(units: int, occupancy: int, wanted: boo
     assert schedule.step > schedule.finished()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("make", "cycles"),
     [
@@ -106,6 +107,7 @@ def test_the_edge_of_the_range_is_inside(f: int) -> None:
     assert jacobi.eigh(far, f, vectors=False).saturated.all()
 
 
+@pytest.mark.slow
 def test_size_8_equals_the_model() -> None:
     dut = build("jacobi_8", 16, 4)
     with verilated(dut) as core:
@@ -113,12 +115,14 @@ def test_size_8_equals_the_model() -> None:
         check_clocks(core, "jacobi_8", dut)
 
 
+@pytest.mark.slow
 def test_intervals_and_latencies_of_size_8() -> None:
     dut = HermitianJacobi(f=16, n=8, cordics=4, vectors=True)
     assert (dut.interval(), dut.interval(vectors=True)) == (1813, 2072)
     assert (dut.latency(), dut.latency(vectors=True)) == (7284, 8320)
 
 
+@pytest.mark.slow
 def test_kinds_of_different_length_keep_their_order() -> None:
     """2×2 and 4×4, with and without eigenvectors, in turn: the ring must empty between them."""
     dut = HermitianJacobi(f=14, n=4, cordics=4, vectors=True, carry=6)

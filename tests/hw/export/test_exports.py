@@ -36,6 +36,7 @@ def texts() -> dict[str, str]:
     return {name: make() for name, make in EXPORTS.items()}
 
 
+@pytest.mark.slow_cases(name=["engine"])
 @pytest.mark.parametrize("name", EXPORTS)
 def test_other_tools_take_it_without_a_word(name: str, texts: dict[str, str]) -> None:
     """Verilator's linter, Icarus, and Yosys, in seconds; and no output depends on an input in the

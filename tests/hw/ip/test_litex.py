@@ -59,6 +59,7 @@ endmodule
 """
 
 
+@pytest.mark.slow
 def test_a_wishbone_master_reads_and_writes_the_registers(tmp_path):
     def run(*command):
         done = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, timeout=300)

@@ -85,6 +85,7 @@ def test_only_one_register_behind_a_multiplier_is_taken_for_that(before: int, be
     assert (found == ONE_REGISTER) == ((before, behind) == (0, 1))
 
 
+@pytest.mark.slow
 def test_an_up5k_has_one_multiplier_with_one_register() -> None:
     """After synthesis, as cells of iCE40. tests/sw/devices/test_resident.py compares the netlist's
     bits."""

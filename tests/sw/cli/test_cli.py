@@ -149,6 +149,7 @@ def test_the_linear_baseline_and_doctor() -> None:
     assert "verilator" in CliRunner().invoke(app, ["doctor"]).output
 
 
+@pytest.mark.slow
 def test_arena_prints_shares_and_writes_rows(tmp_path: Path) -> None:
     """The keys are those that others build on."""
     path = tmp_path / "arena.json"

@@ -98,6 +98,7 @@ def test_cards_become_a_swarm_file(tmp_path: Path) -> None:
     assert json.loads(output.read_text())["rules"]["beat"] == 0.2
 
 
+@pytest.mark.slow
 def test_live_measures_honest_and_byzantine_swarms(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -311,6 +311,7 @@ def test_weights_at_the_limit(
         assert len(set(verdicts)) == 1
 
 
+@pytest.mark.slow
 def test_the_core_gives_the_same_verdicts(exact: list[Device]) -> None:
     """A fixed table on the Verilated core: its refusals and its answers are the model's."""
     edge = np.diag([2 - 2.0**-24, 0])

@@ -16,6 +16,8 @@ from tmesh_hw.export import simulation_verilog
 from tmesh_hw.matrix import Core
 from tmesh_sim.board import SimulatedBoard
 
+pytestmark = pytest.mark.slow_cases(device=["serial"])
+
 LSB = 2.0**-16
 #: Bars for the largest error, in LSB of Q(2,16).
 BARS = {"reference": 1e-9, "model": 1.0, "verilator": 1.0, "serial": 1.0}
@@ -108,6 +110,7 @@ def test_conforms(device: Device) -> None:
     conform(device, 12 if device.name == "serial" else 300)
 
 
+@pytest.mark.slow
 def test_a_changed_constant_is_caught() -> None:
     """The suite fails on a core whose Verilog differs in one constant (a rounding increment)."""
     config = CoreConfig(lanes=1, cordics=0)

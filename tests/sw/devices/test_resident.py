@@ -24,6 +24,8 @@ from tmesh_hw.export import simulation_verilog
 from tmesh_hw.synthesis.netlist import netlist
 from tmesh_hw.vendor import Ice40
 
+pytestmark = pytest.mark.slow_cases(device=["netlist", "netlist:ice40", "netlist:sg13g2"])
+
 #: States are on the coarsest grid.
 GRID = 2.0**-14
 #: Configurations for resident states alone.
@@ -263,6 +265,7 @@ def test_observations_are_those_of_density_matrices(device: Device) -> None:
     )
 
 
+@pytest.mark.slow_cases(name=[name for name in RESIDENT if name != "sim-gossip"])
 @pytest.mark.parametrize("name", RESIDENT)
 def test_model_and_core_give_the_same_bits(name: str) -> None:
     with tmesh.open_device("verilator", name) as core, tmesh.open_device("model", name) as model:
@@ -273,6 +276,7 @@ def test_model_and_core_give_the_same_bits(name: str) -> None:
         assert core.info.arithmetic == model.info.arithmetic == "pauli"
 
 
+@pytest.mark.slow
 def test_a_changed_constant_is_caught() -> None:
     """A lane whose length is compared with another one renormalises what it should not."""
     config = CONFIGS["sim-gossip"]
@@ -293,6 +297,7 @@ def test_a_changed_constant_is_caught() -> None:
 FEW = ((3, 60), (50, 100))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", ["netlist", "netlist:ice40", "netlist:sg13g2"])
 def test_model_and_netlist_give_the_same_bits(name: str, request: pytest.FixtureRequest) -> None:
     """An illegal change by synthesis would show."""
@@ -305,6 +310,7 @@ def test_model_and_netlist_give_the_same_bits(name: str, request: pytest.Fixture
         assert cells.info.device == "netlist"
 
 
+@pytest.mark.slow
 def test_a_miscompilation_is_caught() -> None:
     """A bit of a product that is constant, and not known, is what Yosys 0.70 silently makes of two
     registers behind a multiplier of iCE40; no model of a cell has to do with it."""
@@ -404,6 +410,7 @@ def test_another_build_is_refused() -> None:
             stranger.identify(int(core.info.digest, 16))
 
 
+@pytest.mark.slow_cases(name=["three-lanes", "ulx3s-85f-gossip"])
 @pytest.mark.parametrize("name", [name for name in RESIDENT if not CONFIGS[name].microcoded])
 @pytest.mark.parametrize("write", ["first", "both"])
 def test_lanes_are_busy(name: str, write: str) -> None:

@@ -17,6 +17,7 @@ def test_every_spectrum_stays_within_the_limits_of_version_1(n, f):
         assert all(np.array(errors) < limits), (kind, errors)
 
 
+@pytest.mark.slow
 def test_a_short_search_stays_within_the_limits_of_version_1():
     pool = np.concatenate(list(spectra(np.random.default_rng(1), 100, 4, 16).values()))
     limits = bounds.INNER_EIGENVALUE, bounds.RESIDUAL, bounds.ORTHOGONALITY

@@ -102,6 +102,7 @@ def decide_median(robots, resource):
     return [call.result(PATIENCE).value[0] for call in calls]
 
 
+@pytest.mark.slow
 @needs_namespaces
 @pytest.mark.parametrize("aggregate", [False, True], ids=["single votes", "aggregate votes"])
 def test_nodes_decide_by_encrypted_multicast_alone(tmp_path, monkeypatch, aggregate):
@@ -126,6 +127,7 @@ def test_nodes_decide_by_encrypted_multicast_alone(tmp_path, monkeypatch, aggreg
         assert b"secret meeting" not in packet
 
 
+@pytest.mark.slow
 @needs_namespaces
 def test_a_node_that_multicast_stops_reaching_gets_copies_and_a_restarted_one_new_keys(
     tmp_path, monkeypatch

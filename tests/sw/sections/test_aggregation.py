@@ -61,6 +61,7 @@ def test_a_ring_certifies_without_a_single_vote_on_any_link():
     assert not check_with_blst(encoded.replace(b"east", b"west"), genesis)
 
 
+@pytest.mark.slow
 def test_a_certificate_of_a_thousand_agents_has_at_most_500_bytes():
     keys, _ = make_keys(1000, 0)
     secrets = [derive_secret(agent.to_bytes(32)) for agent in range(1000)]
@@ -196,6 +197,7 @@ def test_flooded_votes_share_a_check_and_a_false_one_spoils_no_earlier_one():
     assert pool.select(ATTEST) == votes[:22]
 
 
+@pytest.mark.slow
 def test_adversarial_schedules_keep_every_promise():
     counts = run_schedules(20, scheme=STAND_IN)
     assert min(counts["commit after epoch 1"], counts["restart"], counts["kind sum-forger"]) >= 3

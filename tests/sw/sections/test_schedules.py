@@ -52,6 +52,7 @@ def test_adversarial_schedules_keep_every_promise() -> None:
     assert counts["restart between two effects"] >= 5
 
 
+@pytest.mark.slow
 def test_adversarial_schedules_keep_every_promise_on_a_radio() -> None:
     counts = run_schedules(6, 0, None, RadioSchedule)
     counts += run_schedules(4, 6, harness.STAND_IN, RadioSchedule)

@@ -126,6 +126,7 @@ def test_too_many_mute_agents_are_named_as_the_cause():
     assert "mute agents leave 1 part of at most 2 agents" in format_run(result)
 
 
+@pytest.mark.slow
 @pytest.mark.skipif(not DATA.is_dir(), reason="it needs the public data in ../shared")
 def test_the_radios_of_grenoble_decide_on_their_measured_links():
     edges = str(DATA / "grenoble-radio/grenoble.k7.gz")
