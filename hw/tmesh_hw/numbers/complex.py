@@ -18,5 +18,5 @@ class Complex(data.StructLayout):
 
 
 def matrix(n: int, width: int) -> data.ArrayLayout:
-    """An n×n matrix of `Complex`, indexed ``[row][column]``."""
+    """Return the layout of an n×n matrix of `Complex`, indexed ``[row][column]``."""
     return data.ArrayLayout(data.ArrayLayout(Complex(width), n), n)

@@ -1,4 +1,4 @@
-"""A value out of several, by gates."""
+"""A one-hot multiplexer of AND and OR gates."""
 
 import functools
 import operator
@@ -9,9 +9,10 @@ from amaranth import Value
 
 
 def onehot_mux(turns: Iterable[Any], values: Iterable[Any]) -> Value:
-    """The selected value, zero if none is; unsigned. At most one bit of `turns` is set.
+    """Return the value whose bit in `turns` is set, or zero; unsigned. At most one bit may be set.
 
-    Not a multiplexer: a choice between zero and one value becomes a reset of many registers.
+    This avoids `Mux`, because synthesis turns a choice between zero and a value into a reset of
+    many registers.
     """
     casts = map(Value.cast, values)
     chosen = [v & turn.replicate(len(v)) for turn, v in zip(turns, casts, strict=True)]

@@ -1,4 +1,4 @@
-"""Values that go from stage to stage."""
+"""Helpers that add pipeline registers to a module."""
 
 from typing import Any
 
@@ -11,10 +11,9 @@ from tmesh_hw.vendor import vendor_of
 def add_delays(
     m: Module, value: ValueLike, cycles: int, *, reset_less: bool = False, **attributes: int
 ) -> list[Any]:
-    """Returns `value`, and its values 1, 2, … `cycles` cycles before, such as the work in each
-    stage of a pipeline.
+    """Return `value` and its copies delayed by 1, 2, … `cycles` cycles, one per pipeline stage.
 
-    attributes: of the registers, for synthesis.
+    attributes: synthesis attributes of the registers.
     """
     values = [value]
     for _ in range(cycles):
@@ -27,8 +26,8 @@ def add_delays(
 class Pipeline:
     """Adds arithmetic to a module, with a register behind each stage.
 
-    For a simulator, stages have no registers, and `end` delays the result by all of them: less to
-    compute.
+    For a simulator the stages are combinational, and `end` delays the result by the whole latency.
+    That is faster to simulate.
     """
 
     def __init__(self, m: Module, platform: Any) -> None:
@@ -40,13 +39,13 @@ class Pipeline:
         self._m.d["comb" if self.retimed else "sync"] += statements
 
     def register(self, value: ValueLike) -> Value:
-        """`value` a stage later."""
+        """Return `value` delayed by one stage."""
         register = Signal(Value.cast(value).shape(), reset_less=True)
         self.stage(register.eq(value))
         return register
 
     def delay(self, cycles: int, *values: Any) -> list[Any]:
-        """`values`, `cycles` stages later."""
+        """Return `values` delayed by `cycles` stages."""
         if self.retimed:
             return list(values)
         casts = [Value.cast(value) for value in values]
@@ -59,12 +58,12 @@ class Pipeline:
         return parts
 
     def multiply(self, a: ValueLike, b: ValueLike) -> Value:
-        """The product of `a` and `b`, `MULTIPLY_LATENCY` stages later."""
+        """Return the product of `a` and `b`, `MULTIPLY_LATENCY` stages later."""
         if self.retimed:
             return self.register(a * b)
         return self._vendor.multiply(self._m, a, b)
 
     def end(self, result: ValueLike, latency: int) -> Value:
-        """`result`, of a pipeline that takes `latency` cycles."""
+        """Return the pipeline's output: `result`, arriving `latency` cycles after the inputs."""
         cycles = latency if self.retimed else 0
         return self._vendor.delay_line(self._m, result, cycles)

@@ -12,7 +12,7 @@ from tmesh.errors import InvalidInput
 
 
 def round_shift(value: Value, shift: int) -> Value:
-    """``value / 2**shift`` rounded half to even; one bit wider than the truncated quotient.
+    """Return ``value / 2**shift`` rounded half to even, one bit wider than the truncated quotient.
 
     Adds ``2**(shift-1) - 1 + lsb`` before the shift, where ``lsb`` is the lowest kept bit: just
     short of a half for even quotients, so that ties stay even.
@@ -38,10 +38,10 @@ def saturate(value: Value, width: int, slack: int = 0) -> tuple[Value, Value]:
 def clip(
     value: Value, width: int, slack: int = 0, kept: Callable[[Any], Any] = lambda value: value
 ) -> tuple[Value, Value]:
-    """`saturate` whose flag is in two bits, any of which counts: a register may be between.
+    """Clip like `saturate`, but return the overflow flag as two bits for the caller to OR.
 
-    `slack` is 0 or a power of two, so that no carry is needed. kept: puts into a register what is
-    known half-way.
+    A register may stand before that OR. `slack` must be 0 or a power of two, so that no carry is
+    needed. `kept` is applied to each intermediate value, and may register it.
     """
     if slack & (slack - 1):
         raise InvalidInput(f"slack must be 0 or a power of two, not {slack!r}")
@@ -50,8 +50,8 @@ def clip(
         value = Cat(value, Const(0, 1)).as_signed()
     if len(value) <= width:
         return kept(value), Const(0, 2)
-    # How far above its bits are from 0 or −1; and whether those below are, for either sign, since
-    # to ask for it first takes a wire to all of them.
+    # Compare the high bits with the sign. Test the low bits for both signs, because selecting by
+    # the sign first would fan it out to all of them.
     sign = value[-1]
     away = value[width - 1 : -1] ^ sign.replicate(len(value) - width)
     below = value[max(0, slack.bit_length() - 1) : width - 1]
