@@ -10,24 +10,24 @@ from tmesh_hw.vendor import vendor_of
 
 
 class BlockMemory(wiring.Component):
-    """Words, one written and one read in a cycle.
+    """A memory with one write port, one read port and an output register.
 
-    A device may have a macro for it, with the register inside. Words begin with zeros on FPGAs, and
-    with anything elsewhere. A word that is read while it is written is undefined, and must not be
-    used.
+    A device may have a macro for it, with the register inside. Initial contents are zero on FPGAs
+    and undefined elsewhere. Reading a word while it is written gives an undefined value.
 
     Parameters
     ----------
-    width: bits of a word. depth: words.
+    width: bits of a word. depth: number of words.
 
     Members
     -------
     write: ``{address, value, valid: 1}``
-    address: is read; value: its word,  `latency` cycles later
-    enable: low, `value` stays, and so does the word behind it
+    address: the read address
+    value: the word at `address`, `latency` cycles later
+    enable: while low, both read stages hold their words
     """
 
-    #: The memory, and a register behind it.
+    #: Cycles of a read: the memory, then the output register.
     latency = 2
 
     def __init__(self, *, width: int, depth: int) -> None:

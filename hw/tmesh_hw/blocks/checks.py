@@ -8,14 +8,14 @@ from tmesh.numeric import MULTIPLIER_WIDTH
 
 
 def check_fraction(f: int) -> int:
-    """`f` of Q(2, f): operands of f + 2 bits must fit a multiplier."""
+    """Return `f`, or raise `InvalidInput` unless Q(2, f) operands fit a multiplier and f ≥ 2."""
     if not 2 <= operator.index(f) <= MULTIPLIER_WIDTH - 2:
         raise InvalidInput(f"f must be from 2 to {MULTIPLIER_WIDTH - 2}, not {f!r}")
     return f
 
 
 def check_choice(name: str, value: int, choices: Iterable[int]) -> int:
-    """`value` is one of `choices`."""
+    """Return `value`, or raise `InvalidInput` about parameter `name` if it is not in `choices`."""
     allowed = tuple(choices)
     if operator.index(value) not in allowed:
         raise InvalidInput(f"{name} must be one of {allowed}, not {value!r}")

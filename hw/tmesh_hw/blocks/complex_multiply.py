@@ -48,7 +48,7 @@ class ComplexMultiply(wiring.Component):
         )
 
     def model(self, a: IntArray, b: IntArray, conjugate: bool = False) -> IntArray:
-        """Integers (..., 2) in, (..., 2) out."""
+        """Return the exact product of complex integers; `a`, `b` and the result are (..., 2)."""
         return fixed.complex_multiply(a, b, conjugate)
 
     def elaborate(self, platform: Any) -> Module:
@@ -80,6 +80,6 @@ class ComplexMultiply(wiring.Component):
 
 
 def _add(x: ValueLike, y: ValueLike, subtract: ValueLike) -> Value:
-    """x ± y as one adder: y XOR sign, plus carry-in."""
+    """Return x + y, or x − y if `subtract`, on one adder: y XOR `subtract`, plus a carry-in."""
     flipped = (y ^ Mux(subtract, -1, 0)).as_signed()
     return x + flipped + subtract

@@ -49,7 +49,8 @@ class Cordic(wiring.Component):
 
     @property
     def latency(self) -> int:
-        """Operand and fold, micro-rotations, compensation."""
+        """Cycles from input to result: two to load and fold, one per micro-rotation, three to
+        compensate the gain."""
         return 2 + self.format.iterations + 3
 
     @property
@@ -60,32 +61,32 @@ class Cordic(wiring.Component):
     def model(
         self, x: IntArray, y: IntArray, z: IntArray, vectoring: bool
     ) -> tuple[IntArray, IntArray, IntArray]:
-        """Integers in, all three words out."""
+        """Return the integers x, y and z that the hardware outputs for these inputs."""
         return cordic.transform(x, y, z, vectoring, self.format)
 
     def elaborate(self, platform: Any) -> Module:
         m = Module()
         if self.iterative:
-            self._iterative(m, platform)
+            self._add_iteration(m, platform)
         else:
-            self._pipelined(m, platform)
+            self._add_pipeline(m, platform)
         return m
 
-    def _state(self, name: str) -> data.View:
+    def _create_state(self, name: str) -> data.View:
         flags = {"vectoring": 1, "negative": 1, "positive": len(self._words)}
         layout = data.StructLayout({**self._words, **flags})
         # Kept: equal bits of `positive` would be merged again.
         return Signal(layout, name=name, reset_less=True, attrs={"keep": 1})
 
-    def _taken(self) -> dict[str, Any]:
-        """The operand, and whether it is to be folded: this drives every bit of the next stage."""
+    def _read_input(self) -> dict[str, Any]:
+        """Return the input's fields and whether to fold them. That flag has a high fan-out."""
         i, top = self.i.payload, self.format.angle
         negative = Mux(i.vectoring, i.x[-1], i.z[top] ^ i.z[top - 1])
         words = {"x": i.x, "y": i.y, "z": i.z}
         return {**words, "vectoring": i.vectoring, "negative": negative}
 
-    def _folded(self, state: data.View) -> dict[str, Any]:
-        """Into the right half plane (vectoring), or an angle in [−½, ½) (rotation)."""
+    def _fold(self, state: data.View) -> dict[str, Any]:
+        """Fold the vector into the right half plane (vectoring), or the angle into [−½, ½)."""
         top, negative = self.format.angle, state.negative
         flip = negative.replicate(self.format.width)
         positive = Mux(state.vectoring, state.y[-1] ^ negative, ~(state.z[top] ^ negative))
@@ -99,11 +100,14 @@ class Cordic(wiring.Component):
         }
 
     @staticmethod
-    def _turned(
+    def _micro_rotate(
         m: Module, state: data.View, shift: ValueLike, angle: ValueLike, platform: Any
     ) -> dict[str, Any]:
-        """One micro-rotation, an adder a word. The next direction is decided here already: it
-        drives every adder of the next stage, a copy for each word."""
+        """Return the state after one micro-rotation, with one adder per word.
+
+        The next direction is decided here, in one copy per word, because it drives every adder of
+        the next stage.
+        """
         x_sign, y_sign, z_sign = state.positive
         vendor = vendor_of(platform)
         # The highest bit that a shift drops becomes a carry: rounding costs no cell.
@@ -119,8 +123,8 @@ class Cordic(wiring.Component):
             "positive": Mux(state.vectoring, turned_y[-1], ~z[-1]).replicate(len(state.positive)),
         }
 
-    def _compensated(self, m: Module, state: data.View, advance: ValueLike) -> Value:
-        """Three registered levels of adders after `state`."""
+    def _compensate_gain(self, m: Module, state: data.View, advance: ValueLike) -> Value:
+        """Return `state` with the CORDIC gain removed, by three registered levels of adders."""
         o = Signal(data.StructLayout(self._words), reset_less=True)
         wide = self.format.width + GUARD
         z, negative = state.z, state.vectoring & state.negative
@@ -159,7 +163,7 @@ class Cordic(wiring.Component):
             z, negative = after_z, after
         return o
 
-    def _pipelined(self, m: Module, platform: Any) -> None:
+    def _add_pipeline(self, m: Module, platform: Any) -> None:
         advance = Signal()
         valid = Signal(self.latency)
         m.d.comb += [
@@ -167,27 +171,27 @@ class Cordic(wiring.Component):
             self.i.ready.eq(advance),
             self.o.valid.eq(valid[-1]),
         ]
-        taken, state = self._state("taken"), self._state("folded")
+        taken, state = self._create_state("taken"), self._create_state("folded")
         with m.If(advance):
             m.d.sync += valid.eq((valid << 1) | self.i.valid)
-            m.d.sync += [taken[name].eq(value) for name, value in self._taken().items()]
-            m.d.sync += [state[name].eq(value) for name, value in self._folded(taken).items()]
+            m.d.sync += [taken[name].eq(value) for name, value in self._read_input().items()]
+            m.d.sync += [state[name].eq(value) for name, value in self._fold(taken).items()]
         for n, angle in enumerate(self.format.angles):
-            after = self._state(f"turned{n}")
-            turned = self._turned(m, state, n, C(angle, self.format.angle), platform)
+            after = self._create_state(f"turned{n}")
+            turned = self._micro_rotate(m, state, n, C(angle, self.format.angle), platform)
             with m.If(advance):
                 m.d.sync += [after[name].eq(value) for name, value in turned.items()]
             state = after
-        m.d.comb += self.o.payload.eq(self._compensated(m, state, advance))
+        m.d.comb += self.o.payload.eq(self._compensate_gain(m, state, advance))
 
-    def _iterative(self, m: Module, platform: Any) -> None:
+    def _add_iteration(self, m: Module, platform: Any) -> None:
         count, busy = Signal(range(self.latency)), Signal()
-        state = self._state("state")
+        state = self._create_state("state")
         done = self.latency - 1
         m.d.comb += [
             self.o.valid.eq(busy & (count == done)),
             self.i.ready.eq(~busy | (self.o.valid & self.o.ready)),
-            self.o.payload.eq(self._compensated(m, state, count != done)),
+            self.o.payload.eq(self._compensate_gain(m, state, count != done)),
         ]
         turn = Signal.like(count)
         m.d.comb += turn.eq(count - 1)
@@ -195,12 +199,12 @@ class Cordic(wiring.Component):
         with m.If(busy & (count != done)):
             m.d.sync += count.eq(count + 1)
         with m.If(count == 0):
-            m.d.sync += [state[name].eq(value) for name, value in self._folded(state).items()]
+            m.d.sync += [state[name].eq(value) for name, value in self._fold(state).items()]
         with m.Elif(turn < self.format.iterations):
-            turned = self._turned(m, state, turn, angle, platform)
+            turned = self._micro_rotate(m, state, turn, angle, platform)
             m.d.sync += [state[name].eq(value) for name, value in turned.items()]
         with m.If(self.o.valid & self.o.ready):
             m.d.sync += busy.eq(0)
         with m.If(self.i.valid & self.i.ready):
             m.d.sync += [busy.eq(1), count.eq(0)]
-            m.d.sync += [state[name].eq(value) for name, value in self._taken().items()]
+            m.d.sync += [state[name].eq(value) for name, value in self._read_input().items()]

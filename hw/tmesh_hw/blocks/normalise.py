@@ -70,18 +70,21 @@ class Normalise(wiring.Component):
 
     @property
     def latency(self) -> int:
-        """Scaling (load, shift amount, 3 elements a state, round, clip, hand over), reciprocal,
-        products (load, 3 elements a state, two registers of the multiplier, sum, rounding, its
-        place, hand over)."""
+        """Cycles from input to result: scaling, the reciprocal, and the products.
+
+        Scaling loads, finds the shift, takes 3 elements per state, rounds, clips and hands over.
+        The products load, take 3 elements per state, multiply (2), add, round, store and hand over.
+        """
         return (5 + 3 * self.states) + self._reciprocal.latency + (7 + 3 * self.states)
 
     @property
     def interval(self) -> int:
-        """Cycles between transactions: an element a cycle and one, or those of the reciprocal."""
+        """Cycles between transactions: one per element plus one, or the reciprocal's interval."""
         return max(3 * self.states + 1, self._reciprocal.interval)
 
     def model(self, y: IntArray) -> fixed.Normalised:
-        """Integers (..., states, 2, 2, 2) in; without the flag of earlier steps."""
+        """Return the hardware's result for integers (..., states, 2, 2, 2), ignoring
+        ``i.saturated``."""
         return fixed.normalise(y, self.f)
 
     def elaborate(self, platform: Any) -> Module:
@@ -91,15 +94,15 @@ class Normalise(wiring.Component):
         self._multiply(m, platform)
         return m
 
-    def _place(self, m: Module, begins: ValueLike, register: StreamRegister) -> Value:
-        """Whether a transaction may begin for which `register` is the place behind the last step,
-        so that nothing before it need stall: there, the one before will have gone on."""
+    def _reserve_output(self, m: Module, begins: ValueLike, register: StreamRegister) -> Value:
+        """Return whether a transaction may begin, because the output `register` will be free when
+        it arrives. The stages before that register then never stall."""
         ahead, moves = Signal(2), register.i.valid & register.i.ready
         m.d.sync += ahead.eq(ahead + begins - moves)
         return (ahead == 0) | ((ahead == 1) & register.i.ready)
 
     def _scale(self, m: Module) -> None:
-        """Weight and numerators to [½, 1), into the reciprocal."""
+        """Scale the weight to [½, 1), and the numerators alike. Send both to the reciprocal."""
         f, elements = self.f, 3 * self.states
         m.submodules.scaled = scaled = StreamRegister(self._reciprocal.i.payload.shape())
         wiring.connect(m, scaled.o, self._reciprocal.i)
@@ -110,7 +113,7 @@ class Normalise(wiring.Component):
             Signal(name=name, init=1, attrs={"keep": 1}) for name in ("ready", "free", "moving")
         )
         left = Signal(range(elements + 1))
-        place = self._place(m, begins, scaled)
+        place = self._reserve_output(m, begins, scaled)
         last = shifting & (left == 2)
         following, still = Mux(ready, ~self.i.valid, last), begins | (shifting & (left != 1))
         m.d.comb += [self.i.ready.eq(ready), begins.eq(loaded & place)]
@@ -163,8 +166,8 @@ class Normalise(wiring.Component):
     def _measure(
         self, m: Module, free: ValueLike, begins: ValueLike
     ) -> tuple[Signal, data.View, Signal]:
-        """The shift that brings the weight of an input to [½, 1), its flags, and a cycle later the
-        shifted weight."""
+        """Return the shift that brings the weight to [½, 1), the flags, and the shifted weight,
+        which is a cycle later."""
         f, full = self.f, 2 * self.f + 2
         p = Signal(signed(self.width + 1), reset_less=True)
         saturated = Signal(reset_less=True)
@@ -203,7 +206,7 @@ class Normalise(wiring.Component):
         return shift, held, held_p
 
     def _multiply(self, m: Module, platform: Any) -> None:
-        """Numerators times 1/p, rounded into the output."""
+        """Multiply the numerators by 1/p, and round them into the output."""
         f, elements = self.f, 3 * self.states
         i = self._reciprocal.o
         m.submodules.result = register = StreamRegister(self.o.payload.shape())
@@ -214,13 +217,13 @@ class Normalise(wiring.Component):
         flags = Signal(self._flags, reset_less=True)
         begins, shifting = Signal(), Signal()
         left = Signal(range(elements + 1))
-        place = self._place(m, begins, register)
+        place = self._reserve_output(m, begins, register)
         m.d.comb += [i.ready.eq(~shifting & place), begins.eq(i.valid & i.ready)]
         m.d.sync += [
             shifting.eq(begins | (shifting & (left != 1))),
             left.eq(Mux(begins, elements, left - 1)),
         ]
-        # Any vector that waits, unless earlier ones are in progress.
+        # Load the offered numerators, unless earlier ones are still shifting.
         for e in range(elements):
             new = i.payload.carry.numerators[e]
             m.d.sync += numerators[e].eq(

@@ -12,25 +12,25 @@ from tmesh_hw.blocks.checks import check_choice
 from tmesh_hw.blocks.stream_register import PART
 from tmesh_hw.vendor import vendor_of
 
-#: Depths of a `Queue`.
+#: The depths that a `Queue` allows.
 DEPTHS = (4, 8, 16, 32, 64)
 
 
 class Queue(wiring.Component):
-    """``o`` is ``i``, from a memory of LUTs; one every cycle.
+    """A FIFO in LUT memory that passes one payload per cycle from ``i`` to ``o``. Latency 1.
 
-    The payload at `i` is always written, at the next place, and stays when that place moves on. So
-    no gates stand before the enables of a wide memory, and one place is never used. Its outer
-    handshake is in registers. Latency 1.
+    The input is written in every cycle, and is kept when the write pointer advances. The wide
+    memory thus needs no write enable, and one entry stays unused. The outer handshake is
+    registered.
 
     Parameters
     ----------
-    shape: of the payload. depth: holds one less.
+    shape: shape of the payload. depth: entries of the memory; the queue holds one fewer.
 
     Members
     -------
     i, o: streams of `shape`
-    level: how many are inside
+    level: the number of payloads in the queue
     """
 
     latency = interval = 1
@@ -50,8 +50,8 @@ class Queue(wiring.Component):
         i, o = Value.cast(self.i.payload), Value.cast(self.o.payload)
         enters, leaves = (s.valid & s.ready for s in (self.i, self.o))
         level = self.level
-        # One more may come before it is seen that there are many. While it is reset, payloads are
-        # taken and forgotten.
+        # `room` is a cycle late, so one more payload may still enter. During reset, payloads are
+        # accepted and dropped.
         room = Signal(init=1)
         m.d.comb += self.i.ready.eq(room)
         m.d.sync += [
@@ -61,7 +61,7 @@ class Queue(wiring.Component):
         ]
         count = -(-len(i) // PART)
         into, out_of = (
-            self._turns(m, name, moves, count, platform)
+            self._add_pointers(m, name, moves, count, platform)
             for name, moves in (("into", enters), ("out_of", leaves))
         )
         size = -(-len(i) // count)
@@ -79,10 +79,10 @@ class Queue(wiring.Component):
             ]
         return m
 
-    def _turns(
+    def _add_pointers(
         self, m: Module, name: str, moves: ValueLike, count: int, platform: Any
     ) -> list[Value]:
-        """Counters for the parts of the memory: equal ones, where the parts are far apart."""
+        """Return a pointer for each of `count` memory slices, duplicated to limit fan-out."""
         apart = vendor_of(platform).duplicates(count)
         turns = [
             Signal(range(self.depth), name=f"{name}{n}", attrs={"keep": 1}) for n in range(apart)

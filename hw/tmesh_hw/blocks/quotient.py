@@ -1,4 +1,4 @@
-"""A Bloch vector from numerators and a denominator, purified."""
+"""Division of a Bloch vector by its denominator, followed by purification."""
 
 import dataclasses
 import itertools
@@ -22,23 +22,23 @@ from tmesh_hw.vendor import MULTIPLY_LATENCY, vendor_of
 
 @dataclasses.dataclass(frozen=True)
 class _Stages:
-    """The pipeline: three components of a vector follow each other."""
+    """The pipeline's registers. The three components of a vector are in consecutive stages."""
 
-    valid: Signal  #: stages that have a component
-    tags: list[data.View]  #: of each stage
-    r: dict[int, Signal]  #: the component, from the stage on in which it is rounded
+    valid: Signal  #: one bit per stage: it holds a component
+    tags: list[data.View]  #: the tag of each stage
+    r: dict[int, Signal]  #: the component by stage, from the rounding stage on
     excess: Signal  #: |r|² − 1, plus half an LSB of the length
 
 
 class Quotient(wiring.Component):
-    """``r = i.n * 2**f / i.d``; then ``r = 2 r / (1 + |r|²)`` as often as `squarings` says; then a
-    vector longer than 1 is shortened.
+    """Divides a Bloch vector, ``r = i.n * 2**f / i.d``, and purifies it `squarings` times by
+    ``r = 2 r / (1 + |r|²)``. A result longer than 1 is shortened.
 
     That is ρ^κ/Tr ρ^κ, κ = 2^squarings, of any ρ that is given by a fraction: see
-    `tmesh.golden.fractions`. A pipeline of non-restoring division, a bit a stage, which components
-    enter one after another. A vector goes around it once for each of its divisions, three cycles a
-    time. Each quotient is exact, rounded half to even, and clipped to ±(2^(f+1) − 1), flagged. Two
-    multipliers. The vector that enters first is offered first.
+    `tmesh.golden.fractions`. The pipeline does non-restoring division, one bit per stage, and
+    components enter one after another. A vector loops through it once per division, and occupies
+    three cycles each time. Each quotient is exact, rounded half to even, and clipped to ±(2^(f+1) −
+    1) with a flag. Two multipliers. Results keep the order of the inputs.
 
     Parameters
     ----------
@@ -48,8 +48,7 @@ class Quotient(wiring.Component):
     Members
     -------
     i: stream of ``{n: 3 × signed(2f+8), d: unsigned(2f+7), squarings: 2, saturated: 1, carry}``;
-       n is not the smallest number, and saturated is forwarded
-    o: stream of ``{r: 3 × signed(f+2), saturated: 1, carry}``
+    n must not be the most negative number, and saturated is forwarded
     """
 
     def __init__(self, *, f: int, vectors: int = 4, carry: ShapeLike = 0) -> None:
@@ -60,7 +59,7 @@ class Quotient(wiring.Component):
         self._width = 2 * f + 7
         numerators = data.ArrayLayout(signed(2 * f + 8), 3)
         fraction = {"n": numerators, "d": unsigned(self._width), "squarings": 2}
-        #: Data that wait for their vector.
+        #: Input fields that wait in a memory until their vector is done.
         self._kept = data.StructLayout({"saturated": 1, "carry": carry})
         kept = {name: field.shape for name, field in self._kept}
         vector = data.ArrayLayout(signed(f + 2), 3)
@@ -70,23 +69,24 @@ class Quotient(wiring.Component):
                 "o": Out(stream.Signature(data.StructLayout({"r": vector, **kept}))),
             }
         )
-        # A component's stages: its value; its magnitude; after each bit, and one to round by; which
-        # way to round; rounded; squared, all three added.
+        # A component's stages: value, magnitude, one per quotient bit and a guard bit, rounding
+        # direction, rounded value. Then it is squared, and the three squares are added.
         self._rounded = 1 + (f + 3) + 2
         self._around = self._rounded + MULTIPLY_LATENCY + 4
-        # By how much it is longer; that product, rounded; subtracted.
+        # Shortening: the excess length, its rounded product with the component, the subtraction.
         self._last = self._around + MULTIPLY_LATENCY + 2
 
     def latency(self, squarings: int = 0) -> int:
-        """Around for each division, and behind the last one two more components and a memory."""
+        """Return the cycles to a result: a loop per division, two more components and a memory."""
         return squarings * self._around + self._last + 4
 
     def interval(self, squarings: int = 0) -> float:
-        """Cycles between vectors: three for each division, if enough vectors may be in progress."""
+        """Return the cycles between vectors: three per division, unless `vectors` limits the
+        rate."""
         return max(3 * (squarings + 1), (self.latency(squarings) + 2) / self.vectors)
 
     def model(self, n: IntArray, d: IntArray, squarings: int) -> tuple[IntArray, BoolArray]:
-        """Integers (m, 3) and (m,) in; vectors (m, 3), and which saturated."""
+        """Return the vectors (m, 3) and saturation flags for integers `n` (m, 3) and `d` (m,)."""
         never = np.zeros(len(d), dtype=np.bool_)
         fraction = fractions.Fraction(n, d, never, never)
         return fractions.settle(fraction, squarings, self.f)
@@ -118,8 +118,8 @@ class Quotient(wiring.Component):
         return m
 
     def _enter(self, m: Module, stages: "_Stages", into: Signal) -> tuple[Signal, Signal]:
-        """The operands of a division: those of a new vector if none comes around. into: the place
-        of the new vector."""
+        """Return dividend and divisor of the next division: of a looping vector, else of a new one.
+        `into` is the new vector's index in the result memory."""
         f, i, tags, vectors = self.f, self.i.payload, stages.tags, self.vectors
         value = Signal(signed(2 * f + 8), reset_less=True)
         divisor = Signal(self._width, reset_less=True)
@@ -127,7 +127,7 @@ class Quotient(wiring.Component):
         entering = Signal(2)
         in_progress = Signal(range(vectors + 1))
         enters, leaves = self.i.valid & self.i.ready, self.o.valid & self.o.ready
-        # Decided in the cycle before: it takes the next three.
+        # Decided a cycle ahead, because a new vector occupies the next three cycles.
         around, tag = tags[self._around - 1], tags[0]
         taken = [
             stages.valid[stage] & tags[stage].squarings.any()
@@ -170,8 +170,7 @@ class Quotient(wiring.Component):
         return value, divisor
 
     def _keep(self, m: Module, stages: "_Stages", into: Signal) -> None:
-        """Keep each result, and the data that came with its vector, until both are taken in
-        order."""
+        """Store each result and its input's side data, and output both in the order of input."""
         i, tags, vectors = self.i.payload, stages.tags, self.vectors
         enters, leaves = self.i.valid & self.i.ready, self.o.valid & self.o.ready
         out_of, done = Signal(range(vectors)), Signal(vectors)
@@ -195,7 +194,7 @@ class Quotient(wiring.Component):
             self.o.payload.saturated.eq(result.data.saturated | ticket.data.saturated),
             self.o.payload.carry.eq(ticket.data.carry),
         ]
-        # Known as soon as the memory holds it.
+        # Mark a result as done as soon as the memory holds it.
         coming = tags[self._last - 1]
         with m.If(stages.valid[self._last - 1] & coming.last):
             m.d.sync += done.bit_select(coming.way, 1).eq(1)
@@ -208,14 +207,17 @@ class Quotient(wiring.Component):
 
     @property
     def _result(self) -> data.StructLayout:
-        """A vector, and whether it saturated here."""
+        """The layout of a stored result: a vector, and whether it saturated here."""
         return data.StructLayout({"r": data.ArrayLayout(signed(self.f + 2), 3), "saturated": 1})
 
     def _divide(
         self, m: Module, platform: Any, stages: "_Stages", value: Signal, divisor: Signal
     ) -> None:
-        """A component from fraction to `r`. The part of its magnitude above the f + 2 bits of the
-        quotient is in rest; the others are shifted out of quotient, as its own are shifted in."""
+        """Divide one component into ``stages.r``, one quotient bit per stage.
+
+        `rest` starts with the dividend's high bits. The low bits shift out of `quotient` while the
+        quotient's own bits shift in.
+        """
         f, width = self.f, self._width
 
         def stage(number: int) -> tuple[Value, ...]:
@@ -263,7 +265,7 @@ class Quotient(wiring.Component):
             ]
         limit = (1 << (f + 1)) - 1
         clipped = beyond | (full & up)
-        # Minus q is what q is with all bits flipped, and one more.
+        # Two's complement: −q = ~q + 1.
         rounded = Cat(flipped, below).as_signed() + (below ^ up)
         with m.If(stages.valid[self._rounded - 1]):
             m.d.sync += stages.r[self._rounded].eq(Mux(clipped, Mux(below, -limit, limit), rounded))
@@ -271,7 +273,7 @@ class Quotient(wiring.Component):
                 m.d.sync += stages.tags[self._rounded].saturated.eq(1)
 
     def _measure(self, m: Module, platform: Any, stages: "_Stages") -> None:
-        """|r|², of all three components when the first of them is at the end of its way around."""
+        """Accumulate |r|² − 1, which is complete when the first component finishes its loop."""
         first = stages.r[self._rounded]
         product = vendor_of(platform).multiply(m, first, first)
         stage = self._rounded + MULTIPLY_LATENCY
@@ -282,15 +284,15 @@ class Quotient(wiring.Component):
             )
 
     def _shorten(self, m: Module, platform: Any, stages: "_Stages") -> None:
-        """The last `r`, of vectors that do not go around again."""
+        """Shorten vectors longer than 1 after their last division."""
         f, r = self.f, stages.r
-        most = fractions.longest(f)
-        longer = Signal(range(most + 1), reset_less=True)
+        max_excess = fractions.longest(f)
+        longer = Signal(range(max_excess + 1), reset_less=True)
         excess, negative = stages.excess[f + 1 : -1], stages.excess[-1]
         with m.If(stages.tags[self._around - 1].first):
             m.d.sync += longer.eq(excess[: f - 2])
             with m.If(negative | excess[f - 2 :].any()):
-                m.d.sync += longer.eq(Mux(negative, 0, most))
+                m.d.sync += longer.eq(Mux(negative, 0, max_excess))
         factor = Signal(signed(f + 2))
         m.d.comb += factor.eq(longer)
         product = vendor_of(platform).multiply(m, r[self._around], factor)

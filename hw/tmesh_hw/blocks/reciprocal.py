@@ -16,8 +16,11 @@ from tmesh_hw.blocks.checks import check_fraction
 
 
 class _Stage(wiring.Component):
-    """`bits` iterations of the division, one per cycle; latency ``bits + 1``, period one more. It
-    takes no input while it has a result, so no path goes through it."""
+    """A divider stage that computes `bits` quotient bits, one per cycle.
+
+    Latency ``bits + 1``, interval ``bits + 2``. It takes no input while it holds a result, so no
+    combinational path crosses it.
+    """
 
     def __init__(self, layout: data.StructLayout, bits: int) -> None:
         self.bits = bits
@@ -83,16 +86,16 @@ class Reciprocal(wiring.Component):
 
     @property
     def latency(self) -> int:
-        """Each stage loads in one cycle and spends one per bit."""
+        """Cycles from input to result: one per quotient bit, and one to load each stage."""
         return self.f + 3 + len(self._stages)
 
     @property
     def interval(self) -> int:
-        """Cycles between transactions, which the longest stage sets; not more than asked for."""
+        """Cycles between transactions, set by the longest stage; at most the requested interval."""
         return max(self._stages) + 2
 
     def model(self, p: IntArray) -> IntArray:
-        """Integers with the top bit set in, g out."""
+        """Return the hardware's ``o.g`` for integers `p` whose top bit is set."""
         return fixed.reciprocal(p, self.f)
 
     def elaborate(self, platform: Any) -> Module:

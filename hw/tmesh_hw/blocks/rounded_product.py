@@ -32,7 +32,7 @@ class RoundedProduct(wiring.Component):
     o: stream of ``{p: Complex(f+2), saturated: 1}``
     """
 
-    #: The multiplier, the rounded product, the clipped one.
+    #: Cycles to multiply, round and clip; and cycles between products.
     latency, interval = ComplexMultiply.latency + 2, 1
 
     def __init__(self, *, f: int) -> None:
@@ -43,7 +43,8 @@ class RoundedProduct(wiring.Component):
         super().__init__({"i": In(stream.Signature(operands)), "o": Out(stream.Signature(result))})
 
     def model(self, a: IntArray, b: IntArray, fine: bool) -> tuple[IntArray, BoolArray]:
-        """Integers (..., 2) in; (..., 2) and the saturation flag out."""
+        """Return the rounded product (..., 2) of complex integers (..., 2), and its overflow
+        flag."""
         full = fixed.complex_multiply(a, b)
         shift, slack = (self.f - 1, fixed.SLACK) if fine else (self.f, 0)
         p, flag = clipped(rounded_shift(full, shift), self.f + 2, slack)
@@ -73,7 +74,7 @@ class RoundedProduct(wiring.Component):
                 fine.eq(Cat(self.i.payload.fine, fine)),
             ]
             for part in ("re", "im"):
-                # Twice the product, rounded as the product is to a bit more.
+                # Doubling the product before rounding keeps one more fraction bit.
                 product = multiply.o.payload.p[part]
                 scaled = Mux(fine[-2], product << 1, product)
                 rounded = Signal(signed(f + 7), name=f"rounded_{part}", reset_less=True)

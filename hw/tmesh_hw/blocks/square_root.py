@@ -11,8 +11,9 @@ from tmesh.numeric import IntArray
 
 
 class SquareRoot(wiring.Component):
-    """``o.root = math.isqrt(i.n)``, digit by digit: a bit a cycle, one number at a time. No other
-    is taken while a result waits, so no path goes through it.
+    """``o.root = math.isqrt(i.n)``, one bit per cycle and one number at a time.
+
+    It takes no input while a result waits, so no combinational path crosses it.
 
     Parameters
     ----------
@@ -34,16 +35,16 @@ class SquareRoot(wiring.Component):
 
     @property
     def latency(self) -> int:
-        """Load, and a cycle for each bit."""
+        """Cycles from input to result: one to load, and one per bit of the root."""
         return self.width + 1
 
     @property
     def interval(self) -> int:
-        """Cycles between numbers: one more, in which the result leaves."""
+        """Cycles between inputs: the latency, and one cycle in which the result leaves."""
         return self.width + 2
 
     def model(self, n: IntArray) -> IntArray:
-        """Integers (...,) in and out."""
+        """Return the square roots of the integers `n`, rounded down."""
         return fractions.square_root(n)
 
     def elaborate(self, platform: Any) -> Module:

@@ -1,4 +1,4 @@
-"""Registers in a stream."""
+"""A register slice for streams."""
 
 from typing import Any
 
@@ -15,14 +15,15 @@ PART = 64
 
 
 class StreamRegister(wiring.Component):
-    """``o`` is ``i``, from a register: no path from one side to the other. Latency 1.
+    """Registers a stream, so that no combinational path joins ``i`` and ``o``. Latency 1.
 
-    That cuts long wires, and a simulator need not follow them. One every cycle: `Queue`.
+    This cuts long wires, and saves a simulator work. For one payload per cycle, use `Queue`.
 
     Parameters
     ----------
-    shape: of the payload. every: cycles between transactions, 2; or 3, and the driver of `o.ready`
-    may be far from the registers that it enables.
+    shape: shape of the payload.
+    every: cycles between transactions, 2 or 3. With 3, the driver of `o.ready` may be far from the
+       registers that it enables.
 
     Members
     -------

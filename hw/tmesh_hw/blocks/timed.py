@@ -17,4 +17,4 @@ class Timed(Protocol):
 
     @property
     def interval(self) -> object:
-        """Cycles between transactions, as long as enough of them wait."""
+        """Cycles between transactions at full throughput."""
