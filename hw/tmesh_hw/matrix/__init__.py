@@ -1,9 +1,9 @@
 """Arithmetic on 4×4 matrices: Kronecker product, operator, partial trace.
 
-`TwoBodyDatapath` joins them into one pipeline, for which matrices come entry by entry:
-`EntrywiseMac`, `EntrywisePartialTrace`. `Core` puts an eigensolver beside it.
+`TwoBodyDatapath` joins them into one pipeline that takes matrices entry by entry, with
+`EntrywiseMac` and `EntrywisePartialTrace`. `Core` puts an eigensolver beside it.
 
-`Kronecker`, `OperatorMac` and `PartialTrace` take whole matrices, one a transaction. They are for
+`Kronecker`, `OperatorMac` and `PartialTrace` take a whole matrix per transaction. They are for
 other designs.
 """
 

@@ -18,7 +18,7 @@ from tmesh_hw.numbers import matrix, onehot_mux
 
 
 def core_layouts(config: CoreConfig) -> tuple[data.StructLayout, data.StructLayout]:
-    """Payloads of a command and of a reply."""
+    """Return the payload layouts of a `Core`'s command and reply."""
     width = config.f + 2
     reply = {
         "y": matrix(4, width),
@@ -32,7 +32,7 @@ def core_layouts(config: CoreConfig) -> tuple[data.StructLayout, data.StructLayo
 
 
 class Core(wiring.Component):
-    """Every `Opcode` of its configuration; equals `tmesh.golden.fixed.execute`.
+    """Executes the matrix opcodes of its configuration; equals `tmesh.golden.fixed.execute`.
 
     Spectra go to `Eigensystem`, other commands to `TwoBodyDatapath`. Both work at the same time,
     and replies keep the order of the commands. Nothing checks an opcode here: the host must not
@@ -49,7 +49,7 @@ class Core(wiring.Component):
        entropy: signed(f+2), saturated: 1, vanished: 1}``
     """
 
-    #: Commands that may be in progress.
+    #: Depth of the queue that tracks the commands in progress.
     DEPTH = 64
 
     def __init__(self, *, config: CoreConfig) -> None:
@@ -58,7 +58,7 @@ class Core(wiring.Component):
         super().__init__({"i": In(stream.Signature(command)), "o": Out(stream.Signature(reply))})
 
     def model(self, opcode: Opcode, u: IntArray, x: IntArray) -> fixed.Reply:
-        """Integers (..., 4, 4, 2) in; the exact reply."""
+        """Return the hardware's exact reply for integer matrices `u` and `x`, (..., 4, 4, 2)."""
         return fixed.execute(opcode, u, x, self.config.f, self.config.arithmetic)
 
     def elaborate(self, platform: Any) -> Module:
@@ -82,16 +82,16 @@ class Core(wiring.Component):
             return m
 
         m.submodules.eigensystem = eigen = Eigensystem(config=self.config)
-        # For each command in progress, whose reply is next.
+        # For each command in progress, which of the two units will reply.
         m.submodules.order = order = Queue(1, depth=self.DEPTH)
         m.submodules.turn = turn = StreamRegister(1)
         wiring.connect(m, order.o, turn.i)
-        # The same, kept apart: it selects all bits of a reply.
+        # A copy of `turn`, to limit fan-out: it selects all bits of a reply.
         is_eigen = Signal(attrs={"keep": 1}, reset_less=True)
         with m.If(turn.i.ready):
             m.d.sync += is_eigen.eq(order.o.payload)
-        # Which way a command goes is decided a cycle after it came, its order written in another,
-        # and the next one not taken before that.
+        # A command is routed a cycle after it arrives, and entered in `order` a cycle after it is
+        # taken. The next command waits until then.
         asked, to_eigen = Signal(), Signal()
         m.d.sync += [
             asked.eq(i.valid & ~i.ready & ~order.i.valid),

@@ -33,8 +33,8 @@ class EntrywiseMac(wiring.Component):
     mirror for L = R and Hermitian X). Phase 2 of a transaction goes before phase 1 of those after
     it. All operands are in distributed memory, each entry with the multiplier that needs it.
 
-    Nothing stalls: a transaction begins when there is room for its operands, and phase 2 when the
-    owner has a place for its result.
+    Nothing stalls: a transaction begins when its operands have room, and phase 2 when the parent
+    has room for the result.
 
     Format: left, right Q(2, f); x any format of f+2 bits. T is rounded half to even to the format
     of x and clips with a flag. Y has f more fraction bits than x and is never rounded. Throughput:
@@ -51,14 +51,14 @@ class EntrywiseMac(wiring.Component):
     room: a transaction may begin
     begin: ``{hermitian: 1, carry, valid: 1}``
     operators: ``{left, right: loads × Complex(f+2), valid: 1}``, row by row
-    x: ``{x: loads × Complex(f+2), saturated: 1, valid: 1}``, column by column; the last one not
-       before that of the operators
-    next: stream of the carry of a result that begins when it is taken
+    x: ``{x: loads × Complex(f+2), saturated: 1, valid: 1}``, column by column; its last entry must
+       not precede the last entry of `operators`
+    next: stream of carries; taking a carry starts phase 2 of its transaction
     o: ``{y: units × Complex(2f+7), step, last: 1, hermitian: 1, saturated: 1, carry, valid: 1}``,
        entries of Y in `ORDER`
     """
 
-    #: From an address to the total: the multiplier, pairs of products, the total.
+    #: Cycles from an operand address to an inner product: multiply, add pairs, add up.
     _TOTAL = ComplexMultiply.latency + 2
 
     def __init__(self, *, f: int, lanes: int, carry: ShapeLike = 0) -> None:
@@ -93,25 +93,30 @@ class EntrywiseMac(wiring.Component):
 
     @staticmethod
     def cycles(lanes: int, hermitian: bool) -> int:
-        """Cycles that both phases occupy `lanes` multipliers: the least possible but for the idle
-        slots of the last step (104 products Hermitian, 128 general)."""
+        """Return the cycles for which one transaction occupies `lanes` complex multipliers.
+
+        That is 104 products if Hermitian and 128 otherwise, plus idle slots in the last step.
+        """
         units, terms = max(1, lanes // 4), 4 // min(lanes, 4)
         outputs = len(UPPER) if hermitian else 16
         return (16 // units + -(-outputs // units)) * terms
 
     def interval(self, hermitian: bool) -> int:
-        """Cycles between transactions."""
+        """Return the cycles between transactions."""
         return self.cycles(self.lanes, hermitian)
 
     def latency(self, hermitian: bool) -> int:
-        """From the last entry of x to that of Y: both phases, each with an address and its total.
-        Between them are the grant, and two cycles in which T is rounded."""
+        """Return the cycles from the last entry of x to the last entry of Y.
+
+        Each phase adds an address and an inner product. Between them are the grant, and two cycles
+        that round T.
+        """
         return self.interval(hermitian) + 2 * (self._TOTAL + 1) + 1
 
     def model(
         self, left: IntArray, x: IntArray, right: IntArray, hermitian: bool
     ) -> tuple[IntArray, BoolArray]:
-        """Integers (..., 4, 4, 2) in; full-width Y and the saturation flag out."""
+        """Return full-width Y and the saturation flag for integer matrices (..., 4, 4, 2)."""
         return fixed.operator_mac(left, x, right, self.f, hermitian)
 
     def elaborate(self, platform: Any) -> Module:
@@ -145,7 +150,7 @@ class EntrywiseMac(wiring.Component):
         return m
 
     def _add_memories(self, m: Module, scheduler: MacScheduler) -> dict[str, OperandMemory]:
-        """The operands of both phases, and which of them the multipliers read."""
+        """Add a memory for each operand of both phases, with its read addresses. Return them."""
         # Rows of L and columns of X, then rows of T and columns of R†.
         phases = [divmod(n, 4) for n in range(16)], ORDER
         term = scheduler.term if self._terms > 1 else C(0, 0)
@@ -173,8 +178,11 @@ class EntrywiseMac(wiring.Component):
     def _load(
         self, m: Module, memories: dict[str, OperandMemory]
     ) -> tuple[Value, tuple[Value, Value]]:
-        """Write the operands of transactions, one after another. Returns whether those of one are
-        complete; and whether an entry of X saturated, with its slot."""
+        """Write incoming operands to their memories.
+
+        Return whether a transaction's operands are complete, and the pair of X's saturation flag
+        and its slot.
+        """
         beat_bits = (16 // self.loads - 1).bit_length()
         places = []
         for port in (self.operators, self.x):
@@ -199,8 +207,7 @@ class EntrywiseMac(wiring.Component):
     def _multiply(
         self, m: Module, memories: dict[str, OperandMemory], phase2: ValueLike, first: ValueLike
     ) -> list[Value]:
-        """Totals of inner products, one for each unit. first: the pairs are those of the first
-        term."""
+        """Return each unit's inner product. `first` marks a first term, which restarts the sum."""
         lanes, width = 4 // self._terms, self.f + 2
         totals = []
         for unit in range(self.units):
@@ -266,7 +273,8 @@ class EntrywiseMac(wiring.Component):
         return writes & overflow, tag.slot
 
     def _add_result(self, m: Module, before: data.View, now: data.View, totals: list[Any]) -> None:
-        """Entries of Y to the output. before, now: tags of the previous cycle and of this one."""
+        """Drive the output with entries of Y. `before` and `now` tag the last cycle and this
+        one."""
         valid = Signal()
         m.d.sync += valid.eq(before.valid & before.phase2 & before.last)
         m.d.comb += [
@@ -284,8 +292,10 @@ class EntrywiseMac(wiring.Component):
         scheduler: MacScheduler,
         saturations: Iterable[tuple[Value, Value]],
     ) -> None:
-        """The carry and the flag of each transaction. saturations: whether one happens, with the
-        slot of its transaction."""
+        """Store each transaction's carry and saturation flag, and output them with its result.
+
+        saturations: pairs of an overflow strobe and the slot that it concerns.
+        """
         slot, carry = scheduler.begins_in, Value.cast(self.begin.carry)
         flags = Signal(self._slots)
         carries = Array(Signal(carry.shape(), name=f"carry{n}") for n in range(self._slots))

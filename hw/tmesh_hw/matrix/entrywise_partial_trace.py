@@ -1,4 +1,4 @@
-"""Partial traces of a 4×4 matrix that comes entry by entry."""
+"""Partial traces of a 4×4 matrix that arrives entry by entry."""
 
 from typing import Any
 
@@ -27,7 +27,7 @@ class EntrywisePartialTrace(wiring.Component):
 
     Members
     -------
-    i: stream of ``{x: units × Complex(width)}``, units behind the last entry are ignored
+    i: stream of ``{x: units × Complex(width)}``; padding after the last entry is ignored
     o: stream of ``{r: 2 × 2×2 Complex(width + 1)}``, the first factor first
     """
 
@@ -46,7 +46,7 @@ class EntrywisePartialTrace(wiring.Component):
         return -(-len(UPPER) // self.units) + 1
 
     def model(self, x: IntArray) -> IntArray:
-        """Integers (..., 4, 4, 2) in, (..., 2, 2, 2, 2) out."""
+        """Return both partial traces, (..., 2, 2, 2, 2), of integer matrices (..., 4, 4, 2)."""
         return np.stack([fixed.partial_trace(x, keep) for keep in (0, 1)], axis=-4)
 
     def elaborate(self, platform: Any) -> Module:

@@ -33,7 +33,7 @@ class Kronecker(wiring.Component):
     o: stream of ``{k: 4×4 Complex(f+2), saturated: 1}``
     """
 
-    #: From the last entries to the result: the product, and the register of the result.
+    #: Cycles from the last entries to the result: the product, then the output register.
     latency = RoundedProduct.latency + 1
 
     def __init__(self, *, f: int, lanes: int) -> None:
@@ -55,7 +55,7 @@ class Kronecker(wiring.Component):
         return 16 // self.lanes
 
     def model(self, a: IntArray, b: IntArray, fine: bool) -> tuple[IntArray, BoolArray]:
-        """Integers (..., 2, 2, 2) in; (..., 4, 4, 2) and the saturation flag out."""
+        """Return a ⊗ b, (..., 4, 4, 2), and the saturation flag for integers (..., 2, 2, 2)."""
         return fixed.kron(a, b, self.f, fine)
 
     def elaborate(self, platform: Any) -> Module:

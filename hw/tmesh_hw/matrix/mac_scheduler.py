@@ -8,13 +8,17 @@ from amaranth.lib.wiring import In, Out
 
 
 class MacScheduler(wiring.Component):
-    """Gives the multipliers of `EntrywiseMac` work: phase 2 of a transaction if one may begin, else
-    phase 1 of a later one. An inner product is never interrupted.
+    """Chooses the work of `EntrywiseMac`'s multipliers in each cycle.
+
+    Phase 2 of a transaction goes before phase 1 of a later transaction. An inner product is never
+    interrupted.
 
     Parameters
     ----------
-    slots: transactions that may be in progress. steps, hermitian_steps: inner products of a phase
-    for each unit, and those of phase 2 for a Hermitian result. terms: cycles of an inner product.
+    slots: transactions that may be in progress.
+    steps: inner products per unit and phase.
+    hermitian_steps: the same for phase 2 of a Hermitian result.
+    terms: cycles per inner product.
 
     Members
     -------
@@ -98,8 +102,8 @@ class MacScheduler(wiring.Component):
         with m.If(finish2):
             m.d.sync += running2.eq(0)
 
-        # Transactions that wait for a phase or work in it, and all in progress; for each number a
-        # register says whether it differs from a limit.
+        # Count the transactions in each phase and in total. A register says whether each count
+        # differs from its limit.
         for name, more, fewer, differs, limit in (
             ("phase1", self.loaded, finish1, running1, 0),
             ("phase2", self.turned, granted, waiting2, 0),

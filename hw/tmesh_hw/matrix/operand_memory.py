@@ -10,21 +10,21 @@ from amaranth.lib.wiring import In, Out
 
 
 class OperandMemory(wiring.Component):
-    """One 4×4 operand of several transactions, with a copy for each unit of `EntrywiseMac`.
+    """Stores one 4×4 operand per transaction, with a copy for each unit of `EntrywiseMac`.
 
     A unit computes an inner product of four terms with `lanes` multipliers. Each multiplier has a
     separate memory with the terms that it needs: all four, every second, or one.
 
     Parameters
     ----------
-    shape: of an entry. units: of the MAC. lanes: multipliers of a unit, 1, 2 or 4. slots:
-    transactions. loads: entries written at a time.
+    shape: shape of an entry. units: inner products at a time. lanes: multipliers per unit, 1, 2 or
+    4. slots: transactions stored. loads: entries written at a time.
 
     Members
     -------
     write: ``{entries: loads × shape, place, valid: 1}``, place in units of `loads`
     address: units × ``{term, row, slot}``, the lowest bits first
-    value: units × lanes × shape, at once
+    value: units × lanes × shape, read combinationally
     """
 
     def __init__(

@@ -18,7 +18,7 @@ RESULT_KIND = data.StructLayout({"joint": 1, "traces": 1})
 
 
 def command_layout(f: int) -> data.StructLayout:
-    """A command: its opcode, the operator and the states."""
+    """Return the layout of a command: the opcode, the operator `u` and the states `x`."""
     return data.StructLayout({"opcode": OPCODE_BITS, "u": matrix(4, f + 2), "x": matrix(4, f + 2)})
 
 
@@ -66,7 +66,7 @@ class OperandReader(wiring.Component):
         opcode, beats = self.i.payload.opcode, 16 // self.loads
 
         def is_one_of(*opcodes: Opcode) -> Value:
-            return Cat(opcode == one for one in opcodes).any()
+            return Cat(opcode == code for code in opcodes).any()
 
         whole_x = is_one_of(Opcode.CONJUGATE, Opcode.PARTIAL_TRACE)
         is_square = is_one_of(Opcode.SQUARE)
@@ -101,7 +101,7 @@ class OperandReader(wiring.Component):
         return m
 
     def _rows(self, place: int) -> list[tuple[int, int]]:
-        """Indices of the entries in one place of each beat, if a matrix comes row by row."""
+        """Return (row, column) of the entry at `place` in each beat, for a matrix sent by rows."""
         return [divmod(n, 4) for n in range(place, 16, self.loads)]
 
     def _add_operators(
@@ -112,7 +112,7 @@ class OperandReader(wiring.Component):
         is_square: ValueLike,
         no_operator: ValueLike,
     ) -> None:
-        """Entries of `left` and `right`, row by row."""
+        """Drive the MAC's operands `left` and `right`, row by row."""
         f, u, x = self.f, self.i.payload.u, self.i.payload.x
         kind = Signal(data.StructLayout({"square": 1, "left": 1, "right": 1}))
         kind_later = Signal.like(kind)
@@ -155,7 +155,7 @@ class OperandReader(wiring.Component):
         fine: ValueLike,
         valid: ValueLike,
     ) -> None:
-        """Entries of the Kronecker product, or of X times 1, column by column."""
+        """Drive the MAC's operand `x`, column by column: a Kronecker product, or X times 1."""
         f, x = self.f, self.i.payload.x
         fine_now, fine_later, saturated = Signal(), Signal(), []
         m.d.sync += [fine_now.eq(fine), fine_later.eq(fine_now)]
@@ -193,14 +193,16 @@ class OperandReader(wiring.Component):
 
 
 def _choose(m: Module, entries: Iterable[Any], number: Value) -> Value:
-    """The entry with that number in the cycle before, in two steps: one of each four entries, then
-    one of these."""
+    """Return ``entries[number]`` a cycle later, from two levels of multiplexers."""
     values = [entry.as_value() for entry in entries]
     fours = [values[n : n + 4] for n in range(0, len(values), 4)]
     chosen = [Signal(len(values[0]), name="chosen", reset_less=True) for _ in fours]
     which = Signal(max(1, (len(fours) - 1).bit_length()), reset_less=True)
     m.d.sync += [
         which.eq(number[2:]),
-        *(one.eq(Array(four)[number[:2]]) for one, four in zip(chosen, fours, strict=True)),
+        *(
+            register.eq(Array(four)[number[:2]])
+            for register, four in zip(chosen, fours, strict=True)
+        ),
     ]
     return Array(chosen)[which]

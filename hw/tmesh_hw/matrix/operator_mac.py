@@ -16,9 +16,10 @@ from tmesh_hw.numbers import matrix
 class OperatorMac(wiring.Component):
     """``o.y = left @ x @ right.conj().T`` on 4×4 complex matrices.
 
-    An `EntrywiseMac` with whole matrices on either side, which has formats, rounding and flags:
-    with ``hermitian`` only the upper triangle is computed, and the rest is its mirror, for L = R
-    and Hermitian X. One transaction per ``interval(hermitian)`` cycles; 4·lanes multipliers.
+    It wraps an `EntrywiseMac`, which defines formats, rounding and flags, in ports for whole
+    matrices. With ``hermitian`` only the upper triangle is computed, and the rest is its mirror,
+    for L = R and Hermitian X. One transaction per ``interval(hermitian)`` cycles; 4·lanes
+    multipliers.
 
     Its parameters are those of `EntrywiseMac`.
 
@@ -29,7 +30,7 @@ class OperatorMac(wiring.Component):
     o: stream of ``{y: 4×4 Complex(2f+7), saturated: 1, carry}``
     """
 
-    #: Results that may be in flight, or wait.
+    #: Results that may be in flight or waiting.
     _RESULTS = 4
 
     def __init__(self, *, f: int, lanes: int, carry: ShapeLike = 0) -> None:
@@ -46,17 +47,17 @@ class OperatorMac(wiring.Component):
         )
 
     def interval(self, hermitian: bool) -> int:
-        """Cycles between transactions."""
+        """Return the cycles between transactions."""
         return self._mac.interval(hermitian)
 
     def latency(self, hermitian: bool) -> int:
-        """From the last entries, with which a transaction is taken, to the result that waits."""
+        """Return the cycles from taking a transaction's last entries to offering its result."""
         return self._mac.latency(hermitian) + 2
 
     def model(
         self, left: IntArray, x: IntArray, right: IntArray, hermitian: bool
     ) -> tuple[IntArray, BoolArray]:
-        """Integers (..., 4, 4, 2) in; full-width Y and the saturation flag out."""
+        """Return full-width Y and the saturation flag for integer matrices (..., 4, 4, 2)."""
         return self._mac.model(left, x, right, hermitian)
 
     def elaborate(self, platform: Any) -> Module:
@@ -83,7 +84,7 @@ class OperatorMac(wiring.Component):
                 m.d.comb += mac.operators[name][e].as_value().eq(entries[beat])
             m.d.comb += mac.x.x[e].as_value().eq(Array(i.x[k][j].as_value() for j, k in at)[beat])
 
-        # Each product that begins has a place for its result.
+        # A product begins only when the FIFO has room for its result.
         layout = self.o.payload.shape()
         m.submodules.results = results = SyncFIFO(width=layout.size, depth=self._RESULTS)
         result, under_way = Signal(layout, reset_less=True), Signal(range(self._RESULTS + 1))

@@ -43,7 +43,7 @@ class PartialTrace(wiring.Component):
         )
 
     def model(self, x: IntArray) -> IntArray:
-        """Integers (..., 4, 4, 2) in, (..., 2, 2, 2) out."""
+        """Return the reduced matrices (..., 2, 2, 2) of integer matrices (..., 4, 4, 2)."""
         return fixed.partial_trace(x, self.keep)
 
     def elaborate(self, platform: Any) -> Module:

@@ -1,4 +1,4 @@
-"""The last part of the two-body datapath: entries of results into replies."""
+"""The last part of the two-body datapath, which assembles result entries into replies."""
 
 import itertools
 from typing import Any
@@ -19,7 +19,7 @@ _TRACE_ENTRIES = [(2 * n + i, 2 * n + j) for n in (0, 1) for i, j in ((0, 0), (1
 
 
 def result_layout(f: int) -> data.StructLayout:
-    """A reply: states are the diagonal blocks of y."""
+    """Return the layout of a reply. Reduced states are the diagonal blocks of `y`."""
     width = f + 2
     return data.StructLayout(
         {"y": matrix(4, width), "weight": signed(width), "saturated": 1, "vanished": 1}
@@ -27,10 +27,10 @@ def result_layout(f: int) -> data.StructLayout:
 
 
 class ResultWriter(wiring.Component):
-    """Rounds a matrix entry by entry into a reply, or puts normalised states into one.
+    """Builds a reply from a matrix, which it rounds entry by entry, or from normalised states.
 
-    Four stages take an entry: rounded, mirrored, clipped, and kept. A Hermitian matrix comes as its
-    upper triangle, and the lower one is its mirror.
+    An entry passes four stages: round, mirror, clip and store. A Hermitian matrix arrives as its
+    upper triangle, and the lower triangle is its mirror.
 
     Parameters
     ----------
@@ -83,7 +83,7 @@ class ResultWriter(wiring.Component):
         return m
 
     def _read_traces(self, m: Module, tag: data.View) -> data.View:
-        """The present entry of the traces. Sets the tag of the entries that come."""
+        """Return the current entry of the partial traces, and drive the first stage's `tag`."""
         i, tracing = self.i, self.traces.valid
         piece, last_piece = Signal(range(len(_TRACE_ENTRIES))), len(_TRACE_ENTRIES) - 1
         with m.If(tracing):
@@ -105,8 +105,11 @@ class ResultWriter(wiring.Component):
     def _round(
         self, m: Module, unit: int, tracing: ValueLike, trace: data.View, tag: data.View
     ) -> tuple[dict[str, Signal], list[Value]]:
-        """The entry of a unit, or of a trace, three cycles later: its real and imaginary part, and
-        the imaginary part of its mirror; and whether each clips. tag: of the second cycle."""
+        """Round and clip a unit's entry, or the `trace` entry, in three cycles.
+
+        Return its parts ``re``, ``im`` and ``mirror`` (−im), and their overflow flags. `tag` is
+        that of the second cycle.
+        """
         f, units, i = self.f, self.units, self.i
         steps = range(16 // units)
         diagonal = [s for s in steps if len(set(ORDER[s * units + unit])) == 1]
@@ -136,7 +139,7 @@ class ResultWriter(wiring.Component):
         return kept, flags
 
     def _keep(self, m: Module, rounded: list[dict[str, Signal]], tag: data.View) -> data.View:
-        """All entries of a matrix, each kept when it comes."""
+        """Store each rounded entry as it arrives, and return the matrix of registers."""
         y = Signal(matrix(4, self.f + 2), name="y", reset_less=True)
         for number, (p, q) in enumerate(ORDER):
             step, unit = divmod(number, self.units)
@@ -155,10 +158,11 @@ class ResultWriter(wiring.Component):
         return y
 
     def _reply(self, m: Module, y: data.View, flags: list[Value], tag: data.View) -> None:
-        """A rounded matrix, or else normalised states; both never come at the same time."""
+        """Drive the output with the rounded matrix or the normalised states; they never
+        coincide."""
         overflow, saturated, first = Signal(), Signal(), Signal(init=1)
-        # Three equal registers but for traces, to limit fan-out: the reply is valid, all of it is
-        # selected, and entries outside of the traces are selected.
+        # Three copies, to limit fan-out: `valid` of the reply, `selected` for its diagonal blocks,
+        # and `corners` for the other entries. Traces leave `corners` low.
         valid, selected, corners = (
             Signal(name=name, attrs={"keep": 1}) for name in ("valid", "selected", "corners")
         )
@@ -186,7 +190,8 @@ class ResultWriter(wiring.Component):
                 m.d.comb += entry.eq(Mux(selected, whole, state))
             else:
                 m.d.comb += entry.eq(whole & corners.replicate(len(whole)))
-        # By gates: a choice between a value and zero becomes a reset of many registers.
+        # AND gates: synthesis turns a choice between a value and zero into a reset of many
+        # registers.
         m.d.comb += [
             o.weight.eq(states.payload.weight & ~valid.replicate(self.f + 2).as_signed()),
             o.saturated.eq(Mux(valid, saturated, states.payload.saturated)),

@@ -19,7 +19,7 @@ from tmesh_hw.matrix.result_writer import ResultWriter, result_layout
 
 
 class TwoBodyDatapath(wiring.Component):
-    """Two states and an operator in; both reduced states and the weight out (arithmetic `matrix`).
+    """Applies an operator to two states, and returns both reduced states and the weight.
 
     Six opcodes run on the same blocks, replies in command order::
 
@@ -30,8 +30,8 @@ class TwoBodyDatapath(wiring.Component):
         JOINT          Kronecker → MAC (U, U) → round
         PARTIAL_TRACE  times 1   → MAC (I, I) → both traces → round
 
-    Matrices go through entry by entry, from the command to the reply, and nothing stalls on the
-    way. The MAC begins a result when it has a place.
+    Matrices pass entry by entry from the command to the reply, without stalls. The MAC begins a
+    result only when that result has room.
 
     The formats are those of `tmesh.golden.fixed`. One evolve per ``interval`` cycles: 104 products
     over the lanes, 104, 26 and 7 cycles at 1, 4 and 16 lanes.
@@ -65,12 +65,12 @@ class TwoBodyDatapath(wiring.Component):
 
     @property
     def interval(self) -> int:
-        """Cycles between evolves."""
+        """Cycles between EVOLVE commands."""
         return self._mac.interval(True)
 
     @property
     def latency(self) -> int:
-        """Cycles of one evolve alone; an operand is chosen in two."""
+        """Cycles of one EVOLVE command in an idle datapath, with two to select an operand."""
         return (
             1
             + RoundedProduct.latency
@@ -87,7 +87,7 @@ class TwoBodyDatapath(wiring.Component):
         return self.config.lanes == 16
 
     def model(self, opcode: Opcode, u: IntArray, x: IntArray) -> fixed.Reply:
-        """Integers (..., 4, 4, 2) in; the exact reply."""
+        """Return the hardware's exact reply for integer matrices `u` and `x`, (..., 4, 4, 2)."""
         return fixed.execute(opcode, u, x, self.config.f)
 
     def elaborate(self, platform: Any) -> Module:
