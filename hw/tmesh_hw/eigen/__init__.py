@@ -1,6 +1,6 @@
 """Eigenvalues, eigenvectors and entropy of Hermitian matrices.
 
-`HermitianJacobi` turns a matrix on a ring of CORDIC units, by a schedule that is made when the
+`HermitianJacobi` rotates a matrix on a ring of CORDIC units, by a schedule that is fixed when the
 gateware is generated. `Eigensystem` answers the core's commands with it.
 """
 

@@ -15,7 +15,7 @@ from tmesh_hw.numbers import matrix, round_shift, saturate
 
 
 class Eigensystem(wiring.Component):
-    """`HermitianJacobi` of size 4, with `Entropy` behind it, in the format of the core.
+    """Executes the core's eigenvalue commands with a 4×4 `HermitianJacobi` and an `Entropy`.
 
     Eigenvalues are rounded to Q(2, f); the entropy comes from the unrounded ones. A result that a
     command does not ask for is zero. The entropy takes four cycles a matrix, so a 2×2 does too.
@@ -56,15 +56,15 @@ class Eigensystem(wiring.Component):
         m.submodules.entropy = entropy = Entropy(f=self.config.f, n=4)
         m.submodules.spectra = spectra = StreamRegister(entropy.i.payload.shape(), every=3)
         wiring.connect(m, spectra.o, entropy.i)
-        # Results that wait for the entropy of their matrix, and entropies: each has a place.
+        # Results wait in `kept` for their entropy. Every entropy has room in `entropies`.
         m.submodules.kept = kept = Queue(self._kept)
         m.submodules.entropies = entropies = Queue(signed(self.config.f + 2))
         m.submodules.reply = reply = StreamRegister(self.o.payload.shape())
         wiring.connect(m, reply.o, wiring.flipped(self.o))
 
-        # A result is rounded on its way into `kept`, which says a cycle late that it is full:
-        # `spectra` takes none in the next three cycles. That both may take one is decided in the
-        # cycle before.
+        # A result is rounded on its way into `kept`, so that queue reports full a cycle late. This
+        # is safe because `spectra` takes nothing in the next three cycles. `takes` is decided a
+        # cycle ahead.
         takes = Signal()
         taken = solver.o.valid & takes
         m.d.sync += [
@@ -75,7 +75,7 @@ class Eigensystem(wiring.Component):
             solver.o.ready.eq(takes),
             spectra.i.valid.eq(taken),
             spectra.i.payload["values"].eq(solver.o.payload["values"]),
-            kept.i.payload.eq(self._rounded(m, solver)),
+            kept.i.payload.eq(self._round_result(m, solver)),
             entropy.o.ready.eq(1),
             entropies.i.valid.eq(entropy.o.valid),
             entropies.i.payload.eq(entropy.o.payload.entropy),
@@ -88,7 +88,7 @@ class Eigensystem(wiring.Component):
         return m
 
     def _add_solver(self, m: Module) -> HermitianJacobi:
-        """The solver, with commands for it."""
+        """Add the solver, feed it the input commands, and return it."""
         config = self.config
         m.submodules.solver = solver = HermitianJacobi(
             f=config.f,
@@ -116,8 +116,8 @@ class Eigensystem(wiring.Component):
         ]
         return solver
 
-    def _rounded(self, m: Module, solver: HermitianJacobi) -> data.View:
-        """The solver's result in the format of the core, a cycle later."""
+    def _round_result(self, m: Module, solver: HermitianJacobi) -> data.View:
+        """Return the solver's result in the format of the core, a cycle later."""
         width, result = self.config.f + 2, solver.o.payload
         keep = Signal(self._kept, reset_less=True)
         shift = solver.format.fraction - self.config.f

@@ -24,23 +24,25 @@ from tmesh_hw.numbers import round_shift
 from tmesh_hw.numbers.pipeline import add_delays
 from tmesh_hw.vendor import vendor_of
 
-#: Matrices in flight: at full rate even of one eigenvalue each.
+#: Matrices that may be in flight: enough for full rate even with one eigenvalue each.
 _ROOM = 16
 
 
-def _leading_zeros(value: Value) -> tuple[Value, Value]:
-    """Whether there is a one, and how many zeros are above it, halves first."""
+def _count_leading_zeros(value: Value) -> tuple[Value, Value]:
+    """Return whether `value` has a set bit, and the number of its leading zeros."""
     if len(value) == 1:
         return value, C(0, 0)
     half = 1 << ((len(value) - 1).bit_length() - 1)
-    (some, high), (more, low) = (_leading_zeros(part) for part in (value[-half:], value[:-half]))
+    (some, high), (more, low) = (
+        _count_leading_zeros(part) for part in (value[-half:], value[:-half])
+    )
     return some | more, Cat(Mux(some, high, low), ~some)
 
 
-def _later(
+def _add_stage_registers(
     m: Module, tags: list[Any], name: str, shape: ShapeLike, first: int, last: int
 ) -> dict[int, Signal]:
-    """A register that is set in stage `first`, and its values in the stages behind."""
+    """Return registers by stage, which carry a value set in stage `first` past stage `last`."""
     registers = {
         k: Signal(shape, name=f"{name}{k}", reset_less=True) for k in range(first + 1, last + 2)
     }
@@ -91,11 +93,11 @@ class Entropy(wiring.Component):
 
     @property
     def latency(self) -> int:
-        """Load, one issue a value, eleven stages, and the memory."""
+        """Cycles to a result: one to load, one per eigenvalue, eleven stages, and the memory."""
         return self.n + 13
 
     def model(self, values: IntArray) -> IntArray:
-        """Integers (..., n) in, (...,) out."""
+        """Return the hardware's entropy (...,) of integer eigenvalues (..., n)."""
         return entropy.entropy(values, self.format.f)
 
     def elaborate(self, platform: Any) -> Module:
@@ -115,9 +117,9 @@ class Entropy(wiring.Component):
                 ("mantissa", fraction),
             )
         )
-        shifts = _later(m, tags, "shift", range(fraction + 1), 1, 9)
-        is_zero = _later(m, tags, "is_zero", 1, 1, 8)
-        _, shift = _leading_zeros(u)
+        shifts = _add_stage_registers(m, tags, "shift", range(fraction + 1), 1, 9)
+        is_zero = _add_stage_registers(m, tags, "is_zero", 1, 1, 8)
+        _, shift = _count_leading_zeros(u)
         with m.If(tags[0].valid):
             m.d.sync += u.eq(Mux(value < 0, 0, value))
             with m.If((value >= 0) & value[fraction:].any()):
@@ -143,8 +145,11 @@ class Entropy(wiring.Component):
         return m
 
     def _issue(self, m: Module, tag: data.View, leaves: ValueLike) -> Value:
-        """The next eigenvalue, one a cycle, with its tag. A matrix enters when the memory of
-        results has room. leaves: a result leaves that memory in this cycle."""
+        """Return one eigenvalue per cycle, and drive its `tag`.
+
+        A matrix enters when the result memory has room. `leaves`: a result leaves that memory in
+        this cycle.
+        """
         n = self.n
         values = Signal(self.i.payload.shape()["values"].shape, reset_less=True)
         carry = Signal(self._carry, reset_less=True)
@@ -176,8 +181,8 @@ class Entropy(wiring.Component):
     def _multiply(
         self, m: Module, platform: Any, tags: list[Any], mantissa: Signal, shift: Signal
     ) -> Value:
-        """Stages 3 to 8: the mantissa times the logarithm of the eigenvalue, which is `mantissa`
-        shifted right."""
+        """Return the mantissa times the eigenvalue's logarithm, in stages 3 to 8. The eigenvalue is
+        `mantissa` shifted right by `shift`."""
         fraction = self.format.fraction
         start, rise = (Array(C(v, LOG_FRACTION) for v in t) for t in entropy.logarithms())
         doubling = Array(C(v, LOG_FRACTION + 4) for v in entropy.doublings(self.format.f))
@@ -190,8 +195,8 @@ class Entropy(wiring.Component):
         )
         entry = Signal(LOG_FRACTION, reset_less=True)
         scaled = Signal(LOG_FRACTION + 4, reset_less=True)
-        difference = _later(m, tags, "difference", LOG_FRACTION + 4, 4, 5)
-        factors = _later(m, tags, "factor", MANTISSA + 1, 3, 5)
+        difference = _add_stage_registers(m, tags, "difference", LOG_FRACTION + 4, 4, 5)
+        factors = _add_stage_registers(m, tags, "factor", MANTISSA + 1, 3, 5)
         with m.If(tags[3].valid):
             m.d.sync += [
                 entry.eq(start[segment]),
@@ -207,7 +212,7 @@ class Entropy(wiring.Component):
     def _offer(
         self, m: Module, arrives: ValueLike, result: ValueLike, carry: ValueLike, leaves: ValueLike
     ) -> None:
-        """Results in a memory, as many as may be in flight."""
+        """Queue results for the output, in a memory with room for all matrices in flight."""
         m.submodules.results = results = Memory(shape=self.o.payload.shape(), depth=_ROOM, init=[])
         write, read = results.write_port(), results.read_port(domain="comb")
         count = Signal(range(_ROOM + 1))

@@ -18,7 +18,7 @@ from tmesh_hw.eigen.timeline import Timeline, Word
 from tmesh_hw.numbers import onehot_mux
 from tmesh_hw.vendor import vendor_of
 
-#: Operands of which one is chosen in a cycle, where they are many.
+#: Inputs of each first-level multiplexer, when an operand is selected in two cycles.
 GROUP = 8
 
 #: The name of an entry: ``(part, i, j)``. The part is ``re``, ``im``, ``vector_re`` or
@@ -27,7 +27,7 @@ Key = tuple[str, int, int]
 
 
 class JacobiStep:
-    """Turns the words of a matrix by the formulas of `tmesh.golden.jacobi`, on a fixed schedule.
+    """Builds the circuit of one Jacobi step of `tmesh.golden.jacobi`, on a fixed schedule.
 
     The methods add circuits to a module: `operate` first, then `after`.
     """
@@ -48,18 +48,20 @@ class JacobiStep:
     def operate(
         self, m: Module, platform: Any, cordics: Sequence[Cordic], *, chosen_late: bool
     ) -> None:
-        """Operands to the units, results to words. chosen_late: an operand is chosen in two
-        cycles."""
+        """Connect each scheduled operation's operands to its CORDIC unit, and record its results.
+
+        chosen_late: select operands in two cycles instead of one.
+        """
         schedule, line = self._schedule, self._line
         issues: list[dict[int, Any]] = [{} for _ in cordics]
         for operation, (u, time) in schedule.places.items():
-            x, y, z = self._operands(operation, time)
+            x, y, z = self._select_operands(operation, time)
             vectoring = operation.kind in ("phase", "angle")
             issues[u][time % schedule.interval] = x, y, z, vectoring
             o, ready = cordics[u].o.payload, time + schedule.latency
             self._results[operation] = {w: line.word(o[w], ready) for w in ("x", "y", "z")}
             if operation.kind == "phase" and jacobi.SPARED[schedule.n]:
-                self._spared[operation.index[0]] = self._spares(self._results[operation]["x"])
+                self._spared[operation.index[0]] = self._is_spared(self._results[operation]["x"])
         for u, (unit, cases) in enumerate(zip(cordics, issues, strict=True)):
             # A register for each of the three words, since it selects all bits of the word.
             now = [
@@ -87,11 +89,11 @@ class JacobiStep:
             m.d.comb += unit.o.ready.eq(1)
 
     def after(self, m: Module) -> dict[Key, Any]:
-        """The entries after the step, in its last cycle. Sets the flag of saturation."""
-        return {**self._diagonals(m), **self._blocks(), **self._turned_vectors()}
+        """Return the entries after the step, valid in its last cycle. Drive the saturation flag."""
+        return {**self._update_diagonals(m), **self._assemble_blocks(), **self._collect_vectors()}
 
-    def _spares(self, pivot: Word) -> Word:
-        """Whether the step spares `pivot`: see `tmesh.golden.jacobi.SPARED`."""
+    def _is_spared(self, pivot: Word) -> Word:
+        """Return whether `pivot` is too small to rotate: see `tmesh.golden.jacobi.SPARED`."""
         step = self._control.token_at(pivot.time).step
         alone: Any = C(0)
         for first, bits in jacobi.spared_bits(self._schedule.n, self._format):
@@ -99,8 +101,8 @@ class JacobiStep:
             alone = Mux(step >= first, high.all() | ~high.any(), alone)
         return self._line.word(alone, pivot.time)
 
-    def _operands(self, operation: Operation, time: int) -> tuple[Value, Value, ValueLike]:
-        """x, y and z of an operation that is issued in cycle `time`."""
+    def _select_operands(self, operation: Operation, time: int) -> tuple[Value, Value, ValueLike]:
+        """Return the CORDIC inputs x, y and z of an operation that is issued in cycle `time`."""
         words, results, kind, index = self._words, self._results, operation.kind, operation.index
 
         def angle(kind: str, k: int) -> Value:
@@ -135,20 +137,22 @@ class JacobiStep:
         return words[name, i, 2 * k].at(time), turned.at(time), ~(angle("angle", k) >> 1)
 
     def _find(self, kind: str, *index: int) -> Operation:
-        """The scheduled operation with this kind and index."""
+        """Return the scheduled operation with this kind and index."""
         return next(o for o in self._results if o.kind == kind and o.index == index)
 
     def _block(self, j: int, k: int, part: int) -> list[Word]:
-        """Real or imaginary parts of the turned block between pairs j and k, row by row."""
+        """Return the real or imaginary parts of the phase-rotated block between pairs j and k."""
         p, q = 2 * j, 2 * k
         name, word = (("re", "x"), ("im", "y"))[part]
         entries = ((p, q + 1), (p + 1, q), (p + 1, q + 1))
         turned = [self._results[self._find("turn", *entry)][word] for entry in entries]
         return [self._words[name, p, q], *turned]
 
-    def _diagonals(self, m: Module) -> dict[Key, Any]:
-        """Mean ± half the distance of the eigenvalues of each pair, and a pivot of zero; a spared
-        pair keeps its values and its pivot."""
+    def _update_diagonals(self, m: Module) -> dict[Key, Any]:
+        """Return each pair's new 2×2 block: its eigenvalues on the diagonal, and a zero pivot.
+
+        A pair whose pivot is too small to rotate keeps its diagonal and its pivot.
+        """
         line, width, last = self._line, self._format.width, self._schedule.step - 1
         after: dict[Key, Any] = {}
         flags = []
@@ -180,8 +184,8 @@ class JacobiStep:
         m.d.comb += self._control.saturated.eq(Cat(*flags).any())
         return after
 
-    def _blocks(self) -> dict[Key, Any]:
-        """The blocks between pairs, put together from their even and odd halves."""
+    def _assemble_blocks(self) -> dict[Key, Any]:
+        """Return the off-diagonal 2×2 blocks, assembled from their even and odd halves."""
         line, width, last = self._line, self._format.width, self._schedule.step - 1
         after: dict[Key, Any] = {}
         for j, k in itertools.combinations(range(self._schedule.n // 2), 2):
@@ -201,8 +205,8 @@ class JacobiStep:
                     after[name, row, column] = line.word(fitted, ready).at(last)
         return after
 
-    def _turned_vectors(self) -> dict[Key, Any]:
-        """The columns of the eigenvectors."""
+    def _collect_vectors(self) -> dict[Key, Any]:
+        """Return the eigenvector entries after the step's rotations."""
         after: dict[Key, Any] = {}
         if self._schedule.vectors:
             for i, k, part in itertools.product(
@@ -216,7 +220,7 @@ class JacobiStep:
 
 
 def _choose_in_groups(m: Module, turns: list[tuple[Any, Any]]) -> Value:
-    """The same as `onehot_mux` a cycle later: all registers of groups are zero but for one."""
+    """Return `onehot_mux` of (select, value) pairs a cycle later, with a register per group."""
     registers = []
     for first in range(0, len(turns), GROUP):
         register = Signal.like(turns[first][1])

@@ -1,4 +1,4 @@
-"""The streams that the eigensolvers of all versions have."""
+"""The ports that both versions of the eigensolver share."""
 
 from amaranth import signed
 from amaranth.hdl import ShapeLike

@@ -38,7 +38,7 @@ Row = dict[str, int]
 
 
 class Program:
-    """The ticks of all operations of a `Recording`, on a CORDIC of `latency` ticks and an adder.
+    """A modulo schedule of a `Recording`'s operations on an adder and a CORDIC of `latency` ticks.
 
     The result leaves through the adder's port ``a``. It takes the output register from tick `claim`
     to tick `done`, for less than an interval.
@@ -59,7 +59,7 @@ class Program:
             self.interval += 1
 
     def _place_operations(self) -> bool:
-        """Give each operation the first free tick. Return whether the result finds its ticks."""
+        """Give each operation the first free tick. Return whether the result's stores fit too."""
         self.written = {("input", word.number): 1 + word.number for word in self._recording.inputs}
         self.issues: list[tuple[int, UnitOperation]] = []
         taken: dict[str, set[int]] = {"cordic": set(), "adder": set()}
@@ -71,7 +71,7 @@ class Program:
         return self._place_stores(taken["adder"])
 
     def _place_stores(self, taken: set[int]) -> bool:
-        """Start the stores as early as lets them end within an interval, eigenvalues first."""
+        """Schedule the result's stores, eigenvalues first. Return whether they fit an interval."""
         recording = self._recording
         values = [UnitOperation("value", {"a": word}, {}) for word in recording.values]
         self._parts = {
@@ -109,7 +109,7 @@ class Program:
         return tick
 
     def list_reads(self) -> list[tuple[int, str, Operand]]:
-        """Return each operand with its port, and the tick in which the port has it."""
+        """Return (tick, port, operand) for each operand that a unit reads."""
         return [
             (tick - PORTS[port], port, word)
             for tick, operation in self.issues
@@ -119,8 +119,8 @@ class Program:
     def allocate_bank(self, bank: str, depth: int) -> dict[Key, int] | None:
         """Return an address for each word that is read, or None if `depth` words are too few.
 
-        Matrix m has a word at its address plus m. A place of the bank thus sees the same words
-        again after `depth` intervals, and their lifetimes must not overlap on that circle.
+        Matrix m stores a word at its address plus m. A location thus holds the same words again
+        after `depth` intervals, and their lifetimes must not overlap modulo that period.
         """
         lifetimes: dict[Key, int] = {}
         for tick, _, word in sorted(self.list_reads(), key=lambda read: read[0]):

@@ -25,10 +25,10 @@ class RealDatapath(wiring.Component):
 
     Members
     -------
-    tick: this cycle counts. An iterative unit needs its latency between two ticks.
+    tick: clock enable. An iterative unit needs its latency between two ticks.
     row: the control word of this tick
     rotation: the count of intervals, which is added to every address
-    entry: the number of the matrix that is written to the bank ``input``, in Q(2, f)
+    entry: the matrix element that is written to the bank ``input``, in Q(2, f)
     stored, saturated: the word at port ``a``; whether it or an operand before it is out of range
     """
 

@@ -17,7 +17,7 @@ from tmesh_hw.numbers import round_shift
 
 
 class RealLane(wiring.Component):
-    """`tmesh.golden.real_jacobi` in gates, with the ports and parameters of `HermitianJacobi`.
+    """Computes `tmesh.golden.real_jacobi`, with the ports and parameters of `HermitianJacobi`.
 
     Each kind of command (small or whole, with or without eigenvectors) has a program, and takes
     only that program's ticks. The matrices in flight are all of one kind.
@@ -29,7 +29,7 @@ class RealLane(wiring.Component):
     def __init__(self, *, f: int, n: int, iterative: bool, vectors: bool, carry: ShapeLike) -> None:
         self._cordic = cordic = Cordic(f=f, iterative=iterative)
         self.n, self.format, self.vectors = n, cordic.format, vectors
-        #: By kind: bit 0 is ``small``, bit 1 is ``vectors``.
+        #: A program for each kind of command: bit 0 of the index is ``small``, bit 1 ``vectors``.
         self._programs = [
             schedule_program(2 if small else n, wanted, 1 if iterative else cordic.latency)
             for wanted in ((False, True) if vectors else (False,))
@@ -42,7 +42,7 @@ class RealLane(wiring.Component):
         return self._get_program(small, vectors).interval * self._cordic.interval
 
     def latency(self, small: bool, vectors: bool) -> int:
-        """Return the cycles of a matrix alone: two to start, its ticks, one to offer the result."""
+        """Return the cycles of one matrix alone: two to start, its ticks, and one to output."""
         return 2 + self._get_program(small, vectors).done * self._cordic.interval + 1
 
     def _get_program(self, small: bool, vectors: bool) -> Program:
@@ -202,7 +202,7 @@ class _Control:
         #: The input register, and whether its command waits for an interval.
         self.command: Any = Signal(command, reset_less=True)
         self.pending = Signal()
-        #: No matrix is in flight; else the kind of those that are.
+        #: Whether no matrix is in flight; and the kind of the matrices in flight.
         self.idle, self.kind = Signal(init=1), Signal(range(kinds))
         #: The next tick starts an interval; and the pending matrix enters with it.
         self.restarts, self.enters = Signal(), Signal()

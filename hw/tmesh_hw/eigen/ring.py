@@ -1,4 +1,4 @@
-"""Matrices that follow each other around a ring of Jacobi steps."""
+"""The ring: a pipeline of one Jacobi step, through which several matrices circulate."""
 
 import itertools
 from typing import Any
@@ -19,7 +19,7 @@ from tmesh_hw.numbers import matrix
 
 
 class JacobiRing(wiring.Component):
-    """All Jacobi steps of Hermitian n×n matrices, unsorted; `tmesh.golden.jacobi` in gates.
+    """Runs all Jacobi steps of `tmesh.golden.jacobi` on Hermitian n×n matrices, without sorting.
 
     Never stalls once a matrix has entered, so the owner must have room for the result. ``i.ready``
     is high in the one cycle of an interval in which the offered matrix enters. Its result is valid
@@ -37,13 +37,13 @@ class JacobiRing(wiring.Component):
         self.n, self.f, self.vectors = n, f, vectors
         self.format = CordicFormat(f)
         self._cordics = [Cordic(f=f, iterative=iterative) for _ in range(units)]
-        # A register behind the sums that operands are, then the unit. With eigenvectors the choice
-        # is among many, and in two cycles, which the steps of 4×4 have left.
+        # An operand is a sum, so a register precedes the unit. With eigenvectors there are many
+        # operands, and selecting one takes two cycles, which a 4×4 step can spare.
         self._chosen_late = vectors and not iterative
         latency = 1 + self._chosen_late + self._cordics[0].latency
         occupancy = latency if iterative else 1
         self.timing = RingTiming(Schedule(n, vectors, units, latency, occupancy))
-        #: The cycle of an interval that it begins with.
+        #: The cycle of the interval in which the ring starts after reset.
         self.first = 0
         width = self.format.width
         operand = data.StructLayout({"x": matrix(n, f + 2), "small": 1, "vectors": 1})
@@ -103,8 +103,8 @@ class JacobiRing(wiring.Component):
     def _add_words(
         self, m: Module, line: Timeline, control: RingControl
     ) -> tuple[dict[Key, Word], dict[Key, Signal]]:
-        """The words of a matrix at the start of a step; and signals for the permuted matrix after
-        the step, which the words take unless another matrix enters."""
+        """Return the matrix registers at the start of a step, and signals for the permuted matrix
+        after the step. The registers load those signals unless a new matrix enters."""
         n, scale, x = self.n, self.format.fraction - self.f, control.command.x
         entries: dict[Key, Any] = {("re", i, i): x[i][i].re << scale for i in range(n)}
         for i, j in itertools.combinations(range(n), 2):

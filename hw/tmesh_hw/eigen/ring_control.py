@@ -1,4 +1,4 @@
-"""Which matrices are in a ring of Jacobi steps, and how far each one is."""
+"""Control of a ring of Jacobi steps: which matrices it holds, and the step of each."""
 
 import itertools
 
@@ -9,8 +9,8 @@ from amaranth.lib import data, stream
 from tmesh_hw.eigen.ring_timing import RingTiming
 from tmesh_hw.eigen.timeline import Timeline
 
-#: Shortest interval, in cycles, that leaves a cycle to decide whether a matrix enters. A register
-#: may offer one only every third cycle.
+#: The shortest interval, in cycles, that allows deciding a cycle ahead whether a matrix enters. The
+#: input register may offer a matrix only every third cycle.
 UNHURRIED = 4
 
 
@@ -51,18 +51,18 @@ class RingControl:
             m.d.comb += self.issuing.eq(1)
 
     def token_at(self, time: int) -> data.View:
-        """The token of the matrix that is in cycle `time` of its step."""
+        """Return the token of the matrix that is in cycle `time` of its step."""
         return data.View(self.token.shape(), self._tokens.at(time))
 
     def _fate(self, token: data.View) -> tuple[Value, Value]:
-        """Whether the matrix of a token stays for another step, and whether it is done."""
+        """Return whether a token's matrix stays for another step, and whether it is done."""
         done = token.small | (token.step == self._steps - 1)
         if self._timing.vectors:
             done |= ~token.vectors & (token.step == self._timing.steps(False, False) - 1)
         return token.valid & ~done, token.valid & done
 
     def _decide(self, m: Module, stays: Signal) -> Value:
-        """Set whether the matrix that ends a step `stays`, or leaves. Returns whether another one
+        """Drive `stays` and `leaves` for the matrix that ends a step. Return whether a new matrix
         has room in this cycle."""
         line, last = self._line, self._timing.schedule.step - 1
         if self._timing.iterative:
@@ -124,7 +124,7 @@ class RingControl:
             ]
 
     def _skip(self, m: Module) -> None:
-        """One matrix in flight: the phase jumps over operations that are not needed."""
+        """In an iterative ring, jump to the end of the step once its needed operations are done."""
         timing, token, phase, skip = self._timing, self.token, self._line.phase, Signal()
         last = timing.schedule.interval - 1
         for small, vectors in itertools.product((0, 1), (0, 1) if timing.vectors else (0,)):

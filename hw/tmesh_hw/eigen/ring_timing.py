@@ -1,4 +1,4 @@
-"""How long a matrix is in a ring of Jacobi steps."""
+"""Latency and step counts of a ring of Jacobi steps."""
 
 import dataclasses
 
@@ -9,8 +9,10 @@ from tmesh_hw.eigen.schedule import Schedule
 
 @dataclasses.dataclass(frozen=True)
 class RingTiming:
-    """Steps and cycles of n×n matrices in a ring whose steps follow a schedule. `small` matrices
-    are 2×2; `vectors`: their eigenvectors are wanted."""
+    """The steps and cycles that a matrix takes in a ring with a given `Schedule`.
+
+    In the methods, `small` means a 2×2 matrix, and `vectors` that eigenvectors are wanted.
+    """
 
     schedule: Schedule
 
@@ -35,11 +37,11 @@ class RingTiming:
         return self.schedule.step // self.schedule.interval
 
     def steps(self, small: bool, vectors: bool) -> int:
-        """Steps of a matrix."""
+        """Return the number of Jacobi steps for a matrix of this kind."""
         return 1 if small else jacobi.STEPS[self.n][vectors]
 
     def needed(self, small: bool, vectors: bool) -> int:
-        """The cycle of a step in which all operations that are needed have their results."""
+        """Return the cycle of a step in which this kind of matrix has all results that it needs."""
         kinds = ["phase", "angle"]
         if not small:
             kinds += ["turn", "even", "odd"]
@@ -48,12 +50,13 @@ class RingTiming:
         return self.schedule.finished(*kinds)
 
     def shortest(self, small: bool, vectors: bool) -> int:
-        """Cycles of a step; an iterative ring ends it when all needed results are complete."""
+        """Return the cycles per step. An iterative ring ends a step once its results are
+        complete."""
         if not self.iterative:
             return self.schedule.step
         return min(self.needed(small, vectors) + 2, self.schedule.interval)
 
     def latency(self, small: bool, vectors: bool) -> int:
-        """Cycles from acceptance to the valid result."""
+        """Return the cycles from acceptance to the valid result."""
         decided = 0 if self.iterative else 1
         return decided + self.shortest(small, vectors) * self.steps(small, vectors) + 1

@@ -13,9 +13,13 @@ from functools import cached_property
 
 @dataclasses.dataclass(frozen=True)
 class Operation:
-    """One CORDIC operation. kind: ``phase`` (of a pivot), ``angle`` (of its plane rotation),
-    ``turn`` (an entry by phases), ``even``, ``odd`` (halves of a two-sided rotation), and
-    ``vector_turn``, ``vector_plane`` for eigenvectors; `index` says of which entries."""
+    """One CORDIC operation of a Jacobi step.
+
+    kind: ``phase`` (of a pivot), ``angle`` (of its plane rotation), ``turn`` (an entry by phases),
+       ``even`` or ``odd`` (halves of a two-sided rotation), ``vector_turn`` or ``vector_plane``.
+    index: the entries that it concerns.
+    needs: the operations whose results it reads.
+    """
 
     kind: str
     index: tuple[int, ...]
@@ -23,7 +27,7 @@ class Operation:
 
 
 def operations(n: int, vectors: bool) -> list[Operation]:
-    """The operations of a step, those of eigenvectors last; a need stands before its user."""
+    """Return the operations of a Jacobi step in dependency order, those of eigenvectors last."""
     pairs = range(n // 2)
     phases = [Operation("phase", (k,)) for k in pairs]
     angles = [Operation("angle", (k,), (phases[k],)) for k in pairs]
@@ -54,8 +58,10 @@ def operations(n: int, vectors: bool) -> list[Operation]:
 
 @dataclasses.dataclass(frozen=True)
 class Schedule:
-    """Operations of a step on `units` CORDIC units of `latency` cycles, each of which takes an
-    operation every `occupancy` cycles (1 if pipelined, `latency` if iterative)."""
+    """The schedule of a Jacobi step on `units` CORDIC units of `latency` cycles.
+
+    A unit takes an operation every `occupancy` cycles: 1 if pipelined, `latency` if iterative.
+    """
 
     n: int
     vectors: bool
@@ -71,15 +77,17 @@ class Schedule:
 
     @cached_property
     def places(self) -> dict[Operation, tuple[int, int]]:
-        """Unit and cycle of each operation. Operations after the phases may have to wait for slots
-        that leave room for the last operations. Of all such delays it takes the first that ends
-        soonest."""
-        delays = range(self.interval if self.occupancy == 1 else 1)
-        return min(map(self._placed, delays), key=lambda p: max(t for _, t in p.values()))
+        """The unit and the issue cycle of each operation.
 
-    def _placed(self, delay: int) -> dict[Operation, tuple[int, int]]:
-        """Each operation in the first free cycle; operations that need only phases, `delay`
-        later."""
+        Delaying the operations that follow the phases can free slots for the last operations. This
+        tries every delay, and takes the first that finishes soonest.
+        """
+        delays = range(self.interval if self.occupancy == 1 else 1)
+        return min(map(self._place_operations, delays), key=lambda p: max(t for _, t in p.values()))
+
+    def _place_operations(self, delay: int) -> dict[Operation, tuple[int, int]]:
+        """Give each operation the first free slot. Operations that need only phases first wait
+        `delay` cycles."""
         taken: set[tuple[int, int]] = set()
         result: dict[Operation, tuple[int, int]] = {}
         for operation in operations(self.n, self.vectors):
@@ -100,13 +108,14 @@ class Schedule:
         return result
 
     def finished(self, *kinds: str) -> int:
-        """The cycle in which the last operation of `kinds` (default: of all) has its result."""
+        """Return the cycle in which the last operation of `kinds` (default: all) has its result."""
         times = [t for o, (_, t) in self.places.items() if not kinds or o.kind in kinds]
         return max(times) + self.latency
 
     @property
     def step(self) -> int:
-        """Cycles of a step: a multiple of the interval, so that matrices meet in no later one."""
+        """Cycles of a step: a multiple of the interval, so that matrices never collide in a
+        unit."""
         return -(-(self.finished() + 1) // self.interval) * self.interval
 
     @property

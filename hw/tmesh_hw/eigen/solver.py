@@ -92,26 +92,28 @@ class HermitianJacobi(wiring.Component):
 
     @property
     def schedule(self) -> Schedule:
-        """Where each operation of a step is done: see `tmesh_hw.eigen.schedule`."""
+        """The unit and cycle of each operation of a step. Version 2 raises `NotSupported`."""
         lane = self._lanes[0]
         if isinstance(lane, RealLane):
             raise NotSupported("a solver of version 2 has programs, not the schedule of a step")
         return lane.ring.timing.schedule
 
     def interval(self, small: bool = False, vectors: bool = False) -> float:
-        """Cycles between matrices, when enough of them come."""
+        """Return the cycles between matrices at full throughput."""
         interval = self._lanes[0].interval(small, vectors and self.vectors)
         # There is one input for all lanes.
         return interval if self.iterative else max(1, interval / len(self._lanes))
 
     def latency(self, small: bool = False, vectors: bool = False) -> int:
-        """From acceptance: the steps, n levels of sorting, pairs of an eigenvalue and its vector
-        one by one if there are any, the queue of results."""
+        """Return the cycles from accepting a matrix to its result, with sorting and queueing."""
         return self._lanes[0].latency(small, vectors and self.vectors)
 
     def model(self, x: IntArray, vectors: bool = True) -> jacobi.Spectrum:
-        """Integers (..., n, n, 2) in, exact results out, with eigenvectors if there are any and
-        they are wanted; of a small matrix, give the 2×2."""
+        """Return the hardware's exact spectrum of integer matrices (..., n, n, 2).
+
+        It has eigenvectors if both the solver and `vectors` ask for them. For ``i.small``, pass the
+        2×2 matrix.
+        """
         wanted = vectors and self.vectors
         return jacobi.eigh(x, self.format.f, vectors=wanted, arithmetic=self.arithmetic)
 
@@ -143,7 +145,7 @@ class HermitianJacobi(wiring.Component):
 
 
 class _Lane(wiring.Component):
-    """A ring, sorting behind it, and a queue that has room for all that is in the ring."""
+    """A Jacobi ring, a sorting network, and a queue with room for every matrix in the ring."""
 
     def __init__(
         self, *, f: int, n: int, units: int, iterative: bool, vectors: bool, carry: ShapeLike
@@ -153,8 +155,8 @@ class _Lane(wiring.Component):
         self._carry = carry
         #: One register before the sorting.
         self._sorting = 1 + LEVEL * n
-        #: With eigenvectors, results leave the sorting, and its queue, pair by pair: one behind
-        #: the other, through three registers and a fourth at the end.
+        #: Extra cycles with eigenvectors: the n eigenpairs leave the sorting network one by one,
+        #: through three registers and a fourth at the end.
         self._columns = n + 3 if vectors else 0
         behind = (self._sorting + self._columns + 4) // self.ring.timing.schedule.interval
         self._room = self.ring.timing.in_flight + behind + 3
@@ -167,7 +169,7 @@ class _Lane(wiring.Component):
         return timing.steps(small, vectors) * step
 
     def latency(self, small: bool, vectors: bool) -> int:
-        """The ring, the sorting, the pairs, the queue."""
+        """Return the cycles through the ring, the sorting network, the eigenpairs and the queue."""
         return self.ring.timing.latency(small, vectors) + self._sorting + self._columns + 2
 
     def elaborate(self, platform: Any) -> Module:
@@ -189,30 +191,33 @@ class _Lane(wiring.Component):
         m.d.sync += [left.eq(leaves), places.eq(places - enters + left)]
 
         depth = 1 << self._room.bit_length()
-        pairs, arrived, saturated = self._sorted(m)
+        pairs, arrived, saturated = self._sort_values(m)
         valid = arrived[self._sorting - 1 :]
         carry, o, valids = Value.cast(self.i.payload.carry), self.o.payload, []
         # A queue for each value, with its control: shared control would need wires everywhere.
         if self.vectors:
-            pair, arrives = self._pair(m, platform, pairs, arrived, saturated)
+            pair, arrives = self._serialise_pairs(m, platform, pairs, arrived, saturated)
             valids.append(self._collect(m, depth, pair, arrives))
         else:
             for k, (value, _) in enumerate(pairs):
-                ending = _place(m, depth, valid[0])
+                ending = _add_pointer(m, depth, valid[0])
                 of = o["values"][k]
-                valids.append(_queue(m, ending, ending, value, Value.cast(of), self.o.ready))
-        ending = _place(m, depth, valid[0])
+                valids.append(_add_queue(m, ending, ending, value, Value.cast(of), self.o.ready))
+        ending = _add_pointer(m, depth, valid[0])
         leaves_too = self.o.ready & valids[0]
-        valids.append(_queue(m, ending, ending, saturated, Value.cast(o.saturated), leaves_too))
+        valids.append(_add_queue(m, ending, ending, saturated, Value.cast(o.saturated), leaves_too))
         if len(carry):
-            entering, ending = _place(m, depth, enters), _place(m, depth, valid[0])
-            _queue(m, entering, ending, carry, Value.cast(o.carry), leaves_too)
+            entering, ending = _add_pointer(m, depth, enters), _add_pointer(m, depth, valid[0])
+            _add_queue(m, entering, ending, carry, Value.cast(o.carry), leaves_too)
         m.d.comb += self.o.valid.eq(valids[0])
         return m
 
-    def _sorted(self, m: Module) -> tuple[list[tuple[Value, Value]], Value, Value]:
-        """Eigenvalues in order, each with the position that it came from; whether any arrived, from
-        the cycle after the ring on; whether these saturated."""
+    def _sort_values(self, m: Module) -> tuple[list[tuple[Value, Value]], Value, Value]:
+        """Sort the ring's eigenvalues.
+
+        Return pairs of a value and its original position, the valid bits of the following cycles,
+        and the saturation flag.
+        """
         n, delay, o = self.n, self._sorting, self.ring.o
         largest = (1 << (self.format.width - 1)) - 1
         order = jacobi.order(n)
@@ -231,7 +236,7 @@ class _Lane(wiring.Component):
         ]
         return pairs, valid, saturated[-1]
 
-    def _pair(
+    def _serialise_pairs(
         self,
         m: Module,
         platform: Any,
@@ -239,7 +244,7 @@ class _Lane(wiring.Component):
         arrived: ValueLike,
         saturated: ValueLike,
     ) -> tuple[Signal, Value]:
-        """Each eigenvalue with its eigenvector, one pair after the other; whether one arrives."""
+        """Return one eigenvalue with its eigenvector per cycle, and the valid bit of that pair."""
         n, f, interval = self.n, self.format.f, self.ring.timing.schedule.interval
         vectors = self.ring.o.vectors
         # The ring's own register may change before the last column is read.
@@ -250,7 +255,7 @@ class _Lane(wiring.Component):
             vectors = register
 
         turns = list(arrived[self._sorting - 1 :][:n])
-        # For each part of a column, since it chooses all bits of that.
+        # One copy of the select per part of a column, to limit fan-out.
         origin = onehot_mux(turns, [position for _, position in pairs])
         origins = zip(
             *(
@@ -282,15 +287,14 @@ class _Lane(wiring.Component):
         return pair, is_pair[2]
 
     def _collect(self, m: Module, depth: int, pair: Value, arrives: ValueLike) -> Value:
-        """Pairs through one queue into the output. Returns whether those of a matrix are
-        complete."""
+        """Queue eigenpairs into the output. Return whether a matrix has all of its pairs there."""
         n, f = self.n, self.format.f
         memory = Memory(
             shape=len(pair), depth=n * depth, init=[], attrs={"ram_style": "distributed"}
         )
         m.submodules.pairs = memory
         write, read = memory.write_port(), memory.read_port(domain="comb")
-        entering, ending = (_place(m, n * depth, arrives) for _ in range(2))
+        entering, ending = (_add_pointer(m, n * depth, arrives) for _ in range(2))
         leaving = Signal(range(n * depth))
         m.d.comb += [
             write.addr.eq(entering),
@@ -298,7 +302,7 @@ class _Lane(wiring.Component):
             write.en.eq(1),
             read.addr.eq(leaving),
         ]
-        # Whose turn it is to come out; the first one's also when all leave.
+        # One-hot: the next pair to leave the queue. Pair 0 may also load while the result is taken.
         turn, there, waiting = Signal(n, init=1, attrs={"keep": 1}), Signal(), Signal()
         begins = there & self.o.ready
         now = Cat(turn[0] | begins, turn[1:])
@@ -323,14 +327,14 @@ class _Lane(wiring.Component):
         return there
 
 
-def _place(m: Module, depth: int, moves: ValueLike) -> Value:
-    """A place in a queue, the next one after each cycle in which it `moves`."""
+def _add_pointer(m: Module, depth: int, moves: ValueLike) -> Value:
+    """Return a queue pointer that advances after each cycle in which `moves` is high."""
     place = Signal(range(depth), attrs={"keep": 1})
     m.d.sync += place.eq(place + moves)
     return place
 
 
-def _queue(
+def _add_queue(
     m: Module,
     entering: ValueLike,
     ending: ValueLike,
@@ -338,11 +342,12 @@ def _queue(
     of: ValueLike,
     ready: ValueLike,
 ) -> Value:
-    """A queue from `value` to a register that is `of`, and whether that is valid.
+    """Add a queue from `value` to the registered output `of`, and return its valid bit.
 
-    `value` is written to `entering` in every cycle, and stays once that moves on. Words before
-    `ending` are complete: they go to `of` in turn, and leave when `ready`. In distributed memory: a
-    block memory would be slower. Kept apart from queues that do the same.
+    `value` is written at pointer `entering` in every cycle, and is kept once that advances. Words
+    before pointer `ending` are complete, and leave in order when `ready`. The memory is
+    distributed, because a block memory would be slower. ``keep`` stops synthesis from merging equal
+    queues.
     """
     depth = 1 << len(ending)
     memory = Memory(shape=len(value), depth=depth, init=[], attrs={"ram_style": "distributed"})

@@ -9,8 +9,10 @@ LEVEL = 2
 
 
 def sorted_pairs(m: Module, values: list[Any]) -> list[tuple[Value, Value]]:
-    """Signed `values` in ascending order, each with the position it came from, ``LEVEL *
-    len(values)`` cycles later: odd-even transposition, which keeps equal values in order."""
+    """Sort signed `values` ascending. Return pairs of a value and its original position.
+
+    The network is a stable odd-even transposition sort, and takes ``LEVEL * len(values)`` cycles.
+    """
     n = len(values)
     row = [(value, position) for position, value in enumerate(values)]
     for level in range(n):

@@ -1,4 +1,4 @@
-"""Values of a step at later cycles of the same step.
+"""Delay lines that keep a Jacobi step's values for later cycles of the same step.
 
 Matrices follow each other around the ring, so a value is produced once per interval. It must be
 kept until its last use, and the values of the next matrices are kept behind it.
@@ -13,21 +13,23 @@ from tmesh.errors import InvalidInput
 
 
 class Timeline:
-    """The cycle within the interval, and storage of values between cycles.
+    """Counts the cycles of a ring's interval, and stores values between cycles of a step.
 
     The cycle is one-hot, since it drives the enables of every register, and each bit has one more
     copy for every `SHARED` uses. With `jumps` it is a number, `phase`, that its owner may set to
     skip cycles that are not needed.
     """
 
-    #: Uses of a bit, each some 26 registers: a copy that drives more would need wires everywhere.
+    #: Uses of a bit per copy. Each use enables about 26 registers, so this limits fan-out.
     SHARED = 4
 
     def __init__(
         self, m: Module, interval: int, intervals: int, *, jumps: bool, first: int = 0
     ) -> None:
-        """At least `intervals` of `interval` cycles can be bridged. first: the cycle within the
-        interval after a reset."""
+        """Allow delays of up to `intervals` intervals of `interval` cycles each.
+
+        first: the cycle within the interval after a reset.
+        """
         self._m = m
         self.interval = interval
         self._depth = 1 << intervals.bit_length()
@@ -49,7 +51,10 @@ class Timeline:
         return self.at(self.interval - 1)
 
     def at(self, time: int) -> Value:
-        """High in cycle `time` of a step. Not for use inside an ``m.If``: it makes registers."""
+        """Return a bit that is high in cycle `time` of a step.
+
+        This adds registers, so do not call it inside an ``m.If``.
+        """
         time %= self.interval
         if not self._jumps:
             if self._uses[time] % self.SHARED == 0:
@@ -61,20 +66,28 @@ class Timeline:
         return self._now[time]
 
     def word(self, source: ValueLike, time: int, *, reset: bool = False) -> "Word":
-        """The value of `source` in cycle `time` of the step; `reset`: in registers with a reset."""
+        """Return the value of `source` in cycle `time` as a `Word`, which later cycles can read.
+
+        reset: keep it in registers that have a reset.
+        """
         return Word(self, self._m, source, time, reset=reset)
 
     def address(self, time: int, back: int) -> Value:
-        """A counter that moves on after each cycle `time` of a step, `back` behind: one for every
-        port. Equal ones are kept apart, because one for all would need wires everywhere."""
+        """Return a memory address that advances after each cycle `time`, and lags by `back`.
+
+        Each port gets a separate counter, to limit fan-out.
+        """
         counter = Signal(range(self._depth), init=-back % self._depth, attrs={"keep": 1})
         with self._m.If(self.at(time)):
             self._m.d.sync += counter.eq(counter + 1)
         return counter
 
     def memory(self, source: Value, time: int) -> Memory:
-        """A memory in which `source` of cycle `time` is kept. It is written always, but only the
-        last value before the address moves on stays. So the enable needs no gates."""
+        """Return a memory that stores `source` as it is in cycle `time` of each interval.
+
+        It is written in every cycle, and only the last value before the address advances stays. So
+        the write enable needs no gates.
+        """
         memory = Memory(shape=source.shape(), depth=self._depth, init=[])
         self._m.submodules[f"kept{self._memories}"] = memory
         self._memories += 1
@@ -88,9 +101,9 @@ class Timeline:
 
 
 class Word:
-    """A word of each matrix, available in one cycle of its step."""
+    """A value that appears in one cycle of each Jacobi step, and is delayed for later readers."""
 
-    #: Intervals up to which registers are cheaper than a memory.
+    #: The longest delay, in intervals, for which registers are cheaper than a memory.
     REGISTERS = 3
 
     def __init__(
@@ -105,7 +118,7 @@ class Word:
         self._taps: dict[int, Any] = {0: self._source}
 
     def at(self, time: int) -> Value:
-        """The word in cycle `time` of the same step, not before it is available."""
+        """Return the word delayed to cycle `time` of its step; an earlier cycle is an error."""
         delay = time - self.time
         if delay < 0:
             raise InvalidInput(f"a value of cycle {self.time} is not there in cycle {time}")
@@ -118,7 +131,7 @@ class Word:
         return self._taps[delay]
 
     def _register(self, intervals: int) -> Value:
-        """Word of a shift register that moves once per interval."""
+        """Return tap `intervals` of a shift register that advances once per interval."""
         while len(self._registers) < intervals:
             before = self._registers[-1] if self._registers else self._source
             register = Signal.like(before, reset_less=not self._reset)
@@ -128,7 +141,8 @@ class Word:
         return self._registers[intervals - 1]
 
     def _read(self, delay: int) -> Value:
-        """A word from memory, read one cycle early into a register."""
+        """Return the word `delay` cycles later from a memory, read a cycle early into a
+        register."""
         timeline = self._timeline
         if self._memory is None:
             self._memory = timeline.memory(self._source, self.time)

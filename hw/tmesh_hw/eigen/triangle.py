@@ -1,4 +1,4 @@
-"""The eigensolver without the entries that do not count."""
+"""The eigensolver with only a matrix's upper triangle as its input."""
 
 from typing import Any
 
@@ -13,8 +13,10 @@ from tmesh_hw.eigen.solver import HermitianJacobi
 
 
 class TriangleJacobi(wiring.Component):
-    """`HermitianJacobi`, with its parameters, of which ``i.x`` is n² real numbers: the upper
-    triangle row by row, each diagonal entry alone, the others as real and imaginary part."""
+    """A `HermitianJacobi`, with the same parameters, whose ``i.x`` is only the upper triangle.
+
+    That is n² real numbers, row by row: one for a diagonal entry, and two for each other entry.
+    """
 
     def __init__(
         self,
@@ -45,17 +47,17 @@ class TriangleJacobi(wiring.Component):
 
     @property
     def interval(self) -> float:
-        """Cycles between matrices, when enough of them come."""
+        """Cycles between matrices at full throughput."""
         return self.solver.interval(vectors=True)
 
     @property
     def latency(self) -> int:
-        """Cycles of a matrix alone."""
+        """Cycles from accepting one matrix to its result."""
         return self.solver.latency(vectors=True)
 
     @staticmethod
     def triangle(x: IntArray) -> IntArray:
-        """Matrices (..., n, n, 2) as the numbers of ``i.x``, (..., n²)."""
+        """Pack the upper triangles of matrices (..., n, n, 2) into ``i.x``'s numbers (..., n²)."""
         n = x.shape[-2]
         row, column = np.triu_indices(n)
         parts = x[..., row, column, :].reshape(*x.shape[:-3], -1)
@@ -74,7 +76,7 @@ class TriangleJacobi(wiring.Component):
 
     @staticmethod
     def _parts(n: int) -> dict[str, tuple[str, int, int]]:
-        """The numbers of a triangle by name, each with its part, row and column."""
+        """Map the name of each field of ``i.x`` to its part (re or im), row and column."""
         return {
             f"{part}{row}{column}": (part, row, column)
             for row in range(n)
