@@ -1,4 +1,4 @@
-"""Bundles in which a double becomes two writes, one after the other."""
+"""Splitting of events that update two agents into two consecutive writes."""
 
 import itertools
 from typing import Any
@@ -13,7 +13,7 @@ from tmesh_hw.vendor import vendor_of
 
 
 class DoubleSplitter(wiring.Component):
-    """Writes the two states of a double one after the other: a lane writes one state a cycle.
+    """Splits a double into two writes, because a lane writes only one state per cycle.
 
     A double is an event that updates both of its agents. Its second write takes the next free slot
     of its lane. If a later bundle may need that state earlier, all pending writes first leave in a
@@ -27,8 +27,8 @@ class DoubleSplitter(wiring.Component):
     Members
     -------
     i: stream of ``lanes × slot_layout(row)``
-    holding: `o` stays in the next cycle
-    o: ``lanes × issued_layout(row)``, the next bundle; no slot is valid if no bundle came
+    holding: `o` is held in the next cycle
+    o: ``lanes × issued_layout(row)``, the next bundle; without input, no slot is valid
     busy: a bundle or a second write is waiting
     """
 
@@ -53,7 +53,7 @@ class DoubleSplitter(wiring.Component):
             Signal(data.StructLayout({"row": self.row, "valid": 1}), name=f"pending{lane}")
             for lane in range(self.lanes)
         ]
-        # A device has the queue twice: wires from one copy go to all memories, and the other copy
+        # A device has two copies of the queue, for routing: one drives all memories, and the other
         # stands beside its comparators.
         queues = [
             [
@@ -67,8 +67,8 @@ class DoubleSplitter(wiring.Component):
         occupied = Signal(len(self._QUEUE))
         conflicts, comparisons = [], []
         for lane, write in enumerate(pending):
-            found, compared = self._compare(lane, write, queues[-1], occupied[2:])
-            conflicts += found
+            lane_conflicts, compared = self._compare(lane, write, queues[-1], occupied[2:])
+            conflicts += lane_conflicts
             comparisons.append(compared)
 
         # One enable for each wide register, to limit fan-out.
@@ -104,8 +104,10 @@ class DoubleSplitter(wiring.Component):
     def _compare(
         self, lane: int, pending: data.View, queue: list[Any], occupied: ValueLike
     ) -> tuple[list[Value], list[tuple[Signal, Value]]]:
-        """Conflicts of the bundle `compared` with second writes of a lane that may be pending when
-        it is `leaving`; and registers for the comparisons, one move earlier.
+        """Compare the bundle `compared` with the second writes that may be pending in `lane`.
+
+        Return the conflict bits, and (register, value) pairs that precompute the comparisons one
+        move earlier. A write counts if it may still be pending when the bundle is `leaving`.
 
         occupied: whether the bundles `following` and `leaving` exist.
         """
@@ -138,19 +140,19 @@ class DoubleSplitter(wiring.Component):
                 for write, is_same in zip(may_be_pending, each_same, strict=True)
             ]
 
-        found = []
+        conflict_bits = []
         for number, (slot, new_slot) in enumerate(zip(compared, arrived, strict=True)):
             uses = slot.valid & (slot.bank == lane)
-            found += conflicts(f"same{lane}_{number}", new_slot.other, uses)
+            conflict_bits += conflicts(f"same{lane}_{number}", new_slot.other, uses)
         # A lane has room for one pending write, so another double conflicts whatever its row.
         own = compared[lane]
-        found += conflicts(f"same{lane}", arrived[lane].own, own.valid, own.double)
-        return found, registers
+        conflict_bits += conflicts(f"same{lane}", arrived[lane].own, own.valid, own.double)
+        return conflict_bits, registers
 
     def _leave(
         self, m: Module, bundle: data.View, takes: ValueLike, pending: list[Any], moves: ValueLike
     ) -> None:
-        """Give `o` the slots of a bundle, if it `takes` them, and pending writes in free slots."""
+        """Drive `o` with the bundle's slots if `takes`, and fill free slots with pending writes."""
         for slot, write, out in zip(bundle, pending, self.o, strict=True):
             uses = takes & slot.valid
             m.d.comb += [
@@ -167,6 +169,6 @@ class DoubleSplitter(wiring.Component):
 
 
 def _halves_same(one: Value, other: Value) -> tuple[Value, Value]:
-    """Whether the lower halves of two numbers are equal, and whether the upper halves are."""
+    """Return whether the lower halves of two numbers are equal, and whether the upper are."""
     half = len(one) // 2
     return one[:half] == other[:half], one[half:] == other[half:]

@@ -1,4 +1,4 @@
-"""Bundles of events, issued so that none reads a state that an earlier one still has to write."""
+"""The hazard interlock, which stalls a bundle until the states that it reads are written."""
 
 from typing import Any
 
@@ -35,7 +35,7 @@ class Interlock(wiring.Component):
     Members
     -------
     i: stream of ``lanes × slot_layout(row)``
-    o: stream of ``lanes × issued_layout(row)``, always ready; no slot valid if no bundle came
+    o: stream of ``lanes × issued_layout(row)``, always ready; without input, no slot is valid
     idle: nothing was waiting or in flight in the cycle before
     held: a bundle waits for a result
     """
@@ -91,7 +91,7 @@ class Interlock(wiring.Component):
         return m
 
     def _add_decision(self, m: Module, between: Value, span: int) -> Value:
-        """Whether a bundle is held in the next cycle. between: see `LastWriterTable`.
+        """Return whether a bundle is held in the next cycle. between: see `LastWriterTable`.
 
         In flight are the bundles issued in the last `span` cycles. A bundle waits while more are in
         flight than lie between it and the last one that it conflicts with. `beyond` is that
@@ -140,7 +140,7 @@ class Interlock(wiring.Component):
 
 
 def _at_least(number: Value, least: ValueLike) -> Value:
-    """Whether a signed number is `least`, from 0 to 3, or more: without a subtraction."""
+    """Return whether the signed `number` ≥ `least`, for `least` from 0 to 3, without an adder."""
     low, high = number[:2], number[2:-1]
     few = Array([1, low.any(), low[1], low.all()])[least]
     return ~number[-1] & (high.any() | few)

@@ -1,4 +1,4 @@
-"""How far before a bundle the last one is that writes what it reads."""
+"""The distance from each bundle to the last earlier bundle that writes a state that it reads."""
 
 import itertools
 import math
@@ -15,31 +15,30 @@ from tmesh_hw.layouts import issued_layout
 from tmesh_hw.numbers.pipeline import add_delays
 from tmesh_hw.vendor import vendor_of
 
-#: Bits of the number of a bundle, which counts all cycles in which bundles move. A row written a
-#: multiple of 2^STAMP of them before looks new, and so does at first a row that was never written.
-#: A wrapped stamp can only cause an unnecessary stall, never a missed hazard.
+#: Bits of a bundle's sequence number, which counts the cycles in which bundles move. A row that was
+#: written a multiple of 2^STAMP bundles ago looks new, and so does an unwritten row at first. A
+#: wrapped stamp can only cause an unnecessary stall, never a missed hazard.
 STAMP = 16
 
 
 class LastWriterTable(wiring.Component):
-    """Bundles, and the number of bundles between each and the last one before it that writes a
-    state that it reads.
+    """Counts the bundles between each bundle and the last earlier writer of a state it reads.
 
-    A memory has the number of the bundle that last wrote a row, copied for every read as the states
-    are. The writes of the bundle just before are compared, since its number has not arrived yet.
+    A memory holds the sequence number of each row's last writer, with a copy per read port. The
+    immediately preceding bundle is compared directly, because its number is not stored yet.
 
     Parameters
     ----------
-    lanes: slots of a bundle, each with a separate memory bank. row: bits of a row. span: the most
-    that `between` says, also where no bundle conflicts; less than 2^stamp. stamp: bits of the
-    number of a bundle.
+    lanes: slots of a bundle, each with a separate memory bank. row: bits of a row. span: the upper
+    limit of `between`, and its value without a conflict; less than 2^stamp. stamp: bits of a
+    sequence number.
 
     Members
     -------
     i: ``lanes × issued_layout(row)``, a bundle, which may have no valid slot
     holding: nothing moves in the next cycle
-    o: the bundle of `latency` moves before; between: of that bundle
-    busy: a slot of a bundle inside is valid
+    o, between: the input bundle after `latency` moves, and its count
+    busy: a bundle in the pipeline has a valid slot
     """
 
     def __init__(self, *, lanes: int, row: int, span: int, stamp: int = STAMP) -> None:
@@ -60,13 +59,15 @@ class LastWriterTable(wiring.Component):
 
     @property
     def latency(self) -> int:
-        """The look-up, its answer in two, a bank, a difference, its bound; then a tree of minima of
-        two numbers a lane."""
+        """Moves from input to output: six stages, then a tree of minima over two counts per lane.
+
+        The stages address the memory, read it (2), select a bank, subtract and clamp.
+        """
         return 6 + math.ceil(math.log2(2 * self.lanes))
 
     def elaborate(self, platform: Any) -> Module:
         m = Module()
-        # Nothing moves; copies, since it enables many registers.
+        # Copies of the stall signal, to limit fan-out.
         still, counting, *stills = vendor_of(platform).duplicate_register(
             m, self.holding, 2 + 4 * self.lanes, name="still"
         )
@@ -78,7 +79,8 @@ class LastWriterTable(wiring.Component):
             for lane, (stays, *_) in enumerate(by_lane):
                 with m.If(~stays):
                     m.d.sync += after[lane].eq(before[lane])
-        # Behind these a bundle only waits, except for its flags: it has slots, it has reads.
+        # From here a bundle is only delayed, along with its flags: valid slots, and slots that
+        # read.
         further = self.latency - 3
         with m.If(~still):
             _, *there = add_delays(m, Cat(slot.valid for slot in answered), further)
@@ -87,13 +89,13 @@ class LastWriterTable(wiring.Component):
         for lane, (*_, stays) in enumerate(by_lane):
             slot = vendor_of(platform).delay_line(m, answered[lane], further, moves=~stays)
             m.d.comb += [self.o[lane].eq(slot), self.o[lane].valid.eq(there[-1][lane])]
-        # Of the bundle that is asked for; and 3 less.
+        # The sequence number of the bundle in `asked`, and that number minus 3.
         number, earlier = Signal(self.stamp), Signal(self.stamp, init=(1 << self.stamp) - 3)
         numbers = []
         for lane, (slot, (_, stays, waits, _)) in enumerate(zip(asking, by_lane, strict=True)):
-            own = self._last(m, f"own{lane}", asked[lane], number, slot.own, ~waits)
+            own = self._add_writer_memory(m, f"own{lane}", asked[lane], number, slot.own, ~waits)
             others = [
-                self._last(m, f"other{lane}_{bank}", wrote, number, slot.other, ~waits)
+                self._add_writer_memory(m, f"other{lane}_{bank}", wrote, number, slot.other, ~waits)
                 for bank, wrote in enumerate(asked)
             ]
             other = Array(others)[answered[lane].bank]
@@ -122,8 +124,10 @@ class LastWriterTable(wiring.Component):
     def _add_distance(
         self, m: Module, last: ValueLike, hits: list[Value], earlier: ValueLike, reads: ValueLike
     ) -> Signal:
-        """Returns how many bundles are between one that reads a row and the `last` one that wrote
-        it, at most `span`; `span`, too, if it does not read. 0 if the one before `hits` the row.
+        """Return the number of bundles between a row's reader and its `last` writer.
+
+        The result is at most `span`. It is `span` if the slot does not read, and 0 if the preceding
+        bundle `hits` the row.
 
         All registers move where the caller's `m.If` holds.
         """
@@ -143,12 +147,12 @@ class LastWriterTable(wiring.Component):
         return bounded
 
     def _add_minimum(self, m: Module, a: ValueLike, b: ValueLike) -> Signal:
-        """The smaller one, a cycle later."""
+        """Return the smaller of `a` and `b`, a cycle later."""
         least = Signal.like(self.between)
         m.d.sync += least.eq(Mux(a < b, a, b))
         return least
 
-    def _last(
+    def _add_writer_memory(
         self,
         m: Module,
         name: str,
@@ -157,8 +161,11 @@ class LastWriterTable(wiring.Component):
         row: ValueLike,
         moves: ValueLike,
     ) -> Value:
-        """The number of the bundle that last wrote `row`, but for the bundle just before, two
-        moves later; `wrote` is written by bundle `number`."""
+        """Return the sequence number of `row`'s last writer, two moves later.
+
+        The memory records `number` for the row of slot `wrote`. It misses the immediately preceding
+        bundle.
+        """
         m.submodules[name] = memory = BlockMemory(width=self.stamp, depth=1 << self.row)
         m.d.comb += [
             memory.write.address.eq(wrote.own),

@@ -1,4 +1,4 @@
-"""`PauliLane` behind streams that can wait."""
+"""`PauliLane` with back pressure on both streams."""
 
 from typing import Any
 
@@ -12,7 +12,7 @@ from tmesh_hw.resident.pauli_lane import PauliLane
 
 
 class PatientLane(wiring.Component):
-    """`PauliLane`, with its parameters and transactions, for designs of others.
+    """A `PauliLane` whose output may stall, for use in other designs; with the same transactions.
 
     A vector enters only if its result has room in a queue. A coefficient waits until no vector is
     in the lane.
@@ -29,29 +29,29 @@ class PatientLane(wiring.Component):
 
     @property
     def latency(self) -> int:
-        """The lane's, and the queue's."""
+        """Cycles from input to result: the lane's latency plus the output queue's."""
         return self._lane.latency + self._results.latency
 
     @staticmethod
     def has_result(operand: data.View) -> Value:
-        """Tell whether an operand is answered: a coefficient is not."""
+        """Return whether an input produces a result. Loading a coefficient does not."""
         return ~operand.load
 
     def model(self, c: IntArray, own: IntArray, other: IntArray) -> tuple[IntArray, BoolArray]:
-        """The lane's."""
+        """Return the new vectors and saturation flags of `PauliLane.model`."""
         return self._lane.model(c, own, other)
 
     def elaborate(self, platform: Any) -> Module:
         m = Module()
         m.submodules.lane, m.submodules.results = lane, results = self._lane, self._results
         wiring.connect(m, results.o, wiring.flipped(self.o))
-        # The queue takes one less than its depth, and is ready until then.
-        most = results.depth - 2
-        owed, inside = Signal(range(most + 1)), Signal(range(self._lane.latency + 1))
+        # The queue holds one less than its depth, and its `ready` falls one entry earlier.
+        max_owed = results.depth - 2
+        owed, inside = Signal(range(max_owed + 1)), Signal(range(self._lane.latency + 1))
         enters, leaves = Signal(), self.o.valid & self.o.ready
         load = self.i.payload.load
         m.d.comb += [
-            self.i.ready.eq((load & (inside == 0)) | (~load & (owed != most))),
+            self.i.ready.eq((load & (inside == 0)) | (~load & (owed != max_owed))),
             lane.i.payload.eq(self.i.payload),
             lane.i.valid.eq(self.i.valid & self.i.ready),
             enters.eq(lane.i.valid & ~load),

@@ -1,4 +1,4 @@
-"""One new Bloch vector per cycle from a pair of them."""
+"""The lane: a pipeline that combines two Bloch vectors into a new one in each cycle."""
 
 from collections.abc import Iterable
 from typing import Any
@@ -30,8 +30,8 @@ class PauliLane(wiring.Component):
 
     Parameters
     ----------
-    f: fraction bits of Q(2, f). long_wires: registers more where wires are long, since lanes fill a
-    device: copies of the operands, and two behind each product.
+    f: fraction bits of Q(2, f). long_wires: add registers for lanes that fill a device: copies of
+    the operands, and two behind each product.
 
     Members
     -------
@@ -40,7 +40,7 @@ class PauliLane(wiring.Component):
     o: stream of ``{r: 3 × signed(f+2), saturated: 1}``
     """
 
-    #: Registers that say `load`, since that goes to all coefficients.
+    #: Copies of the `load` register, which enables all coefficients.
     COPIES = 24
 
     def __init__(self, *, f: int, long_wires: bool = False) -> None:
@@ -61,18 +61,24 @@ class PauliLane(wiring.Component):
 
     @property
     def latency(self) -> int:
-        """Cycles of a vector."""
+        """Cycles from a pair of vectors to the result."""
         return self.latency_of(self.long_wires)
 
     @staticmethod
     def latency_of(long_wires: bool) -> int:
-        """Operands in two; two contractions of two levels of adders, rounding, clipping in two;
-        length and correction."""
+        """Return a lane's latency in cycles, with or without the registers for long wires.
+
+        Operands take two cycles. Each of two contractions multiplies, adds (2), rounds and clips
+        (2). Measuring and correcting the length take the rest.
+        """
         product = MULTIPLY_LATENCY + 2 * long_wires
         return 2 + 2 * (product + 5) + product + 8
 
     def model(self, c: IntArray, own: IntArray, other: IntArray) -> tuple[IntArray, BoolArray]:
-        """Integers (3, 4, 4), (m, 3), (m, 3) in; new vectors (m, 3), and which saturated."""
+        """Return the new vectors (m, 3) and their saturation flags, as the hardware computes them.
+
+        The integer coefficients `c` are (3, 4, 4), and `own` and `other` are (m, 3).
+        """
         forms, r, t = (x.astype(np.float64) for x in (c, own.T, other.T))
         result, saturated = pauli.evolve(forms, r, t, self.f)
         return result.T.astype(np.int64), saturated
@@ -132,8 +138,10 @@ class PauliLane(wiring.Component):
         return m
 
     def _forms(self, m: Module, value: ValueLike, platform: Any) -> list[Value]:
-        """The coefficients of both forms, in separate registers: one wide one is slow to
-        simulate."""
+        """Return the shift register of both forms' coefficients, which loads `value`.
+
+        Each coefficient is a separate signal, because one wide signal is slow to simulate.
+        """
         forms = [
             Signal(signed(self.f + 2), name=f"form{n}", reset_less=True) for n in range(2 * 48)
         ]
@@ -147,18 +155,18 @@ class PauliLane(wiring.Component):
         return forms
 
     def _renormalise(self, m: Module, p: Pipeline, r: list[Any], saturated: ValueLike) -> None:
-        """Shorten by as many LSB as the vector is too long."""
+        """Shorten `r` by the number of LSB by which its length exceeds 1, and drive the output."""
         f, latency = self.f, MULTIPLY_LATENCY + 2 * self.long_wires
         one = 1 << (2 * f)
         a, b, c = (self._product(p, x, x) for x in r)
         excess = _sum(p, a, b, c, C(-one + (1 << f), signed(2 * f + 4))).shift_right(f + 1)
-        # From 0 to the most, which is all ones.
+        # Clamp the excess between 0 and its maximum, which is all ones.
         bits = pauli.LONGEST.bit_length()
         beyond, negative, low = map(p.register, (excess[bits:-1].any(), excess[-1], excess[:bits]))
         kept = low | beyond.replicate(bits)
         r = p.delay(latency + 4, *r)
-        # Four bits times a part: two sums of two, then one. Each sum has the bits in separate
-        # registers.
+        # Multiply each component by the 4-bit excess: two partial sums, then their total. Each
+        # partial sum has separate registers for its two bits.
         partial = []
         for x in r:
             sums = []
@@ -182,8 +190,8 @@ class PauliLane(wiring.Component):
         return p.register(p.register(product)) if self.long_wires and not p.retimed else product
 
     def _copies(self, p: Pipeline, vector: Iterable[Value], count: int) -> list[list[Value]]:
-        """`vector` a stage later, as often as needed: in separate registers where wires are long,
-        else in the same."""
+        """Return `count` copies of `vector`, a stage later. Only long wires get separate registers
+        for each copy."""
         if not self.long_wires:
             return [p.delay(1, *vector)] * count
         vectors = [
@@ -196,5 +204,5 @@ class PauliLane(wiring.Component):
 
 
 def _sum(p: Pipeline, a: ValueLike, b: ValueLike, c: ValueLike, d: ValueLike) -> Value:
-    """Two levels of adders, a stage each."""
+    """Return a + b + c + d, two stages later."""
     return p.register(p.register(a + b) + p.register(c + d))

@@ -1,4 +1,4 @@
-"""Resident Bloch vectors, and lanes that let them meet."""
+"""The on-chip memory of Bloch vectors, and the lanes that combine them."""
 
 from typing import Any
 
@@ -15,27 +15,27 @@ from tmesh_hw.resident.interlock import Interlock
 from tmesh_hw.resident.pauli_lane import PauliLane
 from tmesh_hw.vendor import vendor_of
 
-#: Cycles from a write, while idle, to a read of it; long wires are equally long for both.
+#: Cycles from a write to a read of it, while idle. Long wires delay both alike.
 WRITE_LATENCY = 2
 
 
 def long_wires(lanes: int) -> bool:
-    """Whether lanes fill a device: wires are long then, and have more registers."""
+    """Return whether this many lanes fill a device, so that long wires need extra registers."""
     return lanes > 1
 
 
 def read_latency(lanes: int) -> int:
-    """Cycles from a place to the vector that it holds."""
+    """Return the cycles from a read address to its vector."""
     return long_wires(lanes) + _look_up_latency(lanes)
 
 
 def _look_up_latency(lanes: int) -> int:
-    """Cycles from an event to the vectors that it reads."""
+    """Return the cycles from issuing an event to the vectors that it reads."""
     return BlockMemory.latency + 2 * long_wires(lanes)
 
 
 def distance(lanes: int) -> int:
-    """Cycles from an event to one that may read what it wrote: to its lane, there, and back."""
+    """Return the cycles from issuing an event until another event may read its result."""
     lane = PauliLane.latency_of(long_wires(lanes))
     return _look_up_latency(lanes) + long_wires(lanes) + lane + WRITE_LATENCY
 
@@ -57,9 +57,9 @@ class Resident(wiring.Component):
     form: ``{value: signed(f+2), valid: 1}`` shifts a coefficient into every lane, while idle
     read: ``{place, valid: 1}``; write: ``{place, r: 3 × signed(f+2), valid: 1}``; while idle;
        a written state can be read `WRITE_LATENCY` cycles later
-    r: the vector that was to be read, `read_latency` cycles later
+    r: the vector at `read`'s place, `read_latency` cycles later
     idle, held: see `Interlock`
-    issued, saturations: events of this cycle that were issued, results that saturated
+    issued, saturations: how many events were issued, and how many results saturated, this cycle
     """
 
     def __init__(self, *, f: int, lanes: int, rows: int) -> None:
@@ -89,7 +89,7 @@ class Resident(wiring.Component):
         m = Module()
         m.submodules.interlock = interlock = self._interlock
         wiring.connect(m, wiring.flipped(self.i), interlock.i)
-        read, write, form = (self._arrived(m, x) for x in (self.read, self.write, self.form))
+        read, write, form = (self._cross_wire(m, x) for x in (self.read, self.write, self.form))
         m.d.comb += [
             self.idle.eq(interlock.idle),
             self.held.eq(interlock.held),
@@ -103,9 +103,9 @@ class Resident(wiring.Component):
             m.submodules[f"lane{k}"] = lane
             slot = bundle.payload[k]
             own_row = Mux(read.valid, read.place.row, slot.own)
-            own = self._copy(m, f"own{k}", writes[k], own_row)
+            own = self._add_bank_copy(m, f"own{k}", writes[k], own_row)
             others = [
-                self._copy(m, f"other{k}_{bank}", writes[bank], slot.other)
+                self._add_bank_copy(m, f"other{k}_{bank}", writes[bank], slot.other)
                 for bank in range(self.lanes)
             ]
             event = Signal(slot.shape(), name=f"event{k}")
@@ -114,17 +114,17 @@ class Resident(wiring.Component):
             at_lane = at_memory + self._long_wires
             events = add_delays(m, event, at_lane)
             row = vendor_of(platform).delay_line(m, events[-1].own, lane.latency)
-            other = self._of_bank(m, events[at_memory - 1], others)
+            other = self._select_bank(m, events[at_memory - 1], others)
             own_vectors.append(own)
-            own, other = (self._arrived(m, x, reset_less=True) for x in (own, other))
-            form_here = self._arrived(m, form, keep=1)
-            self._meet(m, lane, form_here, events[at_lane - 1], events[at_lane], own, other)
+            own, other = (self._cross_wire(m, x, reset_less=True) for x in (own, other))
+            form_here = self._cross_wire(m, form, keep=1)
+            self._feed_lane(m, lane, form_here, events[at_lane - 1], events[at_lane], own, other)
             m.d.sync += [
                 writes[k].row.eq(row),
                 writes[k].r.eq(lane.o.payload.r),
                 writes[k].valid.eq(lane.o.valid),
             ]
-            here = self._arrived(m, self.write.valid & (self.write.place.bank == k), keep=1)
+            here = self._cross_wire(m, self.write.valid & (self.write.place.bank == k), keep=1)
             with m.If(here):
                 m.d.sync += [
                     writes[k].row.eq(write.place.row),
@@ -145,7 +145,7 @@ class Resident(wiring.Component):
         ]
         return m
 
-    def _meet(
+    def _feed_lane(
         self,
         m: Module,
         lane: PauliLane,
@@ -155,10 +155,12 @@ class Resident(wiring.Component):
         own: Value,
         other: Value,
     ) -> None:
-        """Give a lane its operands; a repeat has those of its double. coming: the bundle in `event`
-        in the next cycle."""
+        """Give a lane its operands. A double's second write reuses the first's, exchanged.
+
+        coming: the value of `event` in the next cycle.
+        """
         held_own, held_other = (Signal.like(own, reset_less=True) for _ in range(2))
-        # They drive what is wide.
+        # Separate registers, to limit fan-out.
         holds, repeats, repeats_other = (Signal(attrs={"keep": 1}) for _ in range(3))
         m.d.sync += [
             holds.eq(coming.valid & coming.double & ~coming.repeat),
@@ -175,21 +177,23 @@ class Resident(wiring.Component):
             lane.i.payload.other.eq(Mux(repeats_other, held_own, other)),
         ]
 
-    def _copy(self, m: Module, name: str, write: data.View, row: ValueLike) -> Value:
-        """A copy of a bank, and its content in `row`, `_look_up_latency` cycles later."""
+    def _add_bank_copy(self, m: Module, name: str, write: data.View, row: ValueLike) -> Value:
+        """Add a copy of a bank. Return its vector at `row`, `_look_up_latency` cycles later."""
         m.submodules[name] = memory = BlockMemory(width=self._vector.size, depth=self.rows)
-        write, row = (self._arrived(m, x, reset_less=True, keep=1) for x in (write, row))
+        write, row = (self._cross_wire(m, x, reset_less=True, keep=1) for x in (write, row))
         m.d.comb += [
             memory.write.address.eq(write.row),
             memory.write.value.eq(write.r),
             memory.write.valid.eq(write.valid),
             memory.address.eq(row),
         ]
-        return self._arrived(m, memory.value, reset_less=True)
+        return self._cross_wire(m, memory.value, reset_less=True)
 
-    def _of_bank(self, m: Module, coming: data.View, others: list[Any]) -> Value:
-        """The state read in the bank of the event that is `coming`; each component is chosen by a
-        separate register."""
+    def _select_bank(self, m: Module, coming: data.View, others: list[Any]) -> Value:
+        """Return the vector of `others` from the bank that the `coming` event names.
+
+        Each component has a separate select register, to limit fan-out.
+        """
         if self.lanes == 1:
             return others[0]
         width, parts = self.f + 2, []
@@ -199,6 +203,6 @@ class Resident(wiring.Component):
             parts.append(onehot_mux(chosen, [other.word_select(n, width) for other in others]))
         return Cat(parts)
 
-    def _arrived(self, m: Module, value: ValueLike, **options: Any) -> Any:
-        """`value` at the end of a wire, a cycle later if that is long; options: of `add_delays`."""
+    def _cross_wire(self, m: Module, value: ValueLike, **options: Any) -> Any:
+        """Return `value`, a cycle later if wires are long. `options` go to `add_delays`."""
         return add_delays(m, value, int(self._long_wires), **options)[-1]
