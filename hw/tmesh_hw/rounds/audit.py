@@ -1,4 +1,4 @@
-"""Recomputed updates: the opinions are in the packet."""
+"""The AUDIT command, which recomputes an update from the opinions in its packet."""
 
 from typing import Any
 
@@ -16,14 +16,15 @@ from tmesh_hw.rounds.operand_fetch import START
 
 
 def add_mean(m: Module, fraction: data.View, total: Value, count: Value, f: int) -> None:
-    """`fraction`, a payload of `Quotient`, is the mean of `count` opinions in Q(2, f) whose sum is
-    `total`."""
+    """Drive `fraction`, a `Quotient` input, with the mean of `count` opinions that sum to `total`.
+    The opinions are in Q(2, f)."""
     m.d.comb += [fraction.n[2].eq(total << (f - 3)), fraction.d.eq(count << (2 * f - 3))]
 
 
 class Audit(wiring.Component):
-    """Adds the opinions of an AUDIT, one a cycle. Their mean is a fraction; `Completion` compares
-    its quotient with the claimed opinion, the `z` of the ticket.
+    """Sums the opinions of an AUDIT packet, one per cycle, and outputs their mean as a fraction.
+
+    `Completion` compares the quotient with the claimed opinion, which travels as the ticket's `z`.
 
     Parameters
     ----------
@@ -31,8 +32,9 @@ class Audit(wiring.Component):
 
     Members
     -------
-    start: stream of `START`; i: stream of words, all of the packet
-    busy: a fraction is still to come
+    start: stream of `START`
+    i: stream of the packet's words, which are all consumed
+    busy: an audit is in progress
     o: stream of fractions, see `fraction_layout`
     """
 
@@ -55,7 +57,7 @@ class Audit(wiring.Component):
         asked = Signal(data.StructLayout(packets.ROUND), reset_less=True)
         tag = Signal.like(start.tag, reset_less=True)
         z, high = integers.integer[: f + 2].as_signed(), integers.integer[f + 1 :]
-        # Opinions that are left before the claimed one; an opinion beyond the format.
+        # Opinions left before the claimed one; an opinion was out of range; the length was wrong.
         left, unfit, cut = Signal(range(2 + (1 << packets.ROUND["others"]))), Signal(), Signal()
         total = Signal(signed(f + 2 + packets.ROUND["others"] + 1), reset_less=True)
         claimed = Signal(signed(f + 2), reset_less=True)

@@ -14,12 +14,12 @@ from tmesh.numeric import IntArray
 from tmesh_hw.blocks import Quotient
 from tmesh_hw.rounds.audit import add_mean
 
-#: The most opinions of a statement.
+#: The largest number of opinions in a statement.
 MOST = 1 << packets.ROUND["others"]
 
 
 class Auditor(wiring.Component):
-    """Recomputes stated opinions, and compares them with the stated ones.
+    """Recomputes each statement's opinion from its inputs, and compares it with the stated value.
 
     A statement cites its author's last opinion and some opinions of other agents. `Quotient`
     purifies their mean.
@@ -51,20 +51,24 @@ class Auditor(wiring.Component):
         )
 
     def latency(self, squarings: int = 0) -> int:
-        """From the stated opinion to the answer."""
+        """Return the cycles from the stated opinion to the answer."""
         return self._quotient.latency(squarings)
 
     def interval(self, squarings: int = 0, opinions: int = 0) -> float:
-        """Cycles between statements."""
+        """Return the cycles between statements that cite `opinions` opinions."""
         return max(opinions + 1, self._quotient.interval(squarings))
 
     @staticmethod
     def has_result(operand: data.View) -> Value:
-        """Tell whether an operand is answered: only the stated opinion is."""
+        """Return whether an input produces a result. Only the stated opinion does."""
         return operand.stated
 
     def model(self, z: IntArray, count: IntArray, squarings: int) -> IntArray:
-        """The right opinions (m,) of statements. z (m, k): the first `count` (m,) of them."""
+        """Return the correct results (m,) of m statements.
+
+        Row i of the integers `z` (m, k) holds statement i's opinions, of which the first
+        ``count[i]`` are used.
+        """
         opinions = z[..., None] * np.array([0, 0, 1])
         others = np.arange(1, z.shape[1]) < count[:, None]
         fraction = fractions.mean(opinions[:, 0], opinions[:, 1:], others, True, self.f)

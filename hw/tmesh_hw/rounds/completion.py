@@ -1,4 +1,4 @@
-"""The end of a round: its vector is written, measured and answered."""
+"""The last stage of a round: write the new vector, compute its figures, and reply."""
 
 from typing import Any
 
@@ -15,13 +15,16 @@ from tmesh_hw.eigen import Entropy
 from tmesh_hw.layouts import TAG, place_layout, reply_layout
 from tmesh_hw.numbers import round_shift, saturate
 
-#: Answers that may wait for their entropy or for the link: `Entropy` has room for as many.
+#: Replies that may wait for their entropy or for the link. `Entropy` holds as many.
 WAITING = 16
 
 
 def answer_layout(f: int) -> data.StructLayout:
-    """A reply that lacks its entropy: `first` are two integers of its body, `z` and `figure` the
-    others. An OBSERVE has the entropy in the place of z, which is its value."""
+    """Return the layout of a reply that waits for its entropy.
+
+    `first` is the body's first two integers, `z` the third and `figure` the fourth. For OBSERVE the
+    entropy is the third, and `z` is the reply's value.
+    """
     return data.StructLayout(
         {
             "tag": TAG,
@@ -41,8 +44,8 @@ def answer_layout(f: int) -> data.StructLayout:
 class Completion(wiring.Component):
     """Writes the vector of a round, and makes the reply.
 
-    A vector takes five cycles, an observed one as many more as its length has bits. The entropy
-    takes longer. So the other figures of a reply wait for it in a queue, and vectors follow.
+    A vector takes five cycles, and OBSERVE one more per bit of the length. The entropy takes
+    longer, so the rest of a reply waits in a queue while further vectors enter.
 
     Parameters
     ----------
@@ -145,8 +148,11 @@ class Completion(wiring.Component):
     def _figures(
         self, m: Module, vector: data.View, kinds: list[Any], length: ValueLike, answer: data.View
     ) -> None:
-        """The `answer_layout` of a vector. Figures are rounded in one cycle and chosen in the next.
-        ½ is added behind the rounding, which it does not change."""
+        """Drive `answer`, an `answer_layout`, with the figures of a vector.
+
+        Figures are rounded in one cycle and selected in the next. Adding ½ after the rounding gives
+        the same result as adding it before.
+        """
         f, ticket = self.config.f, vector.carry
         half, shift = 1 << (f - 1), CordicFormat(f).fraction - f
         observing, updating, interfering, auditing = kinds
@@ -195,7 +201,8 @@ class Completion(wiring.Component):
         ]
 
     def _reply(self, m: Module, answers: stream.Interface, entropies: stream.Interface) -> None:
-        """A reply has its entropy in the place that its kind has for it."""
+        """Drive the output with each queued answer, and insert the entropy for OBSERVE and
+        UPDATE."""
         answer, reply, entropy = answers.payload, self.o.payload, entropies.payload.entropy
         spectral = answer.observing | answer.updating
         m.d.comb += [

@@ -29,10 +29,10 @@ class Contraction(wiring.Component):
     Members
     -------
     own, other: Bloch vectors, 3 × signed(f+2). They stay until `busy` is low.
-    operator: The number of the operator. It stays as long.
+    operator: The number of the operator. It stays until `busy` is low.
     second: The result is for the second agent, with that agent's rows of the operator.
     evolving: The unit computes a contraction, otherwise an inner product.
-    interfering: The inner product gets 3 more.
+    interfering: Add 3 to the inner product.
     step, valid: A step of the sum, from 0. An inner product takes 4 steps.
     address, coefficient: Ports to the operator memory, a `BlockMemory`.
     inner: The last inner sum, or the inner product.
@@ -84,7 +84,8 @@ class Contraction(wiring.Component):
         return m
 
     def _add_inner_sums(self, m: Module, platform: Any, tags: list[Any]) -> None:
-        """Sums over k. An inner product is one sum, which begins with 3 if `interfering`."""
+        """Accumulate the sums over k. An inner product is one sum, starting at 3 if
+        `interfering`."""
         f = self.f
         own, other, left, right = (
             Signal(signed(f + 2), name=name, reset_less=True)
@@ -108,7 +109,7 @@ class Contraction(wiring.Component):
             m.d.sync += self.inner.eq(Mux(now.k == 0, start, self.inner) + product)
 
     def _add_outer_sums(self, m: Module, platform: Any, tags: list[Any]) -> None:
-        """Sums over j. tags: from the cycle on in which an inner sum may be complete."""
+        """Accumulate the sums over j. `tags` start at the stage that completes an inner sum."""
         f = self.f
         complete, rounded_tag, last = tags[0], tags[1], tags[-1]
         rounded = Signal(signed(f + 8), reset_less=True)

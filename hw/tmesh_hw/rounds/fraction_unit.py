@@ -1,4 +1,4 @@
-"""From the states of a round to numerators and a denominator."""
+"""The stage that turns a round's states into the numerators and denominator of its result."""
 
 from typing import Any
 
@@ -16,10 +16,11 @@ from tmesh_hw.rounds.operand_fetch import KIND, round_layout
 
 
 def ticket_layout(config: CoreConfig) -> data.StructLayout:
-    """The use of the vector of a fraction.
+    """Return the layout of a ticket, which travels with a fraction and says how to use the result.
 
-    place: it is written there; answers: a reply follows, with this status. weight: the denominator,
-    or the squared length of an observed state; z: of an observed state, or the claimed one.
+    place: where the vector is written. answers: a reply follows, with `status`. weight: the
+    denominator, or an observed state's squared length. z: that of an observed state, or the claimed
+    opinion.
     """
     return data.StructLayout(
         {
@@ -35,7 +36,7 @@ def ticket_layout(config: CoreConfig) -> data.StructLayout:
 
 
 def fraction_layout(config: CoreConfig) -> data.StructLayout:
-    """The payload of `Quotient`, carrying a `ticket_layout`."""
+    """Return the layout of `Quotient`'s input, with a `ticket_layout` as its carry."""
     return data.StructLayout(
         {
             "n": data.ArrayLayout(signed(2 * config.f + 8), 3),
@@ -47,8 +48,8 @@ def fraction_layout(config: CoreConfig) -> data.StructLayout:
     )
 
 
-#: Of the round: its kind, and whether it was refused. Of its fraction: it is the second agent's,
-#: its weight is too small, a weight of the round was too small, and a value was out of range.
+#: Flags of the round: its command, and whether it was refused. Flags of the fraction: it is the
+#: second agent's, its weight is too small, a weight of the round was too small, a value clipped.
 _FLAGS = (
     "evolves",
     "interferes",
@@ -62,8 +63,9 @@ _FLAGS = (
 
 
 class FractionUnit(wiring.Component):
-    """Fractions for `Quotient`, see `tmesh.golden.fractions`; two of them where an EVOLVE writes
-    both agents, the second agent's first.
+    """Turns a round into a fraction for `Quotient`, as in `tmesh.golden.fractions`.
+
+    An EVOLVE that writes both agents gives two fractions, the second agent's first.
 
     One multiplier contracts an operator with the other state, coefficient by coefficient, and one
     with the own state. That takes 79 cycles for each state that an EVOLVE writes. INTERFERE and
@@ -98,7 +100,7 @@ class FractionUnit(wiring.Component):
         m = Module()
         i = self.i.payload
         m.submodules.contraction = contraction = Contraction(config=self.config)
-        # Of the round, from the cycle after it came; second: of the fraction for the second agent.
+        # The round's flags, valid from the cycle after it arrives.
         now = Signal(data.StructLayout(dict.fromkeys(_FLAGS, 1)))
         m.d.sync += [
             now.evolves.eq(i.kind.EVOLVE),
@@ -168,8 +170,7 @@ class FractionUnit(wiring.Component):
         return m
 
     def _is_small(self, contraction: Contraction, now: data.View) -> Value:
-        """Whether a weight is too small to divide by. The limits are powers of two: see
-        `_least`."""
+        """Return whether the weight is too small to divide by. Both limits are powers of two."""
         outer, inner = contraction.outer, contraction.inner
         least, half = self._least
         small_outer = outer[-1] | ~outer[least.bit_length() - 1 :].any()
@@ -178,13 +179,14 @@ class FractionUnit(wiring.Component):
 
     @property
     def _least(self) -> tuple[int, int]:
-        """The least weight of an EVOLVE, and that of an INTERFERE where |r| ≤ 1."""
+        """The smallest allowed weights of an EVOLVE and of an INTERFERE, the latter for |r| ≤ 1."""
         return fractions.least_weight(self.config.f), 2 << (2 * self.config.f)
 
     def _add_fraction(
         self, m: Module, contraction: Contraction, now: data.View, settles: ValueLike
     ) -> None:
-        """The fraction that is offered: `settles` when the sums are complete."""
+        """Drive the output fraction. Its registers load on `settles`, when the sums are
+        complete."""
         i, o, f = self.i.payload, self.o.payload, self.config.f
         n = [Signal(signed(2 * f + 8), name=f"n{k}", reset_less=True) for k in range(3)]
         weight = Signal(2 * f + 7, reset_less=True)
@@ -218,7 +220,7 @@ class FractionUnit(wiring.Component):
                 m.d.sync += value.eq(contraction.outer)
         m.d.comb += [
             *(o.n[k].eq(value) for k, value in enumerate(n)),
-            # A denominator that is not one has a top bit, so that it is not 0.
+            # Without a real denominator, set the top bit to avoid a division by zero.
             o.d.eq(weight | (unweighed << (2 * f + 6))),
             o.squarings.eq(squarings),
             o.saturated.eq(now.saturated),

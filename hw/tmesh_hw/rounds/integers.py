@@ -1,4 +1,4 @@
-"""The integers of a body, one at a time."""
+"""Splitting of a packet's body into integers."""
 
 from typing import Any
 
@@ -22,8 +22,8 @@ class Integers(wiring.Component):
     start: a packet begins; empty: it has no words
     i: stream of words
     integer, valid: the next integer, and whether it has arrived
-    takes: the integer is used; finishes: it is the last one, and its word is done with
-    drops: a word is taken and forgotten
+    takes: consume the integer; finishes: it is the last one, so consume the rest of its word
+    drops: discard a word
     ended: no word of the packet is left
     """
 

@@ -1,4 +1,4 @@
-"""The states of a round, read in the order of its packet."""
+"""The first stage of a round: parse its packet, and read the states that it names."""
 
 from typing import Any
 
@@ -24,7 +24,7 @@ START = data.StructLayout({"kind": KIND, "tag": TAG, "argument": INTEGER})
 
 
 def place_of(address: ValueLike, config: CoreConfig) -> data.View:
-    """The place that an address names. With one lane the bank is 0, which saves gates."""
+    """Return the row and bank of an agent's address. With one lane the bank is a constant 0."""
     (row, bank), layout = packets.place(address), place_layout(config.rows)
     rows, banks = layout["row"].width, layout["bank"].width
     bank = bank[:banks] if config.gossip_lanes > 1 else Const(0, banks)
@@ -32,10 +32,12 @@ def place_of(address: ValueLike, config: CoreConfig) -> data.View:
 
 
 def round_layout(config: CoreConfig) -> data.StructLayout:
-    """A round with all that it reads: `total` is the sum of own and others, `other` the last of
-    them, `asked` a `packets.ROUND`. Nothing is done unless its status is OK."""
+    """Return the layout of a round with its operands. It is executed only if its status is OK.
+
+    `total` is the sum of all its states, `other` the last of them, and `asked` a `packets.ROUND`.
+    """
     vector = data.ArrayLayout(signed(config.f + 2), 3)
-    most = packets.ROUND["others"]
+    count_bits = packets.ROUND["others"]
     return data.StructLayout(
         {
             "kind": KIND,
@@ -46,13 +48,13 @@ def round_layout(config: CoreConfig) -> data.StructLayout:
             "other_place": place_layout(config.rows),
             "own": vector,
             "other": vector,
-            "total": data.ArrayLayout(signed(config.f + 2 + most), 3),
+            "total": data.ArrayLayout(signed(config.f + 2 + count_bits), 3),
         }
     )
 
 
 class OperandFetch(wiring.Component):
-    """Takes the packets of rounds, reads a state a cycle, and adds the states up.
+    """Parses the packets of rounds, reads one state per cycle, and sums the states.
 
     A read waits while an earlier round has still to write the state (`Scoreboard`). A wrong packet
     becomes a round with an error status, so replies keep their order. The next packet is taken
@@ -70,7 +72,7 @@ class OperandFetch(wiring.Component):
     start: stream of `START`: a round. The words of its body follow, unless it is an OBSERVE
     i: stream of words; it takes all of a packet
     read: ``{place, valid: 1}``; r: the state in that place, `read_latency` cycles later
-    release: the vector of the earliest round that writes is written
+    release: the oldest pending write is done
     waits: a read waits for a write
     busy: a round has started, and has not left
     o: stream of rounds, see `round_layout`; a payload stays for a cycle after it is taken
@@ -79,7 +81,7 @@ class OperandFetch(wiring.Component):
     def __init__(self, *, config: CoreConfig) -> None:
         self.config = config
         place = place_layout(config.rows)
-        # Those of the rounds that divide, and of one that is gathered and writes two states.
+        # One claim per round in the divider, and two for the round that is being fetched.
         self._scoreboard = Scoreboard(rows=config.rows, claims=config.rounds + 2)
         super().__init__(
             {
@@ -124,7 +126,7 @@ class OperandFetch(wiring.Component):
         o = self.o.payload
         with m.If(moves & coming.last):
             m.d.sync += [o[name].eq(packet[name]) for name, _ in packet.shape()]
-        self._add(m, reading, reading.valid & ~held)
+        self._accumulate_states(m, reading, reading.valid & ~held)
         leaves = self.o.valid & self.o.ready
         with m.If(leaves):
             m.d.sync += occupied.eq(0)
@@ -135,8 +137,10 @@ class OperandFetch(wiring.Component):
     def _take_packet(
         self, m: Module, coming: data.View, free: ValueLike
     ) -> tuple[data.View, Value]:
-        """Put the places of a packet into `coming`, whenever that is `free`, then an end. Returns
-        the rest of the packet. It stays until that end has moved."""
+        """Parse a packet: put each state's place into `coming` when it is `free`, then an end mark.
+
+        Return the packet's other fields, which hold until the end mark has moved, and a busy flag.
+        """
         config = self.config
         m.submodules.integers = integers = Integers(link=config.link)
         wiring.connect(m, wiring.flipped(self.i), integers.i)
@@ -145,8 +149,8 @@ class OperandFetch(wiring.Component):
         packet = Signal(data.StructLayout(shapes), reset_less=True)
         asked = data.View(shapes["asked"], integers.integer[: shapes["asked"].size])
         place = place_of(integers.integer, config)
-        # Agents that are left; whether the last one does not exist, a cycle later. Whether the rest
-        # of a word is padding: taking it at once would be a path from its data to the queue.
+        # Agents left to read; the last agent does not exist (a cycle late); the rest of a word is
+        # padding. Dropping the padding at once would be a path from the data to the queue.
         left, beyond, padded = Signal(packets.ROUND["others"]), Signal(), Signal()
         m.d.sync += beyond.eq(0)
         with m.If(beyond & (packet.status == Status.OK)):
@@ -224,8 +228,8 @@ class OperandFetch(wiring.Component):
                 put_last()
         return packet, ~fsm.ongoing("START")
 
-    def _add(self, m: Module, reading: data.View, issued: data.View) -> None:
-        """The sums of the states, as they arrive; the round is complete with its end."""
+    def _accumulate_states(self, m: Module, reading: data.View, issued: data.View) -> None:
+        """Accumulate states from memory. Assert `o.valid` at the end of the round."""
         o = self.o.payload
         flags = data.StructLayout({"reads": 1, "first": 1, "last": 1})
         arriving = Signal(flags)

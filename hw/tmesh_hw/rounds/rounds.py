@@ -1,4 +1,4 @@
-"""Whole rounds of agents, several at a time."""
+"""The pipeline that executes the commands of rounds, several at a time."""
 
 from typing import Any
 
@@ -16,11 +16,11 @@ from tmesh_hw.rounds.operand_fetch import START, OperandFetch
 
 
 class Rounds(wiring.Component):
-    """The commands `tmesh.isa.commands.ROUNDS`, answered in order.
+    """Executes the commands of `tmesh.isa.commands.ROUNDS`, and replies in order.
 
-    `OperandFetch` reads the states of a round, and `FractionUnit` makes a fraction of them. `Audit`
-    makes one of opinions in a packet. `Quotient` divides, and `Completion` writes the result and
-    answers. Each part works on another round.
+    `OperandFetch` reads a round's states, and `FractionUnit` makes a fraction of them. `Audit`
+    makes a fraction of the opinions in a packet. `Quotient` divides, and `Completion` writes the
+    result and replies. The parts work on different rounds at once.
 
     Parameters
     ----------

@@ -1,4 +1,4 @@
-"""States that rounds in progress have still to write."""
+"""The scoreboard of states that rounds in progress have yet to write."""
 
 import operator
 from typing import Any
@@ -20,7 +20,7 @@ class Scoreboard(wiring.Component):
 
     Parameters
     ----------
-    rows: of a memory bank. claims: how many there may be at once.
+    rows: rows of a memory bank. claims: the largest number of claims at once.
 
     Members
     -------
