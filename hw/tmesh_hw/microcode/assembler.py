@@ -1,4 +1,4 @@
-"""Programs of the microcoded engine."""
+"""The assembler of the microcoded engine."""
 
 import dataclasses
 from typing import Any
@@ -15,13 +15,13 @@ from tmesh_hw.microcode.instruction import (
     Register,
 )
 
-#: How far an immediate reaches on either side of 0 as an operand.
+#: An immediate operand lies in [−REACH, REACH).
 REACH = 1 << (IMMEDIATE_BITS - 1)
 
 
 @dataclasses.dataclass(frozen=True)
 class Instruction:
-    """One word; the immediate is a number or a label."""
+    """One instruction before encoding. The immediate is a number or a label."""
 
     operation: Operation
     operand: Operand
@@ -34,8 +34,8 @@ class Instruction:
 class Assembler:
     """Collects instructions and labels.
 
-    Raises ``ValueError`` for a label that exists twice or not at all, and for an immediate that
-    does not fit or that a word needs twice.
+    Raises ``ValueError`` for a duplicate or missing label, an immediate that does not fit, and an
+    instruction that needs two immediates.
     """
 
     def __init__(self) -> None:
@@ -50,7 +50,7 @@ class Assembler:
         self._labels[name] = len(self._instructions)
 
     def fresh(self) -> str:
-        """A unique label."""
+        """Return a new, unique label."""
         self._fresh += 1
         return f".{self._fresh}"
 
@@ -66,8 +66,11 @@ class Assembler:
         to: str | None = None,
         repeat: int | None = None,
     ) -> None:
-        """One word. operand: a source, or a number, which is the immediate; at: where the page is
-        accessed; to: where a jump goes; repeat: how often a loop is run."""
+        """Append one instruction. At most one of its arguments may need the immediate.
+
+        operand: an `Operand`, or a number for the immediate. at: the `Page` word to access. to: the
+        label of a jump. repeat: the count of a loop.
+        """
         wanted: list[int | str] = [value for value in (at, to, repeat) if value is not None]
         if not isinstance(operand, Operand):
             if operation in (Operation.SET, Operation.ADD, Operation.SUBTRACT):
@@ -83,55 +86,60 @@ class Assembler:
         )
 
     def set(self, operand: Operand | int, register: Register = Register.ONE, **rest: Any) -> None:
-        """A = operand × register."""
+        """Emit A = operand × register."""
         self.emit(Operation.SET, operand, register, **rest)
 
     def add(self, operand: Operand | int, register: Register = Register.ONE, **rest: Any) -> None:
-        """A += operand × register."""
+        """Emit A += operand × register."""
         self.emit(Operation.ADD, operand, register, **rest)
 
     def subtract(
         self, operand: Operand | int, register: Register = Register.ONE, **rest: Any
     ) -> None:
-        """A −= operand × register."""
+        """Emit A −= operand × register."""
         self.emit(Operation.SUBTRACT, operand, register, **rest)
 
     def load(self, register: Register) -> None:
-        """A = register."""
+        """Emit A = register."""
         self.set(1, register)
 
     def store(self, register: Register, **rest: Any) -> None:
-        """register = A."""
+        """Emit register = A."""
         self.emit(Operation.STORE, register=register, **rest)
 
     def do(self, *operations: Operation) -> None:
-        """Operations that need nothing else."""
+        """Emit one instruction for each operation, without operands."""
         for operation in operations:
             self.emit(operation)
 
     def branch(self, flow: Flow, to: str | None = None) -> None:
-        """A word that does nothing but this; before a question for zero there is one that waits."""
+        """Emit an instruction that only controls the flow.
+
+        A test for zero gets a no-op before it, because the zero flag is one instruction late.
+        """
         if flow in (Flow.IF_ZERO, Flow.IF_NOT_ZERO):
             self.emit()
         self.emit(flow=flow, to=to)
 
     def read(self, at: int) -> None:
-        """M from the page."""
+        """Emit a read of `Page` word `at` into M."""
         self.emit(access=Access.READ_AT, at=at)
 
     def write(self, at: int) -> None:
-        """A to the page."""
+        """Emit a write of A to `Page` word `at`."""
         self.emit(access=Access.WRITE_AT, at=at)
 
     def words(self) -> list[int]:
-        """The program, as the sequencer takes it."""
+        """Return the encoded instruction words, with products scheduled and labels resolved."""
         scheduled, addresses = self._scheduled()
-        return [_word(instruction, addresses) for instruction in scheduled]
+        return [_encode(instruction, addresses) for instruction in scheduled]
 
     def _scheduled(self) -> tuple[list[Instruction], dict[str, int]]:
-        """A product is ready a word after its factors, so the operation that takes it moves to the
-        next word. It shares that word with the next instruction, if that does not read A. Also
-        returns the labels' addresses."""
+        """Return the instructions as the sequencer needs them, and the labels' addresses.
+
+        A product is ready one word after its factors, so its operation moves to the next word. It
+        shares that word with the next instruction, unless that instruction reads A.
+        """
         labels: dict[int, list[str]] = {}
         for name, place in self._labels.items():
             labels.setdefault(place, []).append(name)
@@ -139,7 +147,9 @@ class Assembler:
         addresses: dict[str, int] = {}
         waiting: Operation | None = None
         for place, source in enumerate([*self._instructions, None]):
-            if waiting is not None and (source is None or place in labels or not _shares(source)):
+            if waiting is not None and (
+                source is None or place in labels or not _can_share_word(source)
+            ):
                 result.append(dataclasses.replace(_NOTHING, operation=waiting))
                 waiting = None
             addresses |= dict.fromkeys(labels.get(place, ()), len(result))
@@ -176,8 +186,8 @@ _READS = (Access.READ, Access.READ_NEXT, Access.READ_AT)
 _BLIND = (Flow.JUMP, Flow.CALL, Flow.RETURN, Flow.LOOP, Flow.IF_LAST, Flow.IF_NOT_LAST)
 
 
-def _shares(source: Instruction) -> bool:
-    """Whether a word may be executed together with an operation that changes A before it."""
+def _can_share_word(source: Instruction) -> bool:
+    """Return whether `source` can share a word with the preceding operation on A."""
     if source.access in (Access.WRITE_NEXT, Access.WRITE_AT):
         return False
     if source.operation in PRODUCTS:
@@ -187,7 +197,7 @@ def _shares(source: Instruction) -> bool:
     return source.flow in _BLIND or (source.flow == Flow.NEXT and source.access in _READS)
 
 
-def _word(instruction: Instruction, addresses: dict[str, int]) -> int:
+def _encode(instruction: Instruction, addresses: dict[str, int]) -> int:
     fields = dataclasses.asdict(instruction)
     if isinstance(instruction.immediate, str):
         if instruction.immediate not in addresses:

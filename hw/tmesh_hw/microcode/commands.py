@@ -1,4 +1,4 @@
-"""Packets, and the commands that are no arithmetic."""
+"""Microcode that receives packets, replies, and executes the commands without arithmetic."""
 
 from tmesh.isa import packets
 from tmesh.isa.commands import Argument, Command
@@ -11,10 +11,11 @@ from tmesh_hw.microcode.macros import OTHER, READ, WRITE, Macros, entry, reading
 
 
 class Commands(Macros):
-    """Packets, and the commands that are no arithmetic."""
+    """Routines that receive packets, reply, and execute the commands without arithmetic."""
 
     def _start(self) -> None:
-        """All states and operators are 0 in the beginning, and stay what they are in a reset."""
+        """Emit the start-up code. It clears states and operators at power-up, but not at a
+        reset."""
         p = self._p
         p.branch(Flow.IF_WARM, "restart")
         self._constant(self._layout.used)
@@ -38,7 +39,7 @@ class Commands(Macros):
         p.emit(Operation.CLEAR_CYCLES, flow=Flow.RETURN)
 
     def _receive(self) -> None:
-        """The header; then what the command says."""
+        """Emit the main loop, which parses a header and jumps to its command or refuses it."""
         p = self._p
         p.label("receive")
         self._point(Page.STATUS)
@@ -46,7 +47,7 @@ class Commands(Macros):
         p.set(0)
         p.label("empty")
         p.emit(flow=Flow.LOOP, to="empty", **WRITE)
-        # Whatever was clipped before is forgotten.
+        # The test clears the saturation flag.
         p.branch(Flow.IF_SATURATED, "header")
         p.label("header")
         p.branch(Flow.GET)
@@ -123,7 +124,7 @@ class Commands(Macros):
         self._put(self._body(1))
         p.branch(Flow.JUMP, "reply")
 
-        # One more in the counter at P: four words, of which the lowest is the first.
+        # Increment the counter at P: four words, least significant first.
         p.label("count")
         p.emit(access=Access.READ)
         p.set(Operand.MEMORY)
@@ -142,12 +143,12 @@ class Commands(Macros):
         self._count(Counter.SATURATIONS, Flow.JUMP)
 
     def _gather(self) -> None:
-        """A body of L integers, into the list."""
+        """Emit the routine that reads a body of L integers into `Page.LIST`."""
         p = self._p
         p.label("gather")
         self._point(Page.LIST)
         p.set(0)
-        p.store(Register.COUNT)  # whether one does not fit
+        p.store(Register.COUNT)  # set if an integer does not fit
         p.label("integer")
         p.branch(Flow.GET)
         p.branch(Flow.IF_FITS, "fits")
@@ -164,7 +165,7 @@ class Commands(Macros):
         p.branch(Flow.IF_NOT_ZERO, "bad value")
         p.branch(Flow.RETURN)
 
-        # A = where the state of the agent in W is.
+        # A = the address of the state of the agent in W.
         p.label("agent")
         self._argument_below(Argument.AGENT.count(self._config))
         p.set(Operand.LOW)
@@ -187,7 +188,7 @@ class Commands(Macros):
         self._keep(Page.LIST, Register.PLACE)
         p.branch(Flow.JUMP, "reply")
 
-        # The states at two places: own into the page, the other one into registers.
+        # Load two states: the agent's own into the page, the other into registers.
         for label, own, other in (
             ("load", Register.PLACE, Register.OTHER_PLACE),
             ("load exchanged", Register.OTHER_PLACE, Register.PLACE),
@@ -208,7 +209,7 @@ class Commands(Macros):
             p.branch(Flow.RETURN)
 
     def _write_operator(self) -> None:
-        """A row, the coefficients without own last: those are needed last."""
+        """Emit WRITE_OPERATOR, which moves the first four coefficients of a row to its end."""
         p = self._p
         self._command(Command.WRITE_OPERATOR)
         self._constant(self._layout.operators)

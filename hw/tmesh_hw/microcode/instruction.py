@@ -1,7 +1,8 @@
 """Instructions of the microcoded engine: one horizontal word, its fields and their effects.
 
-All fields of a word take effect in one cycle, on the registers' values before it. But the product
-is that of the operand and register in the word before, which `assembler` takes care of:
+All fields of a word take effect in one cycle, and read the registers' earlier values. The product,
+however, is that of the previous word's operand and register; `assembler` allows for this. The
+registers are:
 
 ====================  ==============================================================================
 register              holds
@@ -30,17 +31,17 @@ class Register(enum.IntEnum):
     UNIT = 1  #: 2ᶠ, the number 1 in Q(2, f)
     OPERATOR = 2  #: words of an operator
     COUNT = 3
-    FORM = 4  #: where the operator is
-    PLACE = 5  #: where the states of both agents are
+    FORM = 4  #: the address of the operator
+    PLACE = 5  #: the addresses of both agents' states
     OTHER_PLACE = 6
     COMMAND = 7
-    X = 8  #: a vector, the other agent's while they meet
+    X = 8  #: a vector: the other agent's, while two are combined
     Y = 9
     Z = 10
-    U = 11  #: another
+    U = 11  #: a second vector
     V = 12
     W = 13
-    BITS = 14  #: a request of a slot or round
+    BITS = 14  #: the option bits of a slot or round
     SQUARINGS = 15
 
 
@@ -71,9 +72,9 @@ class Operation(enum.IntEnum):
     HALVE = 9  #: ⌊A / 2⌋
     FLOOR = 10  #: ⌊A / 2^(f+1)⌋
     ROUND = 11  #: A / 2^(f+1), half to even
-    SATURATE = 12  #: clipped to 16 bits; remembers that it was
-    SATURATE_SLACK = 13  #: the same; remembers if it was by more than the slack of `pauli`
-    CLIP = 14  #: the same; remembers nothing
+    SATURATE = 12  #: clip to 16 bits, and set the saturation flag
+    SATURATE_SLACK = 13  #: the same; flag only beyond the slack of `pauli`
+    CLIP = 14  #: the same, without a flag
     DIVIDE = 15  #: A ≥ B: A = 2 (A − B), else 2 A; the answer is shifted into Q
     ROOT = 16  #: A = 2 A + the next two bits of N; B = 4 Q + 1: the next trial
     STORE = 17  #: to the register
@@ -94,10 +95,10 @@ class Access(enum.IntEnum):
 
     NONE = 0
     READ = 1  #: at P
-    READ_NEXT = 2  #: at P, which moves on
-    WRITE_NEXT = 3  #: A to P, which moves on
+    READ_NEXT = 2  #: at P, then increment P
+    WRITE_NEXT = 3  #: A to P, then increment P
     READ_AT = 4  #: at the immediate, counted from `PAGE` words before the end of the memory
-    WRITE_AT = 5  #: A there
+    WRITE_AT = 5  #: A to that address
 
 
 class Flow(enum.IntEnum):
@@ -113,14 +114,14 @@ class Flow(enum.IntEnum):
     IF_LAST = 7  #: W is the last of its packet
     IF_NOT_LAST = 8
     IF_FITS = 9  #: W is a number of 16 bits
-    IF_SATURATED = 10  #: something was clipped since this was last asked
-    LOOP = 11  #: L counts down; unless that leaves 0
+    IF_SATURATED = 10  #: the saturation flag is set; the test clears it
+    LOOP = 11  #: decrement L, and jump unless it reaches 0
     CALL = 12
     RETURN = 13
-    GET = 14  #: waits for a word, W
-    PUT = 15  #: waits until a word is taken: A below M
+    GET = 14  #: wait for an input word, into W
+    PUT = 15  #: output M (high half) and A (low half); wait until taken
     PUT_LAST = 16
-    IF_WARM = 17  #: this has got as far as a GET since the device was configured
+    IF_WARM = 17  #: a GET has run since the device was configured
 
 
 #: Words that an immediate can address.
@@ -129,7 +130,7 @@ PAGE = 512
 #: Bits of an immediate, which has a sign where it is an operand.
 IMMEDIATE_BITS = 12
 
-#: Calls within calls.
+#: Depth of the call stack.
 DEPTH = 3
 
 #: A word of the program.

@@ -1,4 +1,4 @@
-"""Where the microcoded engine keeps what: its memory, and its table of constants."""
+"""The memory map of the microcoded engine, and its table of constants."""
 
 import dataclasses
 import enum
@@ -24,10 +24,10 @@ PART = 14
 
 
 class Page(enum.IntEnum):
-    """Words at the end of the memory, which an immediate can address."""
+    """Variables in the last `PAGE` words of the memory, which an immediate can address."""
 
-    LIST = 0  #: a body; or where the states of a round are, own and others
-    STATUS = 256  #: the reply begins
+    LIST = 0  #: a packet's body, or the addresses of a round's states
+    STATUS = 256  #: the first word of the reply
     TAG = 257
     VALUE = 258
     BODY = 260
@@ -35,7 +35,7 @@ class Page(enum.IntEnum):
     RESULT = 270  #: three words each
     OWN = 273
     SECOND = 276
-    LIMIT = 280  #: the most by which the result is shortened
+    LIMIT = 280  #: the limit for shortening the result
     UPPER = 281  #: parts of a mantissa
     LOWER = 282
     SUM = 284  #: two words each: a number of up to 32 bits
@@ -47,43 +47,43 @@ class Page(enum.IntEnum):
 
 @dataclasses.dataclass(frozen=True)
 class Layout:
-    """Addresses in the memory of a configuration: states, operators, and the page in the end."""
+    """The memory map of a configuration: states, then operators, and the `Page` at the end."""
 
     config: CoreConfig
 
     @property
     def operators(self) -> int:
-        """Where the operators begin."""
+        """The address of the first operator."""
         return STATE * self.config.rows
 
     @property
     def used(self) -> int:
-        """Words of states and operators."""
+        """The number of words that states and operators occupy."""
         return self.operators + OPERATOR * self.config.operators
 
     @property
     def depth(self) -> int:
-        """Words in all, a power of two."""
+        """The size of the memory in words, a power of two."""
         return 1 << (self.used + PAGE - 1).bit_length()
 
     def page(self, at: int) -> int:
-        """The address of a word of the page."""
+        """Return the absolute address of word `at` of the `Page`."""
         return self.depth - PAGE + at
 
 
-#: Where the table's parts begin: three words for each segment of the logarithm (rise, start), two
-#: for each multiple of ln 2, two for each integer that IDENTIFY answers.
+#: Start addresses in the table. It has three words per segment of the logarithm (rise, start), two
+#: per multiple of ln 2, and two per integer that IDENTIFY returns.
 LOGARITHMS = 0
 DOUBLINGS = LOGARITHMS + 3 * (1 << entropy.SEGMENT_BITS)
 
 
 def identities(f: int) -> int:
-    """Where the table has what IDENTIFY answers."""
+    """Return the table address of the integers that IDENTIFY returns."""
     return DOUBLINGS + 2 * len(entropy.doublings(f))
 
 
 def table(config: CoreConfig, digest: int) -> list[int]:
-    """The constants, 16 bits each."""
+    """Return the table of signed 16-bit constants: logarithms, multiples of ln 2, identity."""
     words = []
     for start, rise in zip(*entropy.logarithms(), strict=True):
         words += [rise, *_parts(start)]
@@ -95,7 +95,7 @@ def table(config: CoreConfig, digest: int) -> list[int]:
 
 
 def _parts(value: int) -> tuple[int, int]:
-    """Lower and upper part of a constant that is not negative."""
+    """Split a non-negative constant into its low `PART` bits and the rest."""
     return value & ((1 << PART) - 1), value >> PART
 
 

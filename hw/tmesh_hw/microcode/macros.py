@@ -1,4 +1,4 @@
-"""Pieces that the program has again and again."""
+"""Macros for instruction sequences that the microcode uses repeatedly."""
 
 from typing import Any
 
@@ -11,16 +11,16 @@ from tmesh_hw.microcode.assembler import Assembler
 from tmesh_hw.microcode.instruction import Access, Flow, Operand, Operation, Register
 from tmesh_hw.microcode.layout import Layout, Page
 
-#: The vector that is contracted first, and its result.
+#: The registers of the vector that is contracted first, and of that contraction's result.
 OTHER, LEFT = (Register.X, Register.Y, Register.Z), (Register.U, Register.V, Register.W)
 
-#: The memory at P in a word that does something else.
+#: Keyword arguments that add a read or write at P to another instruction.
 READ: dict[str, Any] = {"access": Access.READ_NEXT}
 WRITE: dict[str, Any] = {"access": Access.WRITE_NEXT}
 
 
 def reading(at: int) -> dict[str, Any]:
-    """Reads the page in a word that does something else."""
+    """Return keyword arguments that add a read of `Page` word `at` to another instruction."""
     return {"access": Access.READ_AT, "at": at}
 
 
@@ -36,7 +36,7 @@ class Macros:
         self._p = Assembler()
 
     def _constant(self, value: int, operation: Operation = Operation.SET) -> None:
-        """A = value, or A − value: of up to 16 bits, without sign."""
+        """Emit A = `value`, or apply another `operation` with it, for an unsigned 16-bit value."""
         high, low = divmod(value, layout.OPERATOR)
         self._p.emit(operation, high, Register.OPERATOR)
         if low:
@@ -44,23 +44,23 @@ class Macros:
             self._p.emit(then, low)
 
     def _point(self, at: int) -> None:
-        """P to a word of the page."""
+        """Emit P = the address of `Page` word `at`."""
         self._constant(self._layout.page(at))
         self._p.do(Operation.POINT)
 
     def _put(self, at: int) -> None:
-        """A as an integer of a reply."""
+        """Emit a store of A as a 32-bit integer in the `Page` words `at` and `at` + 1."""
         p = self._p
         p.write(at)
         p.do(Operation.HALVE, Operation.FLOOR)
         p.write(at + 1)
 
     def _body(self, n: int) -> int:
-        """An integer of the body of a reply."""
+        """Return the `Page` word of integer `n` of the reply's body."""
         return Page.BODY + layout.INTEGER * n
 
     def _stash(self, at: int) -> None:
-        """A into two words; A is lost."""
+        """Emit a store of A in two `Page` words, for `_unstash`. This overwrites A."""
         p = self._p
         p.write(at)
         p.read(at)
@@ -69,7 +69,7 @@ class Macros:
         p.write(at + 1)
 
     def _unstash(self, at: int) -> None:
-        """A from two words."""
+        """Emit a load of A from the two words that `_stash` wrote."""
         p = self._p
         p.read(at + 1)
         p.set(Operand.MEMORY, Register.UNIT)
@@ -77,11 +77,11 @@ class Macros:
         p.add(Operand.MEMORY)
 
     def _shift(self, places: int) -> None:
-        """A · 2^places."""
+        """Emit a left shift of A by `places` bits."""
         self._p.do(*[Operation.QUADRUPLE] * (places // 2), *[Operation.DOUBLE] * (places % 2))
 
     def _keep(self, source: int, place: Register) -> None:
-        """A vector of the page becomes a state."""
+        """Emit a copy of the vector at `Page` word `source` to the state at address `place`."""
         p = self._p
         p.load(place)
         p.do(Operation.POINT)
@@ -91,9 +91,11 @@ class Macros:
             p.emit(**WRITE)
 
     def _command(self, *commands: Command) -> None:
-        """The entry of commands that have the same kind of header. It refuses a wrong argument, and
-        a body that is missing or superfluous. Afterwards A is the place of the agent that the
-        argument names; for other arguments A means nothing."""
+        """Emit the entry point of commands that share a kind of header.
+
+        It refuses a wrong argument, and a missing or superfluous body. If the argument names an
+        agent, A is then the address of its state; otherwise A is undefined.
+        """
         p, spec = self._p, commands[0].spec
         for command in commands:
             p.label(entry(command))
@@ -104,7 +106,7 @@ class Macros:
             self._argument_below(spec.argument.count(self._config))
 
     def _split_low(self, upper: Register, lower: Register) -> None:
-        """The bytes of the lower half of a received word; the upper one has a sign."""
+        """Emit a split of the received word's low 16 bits into two bytes; `upper` is signed."""
         p = self._p
         p.set(Operand.LOW, Register.OPERATOR)
         p.do(Operation.FLOOR)
@@ -115,7 +117,7 @@ class Macros:
         p.store(lower)
 
     def _argument_below(self, limit: int) -> None:
-        """A = the argument, less `limit`."""
+        """Emit a check that refuses an argument outside [0, `limit`). A = argument − `limit`."""
         p = self._p
         p.set(Operand.HIGH)
         p.branch(Flow.IF_NOT_ZERO, "bad address")
@@ -125,7 +127,7 @@ class Macros:
         p.branch(Flow.IF_NOT_NEGATIVE, "bad address")
 
     def _dispatch(self, commands: dict[Command, str]) -> None:
-        """To the label of the command; past all of them if it has none."""
+        """Emit a jump to the label of the current command; other commands fall through."""
         p, before = self._p, 0
         p.load(Register.COMMAND)
         for command, label in commands.items():
@@ -146,5 +148,5 @@ class Macros:
 
 
 def entry(command: Command) -> str:
-    """The label where a command begins."""
+    """Return the label of a command's entry point."""
     return f"command {command.name}"

@@ -1,4 +1,4 @@
-"""Meetings of resident states: bundles, and `tmesh.golden.pauli`."""
+"""Microcode of the GOSSIP command, which combines resident states."""
 
 from tmesh.golden import pauli
 from tmesh.isa.commands import Command
@@ -11,7 +11,8 @@ from tmesh_hw.microcode.macros import LEFT, READ, Macros, reading
 
 
 class Meetings(Macros):
-    """Meetings of resident states: bundles, and `tmesh.golden.pauli`."""
+    """Routines of the GOSSIP command: decoding bundles, and the arithmetic of
+    `tmesh.golden.pauli`."""
 
     def _gossip(self) -> None:
         p = self._p
@@ -87,7 +88,7 @@ class Meetings(Macros):
         p.branch(Flow.JUMP, "reply")
 
     def _vector(self) -> None:
-        """`pauli.evolve` under the form at P: the result, counted."""
+        """Emit the routine that applies the form at P, as `pauli.evolve`, and counts the event."""
         p = self._p
         p.label("vector")
         for n in range(3):
@@ -101,7 +102,10 @@ class Meetings(Macros):
         p.branch(Flow.JUMP, "note")
 
     def _row(self) -> None:
-        """A = Σ C_jk (1, own)_j (1, other)_k with 2f + 1 fraction bits; P moves on by a row."""
+        """Emit the routine A = Σ C_jk (1, own)_j (1, other)_k, with 2f + 1 fraction bits.
+
+        P advances by one row.
+        """
         p = self._p
         p.label("row")
         p.emit(**READ)
@@ -123,7 +127,7 @@ class Meetings(Macros):
         p.add(Operand.MEMORY, Register.W, flow=Flow.RETURN)
 
     def _renormalise(self) -> None:
-        """`pauli.renormalise` of the result."""
+        """Emit the routine that shortens `Page.RESULT`, as `pauli.renormalise` does."""
         p = self._p
         p.label("renormalise")
         p.branch(Flow.CALL, "square")

@@ -14,7 +14,7 @@ WIDTH = 16
 
 
 class SinglePortMemory(wiring.Component):
-    """Words of 16 bits, one read or written in a cycle.
+    """A memory of 16-bit words that does one read or one write per cycle.
 
     Large memories with one port are macros on some devices. Their initial content is undefined.
 
@@ -24,9 +24,9 @@ class SinglePortMemory(wiring.Component):
 
     Members
     -------
-    address; write: `data` is written there
-    data: to be written
-    enable: something is read or written
+    address: the word to access
+    data, write: the value to write, and whether to write it
+    enable: access the memory in this cycle
     q: the word read; it stays until the next access, and is undefined after a write
     """
 

@@ -10,11 +10,10 @@ from tmesh_hw.microcode.spectra import Spectra
 
 
 class Program(Commands, Meetings, Rounds, Spectra):
-    """The program of a configuration: the commands of `tmesh.isa` one after another, with the
-    integers of `tmesh.golden.engine`.
+    """Assembles the microcode for all commands of a configuration; equals `tmesh.golden.engine`.
 
-    Raises ``ValueError`` for another format than Q(2, 14): the digits of a root, the shifts of a
-    spectrum and the least weight are of that one.
+    Raises ``ValueError`` for any format but Q(2, 14), for which the root's digits, the spectrum's
+    shifts and the least weight are written.
     """
 
     #: Fraction bits.
@@ -48,5 +47,5 @@ class Program(Commands, Meetings, Rounds, Spectra):
             part()
 
     def words(self) -> list[int]:
-        """Its words."""
+        """Return the encoded instruction words."""
         return self._p.words()

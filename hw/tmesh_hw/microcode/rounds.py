@@ -1,4 +1,4 @@
-"""Rounds of agents: `tmesh.golden.fractions`."""
+"""Microcode of the commands UPDATE, INTERFERE, EVOLVE and AUDIT."""
 
 from tmesh.errors import InvalidInput
 from tmesh.golden import fractions
@@ -12,10 +12,13 @@ from tmesh_hw.microcode.macros import OTHER, WRITE, Macros, reading
 
 
 class Rounds(Macros):
-    """Rounds of agents: `tmesh.golden.fractions`."""
+    """Routines of UPDATE, INTERFERE, EVOLVE and AUDIT, as in `tmesh.golden.fractions`."""
 
     def _round(self) -> None:
-        """Bits: squarings 2, dephase 1, both 1, the lower four of the operator."""
+        """Emit the parser and the reply that UPDATE, INTERFERE and EVOLVE share.
+
+        BITS holds, from bit 0: squarings (2), dephase, both, and the operator's low four bits.
+        """
         p = self._p
         self._command(Command.UPDATE, Command.INTERFERE, Command.EVOLVE)
         p.store(Register.PLACE)
@@ -77,7 +80,7 @@ class Rounds(Macros):
         p.branch(Flow.JUMP, "reply")
 
     def _audit(self) -> None:
-        """The mean of the opinions in the packet, purified, beside the last of them."""
+        """Emit AUDIT: purify the mean of the packet's opinions, and compare it with the claim."""
         p = self._p
         self._command(Command.AUDIT)
         p.branch(Flow.CALL, "asked")
@@ -120,7 +123,7 @@ class Rounds(Macros):
         p.set(Operand.LOW)
         p.branch(Flow.RETURN)
 
-        # The parts of a `round`: others in COUNT, and in BITS all above them.
+        # Split a `packets.ROUND`: the number of others into COUNT, the higher fields into BITS.
         p.label("asked")
         self._split_low(Register.BITS, Register.COUNT)
         p.load(Register.BITS)
@@ -130,7 +133,7 @@ class Rounds(Macros):
         p.branch(Flow.RETURN)
 
     def _quotient(self) -> None:
-        """A = `fractions.quotient` of A and B."""
+        """Emit the routine A = A / B, as `fractions.quotient` computes it."""
         p = self._p
         p.label("quotient")
         p.branch(Flow.IF_NOT_NEGATIVE, "magnitude")
@@ -163,7 +166,7 @@ class Rounds(Macros):
         p.emit(Operation.SATURATE, flow=Flow.RETURN)
 
     def _settle(self) -> None:
-        """`fractions.settle` of the result, which is a quotient already."""
+        """Emit the routine that purifies and shortens `Page.RESULT`, as `fractions.settle` does."""
         p = self._p
         p.label("settle")
         p.load(Register.SQUARINGS)
@@ -223,7 +226,7 @@ class Rounds(Macros):
         self._put(self._body(3))
         p.branch(Flow.JUMP, "answer")
 
-        # A = the mean of component A of all in the list.
+        # A = the mean of component number A over the states in the list.
         p.label("mean")
         p.store(Register.V)
         p.set(0)
@@ -255,7 +258,7 @@ class Rounds(Macros):
         p.branch(Flow.JUMP, "quotient")
 
     def _interfere(self) -> None:
-        """`fractions.interfere`; the denominator is 2 at least."""
+        """Emit INTERFERE, as in `fractions.interfere`. Its denominator is at least 2."""
         p = self._p
         p.label("interfere")
         p.branch(Flow.CALL, "load")
@@ -294,7 +297,11 @@ class Rounds(Macros):
         p.branch(Flow.JUMP, "answer")
 
     def _evolve(self) -> None:
-        """`fractions.weigh`, the second agent first, whose weight then counts."""
+        """Emit EVOLVE, as in `fractions.weigh`.
+
+        If both agents are written, the second goes first, and its weight decides whether the round
+        has vanished.
+        """
         p = self._p
         p.label("evolve")
         self._if_both("both")
@@ -346,8 +353,10 @@ class Rounds(Macros):
         p.branch(Flow.RETURN)
 
     def _least_weight(self, operation: Operation) -> None:
-        """A and `fractions.least_weight`, which has to be the product of two constants that the
-        multiplier knows."""
+        """Emit `operation` on A with `fractions.least_weight`.
+
+        That weight must be the product of the multiplier's constants UNIT and OPERATOR.
+        """
         product = (1 << self._config.f) * layout.OPERATOR
         if fractions.least_weight(self._config.f) != product:
             least = fractions.least_weight(self._config.f)
@@ -355,13 +364,13 @@ class Rounds(Macros):
         self._p.emit(operation, Operand.UNIT, Register.OPERATOR)
 
     def _if_both(self, label: str) -> None:
-        """Whether the round asks for both agents to be written."""
+        """Emit a jump to `label` if the round asks to write both agents."""
         self._p.load(Register.BITS)
         self._p.do(*[Operation.HALVE] * 3)
         self._p.branch(Flow.IF_ODD, label)
 
     def _form(self, row: int) -> None:
-        """P to a row of the operator."""
+        """Emit P = the address of a row of the round's operator."""
         self._p.load(Register.FORM)
         self._p.add(row * layout.ROW)
         self._p.do(Operation.POINT)

@@ -47,25 +47,25 @@ _CLIPPING = (Operation.SATURATE, Operation.SATURATE_SLACK, Operation.CLIP)
 class _State:
     """Signals that several parts of the sequencer share."""
 
-    now: data.View  #: the instruction that is executed, unless it has to wait
-    advance: Signal  #: it does not wait
+    now: data.View  #: the current instruction
+    advance: Signal  #: the instruction executes in this cycle, without waiting
     a: Signal  #: the accumulator
     p: Signal  #: the pointer into the memory
-    word: data.View  #: the last word that came
+    word: data.View  #: the last input word
     clipped: Signal  #: a value was clipped
 
 
 class Sequencer(wiring.Component):
     """Runs a program of `tmesh_hw.microcode.instruction`, one instruction a cycle.
 
-    The next instruction is read while this one is executed; jumps test the accumulator before this
-    one, or, for zero, before the last one. So nothing has to wait, and the engine has no delay
-    slots.
+    The next instruction is fetched while the current one executes. A jump tests the accumulator as
+    it was before the current instruction, or one instruction earlier for a zero test. So the engine
+    needs no stalls and no delay slots.
 
     Parameters
     ----------
-    f: fraction bits, at most 14. program: its words. table: constants, 16 bits each.
-    depth: words of memory. operator: words of an operator.
+    f: fraction bits, at most 14. program: instruction words. table: constants, 16 bits each. depth:
+    words of memory. operator: words of an operator.
 
     Members
     -------
@@ -80,8 +80,8 @@ class Sequencer(wiring.Component):
         if depth > 1 << WIDTH:
             raise InvalidInput(f"depth must be at most {1 << WIDTH}, not {depth!r}")
         self.f, self.operator = f, operator
-        self._program = Memory(shape=LAYOUT.size, depth=_power(len(program)), init=program)
-        self._table = Memory(shape=signed(WIDTH), depth=_power(len(table)), init=table)
+        self._program = Memory(shape=LAYOUT.size, depth=_round_up_depth(len(program)), init=program)
+        self._table = Memory(shape=signed(WIDTH), depth=_round_up_depth(len(table)), init=table)
         self._memory = SinglePortMemory(depth=depth)
         word = stream.Signature(word_layout(LINK))
         super().__init__({"i": In(word), "o": Out(word)})
@@ -102,7 +102,7 @@ class Sequencer(wiring.Component):
         return m
 
     def _access(self, m: Module, state: "_State") -> Value:
-        """Memory and table. Returns the constant that was read."""
+        """Add the memory, its pointer and the table of constants. Return the table's output."""
         m.submodules.memory = memory = self._memory
         m.submodules.table = self._table
         constant = self._table.read_port()
@@ -126,7 +126,7 @@ class Sequencer(wiring.Component):
         return Value.cast(constant.data)
 
     def _product(self, m: Module, state: "_State", constant: ValueLike) -> Value:
-        """Operand times register, of the previous instruction."""
+        """Add the register file. Return the previous instruction's operand times its register."""
         now, a = state.now, state.a
         constants = {
             Register.ONE: 1,
@@ -159,14 +159,14 @@ class Sequencer(wiring.Component):
             for operand, source in sources.items():
                 with m.Case(operand):
                     m.d.comb += left.eq(source)
-        # One register, in the multiplier: logic in there without one is not timed. No word that
-        # waits has factors whose product is taken later.
+        # The multiplier needs this register: without it, its logic is not timed. An instruction
+        # that can wait never has factors whose product is used.
         product = Signal(signed(2 * WIDTH), reset_less=True)
         m.d.sync += product.eq(left * right)
         return product
 
     def _accumulate(self, m: Module, state: "_State", product: ValueLike) -> None:
-        """Accumulator, divisor and quotient."""
+        """Add the accumulator, divisor, quotient and cycle counter, and the operations on them."""
         a, operation = state.a, state.now.operation
         b = Signal(signed(ACCUMULATOR), reset_less=True)
         q, n = Signal(QUOTIENT, reset_less=True), Signal(WIDTH, reset_less=True)
@@ -238,7 +238,7 @@ class Sequencer(wiring.Component):
                 m.d.sync += state.clipped.eq(0)
 
     def _flow(self, m: Module, state: "_State") -> None:
-        """Which instruction is next, and the streams."""
+        """Add the program counter, call stack and loop counter, and drive both streams."""
         now, a, i, o = state.now, state.a, self.i, self.o
         m.submodules.program = self._program
         fetched = self._program.read_port()
@@ -255,7 +255,7 @@ class Sequencer(wiring.Component):
         warm = Signal(reset_less=True)
         puts = (now.flow == Flow.PUT) | (now.flow == Flow.PUT_LAST)
         high = state.word.data[WIDTH - 1 :]
-        # A word late, since 40 bits take long to compare.
+        # An instruction late, since 40 bits take long to compare.
         zero = Signal(reset_less=True)
         m.d.sync += zero.eq(a == 0)
         m.d.comb += [
@@ -314,6 +314,6 @@ class Sequencer(wiring.Component):
                 m.d.sync += [state.word.eq(i.payload), warm.eq(1)]
 
 
-def _power(length: int) -> int:
-    """The power of two that holds this number of words."""
+def _round_up_depth(length: int) -> int:
+    """Return the smallest power of two that is at least `length` and at least 2."""
     return 1 << max(1, (length - 1).bit_length())

@@ -1,4 +1,4 @@
-"""Spectra of 2×2 matrices: `rounds.observe` and `tmesh.golden.entropy`."""
+"""Microcode of the OBSERVE command: eigenvalues and entropy of a 2×2 state."""
 
 from tmesh.isa.commands import Command
 
@@ -9,10 +9,11 @@ from tmesh_hw.microcode.macros import READ, Macros, reading
 
 
 class Spectra(Macros):
-    """Spectra of 2×2 matrices: `rounds.observe` and `tmesh.golden.entropy`."""
+    """Routines of OBSERVE and of the entropy, as in `tmesh.golden.entropy`."""
 
     def _observe(self) -> None:
-        """`rounds.observe`: eigenvalues, entropy, purity; ρ₀₀ in the value."""
+        """Emit OBSERVE, which replies with eigenvalues, entropy and purity, and ρ₀₀ as its
+        value."""
         p = self._p
         self._command(Command.OBSERVE)
         p.do(Operation.POINT)
@@ -56,14 +57,14 @@ class Spectra(Macros):
         p.branch(Flow.JUMP, "reply")
 
     def _eigenvalue(self, n: int) -> None:
-        """A = ½(1 ∓ length), with f + 6 fraction bits."""
+        """Emit A = eigenvalue `n`, ½(1 ∓ length), with f + 6 fraction bits."""
         self._unstash(Page.LENGTH)
         if n == 0:
             self._p.do(Operation.NEGATE)
         self._p.add(32, Register.UNIT)
 
     def _entropy(self) -> None:
-        """A = `tmesh.golden.entropy.entropy` of both eigenvalues."""
+        """Emit the routine A = the entropy of both eigenvalues, as in `tmesh.golden.entropy`."""
         p = self._p
         p.label("entropy")
         p.set(0)
@@ -76,7 +77,7 @@ class Spectra(Macros):
         self._shift(5)
         p.emit(Operation.ROUND, flow=Flow.RETURN)
 
-        # −λ ln λ to the total; that of 0 and of 1 is 0.
+        # Add −λ ln λ to the total. The term is 0 for λ = 0 and λ = 1.
         p.label("term")
         p.branch(Flow.IF_NEGATIVE, "return")
         p.branch(Flow.IF_ZERO, "return")
@@ -151,7 +152,10 @@ class Spectra(Macros):
         p.branch(Flow.RETURN)
 
     def _split(self, upper: Register, lower: Register) -> None:
-        """A, which B has too, into the part above `layout.PART` bits and the rest; A = the rest."""
+        """Emit a split of A at bit `layout.PART` into two registers.
+
+        B must equal A. Afterwards A is the lower part.
+        """
         p = self._p
         p.do(Operation.DOUBLE, Operation.FLOOR)
         p.store(upper)
