@@ -1,4 +1,4 @@
-"""The link to the host: frames over any transport of bytes, and a serial line as one."""
+"""The link to the host: reliable frames over any byte transport, and a serial line for them."""
 
 from .cobs import CobsDecoder, CobsEncoder
 from .link import Link

@@ -19,7 +19,7 @@ LONGEST = 254
 
 
 class CobsDecoder(wiring.Component):
-    """Bytes of a line to those of frames; one register, a byte every cycle.
+    """Decodes COBS bytes from a line into frames, one byte per cycle, with one register.
 
     Parameters: none.
 
@@ -42,7 +42,7 @@ class CobsDecoder(wiring.Component):
     def elaborate(self, platform: Any) -> Module:
         m = Module()
         i, o = self.i.payload.data, self.o.payload
-        # Bytes that are left of the block; whether a zero comes before the next one.
+        # Bytes left in the block; whether a zero precedes the next block.
         left, zero = Signal(8), Signal()
         m.d.sync += [self.o.valid.eq(0), o.data.eq(i), o.end.eq(0)]
         with m.If(self.i.valid):
@@ -67,7 +67,7 @@ class CobsDecoder(wiring.Component):
 
 
 class CobsEncoder(wiring.Component):
-    """Bytes of frames to those of a line.
+    """Encodes frames with COBS for a line, and ends each with a zero byte.
 
     A block is kept until its code is known, then sent: 2 n + 2 cycles for one of n bytes. One block
     memory.
@@ -88,7 +88,7 @@ class CobsEncoder(wiring.Component):
         write, read = memory.write_port(), memory.read_port()
         i, o = self.i, self.o
         count, sent = Signal(8), Signal(8)
-        # Of the block: it ends the frame; a zero that ends the frame makes an empty block after it.
+        # The block ends the frame; the frame ends with a zero, so an empty block must follow.
         last, after = Signal(), Signal()
         zero = i.payload.data == 0
         m.d.comb += [

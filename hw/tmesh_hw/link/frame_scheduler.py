@@ -1,4 +1,4 @@
-"""The time and the kind of the gateware's next frame."""
+"""Scheduling of the gateware's outgoing frames."""
 
 from typing import Any
 
@@ -7,14 +7,14 @@ from amaranth.lib import data, stream, wiring
 from amaranth.lib.wiring import In, Out
 from tmesh.isa.frames import Kind
 
-#: Cycles from the decision about an update of `ReplayQueue` until its output holds.
+#: Cycles from deciding to update `ReplayQueue` until its output is stable.
 SETTLES = 6
 
 
 class FrameScheduler(wiring.Component):
-    """Starts the next frame, or first updates `ReplayQueue` with news from the host.
+    """Decides when the next frame starts, and its kind. Pending acknowledgements go first.
 
-    Updates happen between frames, so that the words of a frame follow each other.
+    They update `ReplayQueue` between frames, so that the words of a frame are consecutive.
 
     Members
     -------

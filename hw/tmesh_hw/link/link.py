@@ -18,8 +18,8 @@ from tmesh_hw.link.wire import BYTE
 
 
 class Link(wiring.Component):
-    """Words of commands from frames, in order, each once; words of replies into frames, again until
-    they are acknowledged; see `tmesh.isa.frames`.
+    """Delivers commands from frames in order and exactly once, and resends replies until the host
+    acknowledges them. See `tmesh.isa.frames`.
 
     It has no timer. A lost word is sent again when the host asks, or when a later frame shows that
     it is missing. A frame that is damaged changes nothing. Two queues of `depth` words.
@@ -32,7 +32,7 @@ class Link(wiring.Component):
     -------
     i, o: streams of bytes, from and to the host; any transport that keeps their order
     commands, replies: streams of words, to and from the engine
-    reset: for a cycle: restart, as after power-up; replies in the next two are ignored too
+    reset: a one-cycle pulse that restarts the engine; replies in the next two cycles are dropped
     """
 
     def __init__(self, *, link: int, depth: int = 512) -> None:
@@ -116,8 +116,8 @@ class Link(wiring.Component):
         return m
 
     def _add_news_of_room(self, m: Module, limit: ValueLike, starts: ValueLike) -> Signal:
-        """High when a quarter of the queue has become free since the last frame told the host its
-        `limit`. starts: a frame starts."""
+        """Return a bit that is high once a quarter of the queue is newly free, so that the host
+        needs the new `limit`. `starts`: a frame starts, and reports that limit."""
         told, gap = Signal(POSITION_BITS), Signal(POSITION_BITS)
         started, freed = Signal(), Signal()
         with m.If(starts):

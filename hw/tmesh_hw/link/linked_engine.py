@@ -20,13 +20,13 @@ def add_engine(
     m: Module, platform: Any, link: wiring.Component, engine: wiring.Component, restart: Signal
 ) -> StreamRegister:
     """Add an engine that the link's reset restarts; return the register for its commands."""
-    # Two registers, one of them near the network that takes it all over the device, and no other
-    # reset beside it. The link forgets what the engine says until then.
+    # Two registers, the second near the global net that distributes it as the engine's only reset.
+    # The link discards the engine's output until that reset arrives.
     asked, reset = (Signal(init=1, reset_less=True, name=n) for n in ("asked", "reset"))
     m.d.sync += [asked.eq(link.reset | restart), reset.eq(asked)]
     begin_anew = ResetInserter(vendor_of(platform).global_net(m, reset))
     m.submodules.engine = begin_anew(engine)
-    # Commands come late, from a memory.
+    # A register, because commands leave the link's memory late in the cycle.
     commands = StreamRegister(link.commands.payload.shape())
     m.submodules.commands = begin_anew(commands)
     return commands
@@ -35,7 +35,7 @@ def add_engine(
 def connect_engine(
     m: Module, link: wiring.Component, commands: StreamRegister, engine: wiring.Component
 ) -> None:
-    """Connect the words of a link to the parts of `add_engine`."""
+    """Connect the link's word streams to the engine and the register from `add_engine`."""
     wiring.connect(m, link.commands, commands.i)
     wiring.connect(m, commands.o, engine.i)
     wiring.connect(m, engine.o, link.replies)
@@ -80,11 +80,11 @@ class LinkedEngine(wiring.Component):
 
 
 class SerialEngine(wiring.Component):
-    """A `LinkedEngine` at an asynchronous serial line of eight bits without parity.
+    """A `LinkedEngine` behind a UART with eight data bits and no parity.
 
     Parameters
     ----------
-    config, depth, digest: of the `LinkedEngine`. divisor: clocks of a bit.
+    config, depth, digest: see `LinkedEngine`. divisor: clock cycles per bit.
 
     Members
     -------

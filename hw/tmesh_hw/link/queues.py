@@ -1,4 +1,4 @@
-"""Words that pass the link, counted from the last reset.
+"""The link's receive and send queues. Positions count words since the last reset.
 
 Both queues keep `depth` words in a block memory. A word that is written, or committed, arrives two
 cycles later; then one leaves every other cycle.
@@ -16,7 +16,7 @@ from tmesh.isa.frames import POSITION_BITS
 
 from tmesh_hw.layouts import word_layout
 
-#: Words of the deepest queue: positions must tell words before from words behind.
+#: The largest queue depth for which wrapping positions can still be ordered.
 DEEPEST = 1 << (POSITION_BITS - 2)
 
 
@@ -27,22 +27,22 @@ def _check_depth(depth: int) -> int:
 
 
 class CommitQueue(wiring.Component):
-    """Words that leave once they are committed.
+    """A receive queue that releases words only after a commit, so that a bad frame can be undone.
 
     Parameters
     ----------
-    link: bits of a word. depth: words, a power of two. position_bits: of a position.
+    link: bits of a word. depth: words, a power of two. position_bits: bits of a position.
 
     Members
     -------
     i: stream of words; one every other cycle, and not ready when full
     o: stream of words
-    commit, discard: written words stay, or are forgotten, with one that is written in this cycle;
-       no word is written when the words before it are committed
-    clear: forget all, and count from 0
+    commit, discard: keep or drop the uncommitted words. A discard includes a word of this cycle; no
+       word may be written in the cycle of a commit.
+    clear: empty the queue, and restart positions at 0
     written: position of the next word to be written
-    committed: of the first that is not committed
-    limit: of the first without room
+    committed: position of the first uncommitted word
+    limit: position of the first word that has no room
     """
 
     def __init__(self, *, link: int, depth: int, position_bits: int = POSITION_BITS) -> None:
@@ -78,7 +78,8 @@ class CommitQueue(wiring.Component):
             self.o.payload.eq(read.data),
         ]
         m.d.sync += [
-            # It holds at most `depth`, a power of two; seen once a word is written.
+            # Full means a difference of exactly `depth`, a power of two. This lags a write by a
+            # cycle.
             room.eq((self.written ^ taken)[: self.depth.bit_length()] != self.depth),
             # Written a cycle later, which is before it can be committed.
             write.en.eq(enters),
@@ -98,21 +99,20 @@ class CommitQueue(wiring.Component):
 
 
 class ReplayQueue(wiring.Component):
-    """Words that stay until they are acknowledged, and can be sent again.
+    """A send queue that keeps words until they are acknowledged, and can send them again.
 
     Parameters
     ----------
-    link: bits of a word. depth: words, a power of two. position_bits: of a position.
+    link: bits of a word. depth: words, a power of two. position_bits: bits of a position.
 
     Members
     -------
     i, o: streams of words
-    update: take notice of `acknowledged`, the position of the first word that must be kept, and of
-       `rewind`: go back to it. A position that is not one of a word kept, or the next, is ignored.
-       Nothing is taken in this cycle, and no word comes in the next four, or five if it goes back,
-       after which all holds.
-    clear: forget all, and count from 0
-    position: of the word at `o`, or the next to come
+    update: drop the words before position `acknowledged`, and with `rewind` resend from there. A
+       position beyond the stored words is ignored. No word may be taken in this cycle, and the
+       output pauses for four cycles, or five with a rewind.
+    clear: empty the queue, and restart positions at 0
+    position: position of the word at `o`, or of the next word
     """
 
     def __init__(self, *, link: int, depth: int, position_bits: int = POSITION_BITS) -> None:
@@ -139,10 +139,9 @@ class ReplayQueue(wiring.Component):
         following, settle, back, apply = Signal(self.position_bits), Signal(3), Signal(), Signal()
         takes = self.o.valid & self.o.ready
 
-        # After an update `settle` is a cycle that checks and keeps the acknowledged position, one
-        # that counts again, and one that decides whether to go back. `ahead` are the words from the
-        # first kept one to the acknowledged position, then to the next to be sent; `whole` the
-        # words to the next to be written.
+        # An update takes three cycles of `settle`: check and store the acknowledged position, count
+        # again, and decide whether to go back. `ahead` counts from the oldest kept word to the
+        # acknowledged position, then to the next word to send. `whole` counts all kept words.
         ahead, whole, beyond = Signal(self.position_bits), Signal(self.position_bits), Signal()
         m.d.comb += [
             self.i.ready.eq((written ^ kept)[: self.depth.bit_length()] != self.depth),

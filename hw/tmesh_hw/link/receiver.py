@@ -1,4 +1,4 @@
-"""Frames from bytes."""
+"""Parsing of incoming bytes into frames."""
 
 from typing import Any
 
@@ -17,15 +17,16 @@ HEADER = frames.HEADER.itemsize
 
 
 def header_layout() -> data.StructLayout:
-    """The fields of `frames.HEADER`, with those of `frames.KIND` in the place of the first."""
+    """Return the layout of `frames.HEADER`, with its first field split into `frames.KIND`."""
     names = [name for name in frames.HEADER.names or () if name != "kind"]
     fields = {name: 8 * frames.HEADER[name].itemsize for name in names}
     return data.StructLayout({**frames.KIND, **fields})
 
 
 class FrameReceiver(wiring.Component):
-    """Takes frames apart. A word arrives three cycles after its last byte. The end of the frame
-    tells its validity: it was whole if `good`. Takes a byte every cycle.
+    """Parses COBS frames into a header and words, at one byte per cycle, and checks their CRC.
+
+    A word leaves three cycles after its last byte. Only `good`, at the frame's end, confirms it.
 
     Parameters
     ----------
@@ -35,9 +36,9 @@ class FrameReceiver(wiring.Component):
     -------
     i: stream of bytes, never held back
     o: stream of words that cannot wait
-    header: of this frame, once there are words, or the end; `position` is that of the word at `o`,
-       and at the end that of the word after the last one
-    good, bad: for a cycle at the end of a frame; neither after nothing at all
+    header: this frame's header, valid with its words and at its end. `position` is that of the word
+       at `o`, and at the end that of the word after the last one.
+    good, bad: one-cycle pulses at the end of a frame; an empty frame gives neither
     """
 
     def __init__(self, *, link: int) -> None:
@@ -57,7 +58,7 @@ class FrameReceiver(wiring.Component):
         m.submodules.decoder = decoder = CobsDecoder()
         m.submodules.crc = check = crc.Processor(CRC32_ISO_HDLC(data_width=8))
         m.d.comb += [decoder.i.payload.eq(self.i.payload), decoder.i.valid.eq(self.i.valid)]
-        # Near what they drive: a byte of a frame, or its end.
+        # Registers near their loads: a byte of a frame, or its end.
         byte, broken, arrives, ends = Signal(8, reset_less=True), Signal(), Signal(), Signal()
         m.d.sync += [
             byte.eq(decoder.o.payload.data),
@@ -95,5 +96,5 @@ class FrameReceiver(wiring.Component):
 
 
 def fits(header: data.View, link: int) -> Value:
-    """Whether a frame is of this version, with words of `link` bits."""
+    """Return whether a frame's header has this version, and words of `link` bits."""
     return (header.version == frames.VERSION) & (header.link == Const(frames.link_code(link), 2))

@@ -1,4 +1,4 @@
-"""Bytes from frames."""
+"""Encoding of outgoing frames as bytes."""
 
 from typing import Any
 
@@ -16,8 +16,9 @@ from tmesh_hw.link.wire import BYTE
 
 
 class FrameSender(wiring.Component):
-    """Puts frames together: a header, the words that wait, `frames.words_per_frame` at most, and
-    the CRC. Makes a byte in three cycles.
+    """Builds COBS frames of a header, up to `frames.words_per_frame` waiting words, and a CRC.
+
+    It outputs one byte in three cycles.
 
     Parameters
     ----------
@@ -44,14 +45,14 @@ class FrameSender(wiring.Component):
         m = Module()
         m.submodules.encoder = encoder = CobsEncoder()
         m.submodules.crc = check = crc.Processor(CRC32_ISO_HDLC(data_width=8))
-        # Bytes come late, from a memory.
+        # A register, because bytes leave the encoder's memory late in the cycle.
         m.submodules.leaving = leaving = StreamRegister(BYTE)
         wiring.connect(m, encoder.o, leaving.i)
         wiring.connect(m, leaving.o, wiring.flipped(self.o))
-        group, most = self.link // 8 + 1, frames.words_per_frame(self.link)
+        group, max_words = self.link // 8 + 1, frames.words_per_frame(self.link)
         bits = Signal(8 * max(group, HEADER), reset_less=True)
-        left, words = Signal(range(max(group, HEADER) + 1)), Signal(range(most + 1))
-        # A word comes late, from a memory.
+        left, words = Signal(range(max(group, HEADER) + 1)), Signal(range(max_words + 1))
+        # A register, because words leave the queue's memory late in the cycle.
         word = Signal(self.i.payload.shape(), reset_less=True)
         m.d.sync += word.eq(self.i.payload)
         byte = encoder.i
@@ -70,7 +71,7 @@ class FrameSender(wiring.Component):
                 with m.If(left == 0):
                     m.next = "WORD"
             with m.State("WORD"):
-                with m.If(self.i.valid & (words != most)):
+                with m.If(self.i.valid & (words != max_words)):
                     m.d.comb += self.i.ready.eq(1)
                     m.d.sync += words.eq(words + 1)
                     m.next = "LOAD"

@@ -1,4 +1,4 @@
-"""Frames of the present session."""
+"""Filtering of incoming frames by session and position."""
 
 from typing import Any
 
@@ -13,7 +13,7 @@ from tmesh_hw.link.wire import BYTE
 
 
 class SessionReceiver(wiring.Component):
-    """Takes frames apart, and checks session, position and kind.
+    """Parses frames, and accepts only those of this session, with their words in sequence.
 
     The checks take two cycles after the last byte. The header stays meanwhile, because the next
     frame begins with a byte that `CobsDecoder` removes.

@@ -11,7 +11,7 @@ from tmesh.errors import InvalidInput
 
 from tmesh_hw.link.wire import BYTE
 
-#: Fewest clocks a bit that the receiver can find the middle of.
+#: The fewest clock cycles per bit with which the receiver can sample mid-bit.
 FEWEST = 3
 
 #: Bits of a byte on the line.
@@ -25,13 +25,13 @@ def _check_divisor(divisor: int) -> int:
 
 
 class UartReceiver(wiring.Component):
-    """Bytes from a line; each bit is taken in its middle, counted from the edge of the start bit.
+    """Receives bytes from a serial line. It samples mid-bit, timed from the start bit's edge.
 
     A byte without a stop bit is dropped. A byte is valid half a bit before its end, for one cycle.
 
     Parameters
     ----------
-    divisor: clocks of a bit, at least `FEWEST`.
+    divisor: clock cycles per bit, at least `FEWEST`.
 
     Members
     -------
@@ -68,11 +68,11 @@ class UartReceiver(wiring.Component):
 
 
 class UartTransmitter(wiring.Component):
-    """Bytes to a line, one after another without a pause.
+    """Sends bytes on a serial line, back to back.
 
     Parameters
     ----------
-    divisor: clocks of a bit, at least `FEWEST`.
+    divisor: clock cycles per bit, at least `FEWEST`.
 
     Members
     -------

@@ -1,4 +1,4 @@
-"""Bytes on a wire."""
+"""The payload layout of a byte stream."""
 
 from amaranth.lib import data
 
