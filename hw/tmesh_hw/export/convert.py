@@ -26,8 +26,8 @@ _SIMULATION = Simulation()
 
 @contextlib.contextmanager
 def _without_garbage_collection() -> Iterator[None]:
-    """Amaranth makes millions of objects that live until the end: the collector would look at them
-    again and again, for a third of the time."""
+    """Pause the garbage collector, which would spend a third of the time on Amaranth's millions of
+    long-lived objects."""
     enabled = gc.isenabled()
     gc.disable()
     try:
@@ -38,24 +38,28 @@ def _without_garbage_collection() -> Iterator[None]:
 
 
 def convert(top: Elaboratable, platform: Any = None, **options: Any) -> str:
-    """RTLIL of a whole design with top module `TOP`; options: of `amaranth.back.rtlil.convert`."""
+    """Return a whole design's RTLIL, with top module `TOP`.
+
+    `options` go to `amaranth.back.rtlil.convert`.
+    """
     with _without_garbage_collection():
         return rtlil.convert(top, platform=platform, name=TOP, emit_src=False, **options)
 
 
 def to_rtlil(component: wiring.Component, platform: Any = None) -> str:
-    """RTLIL of `component` alone with top module `TOP`, for synthesis."""
+    """Return the RTLIL of `component` in a `StreamTop` named `TOP`, for synthesis."""
     top = StreamTop(component)
     return convert(top, platform, ports=top.ports)
 
 
 def verilog(component: wiring.Component, name: str | None = None, platform: Any = None) -> str:
-    """Verilog of `AxiStreamTop` as one module without vendor macros; the same text for the same
-    source.
+    """Return `component` with AXI4-Stream ports, as one reproducible Verilog module.
 
-    name: of the module; else it is made of the component's class and a digest of its circuit, so
-    no two components have one name. platform: to elaborate the component for. Raises
-    ``ValueError`` for a name that no module can have, and for a component that cannot wait.
+    name: the module's name; by default the component's class and a digest of its circuit, so that
+    no two components share a name. platform: the vendor to elaborate for; by default there are no
+    vendor macros.
+
+    Raises ``ValueError`` for an illegal module name, and for a component whose output cannot stall.
     """
     top = AxiStreamTop(component)
     text = convert(top, platform, ports=top.ports)
@@ -67,16 +71,18 @@ def verilog(component: wiring.Component, name: str | None = None, platform: Any 
 
 
 def simulation_verilog(component: wiring.Component, platform: Any = _SIMULATION) -> str:
-    """Verilog of `StreamTop` with top module `TOP`, in the form that Verilator simulates fastest.
-    platform: another one to elaborate the component for."""
-    return _simulated(to_rtlil(component, platform))
+    """Return the Verilog of `component` in a `StreamTop`, in the form that Verilator runs fastest.
+
+    The top module is `TOP`. platform: the vendor to elaborate for.
+    """
+    return _write_for_simulation(to_rtlil(component, platform))
 
 
 def pins_verilog(component: wiring.Component) -> str:
-    """The same of a component without streams: its ports under their own names, clk and rst."""
-    return _simulated(convert(component, _SIMULATION))
+    """Return simulation Verilog of a component without streams: its own ports, clk and rst."""
+    return _write_for_simulation(convert(component, _SIMULATION))
 
 
-def _simulated(text: str) -> str:
+def _write_for_simulation(text: str) -> str:
     passes = ("proc -nomux", "memory_collect", "write_verilog -norename -noattr {out}")
     return simplify_verilog(yosys.run(text, *passes))

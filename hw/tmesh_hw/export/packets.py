@@ -18,16 +18,16 @@ WORD, BEATS = 32, (32, 64, 128)
 #: The flag of a result that is not to be trusted. Every block behind packets has it.
 SATURATED = "saturated"
 
-#: Operations that may be in progress. No block needs as many for its full rate.
+#: Operations that may be in progress. That is more than any block needs for its full rate.
 IN_PROGRESS = 256
 
-#: Kept beside the block for each operation: it ends its packet; its operands were changed.
+#: Side data of each operation: it ends its packet; its operands were clipped or cut.
 _NOTE = data.StructLayout({"last": 1, SATURATED: 1})
 
 
 @dataclasses.dataclass(frozen=True)
 class Number:
-    """A number in a payload. start: its lowest bit there."""
+    """A scalar field of a payload. `start` is the offset of its lowest bit."""
 
     name: str
     start: int
@@ -36,17 +36,17 @@ class Number:
 
     @property
     def words(self) -> int:
-        """Words that it takes."""
+        """The number of 32-bit words that the field takes in a packet."""
         return -(-self.width // WORD)
 
     @property
     def is_flag(self) -> bool:
-        """Whether it is one bit, which goes into TUSER."""
+        """Whether the field is a single bit, which travels in TUSER."""
         return self.width == 1
 
 
 def numbers(layout: Any, name: str = "", start: int = 0) -> list[Number]:
-    """The numbers of a payload by their names, such as ``x[0][1].re``, lowest bits first."""
+    """Return a layout's scalar fields, lowest bits first, with names such as ``x[0][1].re``."""
     if isinstance(layout, data.StructLayout):
         parts = [
             (f"{name}.{key}" if name else str(key), field.offset, field.shape)
@@ -57,15 +57,15 @@ def numbers(layout: Any, name: str = "", start: int = 0) -> list[Number]:
     else:
         shape = Shape.cast(layout)
         return [Number(name or "value", start, shape.width, shape.signed)] if shape.width else []
-    return [one for key, at, shape in parts for one in numbers(shape, key, start + at)]
+    return [number for key, at, shape in parts for number in numbers(shape, key, start + at)]
 
 
 class Packets(wiring.Component):
-    """`component` with packets on both sides.
+    """Wraps a stream `component`, so that operands and results travel as packets of 32-bit words.
 
-    A number is a word of 32 bits, sign-extended, or some words if it is wider, the lowest first.
-    Numbers of one bit are flags: they are `user`, in the last beat of an operand, and in each beat
-    of a result. An operand begins with a new beat.
+    A number takes one sign-extended word, or several if it is wider, the lowest first. Numbers of
+    one bit are flags: they are `user`, in the last beat of an operand, and in each beat of a
+    result. An operand begins with a new beat.
 
     A packet holds any number of operands, and its reply holds their results. A number beyond its
     format is clipped, and the next result has the flag `saturated`. A packet that is shorter than
@@ -110,7 +110,7 @@ class Packets(wiring.Component):
         return [number for number in self.numbers[side] if number.is_flag]
 
     def has_flag_word(self, side: str) -> bool:
-        """Tell whether a word of flags follows the numbers of a side."""
+        """Return whether a word of flags follows the numbers of side "i" or "o"."""
         return self.flag_word and bool(self.flags(side))
 
     def count_words(self, side: str) -> int:

@@ -60,29 +60,28 @@ _WORDS = re.compile(
     r"(?:    (?P=memory)\[\d+\] = \d+'\w+;\n)*)  end\n"
 )
 
-#: Words that one `initial` sets: Yosys reads it in a time that grows with their square.
+#: Words per `initial` block: Yosys reads a block in quadratic time.
 _TOGETHER = 256
 
 
 def portable_verilog(rtlil: str, top: str, name: str) -> str:
-    """RTLIL as one Verilog-2005 module called `name` instead of `top`.
+    """Convert RTLIL with top module `top` into one flat Verilog-2005 module called `name`.
 
-    Waivers for Verilator are comments of the text itself. Raises ``ValueError`` for a name that no
-    module can have.
+    The text includes lint waivers for Verilator. Raises ``ValueError`` for an illegal module name.
     """
     if not _IDENTIFIER.fullmatch(name) or name in _KEYWORDS:
         raise InvalidInput(f"name must be a Verilog identifier, not {name!r}")
     passes = (f"hierarchy -top {top}", *_PASSES, f"rename {top} {name}")
     text = yosys.run(rtlil, *passes, "write_verilog -noattr {out}")
-    return _waived(_short(text))
+    return _add_waivers(_shorten_initialisers(text))
 
 
-def _short(verilog: str) -> str:
-    """Memories of zeros are cleared by a loop, and only where they are simulated.
+def _shorten_initialisers(verilog: str) -> str:
+    """Shorten memory initialisers: clear all-zero memories by a loop, and only in simulation.
 
-    A line for each word takes some synthesis tools minutes to read, and so does the loop, which
-    they unroll. They need neither: a block memory of an FPGA begins with zeros unless told
-    otherwise. Other memories are set in parts.
+    Some synthesis tools take minutes to read a line per word, or to unroll the loop. They need
+    neither, because an FPGA's block memory starts with zeros. Other memories are initialised in
+    parts.
     """
     loops = itertools.count(1)
 
@@ -103,7 +102,7 @@ def _short(verilog: str) -> str:
     return _WORDS.sub(content, verilog)
 
 
-def _waived(verilog: str) -> str:
+def _add_waivers(verilog: str) -> str:
     lines = ["// verilator lint_save"]
     for rule, reason in WAIVED.items():
         lines += [f"// {reason}", f"// verilator lint_off {rule}"]

@@ -1,8 +1,8 @@
-"""Yosys's Verilog, said in fewer words: a simulator follows it faster."""
+"""Rewriting of Yosys's Verilog into a shorter form that simulates faster."""
 
 import re
 
-#: A bit, and the same bit again and again: how Yosys extends a sign.
+#: A repeated bit, which is how Yosys writes a sign extension.
 _BITS = re.compile(r"((?:\\\S+ |[A-Za-z_]\w*) ?\[\d+\])((?:, \1)+)")
 
 #: A register that takes its next value.
@@ -24,12 +24,15 @@ _ZEROS = re.compile(
 
 
 def simplify_verilog(verilog: str) -> str:
-    """The same circuit: repeated bits are counted, a loop clears each memory, and a register is
-    assigned where its next value was, if that had no other use."""
+    """Return shorter Verilog for the same circuit.
+
+    Repeated bits become replications, and a loop clears each memory. A process that only computes a
+    register's next value becomes the clocked process of that register.
+    """
     verilog = _ZEROS.sub(_clear_in_loop, verilog)
     counted = _BITS.sub(lambda m: f"{{{len(m[2].split(', '))}{{{m[1]}}}}}", verilog)
     modules = re.split(r"(?<=^endmodule\n)", counted, flags=re.MULTILINE)
-    return "".join(map(_clocked, modules))
+    return "".join(map(_merge_register_processes, modules))
 
 
 def _clear_in_loop(memory: re.Match[str]) -> str:
@@ -39,21 +42,21 @@ def _clear_in_loop(memory: re.Match[str]) -> str:
     return f"{declaration}  integer {n};\n  initial {loop}\n"
 
 
-def _clocked(module: str) -> str:
+def _merge_register_processes(module: str) -> str:
     registers = {m[3]: m for m in _REGISTER.finditer(module)}
     for process in _PROCESS.findall(module):
         targets = {name for left in _LEFT.findall(process) for name in _NAME.findall(left)}
         register = registers.get(targets.pop()) if len(targets) == 1 else None
         # Its own uses of the next value, its declaration, and the register.
         if register and module.count(f"{register[3]} ") == process.count(f"{register[3]} ") + 2:
-            module = module.replace(process, _assigning(process, *register.groups()))
+            module = module.replace(process, _clock_process(process, *register.groups()))
             module = module.replace(register[0], "")
             module = re.sub(rf"  reg (\[\d+:0\] )?{re.escape(register[3])} ;\n", "", module)
     return module
 
 
-def _assigning(process: str, edge: str, register: str, following: str) -> str:
-    """The process at an edge of the clock; that a register stays what it is need not be said."""
+def _clock_process(process: str, edge: str, register: str, following: str) -> str:
+    """Turn a combinational process into a clocked one, without the default self-assignment."""
     text = _WAKE.sub("", process).replace("always @*", f"always @({edge})", 1)
     text = _LEFT.sub(lambda m: f"{m[1].replace(following, register)} <= ", text)
     name = re.escape(register)

@@ -12,8 +12,10 @@ from tmesh_hw.export.packets import Packets
 
 
 class StreamTop(Elaboratable):
-    """A component with streams `i` and `o` as ``aclk aresetn s_axis_* m_axis_*``, and nothing else:
-    for simulators, and to count the component's own cells. `AxiStreamTop` obeys AXI, too.
+    """A minimal top that names a component's streams ``s_axis_*`` and ``m_axis_*``.
+
+    It adds only ``aclk`` and ``aresetn``, and serves simulators and cell counts. For the rules of
+    AXI, use `AxiStreamTop`.
 
     TDATA is the payload, lowest member in the lowest bits, padded with zeros to whole bytes. A
     component that cannot wait ignores m_axis_tready.
@@ -35,14 +37,14 @@ class StreamTop(Elaboratable):
     def ports(self) -> list[Signal]:
         """Every port of the top."""
         streams = [part for stream in self.streams.values() for part in stream.values()]
-        signals = [one for part in streams for one in getattr(part, "parts", [part])]
+        signals = [pin for part in streams for pin in getattr(part, "parts", [part])]
         return [self.aclk, self.aresetn, *signals]
 
     def elaborate(self, platform: Any) -> Module:
         m = Module()
         m.domains.sync = domain = ClockDomain()
-        # In a register: the reset reaches all over the device, and whatever depends on an input, a
-        # simulator computes twice.
+        # Register the reset: it has a high fan-out, and a simulator evaluates logic that depends on
+        # an input twice.
         reset = Signal(init=1, reset_less=True)
         m.d.sync += reset.eq(~self.aresetn)
         m.d.comb += [domain.clk.eq(self.aclk), domain.rst.eq(reset)]
@@ -61,7 +63,7 @@ class StreamTop(Elaboratable):
 
 
 class AxiStreamTop(StreamTop):
-    """`StreamTop` by the rules of AXI4-Stream (IHI 0051).
+    """A `StreamTop` that obeys the rules of AXI4-Stream (IHI 0051).
 
     No output depends on an input of the same clock. VALID and its payload wait for READY. VALID is
     low during a reset. A queue on each side ensures this for every component, so a transaction
@@ -70,7 +72,7 @@ class AxiStreamTop(StreamTop):
     Raises ``ValueError`` for a component that cannot wait.
     """
 
-    #: Clocks in both queues.
+    #: Clock cycles that both queues add.
     LATENCY = 2 * Queue.latency
 
     def __init__(self, component: wiring.Component) -> None:
