@@ -1,4 +1,4 @@
-"""A block alone, as a design that takes and gives packets."""
+"""Export of a single block as a module that takes and returns packets."""
 
 import re
 from collections.abc import Iterator
@@ -26,9 +26,10 @@ def block_design(
     hertz: float = 1e8,
     flag_word: bool = False,
 ) -> Design:
-    """A block with packets of beats of `beat` bits; 0: a packet is one beat.
+    """Return the `Design` of a block behind AXI4-Stream packets.
 
-    made_of: the user's text for the block. name: of the module, by default with a digest.
+    made_of: the user's text for the block. name: the module's name, by default with a digest. beat:
+    bits of a beat, or 0 for a whole operand per beat. hertz: the clock for the constraints.
     flag_word: flags travel in TDATA, and the module has no TUSER.
     """
     packets = Packets(component, beat, flag_word)

@@ -18,7 +18,7 @@ from tmesh_hw.ip.registers import Register
 
 @dataclasses.dataclass(frozen=True)
 class Port:
-    """A port of the top."""
+    """A port of an exported module, with its width in bits and its description."""
 
     name: str
     width: int
@@ -28,10 +28,10 @@ class Port:
 
 @dataclasses.dataclass(frozen=True)
 class Design:
-    """A module as Verilog with AXI ports.
+    """An exported Verilog module with AXI ports, and the facts that its companion files need.
 
-    made_of: the block or configuration. hertz: the clock that constraints ask for. packets: the
-    block behind packets, if it is one.
+    made_of: the block or configuration. hertz: the clock that the constraints ask for. packets: the
+    packet wrapper, if the module is a single block.
     """
 
     name: str
@@ -44,19 +44,19 @@ class Design:
 
     @property
     def digest(self) -> str:
-        """Of the Verilog, so it tells one circuit from another."""
+        """The first 128 bits of the Verilog's SHA-256, in hexadecimal."""
         return hashlib.sha256(self.verilog.encode()).hexdigest()[:32]
 
 
 def write(design: Design, folder: Path) -> list[Path]:
-    """Write the module and its descriptions; the Verilog is the first."""
+    """Write the module and its companion files into `folder`. Return their paths, Verilog first."""
     design = dataclasses.replace(design, made_of=flatten_description(design.made_of))
-    made = []
+    paths = []
     for suffix, describe in FILES.items():
         if text := describe(design):
-            made.append(folder / f"{design.name}.{suffix}")
-            write_text(made[-1], text)
-    return made
+            paths.append(folder / f"{design.name}.{suffix}")
+            write_text(paths[-1], text)
+    return paths
 
 
 def _verilog(design: Design) -> str:
@@ -175,8 +175,8 @@ def _c_header(design: Design) -> str:
         lines.append(f"#define {name}_{register.name.upper()} 0x{register.address:02X}")
     if design.packets:
         for side, what in (("i", "command"), ("o", "reply")):
-            for bit, one in enumerate(design.packets.flags(side)):
-                lines.append(f"#define {name}_{what.upper()}_{one.name.upper()} {1 << bit}u")
+            for bit, flag in enumerate(design.packets.flags(side)):
+                lines.append(f"#define {name}_{what.upper()}_{flag.name.upper()} {1 << bit}u")
             lines.append("typedef struct {")
             members = list(_members(design, side))
             if design.packets.has_flag_word(side):
@@ -189,19 +189,19 @@ def _c_header(design: Design) -> str:
 
 
 def _padding(packets: Packets, side: str) -> int:
-    """Words of the last beat without a number."""
+    """Return the number of unused words in the last beat of side "i" or "o"."""
     beats = packets.beats[side] * len(getattr(packets, side).payload.data)
     return beats // WORD - packets.count_words(side)
 
 
 def _members(design: Design, side: str) -> Iterator[tuple[str, int]]:
-    """Members of a payload in the order of a packet, and their words."""
+    """Yield the name and word count of each top-level payload member, in packet order."""
     assert design.packets is not None
     counts: dict[str, int] = {}
-    for one in design.packets.numbers[side]:
-        key = one.name.partition("[")[0].partition(".")[0]
-        if not one.is_flag:
-            counts[key] = counts.get(key, 0) + one.words
+    for number in design.packets.numbers[side]:
+        key = number.name.partition("[")[0].partition(".")[0]
+        if not number.is_flag:
+            counts[key] = counts.get(key, 0) + number.words
     yield from counts.items()
 
 
@@ -220,7 +220,7 @@ def _system_rdl(design: Design) -> str:
 
 
 def _page(design: Design) -> str:
-    """Ports, words and clocks for an integrator."""
+    """Return the Markdown data sheet of a design: ports, packet words and timing."""
     lines = [f"# {design.name}", "", f"{design.made_of}. AXI4-Stream ports, one clock.", ""]
     lines += ["| port | bits | direction | meaning |", "|---|--:|---|---|"]
     for port in design.ports:
@@ -248,17 +248,17 @@ def _words(packets: Packets) -> Iterator[str]:
         "the mean. It may begin some at once and then none for that long, so a sender that cannot "
         "wait needs a queue."
     )
-    inside = [one for one in vars(packets.component).values() if isinstance(one, Component)]
+    inside = [part for part in vars(packets.component).values() if isinstance(part, Component)]
     yield "\nFrom the descriptions of the block and of those inside:"
-    for one in (packets.component, *inside):
-        yield f"\n```text\n{type(one).__name__}: {inspect.getdoc(one)}\n```"
+    for part in (packets.component, *inside):
+        yield f"\n```text\n{type(part).__name__}: {inspect.getdoc(part)}\n```"
     for side, what in (("i", "in"), ("o", "out")):
         yield f"\n| word {what} | number | bits |\n|--:|---|--:|"
         word = 0
-        for one in packets.numbers[side]:
-            if not one.is_flag:
-                yield f"| {word} | `{one.name}` | {_bits(one)} |"
-                word += one.words
+        for part in packets.numbers[side]:
+            if not part.is_flag:
+                yield f"| {word} | `{part.name}` | {_bits(part)} |"
+                word += part.words
         flags = ", ".join(f"`{flag.name}`" for flag in packets.flags(side))
         if packets.has_flag_word(side):
             yield f"| {word} | flags, from bit 0: {flags} | {len(packets.flags(side))} |"
@@ -272,7 +272,7 @@ def _bits(one: Number) -> str:
     return f"{one.width}, signed" if one.signed else str(one.width)
 
 
-#: Files by their suffix. One without text is left out.
+#: The generator of each exported file, by suffix. A file with empty text is not written.
 FILES: dict[str, Callable[[Design], str]] = {
     "v": _verilog,
     "core": _core,

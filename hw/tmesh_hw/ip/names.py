@@ -1,4 +1,4 @@
-"""A user's words in exported files. A name of Verilog may be none in VHDL or Python."""
+"""Making a user's names and descriptions legal in exported VHDL, Python and comments."""
 
 import keyword
 import re
@@ -26,13 +26,13 @@ _TAKEN_IN_PYTHON = ("Path", "ClockSignal", "Instance", "Module", "ResetSignal")
 
 
 def spell_in_vhdl(name: str) -> str:
-    """Return a Verilog identifier as it is, or else as an extended identifier of VHDL."""
+    """Return a Verilog identifier unchanged if VHDL allows it, else as an extended identifier."""
     is_basic = re.fullmatch(r"[A-Za-z](_?[A-Za-z0-9])*", name)
     return name if is_basic and name.lower() not in _TAKEN_IN_VHDL else f"\\{name}\\"
 
 
 def name_python_class(name: str) -> str:
-    """Turn a Verilog identifier into capitalised words, after `Core` if those cannot be a class."""
+    """Turn a Verilog identifier into a CamelCase class name, prefixed with `Core` if needed."""
     words = "".join(part.capitalize() for part in name.split("_"))
     is_free = words.isidentifier() and not keyword.iskeyword(words)
     return words if is_free and words not in _TAKEN_IN_PYTHON else f"Core{words}"

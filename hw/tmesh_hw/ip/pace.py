@@ -1,12 +1,12 @@
-"""Initiation interval and latency of blocks. Their pages and the ASIC measurement need both."""
+"""Initiation interval and latency of blocks, for their data sheets and the ASIC measurement."""
 
 from typing import Any, NamedTuple
 
 from tmesh_hw.matrix import OperatorMac
 from tmesh_hw.rounds import Auditor
 
-#: Statements for an auditor: opinions behind each, and squarings of their mean. These are the
-#: numbers of `tmesh.genesis.SwarmRules`.
+#: The auditor's typical workload: opinions per statement, and squarings of their mean. These are
+#: the numbers of `tmesh.genesis.SwarmRules`.
 OPINIONS, SQUARINGS = 9, 2
 
 
@@ -20,7 +20,7 @@ class Pace(NamedTuple):
 
 
 def pace(component: Any) -> Pace:
-    """The pace of a block. An operation of an auditor is a statement with `OPINIONS`."""
+    """Return a block's `Pace`. An auditor's operation is a statement with `OPINIONS` opinions."""
     interval, latency = component.interval, component.latency
     match component:
         case Auditor():

@@ -19,8 +19,10 @@ from tmesh_hw.microcode import MicrocodedEngine
 
 
 def module_name(config: str | CoreConfig) -> str:
-    """The name of a configuration's module, files and core: no two configurations have the same, so
-    they can be parts of one design."""
+    """Return the module and file name of a configuration.
+
+    Each configuration has a different name, so that several can be parts of one design.
+    """
     if isinstance(config, CoreConfig):
         names = [name for name, named in CONFIGS.items() if named == config]
         digest = hashlib.sha256(repr(config).encode()).hexdigest()
@@ -29,21 +31,21 @@ def module_name(config: str | CoreConfig) -> str:
 
 
 def to_rtlil(engine: Engine | MicrocodedEngine) -> str:
-    """RTLIL of `IpTop` with top module `TOP`."""
+    """Return the RTLIL of `engine` in an `IpTop`, with top module `TOP`."""
     top = IpTop(engine)
     return convert(top, ports=list(top.signals.values()))
 
 
 def verilog(engine: Engine | MicrocodedEngine, name: str) -> str:
-    """Verilog of `IpTop` as the one module `name`; the same text for the same source."""
+    """Return `engine` in an `IpTop`, as one reproducible Verilog module called `name`."""
     return portable_verilog(to_rtlil(engine), TOP, name)
 
 
 def write(config: str | CoreConfig, folder: Path, name: str = "") -> list[Path]:
-    """Write the engine of a configuration with the files that describe it, and return them all.
+    """Write a configuration's engine and its companion files into `folder`. Return the paths.
 
-    name: of the module, by default the one of the configuration. Raises ``ValueError`` for a
-    configuration without resident states.
+    name: the module's name, by default `module_name`. Raises ``ValueError`` for a configuration
+    without an engine.
     """
     chosen = core_config(config)
     if not chosen.has_engine:
@@ -57,7 +59,7 @@ def write(config: str | CoreConfig, folder: Path, name: str = "") -> list[Path]:
 
 
 def parameters() -> dict[str, str]:
-    """The meaning of each field of `CoreConfig`, from its docstring."""
+    """Return the meaning of each field of `CoreConfig`, parsed from its docstring."""
     names = "|".join(field.name for field in dataclasses.fields(CoreConfig))
     text = " ".join((CoreConfig.__doc__ or "").split())
     _, *parts = re.split(rf"(?:^|(?<=\. ))({names}): ", text)
@@ -67,7 +69,7 @@ def parameters() -> dict[str, str]:
 
 
 def tables() -> str:
-    """Parameters, ports and registers as Markdown."""
+    """Return Markdown tables of the engine's parameters, ports and registers."""
     meanings, default = parameters(), CONFIGS["default"]
     lines = ["| parameter | `default` | meaning |", "|---|--:|---|"]
     for name, meaning in meanings.items():

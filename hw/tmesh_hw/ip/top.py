@@ -1,4 +1,4 @@
-"""The top: an engine between AXI4-Stream and AXI4-Lite."""
+"""The exported top module: an engine with AXI4-Stream and AXI4-Lite ports."""
 
 from typing import Any
 
@@ -15,7 +15,7 @@ from tmesh_hw.microcode import MicrocodedEngine
 
 
 def ports(config: CoreConfig) -> list[Port]:
-    """All ports of the top of a configuration."""
+    """Return all ports of a configuration's `IpTop`."""
     streams = [
         Port(f"{prefix}_t{name}", width, output != (name == "ready"), meaning)
         for prefix, output, what in (("s_axis", False, "command"), ("m_axis", True, "reply"))
@@ -54,12 +54,12 @@ def ports(config: CoreConfig) -> list[Port]:
 
 
 class IpTop(Elaboratable):
-    """An engine behind ``s_axis_*`` (commands) and ``m_axis_*`` (replies), the packets of
-    `tmesh.isa.packets`, with `REGISTERS` on ``s_axil_*``.
+    """An engine with AXI ports: commands on ``s_axis_*``, replies on ``m_axis_*``, and `REGISTERS`
+    on ``s_axil_*``. The packets are those of `tmesh.isa.packets`.
 
-    Words that come while software holds the engine in reset are taken and forgotten. A reply of
-    which a word, but not the last, was offered ends with one more, zero. A reply whose last word
-    was offered still comes. Neither is counted, and the engine is held until both have gone.
+    While software holds the engine in reset, incoming words are discarded. A partly offered reply
+    is ended with one zero word. A reply whose last word was already offered is still delivered.
+    Neither is counted, and the engine stays in reset until both have left.
     """
 
     def __init__(self, engine: Engine | MicrocodedEngine) -> None:
@@ -86,8 +86,8 @@ class IpTop(Elaboratable):
         engine = self.engine
         m.submodules.engine = ResetInserter(held)(engine)
         i, o = engine.i, engine.o
-        # A word of a reply, not reset with the engine, since what was offered has to stay; words of
-        # its packet have come, and not the last.
+        # The output register is not reset with the engine, because AXI forbids withdrawing a word.
+        # `begun`: a reply has started, but its last word has not come.
         word, full, begun = Signal(o.payload.shape(), reset_less=True), Signal(), Signal()
         moves = ~full | port["m_axis_tready"]
         m.d.sync += held.eq(asked | held & (full | begun))
