@@ -1,4 +1,4 @@
-"""`tmesh area`: ECP5 cells of two-body datapath and engine after Yosys, before place and route."""
+"""`tmesh measure area`: ECP5 cells of datapath and engine, before place and route."""
 
 import dataclasses
 import json
@@ -14,22 +14,25 @@ from tmesh_hw.export import to_rtlil
 from tmesh_hw.matrix import TwoBodyDatapath
 from tmesh_hw.vendor import Ecp5
 
-#: Cell types that a reader budgets for.
+#: ECP5 cell types of LUTs, flip-flops, multipliers and block memories.
 LUT, FF, DSP, BRAM = "LUT4", "TRELLIS_FF", "MULT18X18D", "DP16KD"
 
 
 def ecp5_cells(
     component: wiring.Component, passes: tuple[str, ...] = Ecp5.synthesis
 ) -> dict[str, int]:
-    """Cells of `component` after ``synth_ecp5`` or other `passes`, by type."""
+    """Synthesise `component` for ECP5 with `passes`, and count its cells by type."""
     report = yosys.run(to_rtlil(component, Ecp5()), *passes, "tee -o {out} stat -json")
     cells: dict[str, int] = json.loads(report)["design"]["num_cells_by_type"]
     return cells
 
 
 def counted(component: wiring.Component) -> dict[str, int]:
-    """Cells by the names that a reader budgets for. A carry cell CCU2C has two LUTs. A distributed
-    RAM TRELLIS_DPR16X4 has four, and two of control."""
+    """Return the ECP5 resources of `component`: lut, ff, dsp and bram.
+
+    A carry cell CCU2C counts as two LUTs. A distributed RAM TRELLIS_DPR16X4 counts as six: four,
+    and two for control.
+    """
     cells = ecp5_cells(component)
     luts = cells.get(LUT, 0) + 2 * cells.get("CCU2C", 0) + 6 * cells.get("TRELLIS_DPR16X4", 0)
     others = {"ff": FF, "dsp": DSP, "bram": BRAM}
@@ -37,7 +40,7 @@ def counted(component: wiring.Component) -> dict[str, int]:
 
 
 def report() -> list[dict[str, Any]]:
-    """Print the table; its rows."""
+    """Print a Markdown table of each component's ECP5 resources, and return its rows."""
     print("| component | LUT | FF | DSP | BRAM |")
     print("|---|--:|--:|--:|--:|")
     rows = []
@@ -49,7 +52,7 @@ def report() -> list[dict[str, Any]]:
 
 
 def components() -> Iterator[tuple[str, wiring.Component]]:
-    """The datapath by lanes, every configuration, and the smallest engine without rounds."""
+    """Yield named components: datapaths, every configuration, and an engine without rounds."""
     for f, lanes in ((16, 1), (16, 4), (16, 16), (14, 1)):
         core = TwoBodyDatapath(config=CoreConfig(f=f, lanes=lanes))
         yield f"two-body datapath, Q(2,{f}), {lanes} lane{'s' if lanes > 1 else ''}", core

@@ -1,4 +1,4 @@
-"""`tmesh area --families`: blocks on FPGAs of several makers, after Yosys."""
+"""`tmesh measure area --families`: blocks on FPGAs of several makers, after Yosys."""
 
 import json
 import re
@@ -29,14 +29,14 @@ _WORTH: dict[str, Sequence[tuple[str, int]]] = {
 
 
 def cells(component: wiring.Component, passes: str) -> dict[str, int]:
-    """Cells of a component by the names that a reader budgets for."""
+    """Synthesise `component` with Yosys's `passes`, and count its lut, ff, dsp and bram."""
     text = yosys.run(to_rtlil(component), f"{passes} -top tmesh", "tee -q -o {out} stat -json")
-    found = json.loads(text)["design"]["num_cells_by_type"]
+    cells_by_type = json.loads(text)["design"]["num_cells_by_type"]
     return {
         name: sum(
             worth * count
             for pattern, worth in kinds
-            for kind, count in found.items()
+            for kind, count in cells_by_type.items()
             if re.fullmatch(pattern, kind)
         )
         for name, kinds in _WORTH.items()
@@ -44,14 +44,14 @@ def cells(component: wiring.Component, passes: str) -> dict[str, int]:
 
 
 def report(blocks: Mapping[str, wiring.Component]) -> list[dict[str, Any]]:
-    """Print the table; its rows."""
+    """Print a Markdown table of each block's resources on each family, and return its rows."""
     print("| block | family | LUT | FF | multipliers | block memories |")
     print("|---|---|--:|--:|--:|--:|")
     rows = []
     for name, component in blocks.items():
-        found = {"ECP5": counted(component)}
-        found |= {family: cells(component, passes) for family, passes in FAMILIES.items()}
-        for family, counts in found.items():
+        by_family = {"ECP5": counted(component)}
+        by_family |= {family: cells(component, passes) for family, passes in FAMILIES.items()}
+        for family, counts in by_family.items():
             rows.append({"block": name, "family": family, **counts})
             figures = " | ".join(f"{count:,}" for count in counts.values())
             print(f"| {name} | {family} | {figures} |", flush=True)

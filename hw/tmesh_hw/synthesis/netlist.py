@@ -6,8 +6,8 @@ from tmesh_hw import yosys
 from tmesh_hw.export import to_rtlil
 from tmesh_hw.vendor import Vendor
 
-#: A signal for each bit, since bits of one bus may depend on each other, and short names: a netlist
-#: compiles several times faster so.
+#: Split buses, whose bits may depend on each other, and shorten names. The netlist then compiles
+#: several times faster.
 _WRITE = (
     "opt_clean -purge",
     "splitnets",
@@ -18,5 +18,5 @@ _WRITE = (
 
 
 def netlist(component: wiring.Component, vendor: Vendor) -> str:
-    """Verilog of `component` in cells of a vendor, top module `tmesh_hw.export.TOP`."""
+    """Synthesise `component`, and return its Verilog in `vendor`'s cells, with top `TOP`."""
     return yosys.run(to_rtlil(component, vendor), *vendor.passes(), *_WRITE)

@@ -1,4 +1,4 @@
-"""`tmesh timing`: place and route on ECP5, for the clock rate that a design reaches by itself.
+"""`tmesh measure timing`: place and route on ECP5, for the clock rate of a design alone.
 
 Each design is kept once it is routed, so an interrupted run continues with ``--missing``.
 """
@@ -34,13 +34,12 @@ from tmesh_hw.vendor.ecp5.floorplan import place_macros
 #: Device option of nextpnr-ecp5 by name, all in package CABGA381.
 DEVICES = {"25F": "--25k", "45F": "--45k", "85F": "--85k"}
 
-#: MHz that nextpnr aims at: more than any design here reaches, and no more, since it tries longer.
+#: The MHz that nextpnr aims at: just above every design here, since a higher goal takes longer.
 GOAL = 200
 
 
 class FewPins(Elaboratable):
-    """A component behind four pins: operands are shifted in, results are shifted out, so that
-    registers, not pins, stand on both sides of it."""
+    """Wraps a component in shift registers, so that it needs four pins and no path ends at one."""
 
     def __init__(self, component: wiring.Component) -> None:
         self.component = component
@@ -65,19 +64,19 @@ class FewPins(Elaboratable):
 
 @dataclasses.dataclass(frozen=True)
 class Placed:
-    """Clock rates in MHz, one a seed, and used cells."""
+    """The result of place and route: the clock rate in MHz for each seed, and the cells used."""
 
     clocks: tuple[float, ...]
     cells: dict[str, int]
 
     @property
     def worst(self) -> float:
-        """The lowest rate."""
+        """The lowest clock rate of all seeds, in MHz."""
         return min(self.clocks)
 
     @property
     def median(self) -> float:
-        """The rate in the middle."""
+        """The median clock rate of all seeds, in MHz."""
         return statistics.median(self.clocks)
 
 
@@ -89,8 +88,10 @@ def place(
     speed: int = 6,
     large: bool = False,
 ) -> Placed:
-    """Place and route `component` once for each seed, through Yosys and nextpnr-ecp5. large: it
-    fills the device, an 85F, so has a floorplan.
+    """Place and route `component` once for each seed, through Yosys and nextpnr-ecp5.
+
+    device: a key of `DEVICES`. speed: the speed grade. large: the design fills an 85F, and gets a
+    floorplan.
 
     Raises ``RuntimeError`` with nextpnr's last lines when it does not fit or cannot be routed.
     """
@@ -121,7 +122,10 @@ def place(
 
 @dataclasses.dataclass(frozen=True)
 class Design:
-    """Something to route. figures: cycles between results, and of one alone. large: see `place`."""
+    """A design to route. `component` builds it, and `figures` gives its interval and latency.
+
+    Both figures are in cycles. large: see `place`.
+    """
 
     name: str
     device: str
@@ -131,14 +135,16 @@ class Design:
 
 
 def designs() -> Iterator[Design]:
-    """Q(2,16): eigensolvers without eigenvectors by CORDIC units, of 4×4 matrices if not said
-    otherwise, and the engine of states by lanes, without rounds, each on the devices that have the
-    cells for it."""
+    """Yield the Q(2, 16) designs to route, each on devices that it fits.
+
+    They are eigensolvers without eigenvectors, by CORDIC units, and engines without rounds, by
+    lanes.
+    """
     solvers = (("25F", 4, 1), ("25F", 4, 4), ("85F", 4, 1), ("85F", 4, 4), ("85F", 4, 8))
     for device, n, cordics in (*solvers, ("85F", 8, 4)):
         solver = partial(HermitianJacobi, f=16, n=n, cordics=cordics)
         yield Design(
-            _several("eigensolver" if n == 4 else f"eigensolver {n}×{n}", cordics, "unit"),
+            _name_with_count("eigensolver" if n == 4 else f"eigensolver {n}×{n}", cordics, "unit"),
             device,
             solver,
             lambda s: (s.interval(), s.latency()),
@@ -147,7 +153,7 @@ def designs() -> Iterator[Design]:
         link = 64 if lanes == 1 else 128
         config = CoreConfig(lanes=0, gossip_lanes=lanes, rounds=0, link=link, cordics=0)
         yield Design(
-            _several("engine", lanes, "lane"),
+            _name_with_count("engine", lanes, "lane"),
             "85F",
             partial(Engine, config=config),
             lambda e: (e.interval, distance(e.config.gossip_lanes)),
@@ -155,12 +161,12 @@ def designs() -> Iterator[Design]:
         )
 
 
-def _several(name: str, count: int, what: str) -> str:
+def _name_with_count(name: str, count: int, what: str) -> str:
     return f"{name}, {count} {what}{'s' if count > 1 else ''}"
 
 
 def measure(design: Design, seeds: Sequence[int]) -> dict[str, Any]:
-    """One row of the report."""
+    """Route `design` with each seed, and return its row of the report."""
     component = design.component()
     interval, latency = design.figures(component)
     placed = place(component, design.device, seeds, large=design.large)
@@ -177,7 +183,7 @@ def measure(design: Design, seeds: Sequence[int]) -> dict[str, Any]:
 
 
 def tables(rows: list[dict[str, Any]]) -> Iterator[str]:
-    """The report as lines of Markdown: cells, then rates of the slowest seed."""
+    """Yield the report's Markdown: a table of cells, then one of the slowest seed's rates."""
     yield "| design | device | LUT | FF | DSP | BRAM |\n|---|---|--:|--:|--:|--:|"
     for row in rows:
         cells = " | ".join(f"{row[name]:,}" for name in ("lut", "ff", "dsp", "bram"))
@@ -191,7 +197,7 @@ def tables(rows: list[dict[str, Any]]) -> Iterator[str]:
 
 
 def draw(rows: list[dict[str, Any]], path: Path) -> None:
-    """Results a second against LUTs, of the engine and of the eigensolver; the worst seed."""
+    """Plot results per second against LUTs for engine and eigensolver, at the worst seed."""
     figure, axes = plt.subplots(1, 2, figsize=(9, 3.4), layout="constrained")
     for axis, kind, title in zip(
         axes, ("engine", "eigensolver"), ("updated states", "eigenvalues of 4×4"), strict=True
@@ -216,10 +222,10 @@ def draw(rows: list[dict[str, Any]], path: Path) -> None:
 
 
 def update(report: Path, picture: Path, only: str, seeds: int, *, missing: bool) -> None:
-    """Route designs, then print and draw the report, which `tmesh bench` reads too.
+    """Route designs, then print and draw the report, which `tmesh measure bench` reads too.
 
-    only: a part of the names of designs and devices. missing: leave out designs that the report
-    has. Without seeds it routes none.
+    only: route designs whose name and device contain this text. missing: skip designs that the
+    report already has. seeds: how many placements; 0 routes nothing.
     """
     rows = {(row["design"], row["device"]): row for row in json.loads(report.read_text("utf-8"))}
     for design in designs():
