@@ -40,17 +40,17 @@ class Board:
 
     @property
     def config(self) -> CoreConfig:
-        """The core on it."""
+        """The configuration of the board's core."""
         return CONFIGS[self.name]
 
     @property
     def vendor(self) -> Vendor:
-        """The vendor of its device."""
+        """The vendor of the board's FPGA."""
         return vendor_of(self)
 
     @property
     def divisor(self) -> int:
-        """Clocks of a bit on the serial line."""
+        """Clock cycles per bit on the serial line."""
         return round(self.config.clock_hz / self.baud)
 
 
@@ -116,7 +116,7 @@ def _ulx3s(size: str) -> Callable[[], Any]:
 _LOADER = "openFPGALoader -b ulx3s -f"
 _ULX3S_85F = Board("ulx3s-85f", "ULX3S 85F", "LFE5U-85F", _ulx3s("85F"), _LOADER, pins=(0, 72))
 
-#: By name.
+#: The supported boards by name.
 BOARDS = {
     board.name: board
     for board in (
@@ -138,5 +138,5 @@ BOARDS = {
 
 
 def board(name: str) -> Board:
-    """A board by name. Raises ``ValueError`` for an unknown one."""
+    """Return the board called `name`. Raises ``ValueError`` for an unknown one."""
     return BOARDS[checks.choice("board", name, list(BOARDS))]

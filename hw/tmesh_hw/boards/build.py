@@ -1,4 +1,4 @@
-"""`tmesh bitstream BOARD`: a bitstream with its reports, made once for each plan and tools."""
+"""`tmesh bitstream BOARD`: a bitstream and its reports, cached by build plan and tools."""
 
 import dataclasses
 import hashlib
@@ -20,7 +20,7 @@ from tmesh_hw.tools import tool, tool_version
 from tmesh_hw.vendor import Vendor, vendor_of
 from tmesh_hw.vendor.ecp5 import floorplan
 
-#: Seconds that a tool may take: a router that does not come to an end does not say so.
+#: The timeout of a tool in seconds, because a router that does not converge runs forever.
 PATIENCE = 2 * 3600
 
 #: Names of cells that a report counts.
@@ -39,8 +39,10 @@ class Report:
 
 @dataclasses.dataclass(frozen=True)
 class Bitstream:
-    """A build. folder: all files of the tools; digest: the 128 bits by which the engine identifies
-    itself."""
+    """A finished build: the bitstream `file`, and the `folder` with all files of the tools.
+
+    digest: the 128 bits by which the engine identifies itself.
+    """
 
     board: Board
     folder: Path
@@ -50,8 +52,11 @@ class Bitstream:
 
 
 def plan(board: Board) -> tuple[BuildPlan, int]:
-    """Everything that the tools are given, and the digest of the build: 128 bits of the circuit
-    that has a zero instead. So a change that leaves the circuit leaves its placement."""
+    """Return Amaranth's build plan for `board`, and the build's 128-bit digest.
+
+    The digest hashes the circuit with a zero in the digest's place. A change of the source that
+    keeps the circuit therefore keeps its placement.
+    """
     circuit = _plan(board, 0).files["top.il"]
     text = circuit.encode() if isinstance(circuit, str) else circuit
     digest = int.from_bytes(hashlib.sha256(text).digest()[:16], "little")
@@ -59,20 +64,20 @@ def plan(board: Board) -> tuple[BuildPlan, int]:
 
 
 def _plan(board: Board, digest: int) -> BuildPlan:
-    # Timing that is missed is an error of nextpnr.
+    # nextpnr fails if the design misses its timing.
     platform = board.platform()
     options = vendor_of(platform).build_options(board.seed)
     return platform.prepare(BoardTop(board, digest), "top", emit_src=False, **options)
 
 
 def build(board: Board, root: Path) -> Bitstream:
-    """The bitstream of `board`, from the cache below `root` or made now.
+    """Build the bitstream of `board`, or return it from the cache below `root`.
 
     Raises `ToolError` with a tool's last lines when it fails.
     """
-    made, digest = plan(board)
-    commands: list[list[str]] = json.loads(made.files["build_top.json"])["commands"]
-    key = hashlib.sha256(made.digest())
+    build_plan, digest = plan(board)
+    commands: list[list[str]] = json.loads(build_plan.files["build_top.json"])["commands"]
+    key = hashlib.sha256(build_plan.digest())
     for command in commands:
         key.update(tool_version(command[0]).encode())
     # Further inputs, which are neither a file of the plan nor a tool with a version.
@@ -83,7 +88,7 @@ def build(board: Board, root: Path) -> Bitstream:
     done = folder / "done"
     if not done.exists():
         shutil.rmtree(folder, ignore_errors=True)
-        made.extract(folder)
+        build_plan.extract(folder)
         for command in commands:
             _run(command, folder)
             if board.pins and command[0] == "yosys":
@@ -99,8 +104,8 @@ def build(board: Board, root: Path) -> Bitstream:
 
 
 def check_untimed(board: Board, report: Report) -> None:
-    """Raises `ToolError` where nextpnr's longest path leaves less of the clock's period than a
-    path through a multiplier takes beyond it."""
+    """Raise `ToolError` if the timing slack is less than the multiplier delay that nextpnr does not
+    count."""
     spare, needed = 1e3 / report.wanted - 1e3 / report.reached, board.vendor.untimed
     if not spare >= needed:
         raise ToolError(
@@ -111,13 +116,15 @@ def check_untimed(board: Board, report: Report) -> None:
 
 
 def route(bitstream: Bitstream, seed: int) -> Report:
-    """Placed and routed once more, with another seed; missed timing is no error here. Kept in the
-    folder of the build, so what was measured before it was ended is not done again."""
+    """Place and route a build again with another `seed`, and return the report.
+
+    Missed timing is no error here. The report is cached in the build's folder.
+    """
     report = bitstream.folder / f"report-{seed}.json"
     if report.exists():
         return read_report(report, bitstream.board.vendor)
-    made = (bitstream.folder / "build_top.json").read_text(encoding="utf-8")
-    command = next(c for c in json.loads(made)["commands"] if c[0].startswith("nextpnr"))
+    plan_json = (bitstream.folder / "build_top.json").read_text(encoding="utf-8")
+    command = next(c for c in json.loads(plan_json)["commands"] if c[0].startswith("nextpnr"))
     changed = {"--seed": str(seed), "--report": report.name, "--log": f"seed-{seed}.tim"}
     for option, value in changed.items():
         command[command.index(option) + 1] = value
@@ -130,7 +137,7 @@ def route(bitstream: Bitstream, seed: int) -> Report:
 
 
 def read_report(path: Path, family: Vendor) -> Report:
-    """nextpnr's report; of several clocks the one that misses its target most."""
+    """Read nextpnr's report. Of several clocks, take the one with the least relative margin."""
     report: Mapping[str, Any] = json.loads(path.read_text(encoding="utf-8"))
     used = {kind: entry["used"] for kind, entry in report["utilization"].items()}
     cells = {name: used.get(family.cells.get(name), 0) for name in CELLS}
@@ -155,7 +162,7 @@ def _run(command: list[str], folder: Path) -> None:
 
 
 def summary(made: Bitstream) -> str:
-    """The figures of a build, for a user."""
+    """Return a text for the user with a build's files, cells, timing and flash command."""
     board, report = made.board, made.report
     cells = ", ".join(f"{count} {name.upper()}" for name, count in report.cells.items() if count)
     return "\n".join(

@@ -13,8 +13,9 @@ SETTLE = 15e-6
 
 
 def add_clock(m: Module, platform: Any, hertz: float) -> Any:
-    """The domain ``sync`` at `hertz`, without a reset; returns one that is high until the clock is
-    steady and `SETTLE` has passed.
+    """Add the ``sync`` domain at `hertz`, without a reset.
+
+    Return a reset signal that is high until the PLL has locked and `SETTLE` has passed.
 
     Raises ``ValueError`` for a frequency that the device cannot make from its oscillator.
     """
@@ -25,7 +26,7 @@ def add_clock(m: Module, platform: Any, hertz: float) -> Any:
     clock, locked = vendor_of(platform).phase_locked_loop(m, oscillator, source, hertz)
     m.d.comb += [domain.clk.eq(clock), power.clk.eq(clock)]
     platform.add_clock_constraint(clock, hertz)
-    # Down to −1, so that one bit says that it has ended.
+    # Count down to −1, so that the sign bit marks the end.
     cycles = round(SETTLE * hertz)
     steady, left = Signal(), Signal(range(-1, cycles), init=cycles - 1)
     m.submodules.steady = FFSynchronizer(locked, steady, o_domain="power")

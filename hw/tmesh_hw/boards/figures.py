@@ -1,4 +1,4 @@
-"""`tmesh boards`: the size and speed of each board's design, kept for every commit.
+"""`tmesh measure boards`: the size and speed of each board's design, recorded by commit.
 
 The file has one record for a board and commit, the newest last.
 """
@@ -22,42 +22,44 @@ from tmesh.golden.reference import partial_swap
 from tmesh_hw.boards.board import BOARDS, Board, board
 from tmesh_hw.boards.build import Bitstream, build, route
 
-#: Meetings and matrices that cycles are counted over.
+#: How many pairs of states, and how many matrices, the cycle counts average over.
 MEETINGS, MATRICES = 2000, 20
 
-#: Figures of a record that a change is looked for in, and how they are written.
+#: The figures of a record that `changes` compares.
 COUNTS = ("lut", "ff", "dsp", "bram")
 RATES = ("mhz_min", "mhz_median", "events", "eigen")
 
 
 def cycles(board: Board) -> dict[str, float]:
-    """Clocks of a two-body operation on resident states, and of the eigenvalues of a 4×4 matrix if
-    the core has them. The Verilated core counts them in batches."""
+    """Measure a board's cycles per two-body operation and per 4×4 eigenproblem, in Verilator.
+
+    The keys are ``events`` and ``eigen``; each is present if the core has that unit.
+    """
     rng = np.random.default_rng(0)
     agents = min(1000, board.config.agents)
     r = rng.normal(size=(agents, 3))
     r /= np.linalg.norm(r, axis=1, keepdims=True)
     pairs = np.stack([rng.permutation(agents)[:2] for _ in range(MEETINGS)])
-    found = {}
+    per_operation = {}
     with tmesh.open_device("verilator", board.config) as core:
         if board.config.gossip_lanes:
             core.load(np.trunc(r * 2**12) / 2**12)
             before = core.cycles or 0
             core.gossip(pairs, partial_swap(0.3))
-            found["events"] = ((core.cycles or 0) - before) / MEETINGS
+            per_operation["events"] = ((core.cycles or 0) - before) / MEETINGS
         if board.config.cordics:
             g = rng.normal(size=(MATRICES, 4, 4)) + 1j * rng.normal(size=(MATRICES, 4, 4))
             before = core.cycles or 0
             core.eigvalsh((g + np.conj(np.swapaxes(g, -1, -2))) / 20)
-            found["eigen"] = ((core.cycles or 0) - before) / MATRICES
-    return found
+            per_operation["eigen"] = ((core.cycles or 0) - before) / MATRICES
+    return per_operation
 
 
 def measure(made: Bitstream, seeds: int, source: str) -> dict[str, Any]:
-    """The record of a build.
+    """Route a build with several seeds, and return its record of cells, clocks and rates.
 
-    seeds: of placement, the bitstream's first. A seed that cannot be routed is counted and
-    replaced, at most as often. source: the commit of the build.
+    seeds: how many placements, the bitstream's first. A seed that cannot be routed is replaced;
+    `seeds` such failures raise `ToolError`. source: the commit of the build.
     """
     clocks, unrouted = [made.report.reached], 0
     others = (seed for seed in itertools.count(1) if seed != made.board.seed)
@@ -83,7 +85,7 @@ def measure(made: Bitstream, seeds: int, source: str) -> dict[str, Any]:
 
 
 def commit() -> str:
-    """The commit that is built, with a + if something was changed since."""
+    """Return the hash of the current commit, with a + if the work tree has changes."""
     command = ["git", "describe", "--always", "--dirty=+", "--abbrev=10", "--exclude=*"]
     done = subprocess.run(command, capture_output=True, text=True)
     if done.returncode != 0:
@@ -92,15 +94,15 @@ def commit() -> str:
 
 
 def latest(records: Sequence[dict[str, Any]]) -> dict[str, list[dict[str, Any]]]:
-    """The records of each board, the newest last."""
-    found: dict[str, list[dict[str, Any]]] = {name: [] for name in BOARDS}
+    """Group `records` by board, the newest last."""
+    by_board: dict[str, list[dict[str, Any]]] = {name: [] for name in BOARDS}
     for record in records:
-        found[record["board"]].append(record)
-    return found
+        by_board[record["board"]].append(record)
+    return by_board
 
 
 def table(records: Sequence[dict[str, Any]]) -> str:
-    """The newest of each board, as Markdown; watts are left for a reader with the board."""
+    """Return Markdown tables of each board's newest record. The column of watts stays empty."""
     cells = ["| board | device | LUT | FF | DSP | BRAM | clock, MHz |", "|---|---|" + "--:|" * 5]
     rates = ["| board | Fmax, MHz, minimum | Fmax, MHz, median | events/s | 4×4 eigen/s | W |"]
     rates.append("|---|" + "--:|" * 5)
@@ -121,24 +123,24 @@ def _row(*parts: str) -> str:
 
 
 def changes(records: Sequence[dict[str, Any]]) -> str:
-    """Changes of each board from the second newest record to the newest."""
+    """Return a line per board with the figures that differ between its two newest records."""
     lines = []
     for name, history in latest(records).items():
         if len(history) < 2:
             continue
         before, after = history[-2:]
-        found = [
+        differences = [
             f"{figure} {before.get(figure, '–')} → {after.get(figure, '–')}"
             for figure in (*COUNTS, *RATES)
             if before.get(figure) != after.get(figure)
         ]
-        line = "; ".join(found) or "nothing"
+        line = "; ".join(differences) or "nothing"
         lines.append(f"{name}, {before['commit']} → {after['commit']}: {line}")
     return "\n".join(lines)
 
 
 def draw(records: Sequence[dict[str, Any]], path: Path) -> None:
-    """LUTs and the worst clock of every board, commit by commit."""
+    """Plot each board's LUTs and worst clock rate over its records, into `path`."""
     figure, axes = plt.subplots(1, 2, figsize=(9, 3.2), layout="constrained")
     for name, history in latest(records).items():
         x = range(len(history))
