@@ -17,8 +17,8 @@ LATENCY = 3
 class Batcher(wiring.Component):
     """Holds replies and acknowledgements back until a datagram is full.
 
-    A host pays for each datagram, whatever its size. So a short one leaves only if the engine has
-    nothing more to say, the host has no more room, or `LINGER` cycles have passed.
+    Each datagram costs the host time, whatever its size. So a short one leaves only if the engine
+    is idle, the host has no more room, or `LINGER` cycles have passed.
 
     Parameters
     ----------

@@ -1,4 +1,4 @@
-"""Datagrams as the gateware sees them."""
+"""Layouts of datagrams and of the UDP socket in the gateware."""
 
 from amaranth.lib import data, stream, wiring
 from amaranth.lib.wiring import In, Out
@@ -10,7 +10,7 @@ BEAT_BITS = 32
 #: Four bytes of a datagram, the first in the lowest bits.
 BEAT = data.StructLayout({"data": BEAT_BITS, "last": 1})
 
-#: The other end of a datagram.
+#: The IPv4 address and UDP port of a datagram's sender or receiver.
 PEER = data.StructLayout({"address": 32, "port": 16})
 
 #: `datagrams.HEADER`, with the fields of `frames.KIND` in the place of the first.

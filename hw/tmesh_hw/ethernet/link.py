@@ -86,7 +86,8 @@ class DatagramLink(wiring.Component):
         return m
 
     def _receive_words(self, m: Module, session: Signal, limit: Signal) -> None:
-        """Keep the next words of this session, and learn what the host has received."""
+        """Queue this session's words that are next in sequence, and note the host's
+        acknowledgement."""
         receiver, inward, outward = self._receiver, self._inward, self._outward
         header, scheduler = receiver.header, self._scheduler
         belongs, acknowledges_more, allows_more = Signal(), Signal(), Signal()
@@ -94,7 +95,7 @@ class DatagramLink(wiring.Component):
             belongs.eq(
                 fits(header, self.link) & (header.session == session) & (header.kind < Kind.RESET)
             ),
-            # A late datagram must not take back what a newer one said.
+            # A late datagram must not undo a newer one.
             acknowledges_more.eq(_is_after(header.acknowledged, outward.acknowledged)),
             allows_more.eq(_is_after(header.limit, limit)),
         ]
@@ -201,7 +202,7 @@ class DatagramLink(wiring.Component):
 
 
 def _is_after(position: Value, other: Value) -> Value:
-    """Tell whether `position` follows `other`, modulo the range of positions."""
+    """Return whether `position` follows `other`, modulo the range of positions."""
     return (position - other)[:POSITION_BITS].as_signed() > 0
 
 

@@ -1,4 +1,4 @@
-"""Words from datagrams."""
+"""Parsing of incoming datagrams into words."""
 
 from typing import Any
 
@@ -12,7 +12,9 @@ from tmesh_hw.layouts import word_layout
 
 
 class DatagramReceiver(wiring.Component):
-    """Takes datagrams apart, at one beat a cycle. Only the end tells whether the words were right.
+    """Parses datagrams into a header and words, at one beat per cycle.
+
+    Only `whole`, at the datagram's end, confirms the words.
 
     Parameters
     ----------

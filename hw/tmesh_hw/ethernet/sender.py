@@ -1,4 +1,4 @@
-"""Datagrams from words."""
+"""Assembly of outgoing datagrams from words."""
 
 from typing import Any
 
@@ -13,7 +13,9 @@ from tmesh_hw.layouts import word_layout
 
 
 class DatagramSender(wiring.Component):
-    """Puts datagrams together, at one beat a cycle: a MAC cannot pause within a frame.
+    """Builds datagrams of a header, words and a CRC, at one beat per cycle.
+
+    It must keep that rate, because an Ethernet MAC cannot pause within a frame.
 
     Parameters
     ----------
