@@ -13,7 +13,7 @@ __all__ = ["Engine", "component"]
 
 
 def component(config: CoreConfig, digest: int = 0) -> Any:
-    """The component of a configuration.
+    """Build the top component of a configuration. `digest` identifies the build.
 
     A configuration with resident states or links has an `Engine` or a `MicrocodedEngine`, which
     take packets. Any other has a `Core`, which takes a whole command in one word.

@@ -1,4 +1,4 @@
-"""Bodies of fixed length."""
+"""The reader of packet bodies that have a fixed length."""
 
 from typing import Any
 
@@ -15,9 +15,9 @@ from tmesh_hw.vendor import vendor_of
 
 
 class BodyReader(wiring.Component):
-    """Keeps the integers of a body, and checks their number and that each fits the format.
+    """Stores the integers of a packet's body, and checks their count and that each fits Q(2, f).
 
-    The last word is checked in the cycle after it, and in its place a cycle later.
+    The last word is checked one cycle after it arrives, and is in `integers` a cycle later.
 
     Parameters
     ----------
@@ -49,7 +49,7 @@ class BodyReader(wiring.Component):
         )
 
     def last(self, count: int) -> list[Value]:
-        """The integers of a body that has this number of them."""
+        """Return the integers of a body of `count` integers: the last `count` of `integers`."""
         first = len(self.integers) - count
         return [self.integers[first + n] for n in range(count)]
 
@@ -85,7 +85,7 @@ class BodyReader(wiring.Component):
         return m
 
     def _shift(self, m: Module, came: ValueLike, word: Value, platform: Any) -> None:
-        """The word of two cycles ago enters from above."""
+        """Shift the word that arrived two cycles ago into the top of `integers`."""
         low, late = (Signal(len(word), name=name, reset_less=True) for name in ("low", "late"))
         kept = Signal.like(self.integers, reset_less=True)
         m.d.sync += [low.eq(word), late.eq(low)]

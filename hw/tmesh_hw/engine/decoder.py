@@ -1,4 +1,4 @@
-"""Packets to headers and bodies."""
+"""Splitting of packets into checked headers and bodies."""
 
 from typing import Any
 
@@ -21,7 +21,7 @@ HEADER = sum(FIELDS.values())
 
 
 def header_layout(config: CoreConfig) -> data.StructLayout:
-    """A header that has been judged.
+    """Return the layout of a decoded and checked header.
 
     command: one bit for each command that the engine knows, by name. status: OK, or the reason to
     refuse the packet. ended: the packet has no body. words: in a body of fixed length, less 1.
@@ -41,11 +41,10 @@ def header_layout(config: CoreConfig) -> data.StructLayout:
 
 
 class Decoder(wiring.Component):
-    """Separates headers from bodies, and finds the errors of a header before the command has any
-    effect.
+    """Separates headers from bodies, and checks each header before its command has any effect.
 
-    That takes two cycles, in which the body is on its way. The header of the next packet follows
-    when this one is taken.
+    The check takes two cycles, while the body is queued. The next header is read once this one is
+    taken.
 
     Parameters
     ----------
@@ -112,8 +111,8 @@ class Decoder(wiring.Component):
         return m
 
     def _judge(self, m: Module, header: data.View, whole: ValueLike, ended: ValueLike) -> None:
-        """In the first cycle, find the command, and whether its argument names an existing object;
-        in the second the status."""
+        """Decode the command and check its argument in one cycle, and set the status in the
+        next."""
         o, config = self.o.payload, self.config
         known = Command.of(config)
         is_it, exists = (

@@ -1,4 +1,4 @@
-"""The engine: commands in, replies out, states resident."""
+"""The engine, which executes command packets on resident states and sends replies."""
 
 import dataclasses
 import operator
@@ -104,7 +104,7 @@ class Engine(wiring.Component):
 
     def elaborate(self, platform: Any) -> Module:
         m = Module()
-        parts = self._parts(m, platform)
+        parts = self._add_parts(m, platform)
         header, words = parts.decoder.o.payload, parts.decoder.body
         wiring.connect(m, wiring.flipped(self.i), parts.decoder.i)
         wiring.connect(m, (parts.spectra or parts.replies).o, wiring.flipped(self.o))
@@ -130,8 +130,8 @@ class Engine(wiring.Component):
             self._connect_spectra(m, parts, parts.spectra, parts.matrices)
         return m
 
-    def _parts(self, m: Module, platform: Any) -> Parts:
-        """The parts, as submodules."""
+    def _add_parts(self, m: Module, platform: Any) -> Parts:
+        """Create the units that the configuration has, add them as submodules, and return them."""
         config = self.config
         lanes, rows, states = config.gossip_lanes, config.rows, None
         if lanes:
@@ -158,14 +158,14 @@ class Engine(wiring.Component):
             elif isinstance(part, wiring.Component) and part is not parts.rounds:
                 m.submodules[name] = part
         if parts.rounds:
-            # None is in progress while bundles are.
+            # No round is in progress while bundles stream.
             awake = Signal(init=1)
             m.d.sync += awake.eq(~parts.streams)
             m.submodules.rounds = vendor_of(platform).gate_in_simulation(parts.rounds, awake)
         return parts
 
     def _connect_bundles(self, m: Module, parts: Parts, states: StateParts) -> None:
-        """The words of a GOSSIP go to the lanes, up to the last one."""
+        """Route the words of a GOSSIP to the lanes, until the packet ends."""
         words, bundles = parts.decoder.body, states.bundles
         wiring.connect(m, bundles.o, states.resident.i)
         m.d.comb += [
@@ -180,7 +180,7 @@ class Engine(wiring.Component):
                 m.d.sync += parts.streams.eq(0)
 
     def _connect_states(self, m: Module, parts: Parts, resident: Resident) -> None:
-        """READ_STATE and WRITE_STATE read and write states, and so do rounds, at other times."""
+        """Share the state memory's ports between READ_STATE, WRITE_STATE and the rounds."""
         rounds = parts.rounds
         row, bank = packets.place(parts.decoder.o.payload.argument)
         for port, uses in ((resident.read, parts.reads), (resident.write, parts.writes)):
@@ -271,7 +271,7 @@ class Engine(wiring.Component):
                     m.next = "START"
 
     def _start(self, m: Module, parts: Parts) -> None:
-        """Leave START, for the next state of the command."""
+        """Dispatch a header: go from the FSM's START to the first state of its command."""
         header, rounds, command = parts.decoder.o, parts.rounds, parts.decoder.o.payload.command
         if states := parts.states:
             m.d.sync += states.bundles.start.eq(1)
@@ -301,7 +301,7 @@ class Engine(wiring.Component):
             m.next = "BODY"
 
     def _receive_body(self, m: Module, parts: Parts) -> None:
-        """States of a command with a body of fixed length."""
+        """Add the FSM states that read and check a body of fixed length."""
         words, body = parts.decoder.body, parts.body
         with m.State("BODY"):
             m.d.comb += [body.reads.eq(1), words.ready.eq(body.i.ready)]
@@ -318,7 +318,7 @@ class Engine(wiring.Component):
                 m.next = "EXECUTE"
 
     def _stream_bundles(self, m: Module, parts: Parts, states: StateParts) -> None:
-        """States of a GOSSIP."""
+        """Add the FSM states of a GOSSIP: load the operator, stream bundles, and drain."""
         bundles = states.bundles
         with m.State("LOAD"):
             m.d.comb += states.operators.loads.eq(1)
@@ -357,8 +357,10 @@ class Engine(wiring.Component):
                 m.next = "REPLY"
 
     def _execute(self, m: Module, parts: Parts) -> None:
-        """Commands that are neither bundles nor rounds. The packet has ended; a MATRIX is answered
-        later, by `MatrixPort`."""
+        """Add the FSM's EXECUTE logic, for commands that are neither GOSSIP nor rounds.
+
+        The packet has ended by then. `MatrixPort` answers a MATRIX later.
+        """
         command = parts.decoder.o.payload.command
         at_once = [Command.IDENTIFY, Command.COUNTER, Command.RESET]
         at_once += [Command.WRITE_STATE] if parts.states else []
@@ -386,8 +388,10 @@ class Engine(wiring.Component):
                     m.next = "START"
 
     def _answer(self, m: Module, parts: Parts) -> None:
-        """The reply of a command that the control executes. Its body is complete two cycles after
-        EXECUTE at the latest: `ReplyWriter` takes it no sooner."""
+        """Assemble the reply to a command that the control FSM executes.
+
+        Its body is complete at most two cycles after EXECUTE, and `ReplyWriter` takes it no sooner.
+        """
         header, answer = parts.decoder.o.payload, parts.replies.i.payload.reply
         size, flags, count = 4 * INTEGER, Const(0), Const(0)
         unit_bodies = {}
@@ -437,7 +441,7 @@ class Engine(wiring.Component):
         ]
 
     def _connect_rounds(self, m: Module, parts: Parts, rounds: Rounds, states: StateParts) -> None:
-        """Rounds have the state memory, the operators and the replies for themselves."""
+        """Connect the rounds, which own the state memory, operators and replies while they run."""
         header, replies = parts.decoder.o.payload, parts.replies
         m.d.comb += [
             rounds.i.payload.eq(parts.decoder.body.payload),
@@ -457,7 +461,7 @@ class Engine(wiring.Component):
             ]
 
     def _connect_matrices(self, m: Module, parts: Parts, matrices: MatrixPort) -> None:
-        """Matrices come from a body, and their replies are longer."""
+        """Connect `matrices` to the packet's body, and send its results as long replies."""
         header, replies, command = parts.decoder.o.payload, parts.replies, matrices.i.payload
         m.d.comb += [
             matrices.i.valid.eq(parts.asks),
@@ -517,6 +521,6 @@ class Engine(wiring.Component):
 
 
 def _is_for(command: data.View, unit: Unit) -> Value:
-    """Whether the unit executes the command, of which a header has one bit for each."""
+    """Return whether `unit` executes a header's `command`, which is one-hot."""
     known = (each for each in Command if each.spec.unit == unit)
     return Cat(command[each.name] for each in known).any()

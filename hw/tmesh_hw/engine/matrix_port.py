@@ -18,13 +18,13 @@ from tmesh_hw.matrix.core import Core, core_layouts
 
 
 def answer_layout(config: CoreConfig) -> data.StructLayout:
-    """A reply and the integers behind it."""
+    """Return the layout of a MATRIX answer: a reply, and the result integers that follow it."""
     results = data.ArrayLayout(signed(config.f + 2), packets.RESULTS)
     return data.StructLayout({"reply": reply_layout(), "results": results})
 
 
 class MatrixPort(wiring.Component):
-    """`Core` between packets: as many commands as it takes are in progress; answers in order.
+    """Runs MATRIX commands on a `Core`, several at a time, and answers in order with their tags.
 
     Parameters
     ----------
@@ -52,7 +52,7 @@ class MatrixPort(wiring.Component):
         )
 
     def model(self, opcode: Opcode, u: IntArray, x: IntArray) -> fixed.Reply:
-        """Integers (..., 4, 4, 2) in; the exact reply."""
+        """Return the hardware's exact reply for integer matrices `u` and `x`, (..., 4, 4, 2)."""
         return fixed.execute(opcode, u, x, self.config.f, self.config.arithmetic)
 
     def elaborate(self, platform: Any) -> Module:

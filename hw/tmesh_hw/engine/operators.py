@@ -16,8 +16,10 @@ COEFFICIENTS = 6 * packets.ROW_LENGTH
 
 
 class Operators(wiring.Component):
-    """Memory of the operators' coefficients. It stores a row, or loads an operator into the lanes,
-    a coefficient a cycle; rounds read it at other times.
+    """The memory of the operators' coefficients.
+
+    It stores a row, or loads an operator into the lanes, at one coefficient per cycle. Rounds read
+    it at other times.
 
     Parameters
     ----------
@@ -76,7 +78,7 @@ class Operators(wiring.Component):
             m.d.sync += known.eq(0)
         with m.If(self.loads & self.last):
             m.d.sync += [loaded.eq(self.argument), known.eq(1)]
-        # Coefficients come as many cycles after they are asked for.
+        # Coefficients arrive `BlockMemory.latency` cycles after their address.
         asked = Signal(BlockMemory.latency)
         m.d.sync += asked.eq(Cat(self.loads, asked))
         m.d.comb += [self.form.valid.eq(asked[-1]), self.form.value.eq(memory.value)]
@@ -84,7 +86,7 @@ class Operators(wiring.Component):
         return m
 
     def _store(self, m: Module, memory: data.View, count: ValueLike) -> None:
-        """Write a row; a coefficient is chosen from sixteen in two cycles."""
+        """Write `row` to the memory. Selecting one of its 16 coefficients takes two cycles."""
         write, chosen = Signal.like(memory), Signal(2)
         column, late = Signal(4), Signal(4)
         quarters = [Signal.like(self.row[0], name=f"quarter{n}", reset_less=True) for n in range(4)]
@@ -104,6 +106,6 @@ class Operators(wiring.Component):
 
 
 def _reaches(count: ValueLike, last: int) -> Value:
-    """Whether `count`, which counts up from 0, is `last` for the first time: all ones of `last` are
-    set."""
+    """Return whether `count` has all set bits of `last`. Counting up, that first holds at
+    `last`."""
     return Cat(count[n] for n in range(last.bit_length()) if last >> n & 1).all()

@@ -1,4 +1,4 @@
-"""Conversion between the words of a link and their content."""
+"""Conversion of link words into bundles, and of replies into link words."""
 
 from typing import Any
 
@@ -15,9 +15,9 @@ from tmesh_hw.vendor import vendor_of
 
 
 class BundleReader(wiring.Component):
-    """Words to bundles, until one is bad.
+    """Assembles link words into bundles and checks them. It drops all from the first bad one on.
 
-    Words inside do not stall: they end in a queue that has room for all of them.
+    Its pipeline never stalls, because it ends in a queue with room for all bundles in flight.
 
     Parameters
     ----------
@@ -26,12 +26,12 @@ class BundleReader(wiring.Component):
     Members
     -------
     i: stream of words. o: stream of bundles, see `Interlock`
-    start: a packet begins: forget the last one
-    status, count: OK, or why this bundle and all that follow are not passed on; how many were
-    empty: nothing was left inside in the cycle before
+    start: a packet begins; clear `status` and `count`
+    status, count: OK, or the reason for dropping bundles; the number of bundles passed on
+    empty: the reader held nothing in the cycle before
     """
 
-    #: Bundles inside: those in flight, and room until it is known that one has left.
+    #: Depth of the queue: the bundles in flight, plus a margin for the late count of free entries.
     DEPTH = 16
 
     def __init__(self, *, link: int, lanes: int, rows: int) -> None:
@@ -83,7 +83,7 @@ class BundleReader(wiring.Component):
             all_fit.eq(fits.all()),
             self.empty.eq(~left & ~short & (have == 0)),
         ]
-        # Places that no bundle has; one more may come before it is seen that there are few.
+        # Free entries of the queue. `ready` is a cycle late, so one more bundle may still enter.
         places, freed = Signal(range(self.DEPTH), init=self.DEPTH - 1), Signal(2)
         m.d.sync += [
             freed.eq((self.o.valid & self.o.ready) + (stages[-1] & ~passes)),
@@ -110,7 +110,8 @@ class BundleReader(wiring.Component):
         return m
 
     def _fits(self, lane: int, slot: data.View) -> Value:
-        """Whether the agents of a slot exist, by rows, bank and kind: all of these bits are set."""
+        """Return four bits that are all set if a slot is unused or legal: both rows, bank,
+        double."""
         known = Cat(
             slot.own < self.rows,
             slot.other < self.rows,
@@ -121,17 +122,18 @@ class BundleReader(wiring.Component):
 
 
 class ReplyWriter(wiring.Component):
-    """Replies to words, a cycle for each. They end in a queue, and none leaves unless the queue has
-    room. That is known before, so one register enables each slice, to limit fan-out.
+    """Serialises replies into link words, one per cycle, through an output queue.
+
+    Room in that queue is known ahead, so each slice has a registered enable, to limit fan-out.
 
     Parameters
     ----------
-    link: bits of a word. results: bits of an integer that follows a long reply; 0: none is long.
+    link: bits of a word. results: bits of each integer after a long reply; 0: no long replies.
 
     Members
     -------
-    i: stream of ``{reply, long: 1, results: RESULTS × signed}``, reply a `reply_layout`; none is
-       taken in its first cycle
+    i: stream of ``{reply, long: 1, results: RESULTS × signed}``, reply a `reply_layout`; it is
+       never taken in its first valid cycle
     o: stream of words of `link` bits
     """
 
@@ -154,12 +156,12 @@ class ReplyWriter(wiring.Component):
         bits = Signal(short * self.link, reset_less=True)
         m.submodules.queue = queue = Queue(self.o.payload.shape())
         wiring.connect(m, queue.o, wiring.flipped(self.o))
-        # Words that are left: of the reply, whether one or none, and of all, whether one.
+        # Words left of the reply itself, with flags for one and none; then words left in all.
         first, one, none = Signal(range(short + 1)), Signal(), Signal(init=1)
         left, last = Signal(range(short + longer + 1)), Signal()
         empty, may_go, room = Signal(init=1), Signal(), Signal()
         goes = ~empty & may_go
-        # Whether there is a reply is found far from here.
+        # A register, because `valid` comes from far away.
         seen = Signal()
         word = queue.i.payload
         m.d.comb += [
@@ -213,9 +215,11 @@ class ReplyWriter(wiring.Component):
         step: int,
         when: tuple[Value, Value],
     ) -> None:
-        """`bits` are what is `coming` until it is a reply, then they move down; `when`: whether
-        they will wait, or else move, in the next cycle. Words that are no reply are not counted, so
-        separate registers can enable each slice of them."""
+        """Add a shift register `bits` that loads `coming` while idle, then shifts down by `step`.
+
+        when: whether it loads, and whether it shifts, in the next cycle. Each slice has separate
+        enable registers, to limit fan-out.
+        """
         following = Cat(bits[step:], C(0, step))
         parts = [slice(n, n + PART) for n in range(0, len(bits), PART)]
         waits, moves = when
