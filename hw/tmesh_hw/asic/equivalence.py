@@ -1,4 +1,4 @@
-"""A proof that the standard cells do what the source says."""
+"""A formal proof that a block's standard cells are equivalent to its source."""
 
 import re
 import subprocess

@@ -1,4 +1,4 @@
-"""Trees of buffers for the nets with many loads, where the loads are; one is the clock's."""
+"""Buffer trees for nets with many loads, including the clock, placed near those loads."""
 
 from collections.abc import Iterator
 
@@ -12,29 +12,32 @@ MOST = 10
 
 
 def buffered(netlist: Netlist, places: FloatArray) -> tuple[Netlist, FloatArray]:
-    """The netlist with buffers, and the places of all cells, (cells, 2) in µm."""
+    """Insert buffer trees, so that no net has more than `MOST` loads.
+
+    Return the new netlist and the positions of its cells, (cells, 2) in µm like `places`.
+    """
     kinds = {name: cell.kind for name, cell in netlist.cells.items()}
     wired = {name: dict(cell.pins) for name, cell in netlist.cells.items()}
-    found = list(places)
+    positions = list(places)
     for net in netlist.nets:
         loads = [(pin, places[cell]) for pin, cell in zip(net.pins[1:], net.cells[1:], strict=True)]
         while len(loads) > MOST:
             above = []
-            for group in _near(np.array([place for _, place in loads])):
+            for group in _group_nearby(np.array([place for _, place in loads])):
                 name = f"buffer{len(kinds)}"
-                for one in group.tolist():
-                    cell, _, pin = loads[one][0].partition(":")
+                for load in group.tolist():
+                    cell, _, pin = loads[load][0].partition(":")
                     wired[cell][pin] = f"{name}_x"
                 kinds[name], wired[name] = BUFFER, {"A": net.name, "X": f"{name}_x"}
-                found.append(np.mean([loads[one][1] for one in group], axis=0))
-                above.append((f"{name}:A", found[-1]))
+                positions.append(np.mean([loads[load][1] for load in group], axis=0))
+                above.append((f"{name}:A", positions[-1]))
             loads = above
     cells = {name: Cell(kind, wired[name]) for name, kind in kinds.items()}
-    return Netlist(netlist.ports, cells), np.array(found)
+    return Netlist(netlist.ports, cells), np.array(positions)
 
 
-def _near(places: FloatArray) -> Iterator[IntArray]:
-    """Groups of at most `MOST` places that are near each other: halves of halves."""
+def _group_nearby(places: FloatArray) -> Iterator[IntArray]:
+    """Yield index groups of at most `MOST` nearby `places`, by repeated bisection."""
     left = [np.arange(len(places))]
     while left:
         group = left.pop()

@@ -1,4 +1,4 @@
-"""What the Liberty file of the process says of its cells."""
+"""The area, leakage and pins of the standard cells, from the process's Liberty file."""
 
 import functools
 import re
@@ -7,7 +7,7 @@ from typing import NamedTuple
 
 from tmesh_hw.vendor.sg13g2 import liberty
 
-#: Volt.
+#: The supply voltage in volts.
 SUPPLY = 1.2
 
 #: A table of energies, and the numbers in it. All are taken at a slope of 0.1 ns and a load of
@@ -17,7 +17,7 @@ _ROW = re.compile(r'"([^"]*)"')
 
 
 class Pin(NamedTuple):
-    """A pin. capacitance: in pF. energy: in pJ, each time that it changes."""
+    """A pin of a standard cell. capacitance: in pF. energy: in pJ per transition."""
 
     output: bool
     capacitance: float
@@ -25,7 +25,7 @@ class Pin(NamedTuple):
 
 
 class Kind(NamedTuple):
-    """A type of cells. area: in µm². leakage: in µW."""
+    """A type of standard cell. area: in µm². leakage: in µW."""
 
     area: float
     leakage: float
@@ -34,15 +34,15 @@ class Kind(NamedTuple):
 
 @functools.cache
 def library() -> dict[str, Kind]:
-    """The types of cells by name, at 1.2 V and 25 °C."""
+    """Return the types of standard cells by name, at 1.2 V and 25 °C."""
     parts = re.split(r"\n  cell \((\w+)\) \{", liberty().read_text(encoding="utf-8"))
-    found = {}
+    kinds = {}
     for name, body in zip(parts[1::2], parts[2::2], strict=True):
         head, *pins = re.split(r"\n    pin \((\w+)\) \{", body)
         leakage = _number("cell_leakage_power", head) * 1e-6
         described = {pin: _pin(text) for pin, text in zip(pins[::2], pins[1::2], strict=True)}
-        found[name] = Kind(_number("area", head), leakage, described)
-    return found
+        kinds[name] = Kind(_number("area", head), leakage, described)
+    return kinds
 
 
 def _pin(text: str) -> Pin:
@@ -68,5 +68,5 @@ def _energy(table: str) -> float:
 
 
 def _number(name: str, text: str) -> float:
-    found = re.search(rf"\b{name} : ([\d.e+-]+);", text)
-    return float(found[1]) if found else 0.0
+    match = re.search(rf"\b{name} : ([\d.e+-]+);", text)
+    return float(match[1]) if match else 0.0

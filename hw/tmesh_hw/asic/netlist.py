@@ -40,7 +40,7 @@ class Netlist:
 
     @cached_property
     def areas(self) -> FloatArray:
-        """Of all cells, (cells,) in µm²."""
+        """The area of each cell, (cells,) in µm²."""
         return np.array([library()[cell.kind].area for cell in self.cells.values()])
 
     @cached_property
@@ -54,16 +54,16 @@ class Netlist:
                     drivers[net] = f"{name}:{pin}", number
                 else:
                     loads.setdefault(net, []).append((f"{name}:{pin}", number))
-        found = []
+        nets = []
         for net, driver in drivers.items():
             if net in loads:
                 ends, cells = zip(driver, *loads[net], strict=True)
-                found.append(Net(net, ends, np.array(cells)))
-        return tuple(found)
+                nets.append(Net(net, ends, np.array(cells)))
+        return tuple(nets)
 
     @cached_property
     def verilog(self) -> str:
-        """The form that OpenSTA reads. An output that repeats another one is open."""
+        """The netlist as Verilog for OpenSTA. An output that repeats another one is unconnected."""
         lines = [f"module {TOP} ({', '.join(self.ports)});"]
         for name, (direction, bits) in self.ports.items():
             width = f"[{bits - 1}:0] " if bits > 1 else ""
@@ -81,19 +81,19 @@ BUFFER = "sg13g2_buf_4"
 
 
 def gates(component: wiring.Component) -> str:
-    """RTLIL of the standard cells of a component."""
+    """Synthesise `component` for SG13G2, and return the RTLIL of its standard cells."""
     vendor = Sg13g2()
     return yosys.run(to_rtlil(component, vendor), *vendor.passes(), "write_rtlil {out}")
 
 
 def read(rtlil: str) -> Netlist:
-    """The netlist of `gates`, with a buffer behind the clock's port."""
+    """Parse the RTLIL of `gates` into a `Netlist`, and add a buffer behind the clock port."""
     short = ("splitnets", "opt_clean -purge", "rename -hide", "rename -enumerate -pattern n%")
     text = yosys.run(rtlil, *short, "write_json {out}")
     module = json.loads(text)["modules"][TOP]
-    names = dict[int, str]()  # that of a port is the one that counts
-    for some in (module["ports"], module["netnames"]):
-        for name, net in some.items():
+    names = dict[int, str]()  # a port's name takes precedence
+    for named_nets in (module["ports"], module["netnames"]):
+        for name, net in named_nets.items():
             for place, bit in enumerate(net["bits"]):
                 names.setdefault(bit, name if len(net["bits"]) == 1 else f"{name}[{place}]")
     names[module["ports"]["aclk"]["bits"][0]] = "clock"

@@ -1,4 +1,4 @@
-"""Operations for a block whose energy is measured, with numbers of density matrices."""
+"""Workloads for measuring a block's energy, with realistic operands from density matrices."""
 
 from typing import Any, NamedTuple
 
@@ -38,8 +38,10 @@ def workload(component: Any, count: int) -> Workload:
 
 
 def _rows(component: Any, count: int) -> IntArray:
-    """Random matrices for a solver, their entries for a CORDIC and a multiplier, states and
-    operators for a datapath, statements for an auditor, any bits for others."""
+    """Return input rows for `count` operations that are typical of the block.
+
+    A block without a special case gets random bits.
+    """
     rng = np.random.default_rng(0)
     match component:
         case TriangleJacobi():

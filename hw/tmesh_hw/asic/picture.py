@@ -17,9 +17,9 @@ COLOURS = {"registers": "#c0392b", "buffers": "#2c6fbb", "logic": "#c9ced6"}
 
 
 def draw(netlist: Netlist, places: FloatArray, path: Path) -> None:
-    """Write a picture of cells at their places, (cells, 2) in µm."""
+    """Draw the cells at their `places`, (cells, 2) in µm, into the file `path`."""
     kinds = [cell.kind for cell in netlist.cells.values()]
-    found = [
+    groups = [
         "registers" if "_dfr" in kind else "buffers" if kind == BUFFER else "logic"
         for kind in kinds
     ]
@@ -27,11 +27,13 @@ def draw(netlist: Netlist, places: FloatArray, path: Path) -> None:
     corners = np.array([[-1, -1], [1, -1], [1, 1], [-1, 1]])
     outlines = places[:, None] + corners * halves[:, None]
     figure, axis = plt.subplots(figsize=(6, 6), layout="constrained")
-    axis.add_collection(PolyCollection(list(outlines), facecolors=[COLOURS[one] for one in found]))
+    axis.add_collection(
+        PolyCollection(list(outlines), facecolors=[COLOURS[group] for group in groups])
+    )
     axis.autoscale_view()
     axis.set(aspect="equal", xlabel="µm", ylabel="µm")
     handles = [
-        Patch(color=colour, label=f"{name}, {found.count(name):,}")
+        Patch(color=colour, label=f"{name}, {groups.count(name):,}")
         for name, colour in COLOURS.items()
     ]
     figure.legend(handles=handles, loc="outside upper center", ncols=3, frameon=False)

@@ -1,4 +1,4 @@
-"""Places for the cells of a block, by coloquinte."""
+"""Placement of a block's standard cells, by coloquinte."""
 
 import contextlib
 import os
@@ -27,7 +27,7 @@ def find_placer() -> None:
 
 
 def place(netlist: Netlist) -> FloatArray:
-    """The middle of each cell on a square, (cells, 2) in µm."""
+    """Place the cells on a square die, and return their centres, (cells, 2) in µm."""
     from coloquinte import CellOrientation, CellRowPolarity, Circuit, Rectangle, Row
 
     unit = 100  # of coloquinte's whole numbers in a µm
@@ -53,7 +53,7 @@ def place(netlist: Netlist) -> FloatArray:
 
 @contextlib.contextmanager
 def _quiet() -> Iterator[None]:
-    """Drop what a library in C++ prints."""
+    """Discard the standard output that a C++ library writes."""
     sys.stdout.flush()
     kept, nowhere = os.dup(1), os.open(os.devnull, os.O_WRONLY)
     try:
@@ -66,5 +66,5 @@ def _quiet() -> Iterator[None]:
 
 
 def lengths(netlist: Netlist, places: FloatArray) -> FloatArray:
-    """Of each net in µm: half the outline of its cells, which is near the shortest tree."""
+    """Return each net's length in µm: the half-perimeter of its cells' bounding box."""
     return np.array([np.ptp(places[net.cells], axis=0).sum() for net in netlist.nets])

@@ -1,4 +1,4 @@
-"""The energy that a placed block takes, from the changes of its nets in a simulation."""
+"""The power of a placed block, from the switching activity of its nets in a simulation."""
 
 import dataclasses
 import math
@@ -29,13 +29,13 @@ START, WINDOW = 10, 64
 
 @dataclasses.dataclass(frozen=True)
 class Power:
-    """Of a block that gets operands without a pause. dynamic: in pJ per cycle. leakage: in µW."""
+    """The power of a fully loaded block. dynamic: in pJ per cycle. leakage: in µW."""
 
     dynamic: float
     leakage: float
 
     def milliwatts(self, mhz: float) -> float:
-        """At a clock."""
+        """Return the total power in mW at a clock of `mhz`."""
         return (self.dynamic * mhz + self.leakage) / 1e3
 
 
@@ -46,10 +46,10 @@ def find_simulator() -> None:
 
 
 def measure(component: Any, netlist: Netlist, lengths: FloatArray, work: Workload) -> Power:
-    """Simulate the netlist, from when it is full until it has done some operations more.
+    """Simulate the netlist on `work`, and return its power once its pipeline is full.
 
-    lengths: of the nets, in µm. Raises `SimulationError` if the results have other bits than those
-    of the source.
+    lengths: the nets' lengths in µm. Raises `SimulationError` if the netlist's results differ from
+    those of the source.
     """
     window = round(work.interval * math.ceil(WINDOW / work.interval))
     begin = START + work.latency
@@ -77,9 +77,9 @@ def measure(component: Any, netlist: Netlist, lengths: FloatArray, work: Workloa
             if done.returncode:
                 raise ToolError(f"{command[0]}: {done.stderr.strip()[-300:]}")
         changed = changes(place / "run.vcd")
-    found = [int(line, 16) for line in re.findall(r"^[0-9a-f]+$", done.stdout, re.MULTILINE)]
-    expected = (wanted * (len(found) // len(wanted) + 1))[: len(found)]
-    if not found or found != expected:
+    results = [int(line, 16) for line in re.findall(r"^[0-9a-f]+$", done.stdout, re.MULTILINE)]
+    expected = (wanted * (len(results) // len(wanted) + 1))[: len(results)]
+    if not results or results != expected:
         raise SimulationError("the netlist gives other bits than its source")
     dynamic = leakage = 0.0
     for cell in netlist.cells.values():
@@ -94,10 +94,10 @@ def measure(component: Any, netlist: Netlist, lengths: FloatArray, work: Workloa
 
 
 def changes(trace: Path) -> Counter[str]:
-    """How often each bit of the top changes in a VCD file (IEEE 1364, 18.2)."""
-    names, last, found = dict[str, list[str]](), dict[str, str](), Counter[str]()
+    """Count the transitions of each bit of the top module in a VCD file (IEEE 1364, 18.2)."""
+    names, last, toggles = dict[str, list[str]](), dict[str, str](), Counter[str]()
     with trace.open(encoding="ascii") as file:
-        for code, bits in _declared(file):
+        for code, bits in _read_declarations(file):
             names.setdefault(code, []).extend(bits)
             last[code] = ""
         counts, begun = dict.fromkeys(names, 0), 0
@@ -110,17 +110,17 @@ def changes(trace: Path) -> Counter[str]:
                 value, before = value.zfill(width), last[code] or "0" * width
                 last[code] = value
                 for place in range(begun * width):
-                    found[names[code][place]] += value[-1 - place] != before[-1 - place]
+                    toggles[names[code][place]] += value[-1 - place] != before[-1 - place]
             elif line[0] == "$":  # the values up to the last `$end` are those of the start
                 begun = int(line == "$end\n")
     for code, count in counts.items():
         if count:
-            found.update(dict.fromkeys(names[code], count))
-    return found
+            toggles.update(dict.fromkeys(names[code], count))
+    return toggles
 
 
-def _declared(file: Any) -> Iterator[tuple[str, list[str]]]:
-    """Codes and names of the signals of the top module, bit by bit; reads up to the values."""
+def _read_declarations(file: Any) -> Iterator[tuple[str, list[str]]]:
+    """Read a VCD header, and yield each signal's code with the names of its bits."""
     for line in file:
         words = line.split()
         if words[:1] == ["$var"]:

@@ -1,4 +1,4 @@
-"""`tmesh asic`: blocks in SG13G2, placed, with their area, clock and energy."""
+"""`tmesh measure asic`: blocks in SG13G2, placed, with their area, clock and energy."""
 
 import json
 import re
@@ -48,7 +48,7 @@ LAYOUT_COMMAND = 'librelane --manual-pdk --pdk-root "$PDK_ROOT" --pdk ihp-sg13g2
 
 
 def layouts(names: Sequence[str], folder: Path) -> Iterator[Path]:
-    """Write blocks with a configuration for LibreLane, which makes layouts; the new folders."""
+    """Write each block's Verilog and LibreLane configuration below `folder`. Yield the folders."""
     for name in names:
         made, module = block(name), "tmesh_" + re.sub(r"\W+", "_", name)
         place = folder / module
@@ -67,7 +67,9 @@ def layouts(names: Sequence[str], folder: Path) -> Iterator[Path]:
 
 
 def report(names: Sequence[str], picture: Path | None = None) -> list[dict[str, Any]]:
-    """Print the tables; their rows. picture: of the placed cells of the first block.
+    """Measure the named blocks, print Markdown tables, and return their rows.
+
+    picture: a file for a drawing of the first block's placed cells.
 
     Raises `ToolError` if a tool is missing.
     """
@@ -86,7 +88,10 @@ def report(names: Sequence[str], picture: Path | None = None) -> list[dict[str, 
         wires = lengths(netlist, places)
         if picture is not None and not rows:
             draw(netlist, places, picture)
-        area, rates = netlist.areas.sum(), {one: rate(netlist, wires, one) for one in CORNERS}
+        area, rates = (
+            netlist.areas.sum(),
+            {corner: rate(netlist, wires, corner) for corner in CORNERS},
+        )
         power = measure(made, netlist, wires, work)
         row = {
             "block": name,

@@ -1,4 +1,4 @@
-"""The clock of a placed block, by OpenSTA."""
+"""The highest clock rate of a placed block, by OpenSTA."""
 
 import re
 import shutil
@@ -40,10 +40,10 @@ def find_timer() -> None:
 
 
 def rate(netlist: Netlist, lengths: FloatArray, corner: str) -> float:
-    """The highest clock in MHz between registers, with the skew of its tree.
+    """Return the highest clock in MHz for paths between registers, including clock skew.
 
-    lengths: of the nets, in µm.
-    Raises `ToolError` if OpenSTA complains: it continues with a part of a file.
+    lengths: the nets' lengths in µm. corner: a key of `CORNERS`. Raises `ToolError` if OpenSTA
+    warns, because it would continue with a part of a file.
     """
     with tempfile.TemporaryDirectory() as place:
         verilog, wires, script = (Path(place, f"block.{kind}") for kind in ("v", "spef", "tcl"))
@@ -64,15 +64,18 @@ def rate(netlist: Netlist, lengths: FloatArray, corner: str) -> float:
             ["sta", "-no_splash", "-exit", str(script)], capture_output=True, text=True
         )
     said = done.stdout + done.stderr
-    found = re.search(r"worst slack (-?[\d.]+)", said)
-    if done.returncode or re.search("rror|arning", said) or found is None:
+    slack = re.search(r"worst slack (-?[\d.]+)", said)
+    if done.returncode or re.search("rror|arning", said) or slack is None:
         raise ToolError(f"OpenSTA: {said.strip()[-300:]}")
-    return 1e3 / (PERIOD - float(found[1]))
+    return 1e3 / (PERIOD - float(slack[1]))
 
 
 def _wire(net: Net, length: float) -> str:
-    """A net whose loads are all as far away as the wire is long: half of its capacitance is at the
-    driver, the rest at the loads."""
+    """Return a net's parasitics in SPEF.
+
+    Every load is `length` µm from the driver. Half of the capacitance is at the driver, and the
+    rest at the loads.
+    """
     driver, *loads = net.pins
     whole = CAPACITANCE * length
     lines = [f"*D_NET {net.name} {whole:.3g}", "*CONN", f"*I {driver} O"]
