@@ -5,12 +5,12 @@ from amaranth.hdl import ValueLike
 
 
 def add_axi_reset(m: Module, aclk: ValueLike, aresetn: ValueLike) -> Signal:
-    """Clock everything by `aclk`, and return the reset of everything.
+    """Clock the ``sync`` domain by `aclk`, and return its reset, derived from `aresetn`.
 
-    ARESETn may fall at any time. From then on no VALID may be high until the first edge of the
-    clock after its rise (IHI 0022, A3.1.2). So the reset is a register that ARESETn sets at once
-    and that edge clears. Whatever is valid or ready at a port is gated by it. Everything behind the
-    ports is reset by the clock, through the same register, since it reaches all over the device.
+    ARESETn may fall at any time. From then on no VALID may be high until the first clock edge after
+    its rise (IHI 0022, A3.1.2). So the reset is a register that ARESETn sets at once and that edge
+    clears. The caller gates every VALID and READY port with it. The logic behind the ports uses the
+    same register as a synchronous reset.
     """
     m.domains.axi_reset = at_once = ClockDomain(async_reset=True, local=True)
     m.domains.sync = domain = ClockDomain()

@@ -1,4 +1,4 @@
-"""Blocks of the core by a text, such as ``eigensolver f=16 n=4 cordics=1``."""
+"""Construction of a block from a text, such as ``eigensolver f=16 n=4 cordics=1``."""
 
 import inspect
 import json
@@ -14,7 +14,7 @@ if TYPE_CHECKING:
 
 
 def blocks() -> dict[str, "Callable[..., wiring.Component]"]:
-    """The blocks by name. Importing them takes a while."""
+    """Return the constructor of each block by name. The first call is slow: it imports them."""
     from tmesh_hw.blocks import ComplexMultiply, Cordic, Normalise, Quotient, SquareRoot
     from tmesh_hw.eigen import TriangleJacobi
     from tmesh_hw.matrix import Kronecker, OperatorMac, PartialTrace, TwoBodyDatapath
@@ -41,7 +41,10 @@ def blocks() -> dict[str, "Callable[..., wiring.Component]"]:
 
 
 def block(text: str) -> "wiring.Component":
-    """The block that a text describes. Raises `InvalidInput` with the names that it could have."""
+    """Build the block that `text` describes: a name, then ``PARAMETER=VALUE`` words.
+
+    Raises `InvalidInput` for an unknown name or parameter, and lists the valid ones.
+    """
     name, *words = text.split() or [""]
     known = blocks()
     make = known[checks.choice("block", name, list(known))]

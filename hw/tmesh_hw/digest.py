@@ -1,4 +1,4 @@
-"""An identity of a build, without making it."""
+"""A digest that identifies a build of the gateware, computed without building it."""
 
 import hashlib
 from importlib.metadata import version
@@ -22,7 +22,7 @@ SOURCES = (
 
 
 def build_digest(config: CoreConfig) -> int:
-    """128 bits of `SOURCES`, of the tools' versions, and of `config`."""
+    """Return a 128-bit hash of `SOURCES`, the tools' versions and `config`."""
     digest = hashlib.sha256(repr(config).encode())
     for name in TOOLS:
         digest.update(f"{name} {version(name)}\n".encode())

@@ -9,23 +9,23 @@ TAG = 8 * packets.HEADER["tag"].itemsize
 
 
 def word_layout(link: int) -> data.StructLayout:
-    """A word of a link of `link` bits; last: it ends its packet."""
+    """Return the layout of a word of `link` bits, with a flag `last` that ends its packet."""
     return data.StructLayout({"data": link, "last": 1})
 
 
 def reply_layout() -> data.StructLayout:
-    """The fields of `tmesh.isa.packets.REPLY`, the body as four integers."""
+    """Return the layout of `tmesh.isa.packets.REPLY`, with the body as four integers."""
     fields = {name: 8 * packets.REPLY[name].itemsize for name in packets.REPLY.names or ()}
     return data.StructLayout({**fields, "body": data.ArrayLayout(signed(packets.INTEGER), 4)})
 
 
 def place_layout(rows: int) -> data.StructLayout:
-    """The address of an agent's state, in banks of `rows` states."""
+    """Return the layout of a state's address, row and bank, for banks of `rows` states."""
     return data.StructLayout({"row": max(1, (rows - 1).bit_length()), "bank": 2})
 
 
 def slot_layout(row: int) -> data.StructLayout:
-    """One event of a bundle, in the lane of its position.
+    """Return the layout of a bundle's slot, which is one lane's event. `row`: bits of a row.
 
     own: the row of the agent that is written, in the memory bank of the lane. other, bank: its
     partner. second: use the operator's second form. double: afterwards write `other`, which must be
@@ -35,6 +35,9 @@ def slot_layout(row: int) -> data.StructLayout:
 
 
 def issued_layout(row: int) -> data.StructLayout:
-    """One issued event; repeat: the second half of a double, on the values it read."""
+    """Return `slot_layout` with the flag `repeat`, which marks the second write of a double.
+
+    That write reuses the values that the first one read.
+    """
     members = dict(slot_layout(row))
     return data.StructLayout({**{n: f.shape for n, f in members.items()}, "repeat": 1})

@@ -17,7 +17,7 @@ TOOLS = {
 
 
 def tool(name: str) -> list[str]:
-    """The command of a tool: the one that its variable names, or the one from its wheel."""
+    """Return the command that runs a tool: its environment variable's, or else its wheel's."""
     variable, _ = TOOLS[name]
     if os.environ.get(variable):
         return [os.environ[variable]]
@@ -27,7 +27,7 @@ def tool(name: str) -> list[str]:
 
 
 def tool_version(name: str) -> str:
-    """A text that tells one build of a tool from another."""
+    """Return a text that identifies the version of the tool that `tool` selects."""
     variable, wheel = TOOLS[name]
     if not os.environ.get(variable):
         return f"{wheel} {version(wheel)}"
