@@ -1,14 +1,9 @@
 // C entry points around a Verilated top that talks in bytes: over a serial line, if ports.h defines
 // DIVISOR, the clocks of a bit; else over AXI4-Streams.
 #include <cstdint>
-#include <memory>
 
-#include "Vtmesh.h"
 #include "ports.h"
-#include "verilated.h"
-#ifdef TRACE_HEADER
-#include TRACE_HEADER
-#endif
+#include "simulation.h"
 
 namespace {
 
@@ -22,12 +17,7 @@ struct Sink {
     uint8_t* end;
 };
 
-struct Board {
-    VerilatedContext context;
-    Vtmesh top{&context};
-#ifdef TRACE_HEADER
-    TRACE_CLASS trace;
-#endif
+struct Board : Simulation {
     int64_t quiet = 0;  // clocks since something moved
 #ifdef DIVISOR
     static constexpr int64_t PATIENCE = 24 * DIVISOR;
@@ -43,11 +33,7 @@ struct Board {
 #else
         top.aclk = clk;
 #endif
-        top.eval();
-#ifdef TRACE_HEADER
-        trace.dump(context.time());
-#endif
-        context.timeInc(1);
+        evaluate();
     }
 
     void reset() {
@@ -121,27 +107,9 @@ struct Board {
 
 extern "C" {
 
-void* tmesh_open(const char* trace_path) {
-    auto board = std::make_unique<Board>();
-#ifdef TRACE_HEADER
-    board->context.traceEverOn(true);
-    board->top.trace(&board->trace, 99);
-    board->trace.open(trace_path);
-#else
-    (void)trace_path;
-#endif
-    board->reset();
-    return board.release();
-}
+void* tmesh_open(const char* trace_path) { return open_driver<Board>(trace_path); }
 
-void tmesh_close(void* handle) {
-    auto* board = static_cast<Board*>(handle);
-    board->top.final();
-#ifdef TRACE_HEADER
-    board->trace.close();
-#endif
-    delete board;
-}
+void tmesh_close(void* handle) { close_driver<Board>(handle); }
 
 // Runs until `cycles` clocks have passed or `room` bytes have come, or, once all `n` bytes are taken
 // and some have come, until nothing moves. Returns the clocks; `taken` and `got` count bytes.

@@ -4,15 +4,10 @@
 #include <cstdint>
 #include <cstring>
 #include <deque>
-#include <memory>
 #include <vector>
 
-#include "Vtmesh.h"
 #include "ports.h"
-#include "verilated.h"
-#ifdef TRACE_HEADER
-#include TRACE_HEADER
-#endif
+#include "simulation.h"
 
 // Verilator's spelling of Amaranth's socket__i__valid and so on.
 #define SOCKET(name) top.socket___05F##name
@@ -43,12 +38,7 @@ struct Datagram {
     uint64_t peer;
 };
 
-struct Board {
-    VerilatedContext context;
-    Vtmesh top{&context};
-#ifdef TRACE_HEADER
-    TRACE_CLASS trace;
-#endif
+struct Board : Simulation {
     std::deque<Datagram> inward;
     size_t next_beat = 0;
     Datagram outward;
@@ -58,11 +48,7 @@ struct Board {
 
     void half(int clk) {
         top.clk = clk;
-        top.eval();
-#ifdef TRACE_HEADER
-        trace.dump(context.time());
-#endif
-        context.timeInc(1);
+        evaluate();
     }
 
     void reset() {
@@ -106,27 +92,9 @@ struct Board {
 
 extern "C" {
 
-void* tmesh_open(const char* trace_path) {
-    auto board = std::make_unique<Board>();
-#ifdef TRACE_HEADER
-    board->context.traceEverOn(true);
-    board->top.trace(&board->trace, 99);
-    board->trace.open(trace_path);
-#else
-    (void)trace_path;
-#endif
-    board->reset();
-    return board.release();
-}
+void* tmesh_open(const char* trace_path) { return open_driver<Board>(trace_path); }
 
-void tmesh_close(void* handle) {
-    auto* board = static_cast<Board*>(handle);
-    board->top.final();
-#ifdef TRACE_HEADER
-    board->trace.close();
-#endif
-    delete board;
-}
+void tmesh_close(void* handle) { close_driver<Board>(handle); }
 
 // Puts a datagram of `n` bytes on the wire, behind the earlier ones.
 void tmesh_send(void* handle, const uint8_t* data, int64_t n, uint64_t peer) {

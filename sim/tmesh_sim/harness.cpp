@@ -4,27 +4,17 @@
 // O_WORDS (32-bit words of each payload).
 #include <cstdint>
 #include <cstring>
-#include <memory>
 #include <random>
 #include <string>
 
-#include "Vtmesh.h"
 #include "ports.h"
-#include "verilated.h"
-#ifdef TRACE_HEADER
-#include TRACE_HEADER
-#endif
+#include "simulation.h"
 
 namespace {
 
-struct Core {
-    VerilatedContext context;
-    Vtmesh top{&context};
+struct Core : Simulation {
     // A $fatal must not end the process that the library is part of.
     Core() { context.fatalOnError(false); }
-#ifdef TRACE_HEADER
-    TRACE_CLASS trace;
-#endif
     void reset() {
         top.aresetn = 0;
         for (int clk : {0, 1, 0, 1, 0}) half(clk);
@@ -33,11 +23,7 @@ struct Core {
     }
     void half(int clk) {
         top.aclk = clk;
-        top.eval();
-#ifdef TRACE_HEADER
-        trace.dump(context.time());
-        context.timeInc(1);
-#endif
+        evaluate();
     }
 };
 
@@ -72,18 +58,7 @@ void unpack(const uint32_t* words, int64_t* row) {
 
 extern "C" {
 
-void* tmesh_open(const char* trace_path) {
-    auto core = std::make_unique<Core>();
-#ifdef TRACE_HEADER
-    core->context.traceEverOn(true);
-    core->top.trace(&core->trace, 99);
-    core->trace.open(trace_path);
-#else
-    (void)trace_path;
-#endif
-    core->reset();
-    return core.release();
-}
+void* tmesh_open(const char* trace_path) { return open_driver<Core>(trace_path); }
 
 void tmesh_reset(void* handle) { static_cast<Core*>(handle)->reset(); }
 
@@ -99,14 +74,7 @@ int tmesh_wait(void* handle, int64_t clocks) {
     return replies;
 }
 
-void tmesh_close(void* handle) {
-    auto* core = static_cast<Core*>(handle);
-    core->top.final();
-#ifdef TRACE_HEADER
-    core->trace.close();
-#endif
-    delete core;
-}
+void tmesh_close(void* handle) { close_driver<Core>(handle); }
 
 // Sends `n` rows and collects `answers` replies. Each cycle delays the next row with probability
 // `late_in`, and the next reply with `late_out`. Returns the clock cycles from the first input to

@@ -35,6 +35,7 @@ PATIENCE = 50_000
 _STOPPED = -2
 
 _SOURCE = Path(__file__).with_name("harness.cpp")
+_SHARED_HEADER = Path(__file__).with_name("simulation.h")
 _FLAGS = (
     "-O3",
     "--x-assign",
@@ -126,7 +127,8 @@ def shared_library(
         flags += ["-v", str(source.library), f"-I{source.library.parent}"]
     cxxflags = CXXFLAGS + defines
     compiled = [*flags, _LIBRARY, cxxflags, RUNTIME_FLAGS, _RULE]
-    inputs = [source.key, header, driver.read_text(), compiled, tool_versions()]
+    texts = [header, driver.read_text(), _SHARED_HEADER.read_text()]
+    inputs = [source.key, *texts, compiled, tool_versions()]
     digest = hashlib.sha256(json.dumps(inputs).encode()).hexdigest()[:24]
     target = cache_folder() / f"{digest}.so"
     if target.exists():
@@ -140,6 +142,7 @@ def shared_library(
             (folder / "tmesh.v").write_text(source.make())
         (folder / "ports.h").write_text(header)
         shutil.copy(driver, folder / "driver.cpp")
+        shutil.copy(_SHARED_HEADER, folder)
         flags += ["--top-module", "tmesh", "-CFLAGS", f"{_LIBRARY} {cxxflags}"]
         try:
             variables = runtime_variables(library.result()) if library else []
