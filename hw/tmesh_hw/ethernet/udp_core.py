@@ -127,9 +127,11 @@ def generate_verilog(hertz: float) -> str:
         ip_address=ports["own_ip"],
         clk_freq=int(hertz),
         dw=BEAT_BITS,
+        with_icmp=False,  # see `_add_ping`
         with_ip_broadcast=False,  # else it takes datagrams for any address
         with_sys_datapath=True,  # so that little logic needs the 125 MHz of the pins
     )
+    _add_ping(top, core.ip, ports["own_ip"])
     socket = core.udp.crossbar.get_port(datagrams.PORT, dw=BEAT_BITS)
     top.comb += [
         socket.sink.src_port.eq(datagrams.PORT),
@@ -145,3 +147,25 @@ def generate_verilog(hertz: float) -> str:
     text = convert(top.get_fragment(), ios, MODULE, platform, cells, regs_init=True).main_source
     # Comments hold the date, and equal sources must give equal builds.
     return re.sub(r"^//.*\n", "", text, flags=re.MULTILINE)
+
+
+def _add_ping(top: Any, ip: Any, address: Any) -> None:
+    """Add LiteEth's ping responder to the Migen module `top`, behind a register.
+
+    Without that register, the responder's check of a length decides in the same cycle whether
+    every earlier stage of the receiver moves. That path was the longest of the whole board.
+    """
+    from liteeth.common import icmp_protocol
+    from liteeth.core import icmp
+    from litex.soc.interconnect import stream
+
+    port = ip.crossbar.get_port(icmp_protocol, BEAT_BITS)
+    stages = {
+        "ping_buffer": stream.Buffer(port.source.description, pipe_ready=True),
+        "ping_rx": icmp.LiteEthICMPRX(address, BEAT_BITS),
+        "ping_echo": icmp.LiteEthICMPEcho(BEAT_BITS),
+        "ping_tx": icmp.LiteEthICMPTX(address, BEAT_BITS),
+    }
+    for name, stage in stages.items():
+        setattr(top.submodules, name, stage)
+    top.submodules += stream.Pipeline(port.source, *stages.values(), port.sink)

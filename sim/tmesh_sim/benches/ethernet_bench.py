@@ -146,6 +146,19 @@ async def the_board_answers_pings_at_its_own_address_only(dut: Any) -> None:
     assert (answer.type, bytes(answer.data)) == (dpkt.icmp.ICMP_ECHOREPLY, bytes(echo))
 
 
+@cocotb.test(timeout_time=1, timeout_unit="ms")
+async def pings_in_a_row_are_answered_unless_they_are_too_long(dut: Any) -> None:
+    host = Host(dut)
+    await host.plug_in()
+    # One ping first: the host's ARP reply must not wait behind pings that need it.
+    for sizes in ((56,), (56, 200, 32, 120)):
+        echoes = [dpkt.icmp.ICMP.Echo(seq=size, data=bytes(range(size))) for size in sizes]
+        for echo in echoes:
+            host.send_ip(dpkt.icmp.ICMP(type=dpkt.icmp.ICMP_ECHO, data=echo))
+        for echo in (echo for echo in echoes if len(echo.data) <= 128):
+            assert bytes((await host.receive(10)).data) == bytes(echo)
+
+
 @cocotb.test(timeout_time=2, timeout_unit="ms")
 async def full_datagrams_pass_at_the_rate_of_the_wire(dut: Any) -> None:
     """Each word crosses the wire twice. That adds one datagram's time, and the loop adds less
