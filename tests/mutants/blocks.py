@@ -4,14 +4,18 @@ A bit of a cell is inverted, stuck, or mixed with another. One Verilated model h
 variable `TMESH_MUTANT` selects one of them, so a mutant costs a run and no build.
 """
 
+import contextlib
 import functools
+import inspect
 import math
 import os
 import re
+import runpy
 from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
+import pytest
 from amaranth import Cat, ClockSignal, Instance, Module, Signal
 from amaranth.asserts import AnySeq
 from amaranth.back import rtlil
@@ -20,14 +24,15 @@ from equivalent import judged
 from tmesh.errors import SimulationError, ToolError
 from tmesh.link import LinkError
 from tmesh_hw import ip, yosys
-from tmesh_hw.export import TOP, StreamTop, to_rtlil
+from tmesh_hw.export import TOP, StreamTop, convert, to_rtlil
 from tmesh_sim.bad_wire import KNOWN, carry
 from tmesh_sim.batches import check, check_clocks, transactions
 from tmesh_sim.benches import runner
 from tmesh_sim.board import VerilatedBytes
+from tmesh_sim.ethernet_board import VerilatedDatagrams
 from tmesh_sim.fuzz import fuzz
 from tmesh_sim.harness import Source, VerilatedCore
-from tmesh_sim.loopback import Loopback
+from tmesh_sim.loopback import DatagramLoopback, Loopback
 from tmesh_sim.payload_rows import ports
 from tmesh_sim.solver import holds
 from tmesh_sim.vectors import BLOCKS as WITH_VECTORS
@@ -61,8 +66,14 @@ PARTS = {
 #: Faults of a block, of which those in a part are used. Yosys never ends if a block has fewer.
 SEARCHED = 2000
 
+#: The board's ends of the links, with a loop in place of the engine.
+LINKS = {"gateware_link": functools.partial(Loopback, depth=32), "datagram_link": DatagramLoopback}
+
 #: Everything that can be measured.
-BLOCKS = (*WITH_VECTORS, "interlock", "gateware_link", "axi_top")
+BLOCKS = (*WITH_VECTORS, "interlock", *LINKS, "axi_top")
+
+#: The tests of `datagram_link`. Each takes a Verilated board.
+DATAGRAM_TESTS = Path(__file__).parents[1] / "hw" / "ethernet" / "test_datagram_link.py"
 
 #: Cycles without an answer after which a mutant is noticed.
 PATIENCE = 20_000
@@ -153,6 +164,20 @@ def garbles(text: str) -> bool:
     return wrong > 0
 
 
+def fails_datagram_tests(text: str) -> bool:
+    """Run `DATAGRAM_TESTS` on a link of 64-bit words, and tell whether one of them fails."""
+    module = runpy.run_path(str(DATAGRAM_TESTS))
+    arguments = {"link": 64, "rate": 0.2}
+    for test in (value for name, value in module.items() if name.startswith("test_")):
+        needed = arguments.keys() & inspect.signature(test).parameters
+        with contextlib.closing(VerilatedDatagrams(text, module["HERTZ"])) as board:
+            try:
+                test(board, **{name: arguments[name] for name in needed})
+            except (AssertionError, LinkError, TypeError, ValueError, pytest.fail.Exception):
+                return True
+    return False
+
+
 def opened(text: str) -> tuple[str, dict[str, int], dict[str, int]]:
     """A circuit without multipliers and memories: their results become inputs, their operands
     outputs. Returns RTLIL text, and the widths of these inputs and outputs."""
@@ -221,7 +246,7 @@ def changes_nothing(name: str, dut: Any, text: str, fault: str) -> bool:
     with_fault, without = (yosys.run(text, *one, "write_rtlil {out}") for one in ([applied], []))
     if with_fault == without:
         return True
-    if len(text) > LONGEST or name == "axi_top":  # `Pair` has no AXI4-Lite ports
+    if len(text) > LONGEST or name in ("axi_top", "datagram_link"):  # `Pair` lacks their ports
         return False
     first = re.sub(rf"({SELECTED} {BITS}) \d+ ", r"\1 1 ", fault)
     text, *ports = opened(yosys.run(text, first, "write_rtlil {out}"))
@@ -253,12 +278,14 @@ def bus_test(name: str, dut: Any, text: str) -> Callable[[str], bool]:
 def measure(name: str, sample: int, seed: int) -> list[tuple[str, bool]]:
     """Drawn faults of a block that change something, and whether its test notices each."""
     whole, part = PARTS.get(name, (name, ""))
-    dut = Loopback(link=64, depth=32) if name == "gateware_link" else build(whole, f=14, lanes=1)
-    circuit = ip.package.to_rtlil(dut) if name == "axi_top" else to_rtlil(dut)
-    circuit = yosys.run(circuit, *PREPARE, "write_rtlil {out}")
+    dut = LINKS[name](link=64) if name in LINKS else build(whole, f=14, lanes=1)
+    converters = {"axi_top": ip.package.to_rtlil, "datagram_link": convert}
+    circuit = yosys.run(converters.get(name, to_rtlil)(dut), *PREPARE, "write_rtlil {out}")
     text, faults = drawn(circuit, sample, seed, part)
     if name == "gateware_link":
         fails = garbles
+    elif name == "datagram_link":
+        fails = fails_datagram_tests
     elif name == "axi_top":
         fails = bus_test(whole, dut, text)
     else:

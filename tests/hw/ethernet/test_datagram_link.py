@@ -69,6 +69,16 @@ def test_a_clean_network_carries_full_datagrams_at_the_rate_of_the_wire(board):
     carry(end, 400 * 176)
     assert 400 * 1408 / network.now > 110e6
     assert len(network.received) < 410
+    headers = [decode_datagram(datagram, 64)[0] for datagram in network.received]
+    assert all(0 <= header.limit - header.acknowledged <= 4096 for header in headers)
+
+
+def test_the_board_answers_a_host_at_any_address_and_port(board):
+    """These datagrams stay in this process."""
+    rng = random.Random(0)
+    for seed in range(12):
+        host = (".".join(map(str, rng.randbytes(4))), rng.getrandbits(16))
+        carry(connect(BadNetwork(board, HERTZ, 0, seed=0, host=host), seed=seed), 10)
 
 
 def test_an_old_copy_is_no_news_after_65536_words_or_in_a_later_session(board):
