@@ -180,7 +180,7 @@ class Link:
         asked = went_back = False
         ask = False
         while self._kept < end or self._expected < wanted:
-            stop = min(end, self._limit, self._kept + self._flight)
+            stop = self._choose_stop()
             if ask or self._sent < stop:
                 here = slice(self._sent - base, max(stop, self._sent) - base)
                 header = self._header(Kind.AGAIN if ask else Kind.DATA)
@@ -223,6 +223,10 @@ class Link:
                 asked = True
                 self._window = max(self._most, self._window // 2)
         return self._join(received)
+
+    def _choose_stop(self) -> int:
+        """Return the position up to which words should be sent now."""
+        return min(self._end, self._limit, self._kept + self._flight)
 
     def _go_back(self) -> None:
         self._flight = max(self._most, (self._sent - self._kept) // 2)

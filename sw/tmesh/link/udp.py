@@ -1,6 +1,8 @@
 """The link over UDP: the socket, the datagrams of `tmesh.isa.datagrams`, and the reset."""
 
 import errno
+import functools
+import selectors
 import socket
 import struct
 
@@ -41,14 +43,26 @@ def encode_datagrams(header: Header, words: Words, last: Bools) -> list[bytes]:
     body = np.ascontiguousarray(words, dtype="<u4").tobytes()
     # A full datagram has whole bytes of marks, so one call packs those of all.
     marks, encoded = np.packbits(last, bitorder="little").tobytes(), []
-    first, following = (frames.first_byte(each, link, version) for each in (kind, Kind.DATA))
-    for start in range(0, max(1, len(words)), most):
+    first, following = _encode_first_bytes(kind, link, version)
+    for start in range(0, len(words) or 1, most):
         part = body[start * size : (start + most) * size]
-        ends = marks[start // 8 : (start + most) // 8]
-        numbers = len(part) // size, session, (position + start) % _TURN, acknowledged, limit
-        head = _HEADER.pack(following if start else first, *numbers, ends)
+        head = _HEADER.pack(
+            following if start else first,
+            len(part) // size,
+            session,
+            (position + start) % _TURN,
+            acknowledged,
+            limit,
+            marks[start // 8 : (start + most) // 8],
+        )
         encoded.append(append_crc(head + part))
     return encoded
+
+
+@functools.cache
+def _encode_first_bytes(kind: Kind, link: int, version: int) -> tuple[int, int]:
+    """Return the first byte of a burst's first datagram, and that of the others."""
+    return frames.first_byte(kind, link, version), frames.first_byte(Kind.DATA, link, version)
 
 
 def decode_datagram(datagram: bytes, link: int) -> Content | None:
@@ -71,6 +85,9 @@ class DatagramLink(Link):
 
     _turn = _TURN
 
+    #: A quarter of the board's queue. The board reports whenever it has freed that many words.
+    _burst = 0
+
     def _choose_sizes(self) -> tuple[int, int, int]:
         size = checks.choice("bits of a word over UDP", self.bits, datagrams.LINKS) // 8
         return size, datagrams.words_per_datagram(self.bits), datagrams.WINDOW // size
@@ -88,10 +105,20 @@ class DatagramLink(Link):
                 continue
             self._check_board(answer)
             if (answer.session, answer.position, answer.acknowledged) == (self._session, 0, 0):
-                self._limit = answer.limit
+                self._limit, self._burst = answer.limit, answer.limit // 4
                 return
             replaced = answer.session
         raise LinkError(f"{self.name}: no answer within {self._timeout:g} s")
+
+    def _choose_stop(self) -> int:
+        """Prefer bursts of full datagrams: the host pays for each datagram, whatever its size."""
+        stop = super()._choose_stop()
+        if stop == self._end:
+            return stop
+        if self._limit - self._sent < self._burst:
+            return self._sent
+        count = stop - self._sent
+        return stop - count % self._most if count > self._most else stop
 
     def _send(self, transport: Transport, header: Header, words: Words, last: Bools) -> None:
         for datagram in encode_datagrams(header, words, last):
@@ -126,8 +153,11 @@ class UdpTransport:
         try:
             # The kernel counts its own overhead, which is large for short datagrams.
             self._socket.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 16 * datagrams.WINDOW)
-            self._socket.settimeout(MOMENT)
             self._socket.connect(board)
+            # With a timeout, Python would call the kernel twice for each datagram.
+            self._socket.setblocking(False)
+            self._selector = selectors.DefaultSelector()
+            self._selector.register(self._socket, selectors.EVENT_READ)
         except OSError:
             self._socket.close()
             raise
@@ -136,7 +166,11 @@ class UdpTransport:
         """Return the next datagram, or nothing after a moment."""
         try:
             return self._socket.recv(_LONGEST)
-        except TimeoutError:
+        except BlockingIOError:
+            self._selector.select(MOMENT)
+        try:
+            return self._socket.recv(_LONGEST)
+        except BlockingIOError:
             return b""
 
     def write(self, data: bytes) -> None:
@@ -144,9 +178,10 @@ class UdpTransport:
         try:
             self._socket.send(data)
         except OSError as error:
-            if not isinstance(error, TimeoutError) and error.errno != errno.ENOBUFS:
+            if not isinstance(error, BlockingIOError) and error.errno != errno.ENOBUFS:
                 raise
 
     def close(self) -> None:
         """See `Transport`."""
+        self._selector.close()
         self._socket.close()
