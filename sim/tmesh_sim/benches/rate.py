@@ -9,7 +9,8 @@ from typing import Any
 import numpy as np
 import numpy.typing as npt
 from tmesh.config import CoreConfig
-from tmesh.devices.client import EngineClient, Words
+from tmesh.devices.client import EngineClient
+from tmesh.devices.requests import Words
 from tmesh.golden.engine import EngineModel
 from tmesh.numeric import IntArray
 from tmesh_hw.digest import build_digest

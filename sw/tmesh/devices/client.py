@@ -1,13 +1,17 @@
 """The engine from the host's side: packets out, packets in, over any link."""
 
 import dataclasses
-from collections.abc import Callable
+import itertools
+from collections.abc import Callable, Sequence
+from typing import Any
 
 import numpy as np
 import numpy.typing as npt
 
 from tmesh.config import ARITHMETICS, CoreConfig
 from tmesh.devices import schedule
+from tmesh.devices.requests import Replies, Request, Words
+from tmesh.devices.spectra import SpectraClient
 from tmesh.devices.sweeps import SweepClient
 from tmesh.errors import EngineError
 from tmesh.golden import fixed, fractions
@@ -18,17 +22,11 @@ from tmesh.isa.opcodes import Opcode
 from tmesh.isa.packets import Counter, Status
 from tmesh.numeric import BoolArray, IntArray
 
-Words = npt.NDArray[np.uint32]
-Replies = np.ndarray[tuple[int], np.dtype[np.void]]
-
 #: Events of one GOSSIP packet: they bound the memory of one scheduling.
 EVENTS = 1 << 16
 
 #: No opinion.
 ABSENT = np.iinfo(np.int32).min
-
-#: Bytes of a word's 32-bit parts.
-_PART = 4
 
 
 class EngineClient:
@@ -51,6 +49,8 @@ class EngineClient:
         self.flagged = 0
         #: The sweep unit, if `identify` found one. Bitstreams of one configuration differ in that.
         self.sweep_unit: SweepClient | None = None
+        #: The command SPECTRA, which comes with a sweep unit.
+        self.spectra: SpectraClient | None = None
 
     def identify(self, digest: int | None = None, *, any_arithmetic: bool = False) -> int:
         """The digest of the engine's build.
@@ -75,7 +75,9 @@ class EngineClient:
             raise EngineError(f"the engine is build {built:032x}, not {digest:032x}")
         agents, links = np.ravel(found)[len(FIELDS) :].tolist()
         f = self.config.f
-        self.sweep_unit = SweepClient(self._send, f, agents, links) if links > 0 else None
+        self.sweep_unit = SweepClient(self.send_requests, f, agents, links) if links > 0 else None
+        has_spectra = links > 0 and self.config.cordics > 0
+        self.spectra = SpectraClient(self.send_requests, self.config) if has_spectra else None
         return built
 
     def write_states(self, agents: IntArray, r: IntArray) -> None:
@@ -138,7 +140,9 @@ class EngineClient:
         n = len(x)
         body = np.zeros(n, dtype=Command.MATRIX.spec.body)
         body["u"], body["x"] = u, x
-        replies, results = self._exchanged(Command.MATRIX, np.full(n, code), body, None)
+        request = Request(Command.MATRIX, np.full(n, int(code)), body, results=packets.RESULTS)
+        [(replies, following)] = self.send_requests([request])
+        results = following.view(np.int32).astype(np.int64)
         return fixed.Reply(
             y=results[:, 4:].reshape(n, 4, 4, 2),
             weight=replies["weight"].astype(np.int64),
@@ -204,60 +208,35 @@ class EngineClient:
                 wide[:, low + 1] |= slots[:, lane] >> np.uint64(64 - shift)
         return wide.view(np.uint32)
 
+    def send_requests(self, requests: Sequence[Request]) -> list[tuple[Replies, Words]]:
+        """Send all packets in one exchange, so that the engine never waits for a round trip.
+
+        Returns `Request.decode_replies` of each request.
+        """
+        words, last = zip(*(each.encode_packets(self._parts) for each in requests), strict=True)
+        ends = [0, *itertools.accumulate(each.count_answers(self._parts) for each in requests)]
+        received = self._exchange(_join(words), _join(last), ends[-1])
+        answers = [
+            request.decode_replies(received[start:end])
+            for request, (start, end) in zip(requests, itertools.pairwise(ends), strict=True)
+        ]
+        for replies, _ in answers:
+            self.flagged += int(np.count_nonzero(replies["flags"] & packets.SATURATED))
+        return answers
+
     def _send(
         self,
         command: Command,
         arguments: IntArray,
         body: npt.NDArray[np.generic] | None,
-        lengths: IntArray | int | None = None,
+        lengths: IntArray | None = None,
     ) -> Replies:
-        return self._exchanged(command, arguments, body, lengths)[0]
+        return self.send_requests([Request(command, arguments, body, lengths)])[0][0]
 
-    def _exchanged(
-        self,
-        command: Command,
-        arguments: IntArray,
-        body: npt.NDArray[np.generic] | None,
-        lengths: IntArray | int | None,
-    ) -> tuple[Replies, IntArray]:
-        """One packet for each argument, with its row of `body`, or as many of its integers as
-        `lengths` says; their replies, all of them OK, or VANISHED, and the values behind these (n,
-        …).
-        """
-        n = len(arguments)
-        header = np.zeros(n, dtype=packets.HEADER)
-        header["command"], header["version"] = command, packets.VERSION
-        header["tag"], header["argument"] = np.arange(n) & 0xFFFF, arguments
-        start = max(packets.HEADER.itemsize // _PART, self._parts)
-        integers = np.zeros(0, np.uint32) if body is None else body.view(np.uint32)
-        length = integers.size // max(n, 1)
-        each = -(-(start + length) // self._parts) * self._parts
-        packet = np.zeros((n, each), dtype=np.uint32)
-        packet[:, :2] = header.view(np.uint32).reshape(n, 2)
-        packet[:, start : start + length] = integers.reshape(n, length)
-        words, place = packet.reshape(-1, self._parts), np.arange(each // self._parts)
-        # `np.tile` takes a long time for this.
-        last = np.broadcast_to(place == place[-1], (n, len(place))).reshape(-1)
-        if lengths is not None:
-            ends = (-(-(start + np.broadcast_to(lengths, n)) // self._parts) - 1)[:, None]
-            kept = place <= ends
-            words, last = packet.reshape(n, len(place), self._parts)[kept], (place == ends)[kept]
-        size = packets.REPLY.itemsize // _PART
-        results = packets.RESULTS if command == Command.MATRIX else 0
-        answer = -(-size // self._parts) + results // self._parts
-        received = self._exchange(words, last, n * answer).reshape(n, answer * self._parts)
-        replies = np.ascontiguousarray(received[:, :size]).view(command.spec.reply)[:, 0]
-        if not np.array_equal(replies["tag"], header["tag"]):
-            raise EngineError(f"{command.name}: the replies are not those of the packets")
-        status = replies["status"]
-        bad = np.nonzero((status != Status.OK) & (status != Status.VANISHED))[0]
-        if len(bad):
-            number = int(status[bad[0]])
-            name = Status(number).name if number in list(Status) else f"unknown status {number}"
-            raise EngineError(f"{command.name} {int(arguments[bad[0]])}: {name}")
-        self.flagged += int(np.count_nonzero(replies["flags"] & packets.SATURATED))
-        following = received[:, received.shape[1] - results :].view(np.int32)
-        return replies, following.astype(np.int64)
+
+def _join(arrays: Sequence[npt.NDArray[Any]]) -> npt.NDArray[Any]:
+    """Concatenate arrays, but spare a single one the copy."""
+    return arrays[0] if len(arrays) == 1 else np.concatenate(arrays)
 
 
 def _present_first(values: IntArray, present: BoolArray) -> tuple[IntArray, IntArray]:

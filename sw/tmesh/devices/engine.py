@@ -4,16 +4,19 @@ import contextlib
 from collections.abc import Iterator
 
 import numpy as np
+import numpy.typing as npt
 
 from tmesh.config import CoreConfig
 from tmesh.devices.client import ABSENT, EngineClient
 from tmesh.devices.core import CoreDevice
 from tmesh.devices.interface import KAPPAS, Observation
+from tmesh.devices.spectra import SpectraClient
 from tmesh.golden import fixed
+from tmesh.golden.spectra import Records
 from tmesh.golden.sweeps import ColouredLinks
 from tmesh.isa.opcodes import Opcode
 from tmesh.isa.packets import Counter
-from tmesh.numeric import BoolArray, FloatArray, IntArray
+from tmesh.numeric import BoolArray, ComplexArray, FloatArray, IntArray
 
 
 class EngineDevice(CoreDevice):
@@ -41,7 +44,33 @@ class EngineDevice(CoreDevice):
         self._cycles = cycles
         return counted
 
+    def eigvalsh(self, x: npt.ArrayLike) -> FloatArray:
+        # A plainly valid batch needs no other check than the one on its way into the packets.
+        is_batch = type(x) is np.ndarray and x.shape[-2:] == (4, 4) and x.dtype in (complex, float)
+        if is_batch and (unit := self._get_spectra()):
+            batch = np.asarray(x)
+            records, is_plain = unit.pack_matrices(batch.reshape(-1, 4, 4))
+            if is_plain:
+                return self._solve_records(unit, records).reshape(batch.shape[:-1])
+        return super().eigvalsh(x)
+
+    def _eigvalsh(self, x: ComplexArray) -> FloatArray:
+        if x.shape[-1] == 4 and (unit := self._get_spectra()):
+            return self._solve_records(unit, unit.pack_matrices(x)[0])
+        return super()._eigvalsh(x)
+
+    def _solve_records(self, unit: SpectraClient, records: Records) -> FloatArray:
+        numbers = unit.solve_records(records)
+        self.saturations += int(np.count_nonzero(numbers[:, -1]))
+        return np.multiply(numbers[:, :4], self.config.q.lsb, dtype=np.float64)
+
+    def _get_spectra(self) -> SpectraClient | None:
+        return self._client.spectra if self.config.has_engine else None  # or a bare core
+
     def _execute(self, opcode: Opcode, u: IntArray, x: IntArray) -> fixed.Reply:
+        # The engine's counter leaves out the saturations of a SPECTRA.
+        if opcode == Opcode.EIGENVALUES_4 and len(x) and (unit := self._get_spectra()):
+            return unit.run_command(x)
         reply = self._client.matrix(opcode, u, x)
         if self._saturations_read is not None:  # `run_command` counts these by their flags
             self._saturations_read += int(np.count_nonzero(reply.saturated))

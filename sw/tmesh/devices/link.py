@@ -9,10 +9,11 @@ import numpy.typing as npt
 
 from tmesh import checks
 from tmesh.config import CoreConfig
-from tmesh.devices.client import EngineClient, Words
+from tmesh.devices.client import EngineClient
 from tmesh.devices.core import device_info
 from tmesh.devices.engine import EngineDevice
 from tmesh.devices.interface import DeviceInfo
+from tmesh.devices.requests import Words
 from tmesh.errors import EngineError, NotSupported
 from tmesh.isa import packets
 from tmesh.isa.commands import Command

@@ -1,10 +1,11 @@
 """The engine's sweep unit from the host's side."""
 
-from collections.abc import Callable
+from collections.abc import Iterator
 
 import numpy as np
 import numpy.typing as npt
 
+from tmesh.devices.requests import Request, Send
 from tmesh.golden.sweep_unit import fits_qubit
 from tmesh.golden.sweeps import ColouredLinks, pack_qubits, unpack_qubits
 from tmesh.isa.commands import Command
@@ -17,21 +18,17 @@ Records = npt.NDArray[np.void]
 #: then, and a simulated board must answer before its link times out.
 LINKS_PER_COMMAND = 1 << 15
 
+#: This many packets bound the memory of an exchange.
+PACKETS_PER_EXCHANGE = 1 << 16
+
 
 class SweepClient:
     """Runs `tmesh.Device.run_sweeps` on a sweep unit, and remembers which links the unit holds.
 
-    send: sends one packet for each argument with its record of the body, and returns the replies.
     f: fraction bits. agents, links: the unit's sizes, as the engine states them.
     """
 
-    def __init__(
-        self,
-        send: Callable[[Command, IntArray, Records | None], Records],
-        f: int,
-        agents: int,
-        links: int,
-    ) -> None:
+    def __init__(self, send: Send, f: int, agents: int, links: int) -> None:
         self._send, self._f = send, f
         self._max_agents, self._max_links = agents, links
         #: A copy of the first rows of the unit's link memory: two agents and a quaternion each.
@@ -54,49 +51,74 @@ class SweepClient:
             and np.abs(links.rotations).max(initial=0) < 2 << self._f
         ):
             return None
-        addresses = np.arange(len(states) * AXES)
-        self._write(Command.WRITE_QUBIT, qubit=qubits.reshape(-1, 3))
-        for start in range(0, len(couplings), COUPLINGS):
-            if self._sweep_links(links, couplings[start : start + COUPLINGS]):
-                return None
-        qubits = self._send(Command.READ_QUBIT, addresses, None)["qubit"].astype(np.int64)
-        return unpack_qubits(qubits, self._f).reshape(states.shape)
-
-    def _sweep_links(self, links: ColouredLinks, couplings: IntArray) -> int:
-        """Run at most `COUPLINGS` sweeps on the resident qubits, and count the skipped steps."""
-        self._write(Command.WRITE_COUPLING, coupling=couplings)
+        # The transfer may fail half-way, and the links of the unit are unknown then.
+        resident, self._resident = self._resident, self._resident[:0]
         rows = np.column_stack([links.pairs, links.rotations])
         parts = [rows[at : at + self._max_links] for at in range(0, len(rows), self._max_links)]
-        # Links that exceed the memory pass through it part by part, once in each sweep.
-        turns = np.array_split(np.arange(len(couplings)), len(couplings) if len(parts) > 1 else 1)
-        return sum(self._sweep_part(part, sweeps) for sweeps in turns for part in parts)
+        first_loads, loaded = _plan_loads(parts, resident)
+        addresses = np.arange(len(states) * AXES)
+        body = _build_body(Command.WRITE_QUBIT, qubit=qubits.reshape(-1, 3))
+        requests = [
+            Request(Command.WRITE_QUBIT, addresses, body),
+            *_plan_sweeps(parts, first_loads, _plan_loads(parts, loaded)[0], couplings),
+            Request(Command.READ_QUBIT, addresses),
+        ]
+        skipped = 0
+        for group in _group_requests(requests):
+            for request, (replies, _) in zip(group, self._send(group), strict=True):
+                if request.command == Command.SWEEP:
+                    skipped += int(replies["skipped"].sum())
+        self._resident = loaded if len(couplings) else resident
+        if skipped:
+            return None
+        return unpack_qubits(replies["qubit"].astype(np.int64), self._f).reshape(states.shape)
 
-    def _sweep_part(self, rows: IntArray, sweeps: IntArray) -> int:
-        """Make the links resident, run the consecutive `sweeps`, and count the skipped steps."""
-        self._load_links(rows)
-        stride = -(-LINKS_PER_COMMAND // len(rows))
-        firsts = sweeps[::stride]
-        body = _build_body(
-            Command.SWEEP, first=firsts, last=np.minimum(firsts + stride - 1, sweeps[-1])
-        )
-        replies = self._send(Command.SWEEP, np.full(len(body), len(rows) - 1), body)
-        return int(replies["skipped"].sum())
 
-    def _load_links(self, rows: IntArray) -> None:
-        """Write the rows that differ from the resident ones, so a small excess costs little."""
-        known, differs = self._resident, np.ones(len(rows), dtype=np.bool_)
-        differs[: len(known)] = np.any(rows[: len(known)] != known[: len(rows)], axis=1)
-        if not differs.any():
-            return
-        self._resident = known[:0]  # the transfer may fail half-way
+def _plan_loads(parts: list[IntArray], resident: IntArray) -> tuple[list[Request], IntArray]:
+    """Return the request that makes each part resident in turn, and the resident rows at the end.
+
+    Only rows that differ are written, so a small excess of links costs little.
+    """
+    loads = []
+    for rows in parts:
+        differs = np.ones(len(rows), dtype=np.bool_)
+        differs[: len(resident)] = np.any(rows[: len(resident)] != resident[: len(rows)], axis=1)
         body = _build_body(Command.WRITE_LINK, agents=rows[differs, :2], rotation=rows[differs, 2:])
-        self._send(Command.WRITE_LINK, np.flatnonzero(differs), body)
-        self._resident = np.concatenate([rows, known[len(rows) :]])
+        loads.append(Request(Command.WRITE_LINK, np.flatnonzero(differs), body))
+        resident = np.concatenate([rows, resident[len(rows) :]])
+    return loads, resident
 
-    def _write(self, command: Command, **fields: IntArray) -> None:
-        """Write the rows of `fields` to the addresses from 0 on."""
-        body = _build_body(command, **fields)
-        self._send(command, np.arange(len(body)), body)
+
+def _plan_sweeps(
+    parts: list[IntArray], loads: list[Request], reloads: list[Request], couplings: IntArray
+) -> Iterator[Request]:
+    """Yield the requests of all sweeps. `loads` write the parts at first, and `reloads` later."""
+    for start in range(0, len(couplings), COUPLINGS):
+        body = _build_body(Command.WRITE_COUPLING, coupling=couplings[start : start + COUPLINGS])
+        sweeps = np.arange(len(body))
+        yield Request(Command.WRITE_COUPLING, sweeps, body)
+        # Links that exceed the memory pass through it part by part, once in each sweep.
+        for turn in sweeps.reshape(len(sweeps) if len(parts) > 1 else 1, -1):
+            for rows, load in zip(parts, loads, strict=True):
+                stride = -(-LINKS_PER_COMMAND // len(rows))
+                firsts = turn[::stride]
+                lasts = np.minimum(firsts + stride - 1, turn[-1])
+                body = _build_body(Command.SWEEP, first=firsts, last=lasts)
+                yield load
+                yield Request(Command.SWEEP, np.full(len(body), len(rows) - 1), body)
+            loads = reloads
+
+
+def _group_requests(requests: list[Request]) -> Iterator[list[Request]]:
+    """Split requests into exchanges of about `PACKETS_PER_EXCHANGE` packets."""
+    group, count = list[Request](), 0
+    for request in requests:
+        if count >= PACKETS_PER_EXCHANGE:
+            yield group
+            group, count = [], 0
+        group.append(request)
+        count += len(request.arguments)
+    yield group
 
 
 def _build_body(command: Command, **fields: IntArray) -> Records:

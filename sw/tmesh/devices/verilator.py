@@ -7,10 +7,11 @@ import numpy as np
 import numpy.typing as npt
 
 from tmesh.config import CoreConfig
-from tmesh.devices.client import EngineClient, Words
+from tmesh.devices.client import EngineClient
 from tmesh.devices.core import device_info
 from tmesh.devices.engine import EngineDevice
 from tmesh.devices.interface import DeviceInfo
+from tmesh.devices.requests import Words
 from tmesh.devices.sweeps import LINKS_PER_COMMAND
 from tmesh.golden import fixed
 from tmesh.isa.opcodes import Opcode

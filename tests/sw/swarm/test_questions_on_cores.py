@@ -43,7 +43,10 @@ class SweepUnitDevice(ModelDevice):
     def _run_sweeps(self, *arguments: Any) -> Any:
         return self._client.run_sweeps(*arguments)
 
-    def _send(self, command: Any, arguments: Any, body: Any) -> Any:
+    def _send(self, requests: Any) -> Any:
+        return [(self._answer(*request[:3]), None) for request in requests]
+
+    def _answer(self, command: Any, arguments: Any, body: Any) -> Any:
         replies = np.zeros(len(arguments), dtype=command.spec.reply)
         for n, argument in enumerate(arguments):
             integers = None if body is None else body[n : n + 1].view(np.int32)

@@ -1,0 +1,84 @@
+"""Batches of one command: their packets as words, and their replies from words."""
+
+from collections.abc import Callable, Sequence
+from typing import NamedTuple
+
+import numpy as np
+import numpy.typing as npt
+
+from tmesh.errors import EngineError
+from tmesh.isa import packets
+from tmesh.isa.commands import Command
+from tmesh.isa.packets import Status
+from tmesh.numeric import BoolArray, IntArray
+
+Words = npt.NDArray[np.uint32]
+Replies = np.ndarray[tuple[int], np.dtype[np.void]]
+
+#: The 32-bit integers of a header, and of a reply.
+_HEADER, _REPLY = packets.HEADER.itemsize // 4, packets.REPLY.itemsize // 4
+
+
+class Request(NamedTuple):
+    """One packet of `command` for each of `arguments`, with its row of `body`.
+
+    lengths: how many integers of each row are sent; all by default. results: the integers that
+    follow each reply. `parts` in the methods is the number of 32-bit integers in a word.
+    """
+
+    command: Command
+    arguments: IntArray
+    body: npt.NDArray[np.generic] | None = None
+    lengths: IntArray | None = None
+    results: int = 0
+
+    def encode_packets(self, parts: int) -> tuple[Words, BoolArray]:
+        """Return the words (m, parts), and which of them end a packet (m,)."""
+        n, start = len(self.arguments), max(_HEADER, parts)
+        integers = np.zeros(0, np.uint32) if self.body is None else self.body.view(np.uint32)
+        length = integers.size // max(n, 1)
+        each = -(-(start + length) // parts)
+        packet = np.zeros((n, each * parts), dtype=np.uint32)
+        header = packet[:, :_HEADER].view(packets.HEADER)[:, 0]
+        header["command"], header["version"] = int(self.command), packets.VERSION
+        header["tag"], header["argument"] = self._list_tags(), self.arguments
+        packet[:, start : start + length] = integers.reshape(n, length)
+        if self.lengths is None:
+            last = np.zeros(n * each, dtype=np.bool_)
+            last[each - 1 :: each] = True
+            return packet.reshape(-1, parts), last
+        place, ends = np.arange(each), ((start + self.lengths - 1) // parts)[:, None]
+        kept = place <= ends
+        return packet.reshape(n, each, parts)[kept], (place == ends)[kept]
+
+    def count_answers(self, parts: int) -> int:
+        """Count the words of all replies."""
+        return len(self.arguments) * self._count_reply_words(parts)
+
+    def decode_replies(self, words: Words) -> tuple[Replies, Words]:
+        """Split the answers into replies (n,) and the integers behind them (n, results).
+
+        Raises `EngineError` unless each reply has its packet's tag, and is OK or VANISHED.
+        """
+        command, parts = self.command, words.shape[1]
+        size = self._count_reply_words(parts) * parts
+        rows = words.reshape(len(self.arguments), size)
+        replies = np.ascontiguousarray(rows[:, :_REPLY]).view(command.spec.reply)[:, 0]
+        if (replies["tag"] != self._list_tags()).any():
+            raise EngineError(f"{command.name}: the replies are not those of the packets")
+        status = replies["status"]
+        if status.any() and len(bad := np.flatnonzero((status != 0) & (status != Status.VANISHED))):
+            number = int(status[bad[0]])
+            name = Status(number).name if number in list(Status) else f"unknown status {number}"
+            raise EngineError(f"{command.name} {int(self.arguments[bad[0]])}: {name}")
+        return replies, rows[:, size - self.results :]
+
+    def _count_reply_words(self, parts: int) -> int:
+        return -(-_REPLY // parts) + self.results // parts
+
+    def _list_tags(self) -> npt.NDArray[np.uint16]:
+        return np.arange(len(self.arguments)).astype(np.uint16)
+
+
+#: Sends requests in one exchange, and returns `Request.decode_replies` of each.
+Send = Callable[[Sequence[Request]], list[tuple[Replies, Words]]]

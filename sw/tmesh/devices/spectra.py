@@ -1,0 +1,112 @@
+"""The command SPECTRA from the host's side.
+
+NumPy needs a dozen passes over a batch to check, round and pack it, which takes longer than the
+board needs for the eigenvalues. So one compiled loop does all of that.
+"""
+
+import numpy as np
+import numpy.typing as npt
+
+from tmesh.compiled import compiled
+from tmesh.config import CoreConfig
+from tmesh.devices.requests import Request, Send
+from tmesh.golden import fixed
+from tmesh.golden.spectra import Records, pack_records
+from tmesh.isa import spectra
+from tmesh.isa.commands import Command
+from tmesh.numeric import ComplexArray, FloatArray, IntArray
+
+_TRIANGLE = np.array(spectra.TRIANGLE)
+
+
+class SpectraClient:
+    """Solves batches of 4×4 matrices with SPECTRA."""
+
+    def __init__(self, send: Send, config: CoreConfig) -> None:
+        self._send, self._config = send, config
+        self._matrix_size = spectra.count_integers(len(_TRIANGLE), config)
+        self._result_size = spectra.count_integers(spectra.RESULT_NUMBERS, config)
+
+    def pack_matrices(self, x: ComplexArray) -> tuple[Records, bool]:
+        """Symmetrise, round and pack matrices (m, 4, 4). Also tell whether all are plainly valid.
+
+        A plainly valid matrix passes every check of `tmesh.Device.eigvalsh`. Another one may pass
+        too; its record is right if it does.
+        """
+        parts = np.ascontiguousarray(x, dtype=np.complex128).view(np.float64).reshape(-1, 32)
+        records = np.zeros((len(x), self._matrix_size), dtype=np.uint32)
+        return records, _pack_hermitian(parts, self._config.f, records)
+
+    def solve_records(self, records: Records) -> IntArray:
+        """Return the numbers of the results (m, 6), see `tmesh.isa.spectra`."""
+        count = len(records)
+        numbers = np.empty((count, spectra.RESULT_NUMBERS), dtype=np.int64)
+        if count:
+            # Packets of one size form one array. Fewer zero matrices than packets fill it up.
+            packets = -(-count // spectra.BATCH)
+            each = -(-count // packets)
+            if filler := packets * each - count:
+                records = np.pad(records, [(0, filler), (0, 0)])
+            arguments, body = np.full(packets, each - 1), records.reshape(packets, -1)
+            request = Request(Command.SPECTRA, arguments, body, results=each * self._result_size)
+            [(_, results)] = self._send([request])
+            _unpack_numbers(results.reshape(-1, self._result_size), self._config.f + 2, numbers)
+        return numbers
+
+    def run_command(self, x: IntArray) -> fixed.Reply:
+        """Return the reply of EIGENVALUES_4 for integer operands (m, 4, 4, 2), m at least 1."""
+        numbers = self.solve_records(pack_records(x[:, *_TRIANGLE.T], self._config))
+        return fixed.Reply(
+            y=np.zeros(x.shape, dtype=np.int64),
+            weight=np.zeros(len(x), dtype=np.int64),
+            values=numbers[:, :4],
+            entropy=numbers[:, 4],
+            saturated=numbers[:, 5] != 0,
+            vanished=np.zeros(len(x), dtype=np.bool_),
+        )
+
+
+@compiled
+def _pack_hermitian(parts: FloatArray, f: int, records: Records) -> bool:
+    """Fill `records` from the real and imaginary parts (m, 32), and tell whether all are plain.
+
+    The limits are those below which `tmesh.devices.operands` accepts a matrix at first sight.
+    """
+    one, width, is_plain = 2.0**f, f + 2, True
+    mask = (1 << width) - 1
+    for n in range(len(parts)):
+        squares, bits, filled, place = 0.0, 0, 0, 0
+        for k in range(16):  # a fixed count lets the compiler unroll the loop
+            row, column, part = _TRIANGLE[k, 0], _TRIANGLE[k, 1], _TRIANGLE[k, 2]
+            upper = parts[n, 8 * row + 2 * column + part]
+            lower = parts[n, 8 * column + 2 * row + part] * (1 - 2 * part)
+            value = (upper + lower) * 0.5 * one
+            # On the diagonal, the imaginary part must vanish instead.
+            deviation = 2 * parts[n, 10 * row + 1] if row == column else upper - lower
+            is_plain &= abs(deviation) * one <= 0.25
+            squares += value * value * (1 if row == column else 2)
+            bits |= (int(np.rint(value)) & mask) << filled
+            filled += width
+            if filled >= 32:
+                records[n, place] = bits & 0xFFFF_FFFF
+                bits, filled, place = bits >> 32, filled - 32, place + 1
+        if filled:
+            records[n, place] = bits
+        is_plain &= squares < (2 * one - 4) ** 2
+    return is_plain
+
+
+@compiled
+def _unpack_numbers(records: Records, width: int, numbers: npt.NDArray[np.int64]) -> None:
+    """Fill each row of `numbers` with the signed numbers of `width` bits in its record."""
+    for n in range(len(numbers)):
+        bits, filled, place = 0, 0, 0
+        for k in range(numbers.shape[1]):
+            if filled < width:
+                bits, filled, place = (
+                    bits | int(records[n, place]) << filled,
+                    filled + 32,
+                    place + 1,
+                )
+            numbers[n, k] = (bits & ((1 << (width - 1)) - 1)) - (bits & (1 << (width - 1)))
+            bits, filled = bits >> width, filled - width
