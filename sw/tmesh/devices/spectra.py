@@ -70,29 +70,34 @@ class SpectraClient:
 def _pack_hermitian(parts: FloatArray, f: int, records: Records) -> bool:
     """Fill `records` from the real and imaginary parts (m, 32), and tell whether all are plain.
 
-    The limits are those below which `tmesh.devices.operands` accepts a matrix at first sight.
+    Within these limits, `tmesh.devices.operands` accepts a matrix without a closer look.
     """
     one, width, is_plain = 2.0**f, f + 2, True
-    mask = (1 << width) - 1
+    numbers = np.empty(16, dtype=np.int64)
     for n in range(len(parts)):
-        squares, bits, filled, place = 0.0, 0, 0, 0
-        for k in range(16):  # a fixed count lets the compiler unroll the loop
-            row, column, part = _TRIANGLE[k, 0], _TRIANGLE[k, 1], _TRIANGLE[k, 2]
-            upper = parts[n, 8 * row + 2 * column + part]
-            lower = parts[n, 8 * column + 2 * row + part] * (1 - 2 * part)
-            value = (upper + lower) * 0.5 * one
-            # On the diagonal, the imaginary part must vanish instead.
-            deviation = 2 * parts[n, 10 * row + 1] if row == column else upper - lower
-            is_plain &= abs(deviation) * one <= 0.25
-            squares += value * value * (1 if row == column else 2)
-            bits |= (int(np.rint(value)) & mask) << filled
-            filled += width
+        # Squared norms of the matrix, and of its distance from its adjoint. NaN spreads to them.
+        matrix, norm, skew, count = parts[n], 0.0, 0.0, 0
+        for row in range(4):
+            diagonal = matrix[10 * row]
+            norm, skew = norm + diagonal**2, skew + (2 * matrix[10 * row + 1]) ** 2
+            numbers[count], count = np.rint(diagonal * one), count + 1
+            for column in range(row + 1, 4):
+                for part in range(2):
+                    upper = matrix[8 * row + 2 * column + part]
+                    lower = matrix[8 * column + 2 * row + part] * (1 - 2 * part)
+                    mean = (upper + lower) * 0.5
+                    norm, skew = norm + 2 * mean**2, skew + (upper - lower) ** 2
+                    numbers[count], count = np.rint(mean * one), count + 1
+        is_plain &= (norm < (2 - 4 / one) ** 2) & (skew < (0.25 / one) ** 2)
+
+        record, bits, filled, place = records[n], 0, 0, 0
+        for k in range(16):
+            bits, filled = bits | (numbers[k] & ((1 << width) - 1)) << filled, filled + width
             if filled >= 32:
-                records[n, place] = bits & 0xFFFF_FFFF
+                record[place] = bits & 0xFFFF_FFFF
                 bits, filled, place = bits >> 32, filled - 32, place + 1
         if filled:
-            records[n, place] = bits
-        is_plain &= squares < (2 * one - 4) ** 2
+            record[place] = bits
     return is_plain
 
 
