@@ -90,8 +90,11 @@ class SimulatedEthernetBoard(ServedBoard):
         self.config = core_config(config)
         digest = build_digest(self.config)
         self.digest = f"{digest:032x}"
-        top = DatagramEngine(config=self.config, digest=digest)
-        source = Source(lambda: pins_verilog(top), f"{self.digest} ethernet")
+        # Amaranth warns of a circuit that is made but not used, as it would be with a cached build.
+        source = Source(
+            lambda: pins_verilog(DatagramEngine(config=self.config, digest=digest)),
+            f"{self.digest} ethernet",
+        )
         self.core = VerilatedDatagrams(source, self.config.clock_hz, trace)
         self._socket = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)
         self._socket.bind(("127.0.0.1", 0))
