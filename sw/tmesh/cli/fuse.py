@@ -56,8 +56,8 @@ def fuse(
         str, typer.Option(help="model, verilator, netlist, netlist:ice40, serial:PATH or udp:HOST.")
     ] = "model",
     config: Annotated[
-        str, typer.Option(help="Configuration of the core, such as ecpix5.")
-    ] = "default",
+        str | None, typer.Option(help="Configuration of the core; ecpix5 has arithmetic 2.")
+    ] = None,
     json_path: JsonPath = None,
     output: Annotated[Path | None, typer.Option(help="Write all results as CSV.")] = None,
 ) -> None:
@@ -97,7 +97,7 @@ def _fuse_questions(
     questions: Sequence["EvidenceTable"],
     faults: int | None,
     device_name: str,
-    config: str,
+    config: str | None,
 ) -> list["Record"]:
     from tmesh import fusion
     from tmesh.devices import open_device

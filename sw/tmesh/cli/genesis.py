@@ -7,6 +7,7 @@ from typing import Annotated
 import typer
 
 from tmesh.cli.outputs import check_files
+from tmesh.config import ARITHMETICS
 
 
 def genesis(
@@ -37,6 +38,10 @@ def genesis(
         str | None,
         typer.Option(help="sections or rounds; default: that of --replaces, or else sections."),
     ] = None,
+    arithmetic: Annotated[
+        int | None,
+        typer.Option(min=1, max=max(ARITHMETICS), help="Set this rule; the board ecpix5 needs 2."),
+    ] = None,
 ) -> None:
     """Make the swarm file from the cards of all members, or a proposal for other members."""
     from tmesh.errors import InvalidInput
@@ -49,7 +54,7 @@ def genesis(
         raise InvalidInput("without: it needs --replaces")
     present = None if replaces is None else Swarm.load(replaces)
     newcomers = [Member.load(card) for card in cards or ()]
-    swarm = draft_swarm(present, newcomers, without or (), faults, rules, protocol)
+    swarm = draft_swarm(present, newcomers, without or (), faults, rules, protocol, arithmetic)
     if swarm.proposed and output.name == SWARM and output.with_name(SECRET).exists():
         raise InvalidInput(f"{output}: a node cannot run a proposal; name another --output")
     check_files({"--output": output}, [*(cards or ()), rules, replaces], node_files=(SWARM, NEXT))

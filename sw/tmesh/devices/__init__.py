@@ -56,11 +56,12 @@ def choose_config(name: str, config: str, arithmetic: int) -> str | CoreConfig:
 
 
 def open_device(
-    name: str, config: str | CoreConfig = "default", *, trace: str | Path | None = None
+    name: str, config: str | CoreConfig | None = None, *, trace: str | Path | None = None
 ) -> Device:
     """A device by name (``reference``, ``model``, ``verilator``, ``netlist`` in cells of ECP5,
     ``netlist:ice40``, or a board at ``serial:PATH`` or ``udp:HOST[:PORT]``), a context manager.
 
+    `config` is ``default`` unless given, and ``ecpix5`` for ``udp:``.
     `trace` names a waveform file to write, .vcd or .fst; only ``verilator`` has one. Raises
     ``ValueError`` for an unknown device or configuration, and for a trace that is no
     path or on a device without waveforms. Raises `LinkError` if no board answers.
@@ -69,6 +70,8 @@ def open_device(
         raise InvalidInput(f"trace must be a path, not {trace!r}")
     if device_name(name) != "verilator" and trace is not None:
         raise InvalidInput(f"trace: device {name} has no waveform")
+    if config is None:
+        config = "ecpix5" if name.startswith("udp:") else "default"
     try:
         if trace is not None:
             return VerilatorDevice(config, Path(trace))

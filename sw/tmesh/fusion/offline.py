@@ -4,6 +4,7 @@ from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
 from tmesh import checks
+from tmesh.config import CoreConfig
 from tmesh.errors import InvalidInput
 from tmesh.fusion.kinds import Evidence
 from tmesh.fusion.reports import check_report, encode_evidence
@@ -18,6 +19,7 @@ def fuse(
     faults: int | None = None,
     device: "Device | str | None" = None,
     *,
+    config: str | CoreConfig | None = None,
     trace: bool = False,
 ) -> Fused:
     """Fuse the measurements of n agents, of which some may lie.
@@ -30,6 +32,9 @@ def fuse(
         The number of liars to tolerate, below n; ⌊(n − 1)/3⌋ by default.
     device
         An open device, which stays open, or the name of one; ``model`` by default.
+    config
+        The configuration of a named device, as in `tmesh.open_device`. It sets the version of the
+        arithmetic: ``ecpix5`` gives the bits of that board, version 2.
     trace
         Whether to record the course of the entropy in `Fused.trace`.
 
@@ -52,8 +57,10 @@ def fuse(
     if faults is None:
         faults = (agents - 1) // 3
     if isinstance(device, Device):
+        if config is not None:
+            raise InvalidInput("config: an open device has its own configuration")
         return collapse(reports, agents, faults, device, trace=trace)
-    with open_device("model" if device is None else device) as opened:
+    with open_device("model" if device is None else device, config) as opened:
         return collapse(reports, agents, faults, opened, trace=trace)
 
 

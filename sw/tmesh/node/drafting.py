@@ -20,11 +20,13 @@ def draft_swarm(
     faults: int | None,
     rules_file: Path | None,
     protocol: str | None,
+    arithmetic: int | None = None,
 ) -> Swarm:
     """Make a new swarm, or a successor of `present`. Rules that the file omits keep their values.
 
     `leavers` are addresses. Without a `protocol`, a successor keeps its own, and a new swarm runs
-    *sections* unless the file has a rule that only *rounds* knows. Raises `InvalidInput`.
+    *sections* unless the file has a rule that only *rounds* knows. `arithmetic` replaces that rule.
+    Raises `InvalidInput`.
     """
     old = present.members if present else ()
     for address in set(leavers) - {member.address for member in old}:
@@ -42,6 +44,10 @@ def draft_swarm(
         runs_rounds = checks.choice("protocol", protocol, ("sections", "rounds")) == "rounds"
     if runs_rounds and present and present.sections:
         present.sections.check_successor(None)
+    if arithmetic is not None:
+        if runs_rounds:
+            raise InvalidInput("arithmetic: only the protocol sections has this rule")
+        changes["arithmetic"] = arithmetic
     if faults is None and present and not runs_rounds and len(members) == len(old):
         faults = present.faults
     seated, numbers = seat_members(old, members)

@@ -39,6 +39,7 @@ listen = "{listen}"
 
 # The device that fuses the evidence: "model", "verilator", "serial:PATH" or "udp:HOST".
 device = "model"
+# A board also needs its configuration, such as: config = "ecpix5"
 
 # Members that have moved since the swarm file was made: their old addresses, and the new ones.
 # [addresses]

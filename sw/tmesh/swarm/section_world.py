@@ -47,7 +47,8 @@ class SectionWorld:
         if device.config.cordics and device.config.arithmetic != scenario.arithmetic:
             raise NotSupported(
                 f"device: it has arithmetic {device.config.arithmetic}, "
-                f"the scenario's rules {scenario.arithmetic}"
+                f"the scenario's rules {scenario.arithmetic}; "
+                f"put `arithmetic = {device.config.arithmetic}` under [rules]"
             )
         self.scenario, self.device, self.seed = scenario, device, seed
         # Baselines draw liars, mesh and evidence in this order too, so a seed gives them the same.

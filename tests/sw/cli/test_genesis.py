@@ -63,6 +63,15 @@ def test_a_new_swarm_with_another_beat_keeps_all_other_rules(protocol, table):
     assert changed == defaults | {"beat": 0.2} != defaults
 
 
+def test_a_swarm_keeps_its_arithmetic_until_a_successor_names_another():
+    assert run_genesis(FOUR)["sections"]["arithmetic"] == 1
+    assert run_genesis(f"{REPLACE} --arithmetic 2")["sections"]["arithmetic"] == 2
+    run_genesis(f"{FOUR} --arithmetic 2")
+    assert run_genesis(REPLACE, "beat = 0.7")["sections"]["arithmetic"] == 2
+    with pytest.raises(InvalidInput, match="arithmetic: only the protocol sections"):
+        run_genesis(f"{FOUR} --arithmetic 2 --protocol rounds")
+
+
 def test_a_change_of_rules_keeps_the_fault_bound():
     run_genesis(f"{FOUR} --faults 0")
     assert run_genesis(REPLACE, "beat = 0.7")["faults"] == 0

@@ -45,6 +45,17 @@ def test_the_rules_of_a_scenario_choose_the_version(expected):
     assert list_certificates(given) == list_certificates(expected)
 
 
+def test_fuse_has_the_version_of_its_configuration():
+    version_2 = tmesh.open_device("model", CoreConfig(arithmetic=2))
+    named, given, default = (
+        tmesh.fuse([POSE], **options).value.as_quat().tolist()
+        for options in ({"config": "ecpix5"}, {"device": version_2}, {})
+    )
+    assert named == given != default
+    with pytest.raises(tmesh.InvalidInput, match="an open device has its own configuration"):
+        tmesh.fuse([POSE], device=version_2, config="ecpix5")
+
+
 def test_a_scenario_refuses_a_device_of_another_version_and_unknown_versions():
     with pytest.raises(tmesh.NotSupported, match="it has arithmetic 1, the scenario's rules 2"):
         tmesh.run(SWARM, tmesh.open_device("model"))

@@ -15,6 +15,7 @@ from tmesh.golden import entropy, fixed, jacobi
 from tmesh.golden.sweep_unit import SweepUnitModel
 from tmesh.swarm import Scenario, SectionResult
 from tmesh_sim.board import SimulatedBoard
+from tmesh_sim.ethernet_board import SimulatedEthernetBoard
 
 SWARM = Scenario(
     agents=4,
@@ -82,6 +83,12 @@ def test_the_simulated_board_gives_the_certificates_of_the_model() -> None:
     with SimulatedBoard() as board:
         result = tmesh.run(swarm.varied(device=f"serial:{board.path}"))
     assert list_certificates(result) == list_certificates(expected)
+
+
+@pytest.mark.slow
+def test_the_ethernet_board_gives_the_certificates_of_the_model(expected: SectionResult) -> None:
+    with SimulatedEthernetBoard() as board, tmesh.open_device(board.device) as device:
+        assert list_certificates(tmesh.run(SWARM, device)) == list_certificates(expected)
 
 
 @pytest.mark.slow
