@@ -10,8 +10,9 @@ from typing import TypeVar
 from tmesh.config import CoreConfig
 from tmesh.devices import Device
 from tmesh.devices.link import DatagramDevice
-from tmesh.isa import datagrams
+from tmesh.devices.requests import Words
 from tmesh.link import Transport, UdpTransport
+from tmesh.numeric import BoolArray
 
 from tmesh_sim.bad_network import BadNetwork
 from tmesh_sim.ethernet_board import SimulatedEthernetBoard
@@ -20,46 +21,74 @@ Result = TypeVar("Result")
 
 
 @dataclasses.dataclass(frozen=True)
-class BoardTime:
-    """The durations of one call, in seconds."""
+class Recording:
+    """One call on a simulated board. Times are in seconds."""
 
+    config: CoreConfig
+    answers: list[bytes]  #: the board's datagrams
+    exchanges: list[float]  #: simulated time of each exchange, for a host without any delay
     simulation: float  #: processor time of the call on the Verilated board
-    wire: float  #: the host's datagrams at 1 Gb/s
+
+
+@dataclasses.dataclass(frozen=True)
+class BoardTime:
+    """The durations of one call, in seconds, without the latency of a network.
+
+    A real call takes at most ``board + host``, and at least `overlapped`.
+    """
+
     board: float  #: simulated cycles of board and link, at the configuration's clock
     host: float  #: processor time of the call with recorded answers
+    overlapped: float  #: the total if only the slower side of each exchange counts
 
 
-def time_on_board(
-    config: CoreConfig, call: Callable[[Device], Result], replays: int
-) -> tuple[Result, BoardTime]:
-    """Run `call` on a simulated board. The host's time is that of the fastest of `replays`."""
+def record_call(config: CoreConfig, call: Callable[[Device], Result]) -> tuple[Result, Recording]:
+    """Run `call` on a simulated board, and record the board's side of it."""
     with contextlib.closing(SimulatedEthernetBoard(config)) as board:
         network = BadNetwork(board.core, config.clock_hz, rate=0, seed=0)
-        with _connect(network, config, lambda: network.now) as device:
-            began, start = network.now, time.thread_time()
-            del network.sent[:]
+        with _TimedDevice(network, config, lambda: network.now, lambda: network.now) as device:
+            start = time.thread_time()
             result = call(device)
             simulation = time.thread_time() - start
-    on_wire = sum(len(datagram) + datagrams.WIRE_OVERHEAD for datagram in network.sent)
-    host = min(_time_host(network.received, config, call) for _ in range(replays))
-    return result, BoardTime(simulation, on_wire / datagrams.WIRE_RATE, network.now - began, host)
+    return result, Recording(config, network.received, device.exchanges, simulation)
 
 
-def _connect(transport: Transport, config: CoreConfig, clock: Callable[[], float]) -> Device:
-    """Open a device with a fixed session, so that recorded datagrams fit a later one."""
-    return DatagramDevice("board", lambda: transport, config, clock=clock, draw=lambda below: 0)
-
-
-def _time_host(answers: list[bytes], config: CoreConfig, call: Callable[[Device], object]) -> float:
-    """Time a call whose answers are recorded. Waiting for a simulator would cost the host more
+def replay_call(recording: Recording, call: Callable[[Device], object]) -> BoardTime:
+    """Time the host's side of a recorded call. Waiting for a simulator would cost the host more
     than its work does."""
-    with (
-        socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as board,
-        _connect(_Replay(board, answers), config, time.monotonic) as device,
-    ):
-        start = time.thread_time()
-        call(device)
-        return time.thread_time() - start
+    with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as board:
+        replay = _Replay(board, recording.answers)
+        with _TimedDevice(replay, recording.config, time.monotonic, time.thread_time) as device:
+            start = time.thread_time()
+            call(device)
+            host = time.thread_time() - start
+    board_time = sum(recording.exchanges)
+    hidden = sum(map(min, zip(recording.exchanges, device.exchanges, strict=True)))
+    return BoardTime(board_time, host, board_time + host - hidden)
+
+
+class _TimedDevice(DatagramDevice):
+    """Lists the duration of each exchange by `meter`, from the connection on.
+
+    Its session is fixed, so that recorded datagrams fit a later device.
+    """
+
+    def __init__(
+        self,
+        transport: Transport,
+        config: CoreConfig,
+        clock: Callable[[], float],
+        meter: Callable[[], float],
+    ) -> None:
+        self.exchanges, self._meter = list[float](), meter
+        super().__init__("board", lambda: transport, config, clock=clock, draw=lambda below: 0)
+        self.exchanges.clear()
+
+    def _exchange(self, words: Words, last: BoolArray, answers: int) -> Words:
+        start = self._meter()
+        replies = super()._exchange(words, last, answers)
+        self.exchanges.append(self._meter() - start)
+        return replies
 
 
 class _Replay(UdpTransport):

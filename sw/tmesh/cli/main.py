@@ -39,10 +39,9 @@ from tmesh.cli.ros import ros
 from tmesh.cli.run import run
 from tmesh.cli.scale import scale
 from tmesh.cli.sim import sim
-from tmesh.cli.spectra import spectra
+from tmesh.cli.speedup import speedup
 from tmesh.cli.start import start
 from tmesh.cli.swarms import swarms
-from tmesh.cli.sweeps import sweeps
 from tmesh.cli.testnet import testnet
 from tmesh.cli.ties import ties
 from tmesh.cli.timing import timing
@@ -74,7 +73,7 @@ COMMANDS: dict[Callable[..., object], str] = {
 MEASUREMENTS: tuple[Callable[..., object], ...] = (
     *(fusion, arena, swarms, exclusions, ties, scale, radio, votes, traces),
     *(live, overload, hops, outage, reality),
-    *(bench, sweeps, spectra, growth, start, accuracy, convergence, area, timing, boards, asic),
+    *(bench, speedup, growth, start, accuracy, convergence, area, timing, boards, asic),
 )
 CHECKS: tuple[Callable[..., object], ...] = (sim, exports, link, oracles, claims, vectors)
 
