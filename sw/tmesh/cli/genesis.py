@@ -7,7 +7,6 @@ from typing import Annotated
 import typer
 
 from tmesh.cli.outputs import check_files
-from tmesh.config import ARITHMETICS
 
 
 def genesis(
@@ -40,7 +39,7 @@ def genesis(
     ] = None,
     arithmetic: Annotated[
         int | None,
-        typer.Option(min=1, max=max(ARITHMETICS), help="Set this rule; the board ecpix5 needs 2."),
+        typer.Option(help="Version of the arithmetic: 1, or 2 for the board ecpix5."),
     ] = None,
 ) -> None:
     """Make the swarm file from the cards of all members, or a proposal for other members."""

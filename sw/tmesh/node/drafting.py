@@ -5,6 +5,7 @@ from pathlib import Path
 from typing import Any
 
 from tmesh import checks
+from tmesh.config import ARITHMETICS
 from tmesh.errors import InvalidInput
 from tmesh.genesis import SectionRules, SwarmRules
 from tmesh.node.members import RULES, Member, Swarm, seat_members
@@ -47,7 +48,7 @@ def draft_swarm(
     if arithmetic is not None:
         if runs_rounds:
             raise InvalidInput("arithmetic: only the protocol sections has this rule")
-        changes["arithmetic"] = arithmetic
+        changes["arithmetic"] = checks.choice("arithmetic", arithmetic, ARITHMETICS)
     if faults is None and present and not runs_rounds and len(members) == len(old):
         faults = present.faults
     seated, numbers = seat_members(old, members)
