@@ -1,8 +1,9 @@
-"""Bounds on |fixed − exact|, in LSB of Q(2, f), for operands on the grid; tests hold them.
+"""Error bounds of the fixed-point model against exact mathematics, in LSB of Q(2, f).
 
-Bounds of whole spectra are limits of measured errors. The others are derived worst cases. They hold
+The bounds assume operands that the format represents exactly, and tests check them. The
+eigensolver's bounds are limits of measured errors. The others are derived worst cases. They hold
 for the real and the imaginary part of every entry of a result, to first order in the LSB except
-where a division amplifies it.
+where a division amplifies the error.
 
 The derivations use the names of `tmesh.golden.fixed`: K = a ⊗ b, T = U K and the weight p. Both K
 and T are rounded to steps of h = ½ LSB, so an entry errs by at most h/√2. An entry of exactly 1 is
@@ -15,10 +16,10 @@ import math
 from tmesh import checks
 from tmesh.numeric import MULTIPLIER_WIDTH
 
-#: Kronecker product: its one rounding.
+#: The error of a Kronecker product, which is rounded once.
 KRON = 0.5
 
-#: Rounded T = U X, then a row of it against a row of U, then the result's own rounding.
+#: The error of U X U†: √2 from the rounded rows of T = U X, and ½ from rounding the result.
 CONJUGATE = 2**0.5 + 0.5
 
 #: The error that normalisation adds: numerators ¼, reciprocal ⅛, result ½. The truncations of p and
@@ -30,30 +31,36 @@ NORMALISE = 0.875
 #: errs by 3h/p, and p is never below ½.
 INTERFERE = 3 + NORMALISE
 
-#: A component of a Bloch vector after a two-body operation; the density matrix is off by half as
-#: much. Rounded coefficients take ½·(1 + √3)², rounded M ¼·√3, the result ½. The correction takes ½
-#: and its rounding.
+#: The error of a Bloch component after a two-body operation; the density matrix errs by half as
+#: much. The rounded coefficients add ½·(1 + √3)², the rounded M ¼·√3, and the result ½. The
+#: correction of the length adds ½, and its own rounding.
 MEET = 0.5 * (1 + 3**0.5) ** 2 + 0.25 * 3**0.5 + 0.5 + 1.5
 
-#: A component after a swap test: the quotient ½, and the correction of a length.
+#: The error of a Bloch component after a swap test: ½ from the quotient, and the rest from the
+#: correction of the length.
 SWAP_TEST = 0.5 + 1.5
 
-#: A component after a weighted operation, times the weight. Numerator and weight are each off by
-#: the coefficients and M. The quotient and the correction come last, with p at most 1.
+#: The error of a Bloch component after a non-unitary operation, times the weight p ≤ 1. Numerator
+#: and weight each err through the coefficients and M. The quotient and the correction of the length
+#: add their errors last.
 WEIGHTED = 2 * (0.5 * (1 + 3**0.5) ** 2 + 0.25 * 3**0.5) + SWAP_TEST
 
 
 def agent_round(kappa: int) -> float:
-    """A component after a round. The mean is off by a vector of √3/2 LSB at most, and each squaring
-    doubles that and adds as much. The correction of the length comes last."""
+    """Return the error bound, in LSB, of a Bloch component after averaging and purifying.
+
+    `kappa` is the exponent of the purification, a power of two. The mean errs by a vector of at
+    most √3/2 LSB. Each squaring doubles the error and adds √3/2 again. The correction of the length
+    comes last.
+    """
     return 0.5 * 3**0.5 * (2 * checks.power_of_two("kappa", kappa) - 1) + 1.5
 
 
-#: The weight p of an evolve: 2·2.78 h from K, 4√2 h from T, and ½ LSB from its own rounding.
+#: The error of the weight p of an evolve: 2·2.78 h from K, 4√2 h from T, and ½ LSB from rounding p.
 WEIGHT = 6.2
 
-#: A CORDIC rotation of a vector of length up to 2, and the length that a vectoring finds. A length
-#: has only the last two of these parts:
+#: The errors of a CORDIC rotation and of a vectoring's length, for vectors of length up to 2. The
+#: error of the length has only the last two of these parts:
 #:
 #: - ½ for the angle that is left, 2^-(f+2) rad;
 #: - 0.24 for f + 3 rounded angles, π·2^-(f+9) rad each;
@@ -61,7 +68,7 @@ WEIGHT = 6.2
 #: - 0.06 for the gain: eight truncations of ⅛ unit, a rounding, and 2.3·10⁻⁷ left of its digits.
 CORDIC_ROTATION, CORDIC_LENGTH = 0.95, 0.2
 
-#: Eigenvalues before they are rounded, by size of the matrix, and after.
+#: The error of an eigenvalue by matrix size: before it is rounded to Q(2, f), and after.
 INNER_EIGENVALUE = {2: 0.5, 4: 1.5, 8: 3.5}
 EIGENVALUE = {n: inner + 0.5 for n, inner in INNER_EIGENVALUE.items()}
 
@@ -69,13 +76,15 @@ EIGENVALUE = {n: inner + 0.5 for n, inner in INNER_EIGENVALUE.items()}
 #: ‖X − λ‖·½·√(2n) = 2·√(2n): 4, 5.7, 8.
 RESIDUAL = {2: 6.0, 4: 9.0, 8: 16.0}
 
-#: An entry of V†V − I, likewise.
+#: The largest entry of V†V − I for rounded eigenvectors V, by matrix size.
 ORTHOGONALITY = {2: 3.0, 4: 4.0, 8: 7.0}
 
 
 def entropy(f: int) -> float:
-    """In nats: −δ ln δ and δ for each of three zero eigenvalues off by δ; then the table, the
-    product and the result.
+    """Return the error bound of the entropy of a 4×4 matrix in nats, for the format Q(2, f).
+
+    Each of three zero eigenvalues that errs by δ adds δ − δ ln δ. The logarithm's table, the
+    product and the rounding of the result add the rest.
 
     Interpolating ln m in 64 segments costs at most 64⁻²/8 = 3·10⁻⁵. With the logarithm's truncation
     to 2⁻¹⁴, that is at most 10⁻⁴.
@@ -86,8 +95,10 @@ def entropy(f: int) -> float:
 
 
 def evolve(p: float, f: int) -> float:
-    """Both states of an evolve with weight `p`, any operator with ‖U‖₂ ≤ 1. It is infinite where
-    the error of the weight may reach the weight itself (f < 11).
+    """Return the error bound, in LSB, of both density matrices of an evolve with weight `p`.
+
+    It holds for any operator with ‖U‖₂ ≤ 1. It is infinite if the error of the weight may reach the
+    weight itself (f < 11).
 
     Let A be σ_k ⊗ I or I ⊗ σ_k. A Bloch component r errs by Re Tr((A − r) E)/p to first order,
     where E = U E_K U† + E_T U†.
@@ -105,10 +116,10 @@ def evolve(p: float, f: int) -> float:
 
 
 def purify(kappa: int) -> float:
-    """ρ^κ/Tr ρ^κ by repeated squaring: a squaring at most doubles the error it is given.
+    """Return the error bound, in LSB, of ρ^κ/Tr ρ^κ computed by repeated squaring.
 
-    A squaring has an exact T, so only its normalisation rounds.
-    Errors of one component turn into errors of any other, hence the norm √3·NORMALISE.
+    A squaring at most doubles the error of its input. Its T is exact, so only its normalisation
+    rounds. An error in one component can move to any other, hence the norm √3·NORMALISE.
     """
     bound, earlier, kappa = 0.0, 0.0, checks.power_of_two("kappa", kappa)
     while kappa > 1:

@@ -49,12 +49,12 @@ class CordicFormat:
 
     @property
     def iterations(self) -> int:
-        """Micro-rotations by atan 2⁻ⁱ, i = 0, 1, …; the last resolves 2^-(f+2) rad."""
+        """The number of micro-rotations by atan 2⁻ⁱ; the last one resolves 2^-(f+2) rad."""
         return self.f + 3
 
     @functools.cached_property
     def angles(self) -> tuple[int, ...]:
-        """atan(2⁻ⁱ)/π, rounded."""
+        """The angle of each micro-rotation, atan(2⁻ⁱ)/π, rounded to `angle` fraction bits."""
         return tuple(
             round(math.atan(2.0**-i) / math.pi * 2**self.angle) for i in range(self.iterations)
         )
@@ -76,10 +76,11 @@ class CordicFormat:
 #: Terms of the gain compensation: a tree of three levels of adders.
 TERMS = 8
 
-#: Bits below a coordinate that the compensation keeps.
+#: Extra fraction bits that the gain compensation keeps below a coordinate.
 GUARD = 3
 
-#: Just short of half an LSB: in gates it fills the empty low bits of the largest term.
+#: The rounding offset of the compensation, just under half an LSB. In gates it fills the empty low
+#: bits of the largest term.
 HALF = (1 << (GUARD - 1)) - 1
 
 
@@ -87,10 +88,10 @@ HALF = (1 << (GUARD - 1)) - 1
 def _transform(
     words: IntArray, vectoring: bool, half: int, angles: IntArray, digits: IntArray
 ) -> None:
-    """`transform` of x, y, z in the rows of `words` (3, n), in place.
+    """Apply `transform` in place to `words` (3, n), whose rows are x, y and z.
 
-    Compiled, since a solver does some thousand operations a matrix and a search needs millions of
-    matrices.
+    It is compiled because one matrix takes up to thousands of operations, and a search solves
+    millions of matrices.
     """
     for n in range(words.shape[1]):
         x, y, z = words[0, n], words[1, n], words[2, n]
@@ -120,23 +121,26 @@ def _transform(
 def transform(
     x: IntArray, y: IntArray, z: IntArray, vectoring: bool, cordic: CordicFormat
 ) -> tuple[IntArray, IntArray, IntArray]:
-    """One operation with all that the block answers: in vectoring length, rest of y, angle; in
-    rotation the turned coordinates and the rest of the angle. The gain is undone by eight truncated
-    terms, rounded to nearest, halves down."""
-    given = [checks.integers(*one) for one in (("x", x), ("y", y), ("z", z))]
+    """Run one CORDIC operation on arrays that broadcast, and return the block's three outputs.
+
+    Vectoring returns the length, the residual y and the angle. Rotation returns the rotated x and
+    y, and the residual angle. Eight truncated terms undo the gain; their sum is rounded to nearest,
+    halves down.
+    """
+    operands = [checks.integers(*named) for named in (("x", x), ("y", y), ("z", z))]
     try:
-        words = np.empty((3, *np.broadcast(*given).shape), dtype=np.int64)
+        words = np.empty((3, *np.broadcast(*operands).shape), dtype=np.int64)
     except ValueError:
-        shapes = ", ".join(str(one.shape) for one in given)
+        shapes = ", ".join(str(operand.shape) for operand in operands)
         raise InvalidInput(f"x, y and z must broadcast, not {shapes}") from None
-    words[0], words[1], words[2] = given
+    words[0], words[1], words[2] = operands
     angles, digits = np.array(cordic.angles), np.array(cordic.compensation)
     _transform(words.reshape(3, -1), vectoring, 1 << cordic.angle, angles, digits)
     return words[0], words[1], words[2]
 
 
 def vector(x: IntArray, y: IntArray, cordic: CordicFormat) -> tuple[IntArray, IntArray]:
-    """Signed length and angle of (x, y): length·(cos πz, sin πz) = (x, y)."""
+    """Return the signed length and the angle z of (x, y): length·(cos πz, sin πz) = (x, y)."""
     length, _, angle = transform(x, y, np.zeros_like(x), True, cordic)
     return length, angle
 
@@ -144,6 +148,6 @@ def vector(x: IntArray, y: IntArray, cordic: CordicFormat) -> tuple[IntArray, In
 def rotate(
     x: IntArray, y: IntArray, z: IntArray, cordic: CordicFormat
 ) -> tuple[IntArray, IntArray]:
-    """(x, y) rotated by πz."""
+    """Return (x, y) rotated by the angle πz."""
     x, y, _ = transform(x, y, z, False, cordic)
     return x, y

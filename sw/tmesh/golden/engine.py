@@ -1,7 +1,7 @@
-"""The engine in integers: a packet in, the reply that the gateware gives, bit for bit.
+"""An integer model of the engine, which answers each packet with the same bits as the gateware.
 
-Bundles are executed one after another, all reads of a bundle before its writes; nothing here knows
-of lanes that overlap, of stalls or of the order in which results come.
+The model executes bundles one after another, and all reads of a bundle precede its writes. It has
+no pipeline, so it models neither stalls nor overlapping commands.
 """
 
 import numpy as np
@@ -21,15 +21,19 @@ from tmesh.numeric import IntArray
 
 Words = npt.NDArray[np.uint32]
 
-#: Where a state is: row and bank.
+#: The location of a resident state: its row and its bank.
 Place = tuple[int, int]
 
-#: 32-bit parts of the header of a command.
+#: The size of a command's header in 32-bit integers.
 _HEADER = packets.HEADER.itemsize // 4
 
 
 class EngineModel:
-    """Resident states (rows, banks, 3), operators, and the counters that timing does not change."""
+    """A model of the engine that executes packets one by one.
+
+    It keeps the resident states (rows, banks, 3), the operators and the counters. Counters of
+    clocks stay 0. `digest` is the build digest that IDENTIFY reports.
+    """
 
     def __init__(self, config: CoreConfig, digest: int = 0) -> None:
         self.config, self.digest = config, digest
@@ -41,7 +45,11 @@ class EngineModel:
         self._saturated, self._results = False, np.zeros(0, dtype=np.int64)
 
     def execute(self, packet: Words) -> Words:
-        """The reply (words, link/32) to a packet (words, link/32)."""
+        """Execute one packet and return its reply; both are uint32 arrays (words, link/32).
+
+        A bad command gets a reply with an error status. Raises `InvalidInput` for an array of
+        another type or shape.
+        """
         parts = self.config.link // packets.INTEGER
         if packet.dtype != np.uint32 or packet.ndim != 2 or packet.shape[1] != parts:
             raise InvalidInput(
@@ -149,7 +157,7 @@ class EngineModel:
                 known = max(slot["own"], slot["other"]) < self.config.rows and slot["bank"] < lanes
                 if slot["valid"] and not (known and (not slot["double"] or slot["bank"] == lane)):
                     return Status.BAD_ADDRESS
-            self._meet(slots, forms)
+            self._execute_bundle(slots, forms)
             reply["executed"] = n + 1
         return Status.BAD_LENGTH if len(body) % size else Status.OK
 
@@ -172,9 +180,9 @@ class EngineModel:
         parts = self.config.link // 32
         if -(-(len(places) + 1) // parts) * parts != len(body):
             return Status.BAD_LENGTH
-        return self._settle(command, own, places, asked, reply)
+        return self._execute_round(command, own, places, asked, reply)
 
-    def _settle(
+    def _execute_round(
         self,
         command: Command,
         own: Place,
@@ -184,10 +192,10 @@ class EngineModel:
     ) -> Status:
         f, state = self.config.f, self.states[own][None].copy()
         others = np.array([self.states[p] for p in places], dtype=np.int64).reshape(1, -1, 3)
-        there = np.ones(others.shape[:2], dtype=np.bool_)
+        present = np.ones(others.shape[:2], dtype=np.bool_)
         match command:
             case Command.UPDATE:
-                results = [(own, fractions.mean(state, others, there, bool(asked["dephase"]), f))]
+                results = [(own, fractions.mean(state, others, present, bool(asked["dephase"]), f))]
             case Command.INTERFERE:
                 results = [(own, fractions.interfere(state, others[:, 0], f))]
             case _:
@@ -199,7 +207,7 @@ class EngineModel:
                 if results[0][1].vanished[0]:
                     return Status.VANISHED
         for place, fraction in results:
-            r = self._result(fraction, asked["squarings"])
+            r = self._settle_and_count(fraction, asked["squarings"])
             self.states[place] = r[0]
         reply["r"] = r
         match command:
@@ -211,8 +219,8 @@ class EngineModel:
                 reply["weight"] = fractions.weight(fraction, f)
         return Status.OK
 
-    def _result(self, fraction: fractions.Fraction, squarings: int) -> IntArray:
-        """The vector (1, 3) of a round, counted."""
+    def _settle_and_count(self, fraction: fractions.Fraction, squarings: int) -> IntArray:
+        """Return the Bloch vector (1, 3) that a round produces, and update the counters."""
         r, saturated = fractions.settle(fraction, squarings, self.config.f)
         self.counters[Counter.ROUNDS] += 1
         self.counters[Counter.SATURATIONS] += int(saturated[0])
@@ -220,7 +228,7 @@ class EngineModel:
         return r
 
     def _audit(self, asked: dict[str, int], body: Words, reply: npt.NDArray[np.void]) -> Status:
-        """The mean of own and cited opinions, purified, against the last opinion."""
+        """Answer an AUDIT: average and purify the opinions, and compare with the claimed result."""
         count, parts = asked["others"] + 2, self.config.link // 32
         z = body[:count].view(np.int32).astype(np.int64)
         if np.any((z < self.config.q.min) | (z > self.config.q.max)):
@@ -229,31 +237,33 @@ class EngineModel:
             return Status.BAD_LENGTH
         states = z[None, :-1, None] * np.array([0, 0, 1])
         others = states[:, 1:]
-        there = np.ones(others.shape[:2], dtype=np.bool_)
-        mean = fractions.mean(states[:, 0], others, there, True, self.config.f)
-        result = self._result(mean, asked["squarings"])
+        present = np.ones(others.shape[:2], dtype=np.bool_)
+        mean = fractions.mean(states[:, 0], others, present, True, self.config.f)
+        result = self._settle_and_count(mean, asked["squarings"])
         reply["r"], reply["equal"] = result, result[0, 2] == z[-1]
         return Status.OK
 
     def _observe(self, state: IntArray, reply: npt.NDArray[np.void]) -> None:
-        seen = fractions.observe(state[None], self.config.f)
+        observation = fractions.observe(state[None], self.config.f)
         for name in ("eigenvalues", "entropy", "purity", "diagonal"):
-            reply[name] = getattr(seen, name)
+            reply[name] = getattr(observation, name)
 
-    def _meet(self, slots: list[dict[str, int]], forms: IntArray) -> None:
+    def _execute_bundle(self, slots: list[dict[str, int]], forms: IntArray) -> None:
         writes = []
         for lane, slot in enumerate(slots):
             if slot["valid"]:
                 own = self.states[slot["own"], lane]
                 other = self.states[slot["other"], slot["bank"]]
-                writes.append((slot["own"], lane, self._vector(forms[slot["second"]], own, other)))
+                writes.append(
+                    (slot["own"], lane, self._combine_and_count(forms[slot["second"]], own, other))
+                )
                 if slot["double"]:
-                    second = self._vector(forms[1], other, own)
+                    second = self._combine_and_count(forms[1], other, own)
                     writes.append((slot["other"], lane, second))
         for row, bank, vector in writes:
             self.states[row, bank] = vector
 
-    def _vector(self, form: IntArray, own: IntArray, other: IntArray) -> IntArray:
+    def _combine_and_count(self, form: IntArray, own: IntArray, other: IntArray) -> IntArray:
         c, r, t = (x.astype(np.float64) for x in (form, own[:, None], other[:, None]))
         result, saturated = pauli.evolve(c, r, t, self.config.f)
         self.counters[Counter.EVENTS] += 1

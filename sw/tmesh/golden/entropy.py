@@ -12,7 +12,7 @@ import numpy as np
 from tmesh.golden.cordic import CordicFormat
 from tmesh.numeric import IntArray, round_shift
 
-#: log2 of the segments of the table of ln m.
+#: The table of ln m has 2^SEGMENT_BITS segments.
 SEGMENT_BITS = 6
 
 #: Bits of the place within a segment, and fraction bits of the logarithm in the table.
@@ -26,20 +26,23 @@ SUM_FRACTION = 24
 
 
 def logarithms() -> tuple[list[int], list[int]]:
-    """ln m at the start of each segment, and its rise over the segment."""
+    """Return the interpolation table: ln m at the start of each segment, and its rise there."""
     scale, segments = 1 << LOG_FRACTION, 1 << SEGMENT_BITS
     points = [round(math.log(1 + k / segments) * scale) for k in range(segments + 1)]
     return points[:-1], [b - a for a, b in itertools.pairwise(points)]
 
 
 def doublings(f: int) -> list[int]:
-    """s·ln 2 for s from 0 to the fraction bits of an eigenvalue."""
+    """Return the table of s·ln 2, for every shift s that can normalise an eigenvalue."""
     steps = CordicFormat(f).fraction + 1
     return [round(s * math.log(2) * (1 << LOG_FRACTION)) for s in range(steps)]
 
 
 def terms(values: IntArray, f: int) -> IntArray:
-    """−λ ln λ with `SUM_FRACTION` fraction bits, of eigenvalues with the CORDIC's fraction bits."""
+    """Return −λ ln λ for each eigenvalue λ in `values`, with `SUM_FRACTION` fraction bits.
+
+    The eigenvalues have the CORDIC's fraction bits.
+    """
     fraction = CordicFormat(f).fraction
     u = np.clip(values, 0, 1 << fraction)
     shift = np.zeros_like(u)
@@ -58,6 +61,6 @@ def terms(values: IntArray, f: int) -> IntArray:
 
 
 def entropy(values: IntArray, f: int) -> IntArray:
-    """Entropy in nats as Q(2, f), (...,), of eigenvalues (..., n), n up to 4."""
+    """Return the entropy (...,) in nats, in Q(2, f), of eigenvalues (..., n) with n ≤ 4."""
     total = np.sum(terms(values, f), axis=-1)
     return np.asarray(round_shift(total, SUM_FRACTION - f), dtype=np.int64)

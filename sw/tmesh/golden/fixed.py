@@ -31,8 +31,9 @@ from tmesh.isa.opcodes import Opcode
 from tmesh.isa.packets import WEIGHT_BITS
 from tmesh.numeric import BoolArray, IntArray, Q, any_flag, round_shift, saturate
 
-#: Fine-format LSBs by which a valid state or operator may exceed 1.0, as traces and norms are
-#: admitted to within 4 LSB each. They are clipped, harmless after normalisation, and not flagged.
+#: The steps of Q(1, f+1) by which a value may exceed 1.0 and be clipped without a flag. Valid
+#: operands can do so, since traces and norms may be 4 LSB off. Normalisation makes the clip
+#: harmless.
 SLACK = 64
 
 
@@ -47,14 +48,14 @@ class Normalised:
 
 
 def identity(n: int, f: int) -> IntArray:
-    """The n×n identity in Q(2, f)."""
+    """Return the n×n identity matrix (n, n, 2) in Q(2, f)."""
     eye = np.zeros((n, n, 2), dtype=np.int64)
     eye[..., 0] = np.eye(n, dtype=np.int64) << f
     return eye
 
 
 def complex_multiply(a: IntArray, b: IntArray, conjugate: bool = False) -> IntArray:
-    """Full-width a·b, or a·b* with `conjugate`, elementwise over (..., 2)."""
+    """Multiply complex numbers (..., 2) without rounding: a·b, or a·b* with `conjugate`."""
     sign = -1 if conjugate else 1
     re = a[..., 0] * b[..., 0] - sign * a[..., 1] * b[..., 1]
     im = a[..., 1] * b[..., 0] + sign * a[..., 0] * b[..., 1]
@@ -62,7 +63,7 @@ def complex_multiply(a: IntArray, b: IntArray, conjugate: bool = False) -> IntAr
 
 
 def dagger(x: IntArray) -> IntArray:
-    """Conjugate transpose."""
+    """Return the conjugate transpose of matrices (..., n, n, 2)."""
     return np.asarray(np.swapaxes(x, -2, -3) * np.array([1, -1]))
 
 
@@ -74,7 +75,10 @@ def matmul(a: IntArray, b: IntArray) -> IntArray:
 
 
 def kron(a: IntArray, b: IntArray, f: int, fine: bool) -> tuple[IntArray, BoolArray]:
-    """a ⊗ b rounded to Q(2, f), or to Q(1, f+1) when `fine`; and the overflow flag."""
+    """Return a ⊗ b of matrices (..., 2, 2, 2), and an overflow flag for each product.
+
+    The product is rounded to Q(2, f), or to Q(1, f+1) if `fine` is set.
+    """
     full = complex_multiply(a[..., :, None, :, None, :], b[..., None, :, None, :, :])
     full = full.reshape(*full.shape[:-5], 4, 4, 2)
     rounded = round_shift(full, f - 1 if fine else f)
@@ -85,7 +89,9 @@ def kron(a: IntArray, b: IntArray, f: int, fine: bool) -> tuple[IntArray, BoolAr
 def operator_mac(
     left: IntArray, x: IntArray, right: IntArray, f: int, hermitian: bool
 ) -> tuple[IntArray, BoolArray]:
-    """Y = L X R† at full width; L and R in Q(2, f), X in any format of f+2 bits.
+    """Return Y = L X R† at full width, and an overflow flag for each product.
+
+    All matrices are (..., 4, 4, 2). L and R are in Q(2, f), and X in any format of f+2 bits.
 
     The intermediate T = L X is rounded to the format of X. With `hermitian` the upper triangle is
     mirrored and the diagonal made real, which is exact for L = R and Hermitian X.
@@ -100,7 +106,7 @@ def operator_mac(
 
 
 def partial_trace(x: IntArray, keep: int) -> IntArray:
-    """Full-width reduced matrix of factor `keep`."""
+    """Reduce matrices (..., 4, 4, 2) to qubit `keep` (0 or 1), without rounding."""
     tensor = x.reshape(*x.shape[:-3], 2, 2, 2, 2, 2)
     if keep == 0:
         return tensor[..., :, 0, :, 0, :] + tensor[..., :, 1, :, 1, :]
@@ -108,7 +114,7 @@ def partial_trace(x: IntArray, keep: int) -> IntArray:
 
 
 def reciprocal(p: IntArray, f: int) -> IntArray:
-    """⌊2^(2f+7) / p⌋ for p of f+5 bits with its top bit set, clipped to f+3 bits.
+    """Return ⌊2^(2f+7) / p⌋, clipped to f+3 bits, for p of f+5 bits with its top bit set.
 
     With p read as a number in [½, 1) this is 1/p in (1, 2] with f+2 fraction bits.
     """
@@ -116,7 +122,7 @@ def reciprocal(p: IntArray, f: int) -> IntArray:
 
 
 def normalise(y: IntArray, f: int) -> Normalised:
-    """Divide Hermitian 2×2 matrices of one trace by it: (..., states, 2, 2, 2) in and out.
+    """Divide Hermitian matrices (..., states, 2, 2, 2) by their common trace, the weight.
 
     Inputs have 2f+1 fraction bits. A weight below 2^-8 sets `vanished` and gives maximally mixed
     states; one of 2 or more saturates.
@@ -146,7 +152,11 @@ def normalise(y: IntArray, f: int) -> Normalised:
 
 
 def evolve(u: IntArray, a: IntArray, b: IntArray, f: int) -> Normalised:
-    """Both reduced states of U(a⊗b)U†/p, stacked on axis -4, and the weight p."""
+    """Apply U to a ⊗ b, and return both normalised reduced states with the weight p.
+
+    `u` is (..., 4, 4, 2), and `a` and `b` are (..., 2, 2, 2), all in Q(2, f). The weight is the
+    trace of U(a⊗b)U†. The two states are stacked on axis -4.
+    """
     k, k_flag = kron(a, b, f, fine=True)
     y, t_flag = operator_mac(u, k, u, f, hermitian=True)
     result = normalise(np.stack([partial_trace(y, 0), partial_trace(y, 1)], axis=-4), f)
@@ -154,10 +164,10 @@ def evolve(u: IntArray, a: IntArray, b: IntArray, f: int) -> Normalised:
 
 
 def square(a: IntArray, f: int) -> Normalised:
-    """ρ²/Tr ρ² on the same datapath: X = ρ ⊗ |0⟩⟨0|, L = I, R = ρ ⊗ I.
+    """Return ρ²/Tr ρ² of ρ = `a`, computed on the datapath of `evolve`.
 
-    Then T = X exactly and Y = ρ² ⊗ |0⟩⟨0| at full width, so nothing is rounded before the
-    normalisation. State 0 of the result is ρ²/Tr ρ², state 1 is |0⟩⟨0|.
+    The MAC gets X = ρ ⊗ |0⟩⟨0|, L = I and R = ρ ⊗ I. Then T = X exactly and Y = ρ² ⊗ |0⟩⟨0|, so
+    only the normalisation rounds. State 0 of the result is ρ²/Tr ρ², state 1 is |0⟩⟨0|.
     """
     eye = identity(2, f)
     zero_state = eye * np.array([[1, 0], [0, 0]])[..., None]
@@ -169,16 +179,18 @@ def square(a: IntArray, f: int) -> Normalised:
 
 
 def round_joint(y: IntArray, f: int) -> tuple[IntArray, BoolArray]:
-    """A full-width matrix with 2f fraction bits rounded to Q(2, f), and the overflow flag."""
+    """Round matrices with 2f fraction bits to Q(2, f); return them with their overflow flags."""
     rounded, flag = saturate(round_shift(y, f), f + 2)
     return rounded, any_flag(flag, (-1, -2, -3))
 
 
 @dataclasses.dataclass(frozen=True)
 class Reply:
-    """The core's answer. y (..., 4, 4, 2) is the 4×4 result, or has two states on its diagonal
-    blocks. Weight, eigenvalues (..., 4), their entropy and flags follow. A field that a command
-    does not compute is zero."""
+    """The core's answer to a batch of matrix operations; fields that are not computed are zero.
+
+    `y` (..., 4, 4, 2) is the 4×4 result, or holds two 2×2 states as its diagonal blocks. `values`
+    (..., 4) are the eigenvalues. `weight`, `entropy` and the flags have one entry for each matrix.
+    """
 
     y: IntArray
     weight: IntArray
@@ -189,7 +201,7 @@ class Reply:
 
 
 def block_diagonal(a: IntArray, b: IntArray) -> IntArray:
-    """(..., 4, 4, 2) with `a` and `b` (..., 2, 2, 2) on the diagonal."""
+    """Return matrices (..., 4, 4, 2) with `a` and `b` (..., 2, 2, 2) as their diagonal blocks."""
     a, b = np.broadcast_arrays(a, b)
     x = np.zeros((*a.shape[:-3], 4, 4, 2), dtype=np.int64)
     x[..., :2, :2, :] = a
@@ -198,12 +210,12 @@ def block_diagonal(a: IntArray, b: IntArray) -> IntArray:
 
 
 def execute(opcode: Opcode, u: IntArray, x: IntArray, f: int, arithmetic: int = 1) -> Reply:
-    """One command of the core on a batch; a and b are the diagonal blocks of `x`.
+    """Execute one matrix operation of the core on a batch of operands (..., 4, 4, 2).
 
-    `arithmetic` is the version of the eigensolver.
-    Raises ``ValueError`` for operands that are not integers of Q(2, f).
+    Operations on two states take a and b from the diagonal blocks of `x`. `arithmetic` is the
+    version of the eigensolver. Raises ``ValueError`` for operands that are not integers of Q(2, f).
     """
-    u, x = _operand("u", u, f), _operand("x", x, f)
+    u, x = _check_operand("u", u, f), _check_operand("x", x, f)
     a, b = x[..., :2, :2, :], x[..., 2:, 2:, :]
     zeros = np.zeros(x.shape[:-3], dtype=np.int64)
     blank = Reply(
@@ -236,18 +248,18 @@ def execute(opcode: Opcode, u: IntArray, x: IntArray, f: int, arithmetic: int = 
             y, flags = saturate(round_shift(traces, f), f + 2)
             saturated = any_flag(flags, (-1, -2, -3))
         case _:
-            return _eigensystem(opcode, x, f, arithmetic, blank)
+            return _solve_eigensystem(opcode, x, f, arithmetic, blank)
     return dataclasses.replace(blank, y=y, saturated=saturated)
 
 
-def _operand(name: str, value: IntArray, f: int) -> IntArray:
+def _check_operand(name: str, value: IntArray, f: int) -> IntArray:
     array = Q(2, f).fitting(name, value, " (..., 4, 4, 2)")
     if array.ndim < 3 or array.shape[-3:] != (4, 4, 2):
         raise InvalidInput(f"{name} must be integers (..., 4, 4, 2), not of shape {array.shape}")
     return array
 
 
-def _eigensystem(opcode: Opcode, x: IntArray, f: int, arithmetic: int, blank: Reply) -> Reply:
+def _solve_eigensystem(opcode: Opcode, x: IntArray, f: int, arithmetic: int, blank: Reply) -> Reply:
     n = 2 if opcode in (Opcode.EIGENVALUES_2, Opcode.EIGENVECTORS_2) else 4
     vectors = opcode in (Opcode.EIGENVECTORS_2, Opcode.EIGENVECTORS_4)
     spectrum = jacobi.eigh(x[..., :n, :n, :], f, vectors=vectors, arithmetic=arithmetic)

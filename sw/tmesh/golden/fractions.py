@@ -1,6 +1,6 @@
-"""Whole rounds on Bloch vectors in integers: mean, interference, weighted operators, purification.
+"""An integer model of rounds on Bloch vectors: mean, interference, operators and purification.
 
-All of them are a quotient of a vector and a number, rounded once to Q(2, f), exactly:
+Each result is the exact quotient of a vector and a number, rounded once to Q(2, f):
 
 ==================  =============================  =================================
 round               numerator / denominator        source
@@ -11,7 +11,7 @@ any operator, ‖U‖≤1 C_i(a, b) / C_0(a, b)          `tmesh.golden.pauli.tra
 ρ²/Tr ρ²            2 r / (1 + |r|²)               repeated log₂ κ times: ρ^κ/Tr ρ^κ
 ==================  =============================  =================================
 
-The last step shortens a vector longer than 1 by k ≥ ½ LSB, by k·2⁻ᶠ of its components.
+If the length of a result exceeds 1 by k ≥ ½ LSB, a last step scales the vector by 1 − k·2⁻ᶠ.
 """
 
 import dataclasses
@@ -27,8 +27,11 @@ from tmesh.numeric import BoolArray, IntArray, round_shift, saturate
 
 @dataclasses.dataclass(frozen=True)
 class Fraction:
-    """Numerators (m, 3) and denominators (m,): the vector is numerator·2ᶠ/denominator LSB. Where it
-    vanished, the denominator was too small, and is the least."""
+    """Bloch vectors before their division: numerators (m, 3) and denominators (m,).
+
+    A vector is numerator·2ᶠ/denominator LSB. `vanished` marks the denominators that were too small,
+    and were raised to `least_weight`.
+    """
 
     numerator: IntArray
     denominator: IntArray
@@ -38,8 +41,11 @@ class Fraction:
 
 @dataclasses.dataclass(frozen=True)
 class Observation:
-    """Of states (m, 3): eigenvalues (m, 2), ascending, entropy in nats, purity and the probability
-    ρ₀₀ of outcome 0, all in LSB of Q(2, f)."""
+    """The figures that `observe` computes for m states, all in LSB of Q(2, f).
+
+    `eigenvalues` (m, 2) ascend, `entropy` is in nats, and `diagonal` is ρ₀₀, the probability of
+    outcome 0.
+    """
 
     eigenvalues: IntArray
     entropy: IntArray
@@ -48,8 +54,11 @@ class Observation:
 
 
 def mean(own: IntArray, others: IntArray, there: BoolArray, dephase: bool, f: int) -> Fraction:
-    """Of `own` (m, 3) and those of `others` (m, k, 3) that are `there` (m, k), all of one weight;
-    with `dephase` of their z alone, which decides outcomes."""
+    """Average each Bloch vector of `own` (m, 3) with its `others` (m, k, 3), equally weighted.
+
+    The mask `there` (m, k) selects the others that count. `dephase` keeps only z, the component
+    that decides outcomes.
+    """
     total = own + np.sum(others * there[..., None], axis=1)
     if dephase:
         total = total * np.array([0, 0, 1])
@@ -57,15 +66,20 @@ def mean(own: IntArray, others: IntArray, there: BoolArray, dephase: bool, f: in
 
 
 def interfere(a: IntArray, b: IntArray, f: int) -> Fraction:
-    """Swap-test interference of `a` and `b` (m, 3); its visibility is a quarter of the
-    denominator, at least ½."""
+    """Return the swap-test interference of the Bloch vectors `a` and `b` (m, 3), undivided.
+
+    The visibility is a quarter of the denominator, and at least ½.
+    """
     denominator = np.maximum((3 << (2 * f)) + np.sum(a * b, axis=1), 2 << (2 * f))
     return _fraction((a + b) << (f + 1), denominator)
 
 
 def weigh(c: IntArray, own: IntArray, other: IntArray, f: int) -> Fraction:
-    """`own` combined with `other` (m, 3), under the forms `c` (4, 4, 4) of x, y, z and weight. The
-    same roundings as in `pauli`, 2f + 1 fraction bits."""
+    """Combine the Bloch vectors `own` and `other` (m, 3) under any operator, unitary or not.
+
+    `c` (4, 4, 4) holds the operator's bilinear forms for x, y, z and the weight. The roundings are
+    those of `pauli`, and the result has 2f + 1 fraction bits.
+    """
     moved = np.einsum("ijk,mk->mij", c[..., 1:], other) + (c[..., 0] << f)
     fine, outside = saturate(round_shift(moved[..., 1:], f - 1), f + 2, pauli.SLACK)
     total = 2 * moved[..., 0] + np.einsum("mij,mj->mi", fine, own)
@@ -79,23 +93,25 @@ def weigh(c: IntArray, own: IntArray, other: IntArray, f: int) -> Fraction:
 
 
 def least_weight(f: int) -> int:
-    """The least denominator of a `weigh`."""
+    """Return the smallest denominator for which a result of `weigh` has not vanished."""
     return 1 << (2 * f + 1 - WEIGHT_BITS)
 
 
 def weight(fraction: Fraction, f: int) -> IntArray:
-    """The weight of a `weigh` in Q(2, f)."""
+    """Return the weights p of a result of `weigh`, in Q(2, f)."""
     return saturate(round_shift(fraction.denominator, f + 1), f + 2)[0]
 
 
 def visibility(fraction: Fraction, f: int) -> IntArray:
-    """The visibility of an `interfere` in Q(2, f)."""
+    """Return the visibilities of a result of `interfere`, in Q(2, f)."""
     return round_shift(fraction.denominator, f + 2)
 
 
 def settle(fraction: Fraction, squarings: int, f: int) -> tuple[IntArray, BoolArray]:
-    """The vectors (m, 3) of fractions, squared `squarings` times, of length ≤ 1 + 2 LSB; and which
-    saturated."""
+    """Divide the fractions, purify by `squarings` squarings, and shorten vectors longer than 1.
+
+    Returns the Bloch vectors (m, 3), of length at most 1 + 2 LSB, and their saturation flags (m,).
+    """
     r, saturated = quotient(fraction.numerator, fraction.denominator, f)
     for _ in range(squarings):
         length = np.sum(r * r, axis=1)
@@ -111,13 +127,18 @@ def _fraction(numerator: IntArray, denominator: IntArray) -> Fraction:
 
 
 def longest(f: int) -> int:
-    """The most LSB by which a vector is shortened, a quarter: a weight of 2⁻⁸ makes much of the
-    roundings before it."""
+    """Return the most LSB by which `settle` shortens a vector: a quarter of the unit length.
+
+    The limit is so large because dividing by a weight of 2⁻⁸ amplifies the earlier roundings.
+    """
     return 1 << (f - 2)
 
 
 def quotient(n: IntArray, d: IntArray, f: int) -> tuple[IntArray, BoolArray]:
-    """n·2ᶠ/d for n (m, 3) and d (m,), rounded half to even, clipped to ±(2^(f+1) − 1)."""
+    """Return n·2ᶠ/d for n (m, 3) and d (m,), and flags (m,) for the vectors that were clipped.
+
+    The quotient is rounded half to even, and clipped to ±(2^(f+1) − 1).
+    """
     q, rest = np.divmod(np.abs(n) << f, d[:, None])
     up = (2 * rest > d[:, None]) | ((2 * rest == d[:, None]) & (q & 1 == 1))
     limit = (1 << (f + 1)) - 1
@@ -125,12 +146,15 @@ def quotient(n: IntArray, d: IntArray, f: int) -> tuple[IntArray, BoolArray]:
 
 
 def outcome_entropy(r: IntArray, f: int) -> IntArray:
-    """S(diag ρ) in nats, Q(2, f), of states (m, 3): the test of collapse."""
+    """Return the entropy S(diag ρ) of Bloch vectors (m, 3), in nats and in Q(2, f).
+
+    An opinion has collapsed once this entropy is low.
+    """
     return _entropy(np.abs(r[:, 2]) << (CordicFormat(f).fraction - f - 1), f)
 
 
 def observe(r: IntArray, f: int) -> Observation:
-    """Spectrum, entropy, purity and diagonal of states (m, 3)."""
+    """Compute the eigenvalues, entropy, purity and diagonal of Bloch vectors (m, 3)."""
     extra = CordicFormat(f).fraction - f - 1
     square = np.sum(r * r, axis=1)
     length = square_root(square << (2 * extra))
@@ -144,14 +168,14 @@ def observe(r: IntArray, f: int) -> Observation:
 
 
 def square_root(n: IntArray) -> IntArray:
-    """⌊√n⌋ of non-negative n below 2⁵²."""
+    """Return ⌊√n⌋ for 0 ≤ n < 2⁵²."""
     root = np.sqrt(n.astype(np.float64)).astype(np.int64)
     root -= root * root > n
     return np.asarray(root + ((root + 1) * (root + 1) <= n))
 
 
 def _eigenvalues(length: IntArray, f: int) -> IntArray:
-    """½(1 ∓ |r|) (m, 2) with the fraction bits of the eigensolver, of |r| with one less."""
+    """Return ½(1 ∓ |r|), (m, 2), with the CORDIC's fraction bits; `length` has one bit less."""
     half = 1 << (CordicFormat(f).fraction - 1)
     return np.stack([half - length, half + length], axis=1)
 

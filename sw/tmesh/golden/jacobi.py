@@ -47,14 +47,17 @@ SPARED: dict[int, tuple[tuple[int, int], ...]] = {2: (), 4: (), 8: ((21, -8), (2
 SPARED_BITS = 4
 
 
-#: Diagonal values from this on put a matrix out of range. Matrices with ‖X‖₂ < 2 stay far below,
-#: and a whole number is quick to compare with.
+#: A matrix is out of range once a diagonal value reaches this magnitude. Matrices with ‖X‖₂ < 2
+#: stay far below it, and gates compare quickly with a whole number.
 RANGE = 3
 
 
 def order(n: int) -> list[int]:
-    """Position ``i`` after a step holds the index that was at position ``order[i]``: the
-    round-robin tournament, in which n−1 steps bring every two indices into one pair (2k, 2k+1)."""
+    """Return the permutation of the n indices between two Jacobi steps.
+
+    Position ``i`` receives the index that was at position ``order[i]``. This is a round-robin
+    tournament: in n−1 steps, every two indices share a pair (2k, 2k+1) once.
+    """
     top, bottom = list(range(0, n, 2)), list(range(1, n, 2))
     if n == 2:
         return [0, 1]
@@ -64,15 +67,21 @@ def order(n: int) -> list[int]:
 
 
 def spared_bits(n: int, fmt: CordicFormat) -> list[tuple[int, int]]:
-    """`SPARED` as ``(step, b)``: from `step` on, coordinates from −2ᵇ to 2ᵇ − 1 are spared."""
+    """Return the thresholds below which a pivot is not rotated away, as ``(step, b)``.
+
+    From `step` on, the solver spares pivots from −2ᵇ to 2ᵇ − 1, in units of a coordinate.
+    """
     return [(step, max(SPARED_BITS, fmt.fraction + exponent)) for step, exponent in SPARED[n]]
 
 
 @dataclasses.dataclass(frozen=True)
 class Spectrum:
-    """Eigenvalues (..., n), ascending, with the CORDIC's fraction bits; eigenvectors in columns,
-    (..., n, n, 2) likewise, or None. The flag says whether a diagonal value (in version 2,
-    any operand) reached ±3; then everything is zero."""
+    """The result of `eigh`, with the CORDIC's fraction bits.
+
+    `values` (..., n) are the ascending eigenvalues. `vectors` (..., n, n, 2) has the eigenvectors
+    in its columns, or is None. `saturated` marks a matrix in which a diagonal value (in version 2,
+    any operand) reached ±3; its results are zero.
+    """
 
     values: IntArray
     vectors: IntArray | None
@@ -82,10 +91,11 @@ class Spectrum:
 def eigh(
     x: IntArray, f: int, *, vectors: bool, steps: int | None = None, arithmetic: int = 1
 ) -> Spectrum:
-    """Hermitian (..., n, n, 2) integers of Q(2, f), n = 2, 4 or 8; only the upper triangle counts.
+    """Diagonalise Hermitian matrices (..., n, n, 2) in Q(2, f), for n = 2, 4 or 8.
 
-    Eigenvalues are not rounded: see `to_format`. `steps` replaces the number of steps.
-    `arithmetic` is the version; version 2 takes no 8×8 matrices.
+    Only the upper triangle is read. The results are not rounded: see `to_format`. `steps` overrides
+    the number of Jacobi steps. `arithmetic` is the solver's version; version 2 takes no 8×8
+    matrices. Raises `InvalidInput` for another shape, or numbers outside the format.
     """
     fmt, vectors = CordicFormat(f), checks.flag("vectors", vectors)
     x = Q(2, fmt.f).fitting("x", x, " (..., n, n, 2)")
@@ -117,7 +127,7 @@ def check_arithmetic(arithmetic: int, n: int) -> int:
 
 
 def get_steps(n: int, arithmetic: int) -> tuple[int, int]:
-    """Return the steps that a version takes for eigenvalues, and for eigenvectors."""
+    """Return the numbers of Jacobi steps for an n×n matrix: for eigenvalues, and eigenvectors."""
     return (real_jacobi.STEPS if check_arithmetic(arithmetic, n) == 2 else STEPS)[n]
 
 
@@ -216,5 +226,5 @@ def _permute_indices(matrix: IntArray, places: IntArray) -> IntArray:
 
 
 def to_format(x: IntArray, f: int) -> tuple[IntArray, BoolArray]:
-    """Values with the CORDIC's fraction bits rounded to Q(2, f), clipped, and the flags."""
+    """Round from the CORDIC's fraction bits to Q(2, f); return the values and overflow flags."""
     return saturate(round_shift(x, CordicFormat(f).fraction - f), f + 2)

@@ -1,8 +1,8 @@
-"""In which order events on resident states may run, with the result of one after another.
+"""Dependency levels: batches of events that can run at once and still give the sequential result.
 
-An event reads its members and writes the first, or the first two. Another event may overlap it or
-overtake it as long as neither reads or writes a state that the other writes. A read and a later
-write of the same agent may share a moment, because all reads of a moment come before its writes.
+An event reads the states of its members, and writes the first one or two. Two events may be
+reordered if neither reads or writes a state that the other writes. A read and a later write of one
+agent may share a level, because all reads of a level precede its writes.
 """
 
 from collections.abc import Iterator
@@ -14,19 +14,19 @@ from tmesh.compiled import compiled
 from tmesh.errors import InvalidInput
 from tmesh.numeric import IntArray
 
-#: Events computed at a time: twice as fast where they fit a cache.
+#: The most events in one batch. A batch that fits the processor's cache runs twice as fast.
 CHUNK = 8192
 
 
 def levels(members: IntArray, both: bool, agents: int) -> IntArray:
-    """The earliest level (m,) of each event of `members` (m, n): events of one level do not depend
-    on each other, and those of all levels, one after another, give the sequential result.
+    """Return the earliest level (m,) at which each event of `members` (m, n) can run.
 
-    An event reads all its members, but those that are −1, and writes the first; with `both` the
-    second, too.
+    The events of one level are independent, and running the levels in order gives the sequential
+    result. An event reads all its members except −1. It writes the first, and with `both` the
+    second too. Raises `InvalidInput` for a member that is not below `agents`.
     """
     agents = checks.integer("agents", agents, least=0)
-    return _levels(_events("members", members, both, agents), both, agents)
+    return _levels(_check_events("members", members, both, agents), both, agents)
 
 
 @compiled
@@ -52,8 +52,10 @@ def _levels(members: IntArray, both: bool, agents: int) -> IntArray:
 
 
 def in_levels(members: IntArray, both: bool, agents: int) -> Iterator[tuple[IntArray, IntArray]]:
-    """The events of `members` (m, n) level by level, in parts of at most `CHUNK`: which they are,
-    and their members."""
+    """Yield the events of `members` (m, n) level by level, in batches of at most `CHUNK`.
+
+    Each batch is a pair: the indices of its events, and their members.
+    """
     level = levels(members, both, agents)
     order = np.argsort(level, kind="stable")
     ordered = members[order]
@@ -65,8 +67,8 @@ def in_levels(members: IntArray, both: bool, agents: int) -> Iterator[tuple[IntA
         start = end
 
 
-def _events(name: str, value: IntArray, both: bool, agents: int) -> IntArray:
-    """`value`, checked: compiled code would write beyond its arrays for an agent out of range."""
+def _check_events(name: str, value: IntArray, both: bool, agents: int) -> IntArray:
+    """Validate the members of events, since compiled code does not check its indices."""
     members = checks.integers(name, value, " (m, n)")
     written = 1 + both
     if members.ndim != 2 or members.shape[1] < written:

@@ -18,7 +18,7 @@ own'_i = M_i0 + Σ_j M_ij r_j Q(2, f)           once, from the full sum         
 renormalised own'            Q(2, f)           the correction, to the grid      cannot
 ===========================  ================  ===============================  ================
 
-A vector longer than 1 by k ≥ ½ LSB is shortened by k·2⁻ᶠ of its components, with k rounded and at
+If a vector's length exceeds 1 by k ≥ ½ LSB, it is scaled by 1 − k·2⁻ᶠ, with k rounded and at
 most 15. That suffices for all roundings above, and needs no multiplier.
 
 The integers are held in float64, which is exact below 2⁵³ and which NumPy multiplies much faster.
@@ -50,8 +50,10 @@ _PAIRS = np.einsum("jab,kcd->jkacbd", _SIGMA, _SIGMA).reshape(4, 4, 4, 4)
 
 
 def transfer(u: ComplexArray) -> FloatArray:
-    """The forms C of operators (..., 4, 4), of shape (..., 2, 3, 4, 4). The axes are: first and
-    second agent; components x, y, z of the result; (1, own); (1, other)."""
+    """Return the Pauli transfer coefficients C, (..., 2, 3, 4, 4), of operators (..., 4, 4).
+
+    The axes are: first and second agent; components x, y, z of the result; (1, own); (1, other).
+    """
     moved = reference.conjugate(u[..., None, None, :, :], _PAIRS)
     first = np.einsum("iab,...jkba->...ijk", _PAIRS[1:, 0], moved).real / 4
     second = np.einsum("iab,...jkba->...ikj", _PAIRS[0, 1:], moved).real / 4
@@ -59,21 +61,28 @@ def transfer(u: ComplexArray) -> FloatArray:
 
 
 def weights(u: ComplexArray) -> FloatArray:
-    """The weight p = Tr U(a⊗b)U† of operators (..., 4, 4) as a form (..., 2, 4, 4). It is a form in
-    (1, own) and (1, other) of the first agent, and of the second."""
+    """Return the weight p = Tr U(a⊗b)U† of operators (..., 4, 4) as bilinear forms.
+
+    The result (..., 2, 4, 4) has a form in (1, own) and (1, other) for each of the two agents.
+    """
     gram = reference.dagger(u) @ u
     first = np.einsum("jkab,...ba->...jk", _PAIRS, gram).real / 4
     return np.stack([first, np.swapaxes(first, -1, -2)], axis=-3)
 
 
 def rows(u: ComplexArray) -> FloatArray:
-    """An operator (4, 4) as the engine keeps it, (8, 16): x, y, z of the first agent, of the
-    second, and the weight of both."""
+    """Convert an operator (4, 4) to the coefficients (8, 16) that the engine stores.
+
+    The rows are x, y, z of the first agent, x, y, z of the second, and the weight for each.
+    """
     return np.concatenate([transfer(u).reshape(6, 16), weights(u).reshape(2, 16)])
 
 
 def forms(rows: npt.NDArray[_Number]) -> npt.NDArray[_Number]:
-    """The forms (2, 4, 4, 4) of first agent and second, x, y, z and weight, of `rows` (8, 16)."""
+    """Regroup an operator's `rows` (8, 16) into bilinear forms (2, 4, 4, 4).
+
+    Each of the two agents has four forms: x, y, z and the weight.
+    """
     split = rows.reshape(8, 4, 4)
     return np.stack([split[[0, 1, 2, 6]], split[[3, 4, 5, 7]]])
 
@@ -81,26 +90,28 @@ def forms(rows: npt.NDArray[_Number]) -> npt.NDArray[_Number]:
 def evolve(
     c: FloatArray, own: FloatArray, other: FloatArray, f: int
 ) -> tuple[FloatArray, BoolArray]:
-    """New states (3, m) of agents `own` (3, m), combined with `other` (3, m) under one form `c` (3,
-    4, 4), and whether each saturated (m,). All are integers, held in float64."""
+    """Combine the Bloch vectors `own` and `other` (3, m) under the coefficients `c` (3, 4, 4).
+
+    Returns the new `own` (3, m) and its saturation flags (m,). All numbers are integers, held in
+    float64.
+    """
     moved = c[..., 1:].reshape(12, 3) @ other
     moved = moved.reshape(3, 4, -1) + c[..., :1] * 2.0**f
-    fine, outside = _fitted(moved[:, 1:] * 2.0 ** -(f - 1), f, SLACK)
+    fine, outside = _round_and_clip(moved[:, 1:] * 2.0 ** -(f - 1), f, SLACK)
     total = 2 * moved[:, 0] + np.sum(fine * own, axis=1)
-    result, beyond = _fitted(total * 2.0 ** -(f + 1), f, 0)
+    result, beyond = _round_and_clip(total * 2.0 ** -(f + 1), f, 0)
     return renormalise(result, f), np.any(outside, axis=(0, 1)) | np.any(beyond, axis=0)
 
 
-def _fitted(x: FloatArray, f: int, slack: int) -> tuple[FloatArray, BoolArray]:
-    """Rounded to f+2 bits, and whether a value exceeds them by more than `slack`."""
+def _round_and_clip(x: FloatArray, f: int, slack: int) -> tuple[FloatArray, BoolArray]:
+    """Round and clip to f+2 bits, and flag the values that overflow by more than `slack`."""
     rounded, limit = np.rint(x), 2.0 ** (f + 1)
     outside = np.abs(rounded + 0.5) > limit + slack
     return np.clip(rounded, -limit, limit - 1), outside
 
 
 def renormalise(r: FloatArray, f: int, longest: int = LONGEST) -> FloatArray:
-    """Vectors (3, m) longer than 1 by half an LSB or more, shortened radially by at most `longest`
-    LSB."""
+    """Shorten the vectors (3, m) that exceed length 1 by ½ LSB or more, by up to `longest` LSB."""
     excess = np.sum(r * r, axis=0) - 2.0 ** (2 * f)
     k = np.clip(np.floor((excess + 2.0**f) * 2.0 ** -(f + 1)), 0, longest)
     return np.asarray(r - np.rint(k * r * 2.0**-f))
@@ -109,10 +120,11 @@ def renormalise(r: FloatArray, f: int, longest: int = LONGEST) -> FloatArray:
 def gossip(
     r: IntArray, rows: IntArray, pairs: IntArray, both: bool, f: int
 ) -> tuple[IntArray, int]:
-    """Events on resident states `r` (n, 3), one after another; new states, and how many saturated.
+    """Combine pairs of the Bloch vectors `r` (n, 3) in order, under one unitary operator.
 
-    rows: (8, 16), see `rows`. pairs: (m, 2), the agent that is written and its partner; with `both`
-    both are written, from their old states.
+    `rows` (8, 16) is the operator, from the function `rows`. Each of `pairs` (m, 2) names the agent
+    to write and its partner; `both` writes both, from their old states. Returns the new vectors and
+    the number of results that saturated.
     """
     states, c = r.T.astype(np.float64), rows[:6].reshape(2, 3, 4, 4).astype(np.float64)
     saturations = 0

@@ -21,8 +21,8 @@ from tmesh.golden import cordic
 from tmesh.golden.cordic import CordicFormat
 from tmesh.numeric import BoolArray, IntArray
 
-#: Steps for the eigenvalues, and for the eigenvectors, by matrix size. A tridiagonal matrix starts
-#: closer to the diagonal than a full one, which saves the eigenvectors a step.
+#: The numbers of Jacobi steps for eigenvalues and for eigenvectors, by matrix size. A tridiagonal
+#: matrix starts closer to the diagonal than a full one, which saves the eigenvectors a step.
 STEPS = {2: (1, 1), 4: (10, 11)}
 
 

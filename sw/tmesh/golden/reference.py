@@ -22,17 +22,17 @@ SYMMETRIC: ComplexArray = (np.eye(4) + SWAP) / 2
 
 
 def dagger(x: ComplexArray) -> ComplexArray:
-    """Conjugate transpose of the last two axes."""
+    """Return the conjugate transpose over the last two axes."""
     return np.conj(np.swapaxes(x, -1, -2))
 
 
 def trace(x: ComplexArray) -> ComplexArray:
-    """Trace over the last two axes."""
+    """Return the trace over the last two axes."""
     return np.asarray(np.trace(x, axis1=-2, axis2=-1))
 
 
 def kron(a: ComplexArray, b: ComplexArray) -> ComplexArray:
-    """Kronecker product of (..., 2, 2) matrices, (..., 4, 4)."""
+    """Return the Kronecker products (..., 4, 4) of matrices (..., 2, 2)."""
     a, b = checks.matrices("a", a, 2), checks.matrices("b", b, 2)
     with np.errstate(over="ignore", invalid="ignore"):
         product = a[..., :, None, :, None] * b[..., None, :, None, :]
@@ -40,14 +40,14 @@ def kron(a: ComplexArray, b: ComplexArray) -> ComplexArray:
 
 
 def conjugate(u: ComplexArray, x: ComplexArray) -> ComplexArray:
-    """U X U†."""
+    """Return U X U† for matrices (..., n, n), with n = 2, 4 or 8."""
     u, x = checks.matrices("u", u, 2, 4, 8), checks.matrices("x", x, 2, 4, 8)
     with np.errstate(over="ignore", invalid="ignore"):
         return checks.finite("u or x", u @ x @ dagger(u))
 
 
 def partial_trace(x: ComplexArray, keep: int) -> ComplexArray:
-    """Reduced matrix (..., 2, 2) of factor `keep` (0 or 1) of a (..., 4, 4) matrix."""
+    """Reduce two-qubit matrices (..., 4, 4) to those (..., 2, 2) of qubit `keep` (0 or 1)."""
     x, keep = checks.matrices("x", x, 4), checks.choice("keep", keep, (0, 1))
     tensor = x.reshape(*x.shape[:-2], 2, 2, 2, 2)
     with np.errstate(over="ignore", invalid="ignore"):
@@ -58,17 +58,20 @@ def partial_trace(x: ComplexArray, keep: int) -> ComplexArray:
 def evolve(
     u: ComplexArray, a: ComplexArray, b: ComplexArray
 ) -> tuple[ComplexArray, ComplexArray, FloatArray]:
-    """Both reduced states of U(a⊗b)U† divided by its trace, and that trace (the weight p)."""
+    """Return both reduced states of U(a⊗b)U†/p, and the weight p = Tr U(a⊗b)U†."""
     joint = conjugate(u, kron(a, b))
     p = trace(joint).real
-    joint = _over_trace("u", joint)
+    joint = _divide_by_trace("u", joint)
     return partial_trace(joint, 0), partial_trace(joint, 1), p
 
 
 def meet(c: FloatArray, own: FloatArray, other: FloatArray) -> FloatArray:
-    """Σ_jk c_ijk (1, own)_j (1, other)_k for Bloch vectors (3, m) and n forms (n, 4, 4): one side
-    of an evolve, see `tmesh.golden.pauli`."""
-    c, own, other = (checks.reals(*one) for one in (("c", c), ("own", own), ("other", other)))
+    """Evaluate bilinear forms `c` (n, 4, 4) on the Bloch vectors `own` and `other` (3, m).
+
+    The result (n, m) is Σ_jk c_ijk (1, own)_j (1, other)_k. With the forms of `tmesh.golden.pauli`,
+    that is one agent's state after an evolve.
+    """
+    c, own, other = (checks.reals(*named) for named in (("c", c), ("own", own), ("other", other)))
     if c.shape[1:] != (4, 4) or own.shape != other.shape or own.shape[:1] != (3,):
         raise InvalidInput(
             f"c, own and other must be (n, 4, 4), (3, m) and (3, m), "
@@ -79,7 +82,7 @@ def meet(c: FloatArray, own: FloatArray, other: FloatArray) -> FloatArray:
 
 
 def unchecked_meet(c: FloatArray, own: FloatArray, other: FloatArray) -> FloatArray:
-    """`meet` for callers whose arrays are checked already."""
+    """Compute `meet` without validating the arrays."""
     moved = c[..., 1:].reshape(-1, 3) @ other + c[..., 0].reshape(-1, 1)
     moved = moved.reshape(len(c), 4, -1)
     return np.asarray(moved[:, 0] + np.sum(moved[:, 1:] * own, axis=1))
@@ -88,12 +91,14 @@ def unchecked_meet(c: FloatArray, own: FloatArray, other: FloatArray) -> FloatAr
 def meet_in_order(
     r: FloatArray, pairs: IntArray, c: FloatArray, both: bool, longest: float
 ) -> None:
-    """Resident Bloch vectors `r` (n, 3), in place: `meet` for each of `pairs` (m, 2), one after
-    another. c: the forms (2, 3, 4, 4) of the first and of the second agent, which is written
-    with `both`. A vector that gets longer than `longest` is shortened to 1."""
+    """Combine each of `pairs` (m, 2) in order, updating the Bloch vectors `r` (n, 3) in place.
+
+    `c` (2, 3, 4, 4) holds the forms of the first and the second agent. The second is written only
+    with `both`. A result longer than `longest` is scaled to length 1.
+    """
     # Compiled code would write beyond `r` for an agent out of range.
-    met = checks.numbered("pairs", checks.rows("pairs", pairs, 2), len(r), "agents")
-    _meet_in_order(r, met, c, both, longest)
+    checked_pairs = checks.numbered("pairs", checks.rows("pairs", pairs, 2), len(r), "agents")
+    _meet_in_order(r, checked_pairs, c, both, longest)
 
 
 @compiled
@@ -122,8 +127,8 @@ def _meet_in_order(
                 r[sides[side], i] = new[side, i] / scale
 
 
-def _over_trace(name: str, x: ComplexArray) -> ComplexArray:
-    """x/Tr x of matrices with a positive trace."""
+def _divide_by_trace(name: str, x: ComplexArray) -> ComplexArray:
+    """Return x/Tr x. Raises `InvalidInput` unless every trace is positive."""
     traces = trace(x).real
     if not np.all(traces > 0):
         raise InvalidInput(f"{name}: the trace must be positive, not {np.min(traces):.6g}")
@@ -132,7 +137,10 @@ def _over_trace(name: str, x: ComplexArray) -> ComplexArray:
 
 
 def squared(r: FloatArray, squarings: int) -> FloatArray:
-    """Bloch vectors (m, 3) of ρ^κ/Tr ρ^κ, κ = 2^squarings: r → 2r/(1 + |r|²) as often."""
+    """Purify Bloch vectors (m, 3) to ρ^κ/Tr ρ^κ, with κ = 2^squarings.
+
+    Each squaring maps r to 2r/(1 + |r|²).
+    """
     r = checks.vectors("r", r, 3)
     with np.errstate(over="ignore", invalid="ignore"):
         for _ in range(checks.integer("squarings", squarings, least=0)):
@@ -141,42 +149,44 @@ def squared(r: FloatArray, squarings: int) -> FloatArray:
 
 
 def binary_entropy(length: FloatArray) -> FloatArray:
-    """−Σ λ ln λ in nats of the two eigenvalues ½(1 ± length), |length| clipped to 1."""
+    """Return the entropy in nats of a qubit with a Bloch vector of this length, clipped to 1."""
     clipped = np.clip(np.abs(checks.reals("length", length)), 0, 1)
     return _entropy((1 + clipped[..., None] * np.array([1, -1])) / 2)
 
 
 def _entropy(values: FloatArray) -> FloatArray:
-    """−Σ λ ln λ of eigenvalues (..., n) from 0 to 1; all terms of the sum have one sign."""
+    """Return −Σ λ ln λ for eigenvalues (..., n) between 0 and 1."""
     logarithms = np.log(np.where(values > 0, values, 1.0))
     return np.asarray(np.abs(np.sum(values * logarithms, axis=-1)))
 
 
 def purify(a: ComplexArray, kappa: int) -> ComplexArray:
-    """ρ^κ / Tr ρ^κ for κ a power of two, by repeated squaring."""
+    """Return ρ^κ/Tr ρ^κ by repeated squaring of ρ = `a`; κ must be a power of two."""
     a, kappa = checks.matrices("a", a, 2, 4), checks.power_of_two("kappa", kappa)
     while kappa > 1:
         with np.errstate(over="ignore", invalid="ignore"):
             a = checks.finite("a", a @ a)
-        a = _over_trace("a", a)
+        a = _divide_by_trace("a", a)
         kappa //= 2
     return a
 
 
 def partial_swap(eta: float | FloatArray) -> ComplexArray:
-    """U(η) = cos η·I − i sin η·SWAP (Scarani et al. 2002); shape (..., 4, 4)."""
+    """Return the partial swaps cos η·I − i sin η·SWAP, (..., 4, 4) (Scarani et al. 2002)."""
     angle = checks.reals("eta", eta)[..., None, None]
     return np.cos(angle) * np.eye(4) - 1j * np.sin(angle) * SWAP
 
 
 def weight(u: ComplexArray, a: ComplexArray, b: ComplexArray) -> FloatArray:
-    """p = Tr U(a⊗b)U†, real."""
+    """Return the weight p = Tr U(a⊗b)U†, a real number."""
     return trace(conjugate(u, kron(a, b))).real
 
 
 def entropy(x: ComplexArray) -> FloatArray:
-    """Von Neumann entropy −Σ λ ln λ in nats, (...,), of density matrices (..., n, n); eigenvalues
-    are clipped to [0, 1]."""
+    """Return the von Neumann entropy (...,) in nats of density matrices (..., n, n).
+
+    Eigenvalues are clipped to [0, 1].
+    """
     # NumPy reads one triangle and takes the other for its adjoint.
     x = checks.hermitian("x", checks.matrices("x", x, 2, 4, 8), HERMITIAN)
     return _entropy(np.clip(np.linalg.eigvalsh(x), 0, 1))

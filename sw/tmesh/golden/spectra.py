@@ -30,7 +30,10 @@ def unpack_records(records: Records, count: int, config: CoreConfig) -> IntArray
 
 
 def solve_triangles(triangles: IntArray, config: CoreConfig) -> IntArray:
-    """Compute the numbers of the results (m, 6) from those of the matrices (m, 16)."""
+    """Solve matrices given as upper triangles (m, 16); return the results (m, 6).
+
+    A result has four ascending eigenvalues, the entropy and the saturation flag.
+    """
     x = np.zeros((len(triangles), 4, 4, 2), dtype=np.int64)
     x[:, *np.transpose(spectra.TRIANGLE)] = triangles
     reply = fixed.execute(Opcode.EIGENVALUES_4, x, x, config.f, config.arithmetic)

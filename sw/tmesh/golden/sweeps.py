@@ -21,7 +21,7 @@ from tmesh.numeric import IntArray, round_shift
 
 @dataclasses.dataclass(frozen=True)
 class ColouredLinks:
-    """The links of a sweep, in the order in which their ends meet."""
+    """The links of a sweep in the order of execution, grouped by an edge colouring."""
 
     pairs: IntArray  #: (m, 2): the agents i and j
     rotations: IntArray  #: (m, 4): unit quaternions in Q(2, f), from j's frame into i's
@@ -29,7 +29,7 @@ class ColouredLinks:
 
 
 def build_exchanges(rotations: IntArray, f: int) -> IntArray:
-    """Return G, (m, 4, 4, 2), for unit quaternions (m, 4); both are in Q(2, f)."""
+    """Return the rotated swaps G, (m, 4, 4, 2), of unit quaternions (m, 4), all in Q(2, f)."""
     w, x, y, z = rotations.T
     # u = w I − i (x σx + y σy + z σz)
     u = np.stack([w, -z, -y, -x, y, -x, w, z], axis=-1).reshape(-1, 2, 2, 2)
@@ -38,7 +38,7 @@ def build_exchanges(rotations: IntArray, f: int) -> IntArray:
 
 
 def build_operators(exchanges: IntArray, cosine: int, sine: int, f: int) -> IntArray:
-    """Return U, (m, 4, 4, 2), from G of the same shape, cos η and sin η; all are in Q(2, f)."""
+    """Return U = cos η · I − i sin η · G for `exchanges` G (m, 4, 4, 2), all in Q(2, f)."""
     scaled = round_shift(sine * exchanges, f)
     return np.stack([cosine * np.eye(4, dtype=np.int64) + scaled[..., 1], -scaled[..., 0]], axis=-1)
 
@@ -59,7 +59,11 @@ def unpack_qubits(qubits: IntArray, f: int) -> IntArray:
 def run_sweeps(
     states: IntArray, links: ColouredLinks, couplings: IntArray, f: int
 ) -> tuple[IntArray, int]:
-    """Compute `tmesh.Device.run_sweeps`. Return the states, and the steps that saturated."""
+    """Sweep over `links` once for each (cos η, sin η) of `couplings`; see `tmesh.Device`.
+
+    `states` is (agents, qubits, 2, 2, 2). Returns the new states and the number of steps that
+    saturated.
+    """
     states, pairs = states.copy(), np.ascontiguousarray(links.pairs)
     exchanges = build_exchanges(links.rotations, f)
     # Allocating in the compiled function would lengthen its compilation.

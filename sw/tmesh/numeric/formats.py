@@ -61,7 +61,7 @@ class Q:
         return (1 << (self.width - 1)) - 1
 
     def quantise(self, x: npt.ArrayLike) -> IntArray:
-        """Nearest integers to ``x / lsb``, ties to even.
+        """Convert real numbers to integers of this format, rounding ties to even.
 
         Raises ``ValueError`` when a value is not real and finite, or lies outside the format.
         """
@@ -74,7 +74,10 @@ class Q:
         return scaled.astype(np.int64)
 
     def fitting(self, name: str, value: npt.ArrayLike, form: str = "") -> IntArray:
-        """`value` as integers of this format; `form` describes their shape in the error."""
+        """Return `value` as an int64 array, or raise ``ValueError`` if it does not fit the format.
+
+        The error names the argument `name`, and `form` describes the expected shape.
+        """
         array = checks.integers(name, value, form)
         outside = (array < self.min) | (array > self.max)
         if np.any(outside):
@@ -82,7 +85,7 @@ class Q:
         return array
 
     def value(self, n: IntArray) -> npt.NDArray[np.float64]:
-        """The real numbers that the integers `n` stand for."""
+        """Convert integers of this format to real numbers."""
         return np.asarray(checks.integers("n", n) * self.lsb, dtype=np.float64)
 
     def __str__(self) -> str:
@@ -102,11 +105,11 @@ def round_shift(x: IntArray, shift: int) -> IntArray:
 
 
 def saturate(x: IntArray, width: int, slack: int = 0) -> tuple[IntArray, BoolArray]:
-    """Clip `x` to a signed `width`-bit integer; also say which values overflowed.
+    """Clip `x` to signed `width`-bit integers; return them with a mask of the overflows.
 
-    A value at most `slack` beyond the range is clipped without raising the flag: a block uses that
-    where valid inputs can reach the edge (an entry of exactly 1.0 in Q(1,17)) and its error bound
-    accounts for the clip.
+    A value at most `slack` beyond the range is clipped without a flag. A block uses that where
+    valid inputs can reach the edge, such as exactly 1.0 in Q(1,17). Its error bound accounts for
+    the clip.
     """
     x, width = checks.integers("x", x), checks.integer("width", width, 1, 62)
     slack = checks.integer("slack", slack, least=0)
@@ -115,5 +118,5 @@ def saturate(x: IntArray, width: int, slack: int = 0) -> tuple[IntArray, BoolArr
 
 
 def any_flag(flag: BoolArray, axes: Sequence[int]) -> BoolArray:
-    """The sticky flag of a whole result: the `or` over `axes`."""
+    """Reduce the overflow flags of entries to one for each result, by a logical or over `axes`."""
     return np.asarray(np.any(flag, axis=tuple(axes)))

@@ -6,12 +6,13 @@ import numpy.typing as npt
 from tmesh import checks
 from tmesh.numeric import ComplexArray, FloatArray
 
-#: The largest difference of a matrix from its adjoint: above rounding in float64, below an LSB.
+#: The tolerance for a Hermitian matrix to differ from its adjoint: above float64 rounding, and
+#: below an LSB.
 HERMITIAN = 1e-6
 
 
 def bloch(rho: npt.ArrayLike) -> FloatArray:
-    """Bloch vectors (..., 3), r_k = Tr(ρ σ_k), of Hermitian 2×2 matrices (..., 2, 2).
+    """Return the Bloch vectors (..., 3), r_k = Tr(ρ σ_k), of Hermitian matrices (..., 2, 2).
 
     Raises ``ValueError`` for another shape, NaN, or a matrix that is not Hermitian.
     """
@@ -23,7 +24,7 @@ def bloch(rho: npt.ArrayLike) -> FloatArray:
 
 
 def density(r: npt.ArrayLike) -> ComplexArray:
-    """Density matrices (..., 2, 2) of Bloch vectors (..., 3).
+    """Return the density matrices (..., 2, 2) of Bloch vectors (..., 3).
 
     The map is linear: a vector longer than 1 has a matrix, too, with a negative eigenvalue. Raises
     ``ValueError`` for another shape, complex numbers or NaN.
