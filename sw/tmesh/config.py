@@ -1,4 +1,4 @@
-"""The configuration of a core: the only generator parameters there are."""
+"""`CoreConfig`, which holds all parameters of a generated core, and the named configurations."""
 
 import dataclasses
 from collections.abc import Callable
@@ -23,18 +23,25 @@ _CHECKS: dict[Any, Callable[[str, object], object]] = {
 class CoreConfig:
     """Parameters of one generated core.
 
-    f: fraction bits of the format Q(2, f), 8 to 16. lanes: complex multipliers of the operator MAC,
-    1, 2, 4, 8 or 16, or 0 for a core without matrices. gossip_lanes: lanes that combine resident
-    states, 1, 2 or 3, or 0 for a core without states. agents: resident states. operators: operators
-    that the core keeps. rounds: agents' rounds that may overlap, 1 to 16, or 0 for a core that only
-    combines states, under unitary operators. link: bits of a word of the command stream, 32, 64 or
-    128. cordics: CORDIC units of the eigensolver, 1, 2, 4 or 8, or 0 for a core without one.
-    iterative: its one CORDIC is iterative. eigenvectors: whether it has them. microcoded: one
-    multiplier does the work of a lane and of all rounds; Q(2, 14), a link of 32 bits, at most 8 192
-    agents and 16 operators. clock_hz: the clock at which cycle counts are turned into time; an
-    estimate until a board build measures it. links: links that the sweep unit keeps, with three
-    qubits for each of `agents`, or 0 for a core without that unit. arithmetic: version of the
-    eigensolver's bits, 1 or 2; version 2 takes half the cycles.
+    f: fraction bits of the format Q(2, f), 8 to 16.
+    lanes: complex multipliers of the operator MAC, 1, 2, 4, 8 or 16, or 0 for a core without
+    matrices.
+    gossip_lanes: lanes that combine resident states, 1, 2 or 3, or 0 for a core without states.
+    agents: states that the core keeps on the chip.
+    operators: operators that the core keeps.
+    rounds: agents' rounds that may overlap, 1 to 16, or 0 for a core that only combines states,
+    under unitary operators.
+    link: bits of a word of the command stream, 32, 64 or 128.
+    cordics: CORDIC units of the eigensolver, 1, 2, 4 or 8, or 0 for a core without one.
+    iterative: whether the eigensolver has one iterative CORDIC instead of pipelined ones.
+    eigenvectors: whether the eigensolver also computes eigenvectors.
+    microcoded: one multiplier does the work of a lane and of all rounds; Q(2, 14), a link of 32
+    bits, at most 8 192 agents and 16 operators.
+    clock_hz: the clock at which cycle counts are turned into time; an estimate until a board build
+    measures it.
+    links: links that the sweep unit keeps, with three qubits for each of `agents`, or 0 for a core
+    without that unit.
+    arithmetic: version of the eigensolver's bits, 1 or 2; version 2 takes half the cycles.
     """
 
     f: int = 16
@@ -73,7 +80,7 @@ class CoreConfig:
             self._check_sweep_unit()
 
     def _check_together(self) -> None:
-        """Fields that exclude each other."""
+        """Raise `InvalidInput` for a combination of fields that no core can have."""
         if not (self.lanes or self.gossip_lanes):
             raise InvalidInput("one of lanes and gossip_lanes must not be 0")
         if self.cordics and not self.lanes:
@@ -112,7 +119,7 @@ class CoreConfig:
             )
 
     def with_arithmetic(self, version: int) -> Self:
-        """Return this core with the eigensolver of that version. A core without one stays.
+        """Return a copy with that version of the eigensolver, or `self` if the core has none.
 
         Raises `NotSupported` for an unknown version, which a later release may have named.
         """
@@ -127,12 +134,12 @@ class CoreConfig:
 
     @property
     def capacity(self) -> int:
-        """Resident states that there is room for."""
+        """The number of resident states that the core can hold; 0 without gossip lanes."""
         return self.agents if self.gossip_lanes else 0
 
     @property
     def rows(self) -> int:
-        """Resident states of one lane's memory bank; 0 in a core without states."""
+        """The number of states in one lane's memory bank; 0 in a core without states."""
         return -(-self.agents // self.gossip_lanes) if self.gossip_lanes else 0
 
     @property
@@ -185,7 +192,10 @@ CONFIGS = {
 
 
 def core_config(config: str | CoreConfig) -> CoreConfig:
-    """A configuration by name, or the object itself. Raises ``ValueError`` for unknown names."""
+    """Look up a configuration by name, or return a given `CoreConfig` unchanged.
+
+    Raises ``ValueError`` for an unknown name.
+    """
     if isinstance(config, CoreConfig):
         return config
     if not isinstance(config, str):

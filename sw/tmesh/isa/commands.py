@@ -13,7 +13,7 @@ from tmesh.isa import identity, packets, spectra
 from tmesh.isa.opcodes import Opcode
 from tmesh.isa.packets import Counter
 
-#: Names and positions of integers.
+#: A structured dtype that names the 32-bit integers of a body or a reply.
 Layout = np.dtype[np.void]
 
 
@@ -35,11 +35,11 @@ class Argument(enum.Enum):
 
     @property
     def selects(self) -> bool:
-        """Whether it selects an object. If not, every argument is legal."""
+        """Whether the argument selects an object. If it does not, every value is legal."""
         return self not in (Argument.NONE, Argument.ROUND)
 
     def count(self, config: CoreConfig) -> int:
-        """The number of such objects; of agents, the number in one bank."""
+        """Return how many objects of this kind the engine has; for agents, how many in one bank."""
         return {
             Argument.PART: identity.PARTS,
             Argument.COUNTER: len(Counter),
@@ -54,8 +54,10 @@ class Argument(enum.Enum):
         }[self]
 
     def exists(self, argument: Any, config: CoreConfig) -> Any:
-        """Whether an argument selects an object that the engine has. An integer gives a truth
-        value; a signal of 32 bits gives the gates that find it out."""
+        """Tell whether `argument` selects an object that the engine has.
+
+        An integer gives a bool. An Amaranth signal of 32 bits gives the same test as an expression.
+        """
         if not self.selects:
             return True
         match self:
@@ -70,7 +72,7 @@ class Argument(enum.Enum):
 
 
 class Stream(enum.Enum):
-    """A body of any length. The value describes it in the tables of docs/."""
+    """The content of a command's variable-length body; the value describes it in the docs."""
 
     BUNDLES = "bundles"
     ROUND = "round, addresses"
@@ -93,7 +95,7 @@ class Unit(enum.Enum):
     SPECTRA = enum.auto()
 
     def available(self, config: CoreConfig) -> bool:
-        """Whether an engine of this configuration has the unit."""
+        """Tell whether an engine of this configuration has the unit."""
         sizes = {
             Unit.CONTROL: 1,
             Unit.ROUNDS: config.rounds,
@@ -106,12 +108,12 @@ class Unit(enum.Enum):
 
 
 def _body(**shapes: tuple[int, ...]) -> Layout:
-    """Names for the integers of a body, with the shape of each array."""
+    """Build the layout of a body from the names and shapes of its arrays."""
     return np.dtype([(name, "<i4", shape) for name, shape in shapes.items()])
 
 
 def _reply(value: str = "value", **shapes: tuple[int, ...]) -> Layout:
-    """`packets.REPLY`, with names for `value` and for the integers of the body."""
+    """Build the layout of `packets.REPLY` with one command's names for its value and body."""
     body = _body(**shapes)
     unused = (packets.REPLY["body"].itemsize - body.itemsize) // 4
     names = [*packets.REPLY.descr[:3], (value, "<i4"), *body.descr, ("unused", "<i4", (unused,))]
@@ -146,7 +148,7 @@ class CommandSpec:
 
     @property
     def integers(self) -> int:
-        """Integers of the body; 0 if their number varies."""
+        """The number of 32-bit integers in the body; 0 if its length varies."""
         return self.body.itemsize // 4
 
     @property
@@ -305,7 +307,7 @@ class Command(enum.IntEnum):
 
     @classmethod
     def of(cls, config: CoreConfig) -> "list[Command]":
-        """The commands that an engine of this configuration knows."""
+        """List the commands that an engine of this configuration supports."""
         return [command for command in cls if command.spec.unit.available(config)]
 
 

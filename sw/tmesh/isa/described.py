@@ -1,10 +1,10 @@
-"""Numbers that say what they mean."""
+"""Integer enumerations whose members carry a description."""
 
 import enum
 
 
 class Described(enum.IntEnum):
-    """An enumeration of numbers, each with its meaning for the tables of docs/."""
+    """An `IntEnum` whose members have a `meaning`, which the tables in docs/ print."""
 
     meaning: str
 

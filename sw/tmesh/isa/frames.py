@@ -14,7 +14,8 @@ import numpy as np
 
 from tmesh.isa.described import Described
 
-#: Raised when a layout or a meaning changes. A RESET keeps its layout in all versions.
+#: The version of the frames; increase it when a layout or a meaning changes. A RESET keeps its
+#: layout in all versions.
 VERSION = 1
 
 #: Header of a frame.
@@ -28,7 +29,7 @@ HEADER = np.dtype(
     ]
 )
 
-#: The meaning of each of its fields.
+#: The description of each header field, for the docs.
 MEANING = {
     "kind": "see below",
     "session": "chosen by the host at a RESET; frames of another one are ignored",
@@ -37,7 +38,7 @@ MEANING = {
     "limit": "number of the first word without room at the sender",
 }
 
-#: Bits of `kind`, lowest first; `link` is log₂ of the 32-bit parts of a word.
+#: The bit fields of a header's first byte, lowest first. `link` is log₂(bits of a word / 32).
 KIND = {"kind": 2, "link": 2, "version": 4}
 
 #: Bits of a position.
@@ -46,7 +47,7 @@ POSITION_BITS = 16
 #: Bytes of the CRC.
 CRC_BYTES = 4
 
-#: Bits per second of a serial port, unless told otherwise.
+#: The default rate of a serial port, in bits per second.
 BAUD = 3_000_000
 
 
@@ -59,16 +60,18 @@ class Kind(Described):
 
 
 def link_code(link: int) -> int:
-    """`link` of `KIND` for words of `link` bits."""
+    """Encode a word size of `link` bits for the header: 32 is 0, 64 is 1, and 128 is 2."""
     return (link // 32).bit_length() - 1
 
 
 def first_byte(kind: Kind, link: int, version: int = VERSION) -> int:
-    """The field `kind` of a header."""
+    """Pack the kind, the word size and the version into the first byte of a header."""
     return kind | link_code(link) << KIND["kind"] | version << KIND["kind"] + KIND["link"]
 
 
 def words_per_frame(link: int) -> int:
-    """Words that a sender puts into a frame: the longer frames are, the more of them are damaged.
-    Receivers take any number."""
+    """Return the most words of `link` bits that a sender puts into one frame.
+
+    Longer frames would be damaged more often. Receivers accept other numbers too.
+    """
     return 1024 // link

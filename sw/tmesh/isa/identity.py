@@ -3,20 +3,23 @@
 from tmesh.config import CoreConfig
 from tmesh.isa import packets
 
-#: Parts of the description. The argument of IDENTIFY selects one, and each fills a reply.
+#: The number of parts of an engine's identity. IDENTIFY selects one, which fills a reply.
 PARTS = 3
 
 #: Names of the integers of the first two parts, in order. The agents and links of the sweep unit
 #: follow. A host needs no match of these two, since it can sweep without the unit.
 FIELDS = ("version", "f", "lanes", "link", "states", "operators")
 
-#: The integer of f has the version of the arithmetic, less one, from this bit on. Version 1 thus
-#: answers as it always did, and a host that knows no other version refuses the others.
+#: From this bit on, the field `f` holds the version of the arithmetic minus one. Version 1 thus
+#: answers with plain f, and a host that knows no other version refuses the others.
 ARITHMETIC_SHIFT = 16
 
 
 def identity(config: CoreConfig, digest: int) -> list[list[int]]:
-    """Four integers without sign for each part. digest: 128 bits that name the build."""
+    """Return the engine's answers to IDENTIFY: four unsigned integers for each part.
+
+    `digest` is the 128-bit digest of the build.
+    """
     c = config
     sweep_unit = [c.agents, c.links] if c.links else [0, 0]
     return [

@@ -1,4 +1,4 @@
-"""Operations on the matrices of a packet."""
+"""The opcodes of the command MATRIX, which operates on the matrices in its packet."""
 
 import enum
 
@@ -23,7 +23,7 @@ class Opcode(enum.IntEnum):
     JOINT = 9  #: U (a ⊗ b) U†
 
     def available(self, config: CoreConfig) -> bool:
-        """Whether a core of this configuration has the operation."""
+        """Tell whether a core of this configuration has the operation."""
         if self not in SPECTRAL:
             return config.lanes > 0
         vectors = self in (Opcode.EIGENVECTORS_2, Opcode.EIGENVECTORS_4)

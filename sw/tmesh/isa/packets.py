@@ -1,8 +1,8 @@
 """Packets of the engine: the layout of commands and replies, and the numbers in them.
 
 A packet is little-endian and crosses a link of 32, 64 or 128 bits, with its last word marked. A
-header shorter than a word is padded with zeros. Every packet is answered by one, in order, with its
-tag.
+header shorter than a word is padded with zeros. Every command gets one reply, in order, which
+repeats the command's tag.
 """
 
 from collections.abc import Mapping
@@ -13,13 +13,14 @@ import numpy.typing as npt
 
 from tmesh.isa.described import Described
 
-#: Raised when a layout or a meaning changes; the engine refuses packets of another.
+#: The version of the packets; increase it when a layout or a meaning changes. The engine refuses
+#: other versions.
 VERSION = 2
 
 #: Header of a command.
 HEADER = np.dtype([("command", "u1"), ("version", "u1"), ("tag", "<u2"), ("argument", "<u4")])
 
-#: Every reply.
+#: The layout that all replies share.
 REPLY = np.dtype(
     [("status", "u1"), ("flags", "u1"), ("tag", "<u2"), ("value", "<u4"), ("body", "<i4", (4,))]
 )
@@ -35,38 +36,41 @@ ROUND = {"others": 8, "squarings": 2, "dephase": 1, "both": 1, "operator": 16}
 #: Bits of an integer in a body.
 INTEGER = 32
 
-#: Integers after the reply to a MATRIX, from a word's start: four eigenvalues and the matrix Y, in
-#: rows, real and imaginary part of each entry.
+#: The number of integers that follow the reply to a MATRIX, starting at a new word. They are four
+#: eigenvalues, then the matrix Y by rows, with the real and imaginary part of each entry.
 RESULTS = 36
 
-#: Bits from slot to slot: three fit 128.
+#: The distance in bits between the slots of a bundle; three slots fit into 128 bits.
 SLOT_STRIDE = 42
 
-#: Bits of a row in an address; the bank is above.
+#: The low bits of an address hold the row, and the bits above them the bank.
 ROW_BITS = SLOT["own"]
 
 #: Rows of an operator (x, y, z of both forms, the weight of both) and coefficients of a row.
 OPERATOR_ROWS, ROW_LENGTH = 8, 16
 
-#: A row of an operator in an argument is below the number of the operator.
+#: The argument of WRITE_OPERATOR is ``operator << OPERATOR_SHIFT | row``.
 OPERATOR_SHIFT = 3
 
 #: Qubits of an agent in a sweep: one for each axis of the common frame.
 AXES = 3
 
-#: Sweeps whose couplings the sweep unit keeps.
+#: The number of couplings (cos η, sin η) that the sweep unit stores, one for each sweep.
 COUPLINGS = 256
 
 #: A weight below 2^-WEIGHT_BITS is too small to divide by: the reply is VANISHED.
 WEIGHT_BITS = 8
 
-#: In `flags` of a reply: a result of this command saturated.
+#: The bit in a reply's `flags` that says that a result of the command saturated.
 SATURATED = 1
 
 
 class Status(Described):
-    """Status of a command. Commands but GOSSIP change nothing unless OK; GOSSIP stops before the
-    bad bundle."""
+    """The status in a reply.
+
+    A command that fails changes nothing, except that GOSSIP executes the bundles before the bad
+    one.
+    """
 
     OK = 0, "done"
     UNKNOWN_COMMAND = 1, "no such command"
@@ -93,12 +97,15 @@ class Counter(Described):
 
 
 def bundle_bits(lanes: int) -> int:
-    """Bits of a bundle of `lanes` slots."""
+    """Return the size in bits of a bundle with `lanes` slots."""
     return 64 if lanes == 1 else 128
 
 
 def packed(layout: dict[str, int], values: Mapping[str, npt.ArrayLike]) -> npt.NDArray[np.uint64]:
-    """Fields as integers (m,), lowest first; a field that is not given is 0."""
+    """Pack named bit fields into integers (m,); a field that `values` lacks is 0.
+
+    `layout` gives the width of each field, lowest first.
+    """
     result, shift = np.zeros(1, dtype=np.uint64), 0
     for name, width in layout.items():
         value = np.asarray(values.get(name, 0)).astype(np.uint64)
@@ -108,14 +115,14 @@ def packed(layout: dict[str, int], values: Mapping[str, npt.ArrayLike]) -> npt.N
 
 
 def fields(layout: dict[str, int], bits: int) -> dict[str, int]:
-    """The fields of an integer."""
-    found = {}
+    """Split an integer into named bit fields; `layout` gives their widths, lowest first."""
+    values = {}
     for name, width in layout.items():
-        found[name] = bits & ((1 << width) - 1)
+        values[name] = bits & ((1 << width) - 1)
         bits >>= width
-    return found
+    return values
 
 
 def place(address: Any) -> tuple[Any, Any]:
-    """Row and bank of an address: an integer, an array of them, or a signal."""
+    """Split an address into row and bank. It may be an integer, an array or a signal."""
     return address & ((1 << ROW_BITS) - 1), address >> ROW_BITS

@@ -1,4 +1,4 @@
-"""The definitions as Markdown tables. Pages of docs/ have them, and a test compares them."""
+"""Markdown tables of the commands, packets and frames. A test compares them with docs/."""
 
 from collections.abc import Iterable, Iterator, Sequence
 
@@ -7,65 +7,76 @@ from tmesh.isa.commands import Command, CommandSpec, Layout
 
 
 def of_packets() -> Iterator[str]:
-    """Headers, bundles, rounds, and all numbers with a meaning."""
+    """Yield the Markdown tables of the packet layouts, commands, statuses and counters."""
     for name, members in (("header", packets.HEADER), ("reply", packets.REPLY)):
         sizes = ((f"`{n}`", 8 * members[n].itemsize) for n in members.names or ())
-        yield _table((name, "bits"), sizes)
+        yield _format_table((name, "bits"), sizes)
     for name, layout in (("slot", packets.SLOT), ("round", packets.ROUND)):
-        yield _table((name, "bits"), ((f"`{field}`", bits) for field, bits in layout.items()))
+        yield _format_table(
+            (name, "bits"), ((f"`{field}`", bits) for field, bits in layout.items())
+        )
     specs = ((command.name, command.spec) for command in Command)
-    yield _table(
+    yield _format_table(
         ("command", "code", "effect", "argument", "body", "reply"),
         (
-            (name, f"{s.code:#04x}", s.effect, s.argument.value, _body(s), _reply(s))
+            (
+                name,
+                f"{s.code:#04x}",
+                s.effect,
+                s.argument.value,
+                _describe_body(s),
+                _describe_reply(s),
+            )
             for name, s in specs
         ),
     )
     for kind in (packets.Status, packets.Counter):
-        yield _table(
+        yield _format_table(
             (kind.__name__.lower(), "number", "meaning"),
             ((member.name, member.value, member.meaning) for member in kind),
         )
 
 
 def of_frames() -> Iterator[str]:
-    """The header of a frame, and its kinds."""
+    """Yield the Markdown tables of a frame's header and of the kinds of frames."""
     header = frames.HEADER
-    yield _table(
+    yield _format_table(
         ("header", "bits", "meaning"),
         (
             (f"`{name}`", 8 * header[name].itemsize, frames.MEANING[name])
             for name in header.names or ()
         ),
     )
-    yield _table(("`kind`", "bits"), ((f"`{name}`", bits) for name, bits in frames.KIND.items()))
-    yield _table(
+    yield _format_table(
+        ("`kind`", "bits"), ((f"`{name}`", bits) for name, bits in frames.KIND.items())
+    )
+    yield _format_table(
         ("kind", "number", "meaning"),
         ((kind.name, kind.value, kind.meaning) for kind in frames.Kind),
     )
 
 
-def _body(spec: CommandSpec) -> str:
-    return spec.stream.value if spec.stream else _names(spec.body.names or (), spec.body)
+def _describe_body(spec: CommandSpec) -> str:
+    return spec.stream.value if spec.stream else _join_names(spec.body.names or (), spec.body)
 
 
-def _reply(spec: CommandSpec) -> str:
-    """The integers of a reply; all replies have the other fields."""
+def _describe_reply(spec: CommandSpec) -> str:
+    """List the fields of a command's reply, without the fields that all replies share."""
     common = {*(packets.REPLY.names or ()), "unused"}
-    return _names([name for name in spec.reply.names or () if name not in common], spec.reply)
+    return _join_names([name for name in spec.reply.names or () if name not in common], spec.reply)
 
 
-def _names(names: Sequence[str], layout: Layout) -> str:
-    """The names of integers. An array also has its length."""
+def _join_names(names: Sequence[str], layout: Layout) -> str:
+    """Join the names of fields with commas, and add the length of each array."""
     counts = [layout[name].itemsize // 4 for name in names]
-    found = (n if count == 1 else f"{n} ({count})" for n, count in zip(names, counts, strict=True))
-    return ", ".join(found) or "none"
+    labels = (n if count == 1 else f"{n} ({count})" for n, count in zip(names, counts, strict=True))
+    return ", ".join(labels) or "none"
 
 
-def _table(head: tuple[str, ...], rows: Iterable[tuple[object, ...]]) -> str:
-    """Columns of numbers are aligned to the right."""
-    found = list(rows)
-    rule = ("--:" if isinstance(value, int) else "---" for value in found[0])
-    lines = [head, *found]
+def _format_table(head: tuple[str, ...], rows: Iterable[tuple[object, ...]]) -> str:
+    """Format a Markdown table, with columns of numbers aligned to the right."""
+    body = list(rows)
+    rule = ("--:" if isinstance(value, int) else "---" for value in body[0])
+    lines = [head, *body]
     text = ["| " + " | ".join(map(str, line)) + " |" for line in lines]
     return "\n".join([text[0], "|" + "|".join(rule) + "|", *text[1:]])
