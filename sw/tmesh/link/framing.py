@@ -1,4 +1,4 @@
-"""Frames to bytes and back: `tmesh.isa.frames` in NumPy, stuffing by `cobs`, the CRC by `zlib`."""
+"""Encoding and decoding of the frames of `tmesh.isa.frames`, with COBS stuffing and a CRC-32."""
 
 import dataclasses
 import functools
@@ -20,11 +20,11 @@ from tmesh.isa.packets import fields
 Words = npt.NDArray[np.uint32]
 Bools = npt.NDArray[np.bool_]
 
-#: The most bytes of a stuffed frame: the receiver keeps no more while it waits for the zero at the
-#: end. A sender's own frames have a tenth of it.
+#: The most bytes of a stuffed frame. A receiver buffers no more while it waits for the closing
+#: zero. The frames that we send are under a tenth of this.
 LONGEST = 4 * 1024
 
-#: Bits of a word, by the code in a frame; the last is in no use, but a RESET may come with it.
+#: The word size in bits for each code in a header. No board uses the last, but a RESET may name it.
 _LINKS = tuple(32 << code for code in range(1 << frames.KIND["link"]))
 
 #: `frames.HEADER`, which `struct` reads and writes faster than NumPy does.
@@ -36,13 +36,12 @@ _RESIDUE = zlib.crc32(bytes(frames.CRC_BYTES))
 
 @dataclasses.dataclass(frozen=True)
 class Frame:
-    """A frame; see `tmesh.isa.frames` for its fields.
+    """One frame of the link; `tmesh.isa.frames` describes the header's fields.
 
-    words: (n, link/32). last: which of them end a packet (n,). link: bits of a word. version: of
-    the frame; only that of a RESET may be another.
+    `words` is (n, link/32), and `last` (n,) marks the words that end a packet. `link` is the word
+    size in bits. Only a RESET may have another `version` than ours.
 
-    Raises `InvalidInput` for fields that no frame has. The rules are the same for sent and received
-    frames.
+    Raises `InvalidInput` for invalid fields. The rules are the same for sent and received frames.
     """
 
     kind: Kind
@@ -64,8 +63,8 @@ class Frame:
         checks.choice("link", self.link, _LINKS if self.kind == Kind.RESET else _LINKS[:-1])
         for name in ("words", "last"):
             if not isinstance(getattr(self, name), np.ndarray):
-                found = type(getattr(self, name)).__name__
-                raise InvalidInput(f"{name} must be an array, not {found}")
+                type_name = type(getattr(self, name)).__name__
+                raise InvalidInput(f"{name} must be an array, not {type_name}")
         shape = (self.words.shape[0] if self.words.ndim else 0, self.link // 32)
         if self.words.dtype != np.uint32 or self.words.shape != shape:
             raise InvalidInput(
@@ -99,9 +98,9 @@ Content = tuple[Header, bytes]
 
 
 def encode(frame: Frame) -> bytes:
-    """The bytes of a frame on the wire, the zero at its end included.
+    """Return the bytes of a frame on the wire, including the closing zero.
 
-    Raises `InvalidInput` where they would be more than a receiver keeps.
+    Raises `InvalidInput` if the frame is longer than a receiver's buffer.
     """
     header = Header(*(getattr(frame, name) for name in Header._fields))
     wire = encode_burst(header, frame.words, frame.last, max(1, len(frame.words)))
@@ -143,7 +142,10 @@ def has_good_crc(frame: bytes) -> bool:
 
 @functools.cache
 def read_first_byte(first: int, link: int) -> tuple[Kind, int, int] | None:
-    """Return kind, bits of a word and version; None if a link of `link` bits drops the frame."""
+    """Decode a header's first byte into kind, word size and version.
+
+    Returns None if a receiver with words of `link` bits must drop the frame.
+    """
     kind, code, version = fields(frames.KIND, first).values()
     if kind not in list(Kind):
         return None
@@ -153,9 +155,10 @@ def read_first_byte(first: int, link: int) -> tuple[Kind, int, int] | None:
 
 
 def read_content(stuffed: bytes, link: int) -> Content | None:
-    """Check the frame before a zero, and split it; None if it is damaged, or of another version.
+    """Unstuff and check one frame, given without its closing zero; return header and body.
 
-    A RESET is read whatever its version and the size of its words.
+    Returns None for a damaged frame, or one of another version or word size. A RESET is accepted
+    with any version and word size.
     """
     if len(stuffed) > LONGEST:
         return None
@@ -175,14 +178,14 @@ def read_content(stuffed: bytes, link: int) -> Content | None:
 
 
 def split_words(body: bytes, link: int) -> tuple[Words, Bools]:
-    """Split the bodies of any number of frames into words, and their marks."""
+    """Split the joined bodies of frames into words (n, link/32) and end-of-packet flags (n,)."""
     groups = np.frombuffer(body, dtype=np.uint8).reshape(-1, link // 8 + 1)
     words = np.array(groups[:, :-1]).view("<u4").reshape(-1, link // 32)
     return words, groups[:, -1] & 1 == 1
 
 
 def decode(stuffed: bytes, link: int) -> Frame | None:
-    """The frame before a zero; None where `read_content` refuses it."""
+    """Decode one frame, given without its closing zero; return None if it is damaged or foreign."""
     if (content := read_content(stuffed, link)) is None:
         return None
     header, body = content
@@ -191,18 +194,18 @@ def decode(stuffed: bytes, link: int) -> Frame | None:
 
 
 class Decoder:
-    """Frames from bytes as they come, in pieces of any size."""
+    """An incremental decoder that finds frames in a stream of bytes, fed in pieces of any size."""
 
     def __init__(self, link: int) -> None:
         self.link, self._rest = link, b""
 
     def feed(self, data: bytes) -> Iterator[Frame | None]:
-        """The frames that are complete now, None for one that is damaged."""
+        """Add received bytes, and yield each frame that they complete; None for a damaged frame."""
         for piece in self.split(data):
             yield decode(piece, self.link)
 
     def split(self, data: bytes) -> list[bytes]:
-        """Return the stuffed frames that are complete now, and keep the rest."""
+        """Add received bytes, and return the frames that they complete, still stuffed."""
         *pieces, self._rest = (self._rest + data).split(b"\0")
         self._rest = self._rest[-LONGEST - 1 :]  # one more, so that it is known to be too long
         return [piece for piece in pieces if piece]

@@ -1,4 +1,4 @@
-"""The host's end of the link: it leads, and has the only timer."""
+"""The host's end of the link: a sliding window with retransmission. Only the host has a timer."""
 
 import secrets
 import time
@@ -21,14 +21,14 @@ from tmesh.link.framing import (
 )
 from tmesh.link.serial_port import Transport
 
-#: Bytes of replies that may be in flight: less than the kernel keeps for a serial port.
+#: The most bytes of replies in flight: less than the kernel buffers for a serial port.
 WINDOW = 3072
 
-#: How many times more patient the host becomes at most.
+#: The largest factor by which the retransmission timeout backs off.
 PATIENCE = 4
 
-#: How many timeouts a board may compute without a word, as long as it answers when it is asked.
-#: A simulated board takes many seconds for a long command.
+#: The number of timeouts for which a board may compute without progress, if it still answers
+#: frames. A simulated board takes many seconds for a long command.
 LONGEST_COMMAND = 12
 
 _TURN = 1 << frames.POSITION_BITS
@@ -38,12 +38,16 @@ _FLIGHT = _TURN // 4
 
 
 class Link:
-    """Words to an engine behind a transport and back, in order, each once.
+    """A reliable connection to a board's engine, which delivers each word once and in order.
 
-    name: of the board in errors. transport: opens one. bits: of a word. timeout: seconds
-    without progress before the link gives up. patience: seconds without a byte before the link asks
-    for missing words. It doubles while this does not help, and is longest while useless bytes
-    arrive. clock: for both, in seconds. draw: a random number below its argument, for the session.
+    name: the board's name in error messages.
+    transport: a function that opens the transport.
+    bits: the word size.
+    timeout: seconds without progress before the link gives up.
+    patience: seconds of silence before the link asks for missing words. The wait doubles with each
+    failed request, and is longest while only useless bytes arrive.
+    clock: a function that returns the time in seconds.
+    draw: a function that returns a random integer below its argument, to choose a session.
     """
 
     #: Positions and sessions count modulo this; the most words in flight to the board.
@@ -68,9 +72,9 @@ class Link:
         self._begin(0)
 
     def connect(self) -> None:
-        """Open the transport, and reset the board: words in flight are forgotten.
+        """Open the transport and reset the board, which discards all words in flight.
 
-        Raises `LinkError` if there is no board, or one of another version or size of words.
+        Raises `LinkError` if no board answers, or the board has another version or word size.
         """
         self.close()
         self._decoder = Decoder(self.bits)
@@ -84,10 +88,10 @@ class Link:
             raise
 
     def exchange(self, words: Words, last: Bools, answers: int) -> Words:
-        """Send words (n, bits/32), `last` (n,) of which end a packet, and wait for `answers` words,
-        (answers, bits/32); all are carried once, whatever the transport does.
+        """Send `words` (n, bits/32), and return the next `answers` reply words (answers, bits/32).
 
-        Raises `LinkError` if the board is gone or nothing moves any more; then the link is closed.
+        `last` (n,) marks the words that end a packet. Lost or damaged frames are sent again. Raises
+        `LinkError` and closes the link if the board is gone or makes no progress.
         """
         if self._transport is None:
             raise LinkError(f"{self.name}: not connected")
@@ -101,17 +105,16 @@ class Link:
 
     @property
     def carried(self) -> tuple[int, int]:
-        """Bytes of words that went and came since the reset."""
+        """The bytes of payload since the reset: acknowledged by the board, and received."""
         return self._kept * self.bits // 8, self._expected * self.bits // 8
 
     def _choose_sizes(self) -> tuple[int, int, int]:
-        """Return the bytes of a word in a frame, the words of a frame, and the most words in flight
-        from the board."""
+        """Return bytes per word in a frame, words per frame, and the receive window in words."""
         size = self.bits // 8 + 1
         return size, frames.words_per_frame(self.bits), WINDOW // size
 
     def close(self) -> None:
-        """Let go of the board."""
+        """Close the transport, if it is open."""
         if self._transport is not None:
             self._transport.close()
             self._transport = None
@@ -125,10 +128,9 @@ class Link:
 
     def _begin(self, session: int) -> None:
         self._session = session
-        # Words since the reset: there are, the board has, were sent, the board has room for.
+        # Outgoing words since the reset: queued, acknowledged, sent, and allowed by the board.
         self._end = self._kept = self._sent = self._limit = 0
-        # Words that came since the reset, those of them that the board knows about, and all that it
-        # was ever allowed to send.
+        # Incoming words since the reset: received, acknowledged, and the highest limit granted.
         self._expected = self._told = self._allowed = 0
         # Words that may be in flight, both ways: fewer after each loss, more as they arrive.
         self._flight, self._window = self._max_flight, self._widest
@@ -136,15 +138,15 @@ class Link:
     def _reset(self, transport: Transport) -> None:
         deadline = self._clock() + self._timeout
         while self._clock() < deadline:
-            # 0 is what a board has after power-up.
+            # Avoid session 0, which a board has after power-up.
             self._begin(1 + (self._session + self._draw(_TURN - 2)) % (_TURN - 1))
-            # The zero ends whatever came before.
+            # The leading zero ends any partial frame at the board.
             transport.write(b"\0" + encode_burst(self._header(Kind.RESET), *self._nothing, 1))
             for header in self._await_resets(transport):
                 if header.session != self._session:
                     continue
                 self._check_board(header)
-                # Else the board had this very session before.
+                # Other positions mean that the board already had this session.
                 if header.position == header.acknowledged == 0:
                     self._limit = header.limit
                     return
@@ -175,8 +177,8 @@ class Link:
         received: list[bytes] = []
         heard = answered = moved = told = self._clock()
         patience = self._patience
-        # Whether it has asked for missing words, and gone back to words that the board lacks: once
-        # until a word moves.
+        # Ask for missing words, and resend words that the board lacks, only once each until
+        # there is progress.
         asked = went_back = False
         ask = False
         while self._kept < end or self._expected < wanted:
@@ -233,7 +235,10 @@ class Link:
         self._sent = self._kept
 
     def _take(self, header: Header, body: bytes, received: list[bytes]) -> tuple[bool, bool]:
-        """Learn from a frame: whether the board lacks words, and whether we lack some of its."""
+        """Accept a frame's acknowledgement, and append its new words to `received`.
+
+        Returns whether the board asks for a retransmission, and whether the host has missed words.
+        """
         acknowledged = self._nearest(self._kept, header.acknowledged)
         if self._kept <= acknowledged <= self._end:
             self._kept = acknowledged
@@ -247,12 +252,12 @@ class Link:
         return header.kind == Kind.AGAIN, fresh < 0
 
     def _nearest(self, reference: int, position: int) -> int:
-        """The count of words next to `reference` that has this position."""
+        """Unwrap a frame's modular `position` to the absolute word count nearest to `reference`."""
         half = self._turn // 2
         return reference + (position - reference + half) % self._turn - half
 
     def _header(self, kind: Kind) -> Header:
-        """Make the header of a frame from the next word on, and note what it tells the board."""
+        """Build the next frame's header, and record its acknowledgement and limit."""
         self._told = self._expected
         self._allowed = max(self._allowed, self._expected + self._window)
         counts = self._sent % self._turn, self._expected % self._turn, self._allowed % self._turn

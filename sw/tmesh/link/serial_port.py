@@ -16,31 +16,31 @@ MOMENT = 0.02
 #: The most bytes of one read from a socket.
 CHUNK = 1 << 16
 
-#: Bits per second that a port may have.
+#: The valid baud rates.
 RATES = range(1, 1 << 31)
 
 
 class Transport(Protocol):
-    """Bytes to and from a board, in order; they may be lost, changed or added on the way.
+    """A channel of bytes to and from a board. It keeps order, but may lose, change or add bytes.
 
-    All raise ``OSError`` when the board is gone.
+    Its methods raise ``OSError`` when the board is gone.
     """
 
     def read(self) -> bytes:
-        """The bytes that have come; none, if none come within a moment."""
+        """Return the bytes that have arrived, or no bytes after a short timeout."""
 
     def write(self, data: bytes) -> None:
-        """Send `data`, at once or soon."""
+        """Send `data` to the board; the transport may buffer it briefly."""
 
     def close(self) -> None:
-        """Let go of the board; more than once does no harm."""
+        """Release the connection. Closing twice is harmless."""
 
 
 class SerialTransport:
-    """A serial port, or another port of pyserial (``socket://host:port``, ``rfc2217://…``).
+    """A `Transport` over a serial port, or a pyserial URL such as ``socket://host:port``.
 
-    path: of the port; ``PATH?baud=N`` sets its bits per second. timeout: seconds after which a
-    write that the board does not take is given up.
+    `path` names the port, and ``PATH?baud=N`` sets its baud rate. A blocked write fails after
+    `timeout` seconds.
     """
 
     def __init__(self, path: str, timeout: float) -> None:
@@ -69,7 +69,7 @@ class SerialTransport:
             self._port.set_low_latency_mode(True)
 
     def read(self) -> bytes:
-        """See `Transport`."""
+        """Return the bytes that have arrived, waiting up to `MOMENT` seconds for the first."""
         if self._is_socket:
             select.select([self._port], [], [], MOMENT)
             return bytes(self._port.read(CHUNK))
@@ -77,9 +77,9 @@ class SerialTransport:
         return first + bytes(self._port.read(self._port.in_waiting)) if first else first
 
     def write(self, data: bytes) -> None:
-        """See `Transport`."""
+        """Write `data` to the port."""
         self._port.write(data)
 
     def close(self) -> None:
-        """See `Transport`."""
+        """Close the port."""
         self._port.close()
