@@ -1,9 +1,8 @@
-"""`tmesh accuracy`: the integer model against float64 mathematics, beside the bounds.
+"""`tmesh measure accuracy`: the integer model's errors against float64, beside their bounds.
 
-Spectra of 2×2, 4×4 and 8×8 matrices of every kind, too: their bound is a limit of measured errors,
-since the errors of dozens of rotations have no useful worst case. The core gives the model's bits
-(the conformance suite and every bench hold that), so this is the core's accuracy. All operands lie
-on the format's grid.
+The core gives the same bits as the model, so this is the core's accuracy too. The bounds of the
+eigensolver are limits of measured errors, since dozens of rotations have no useful worst case. All
+operands are exactly representable in the format.
 """
 
 import dataclasses
@@ -22,17 +21,20 @@ from tmesh_sim.vectors import operators, spectra, states
 #: Cases computed at a time.
 CHUNK = 50_000
 
-#: Meetings under one operator.
+#: The number of pairs of states that are tried with each operator.
 EACH = 1_000
 
-#: Each kind of spectrum gets this share of the cases.
+#: Each kind of spectrum gets the number of cases divided by this.
 SPECTRAL_SHARE = 10
 
 
 @dataclasses.dataclass(frozen=True)
 class Row:
-    """Largest error in LSB over `cases`, and its bound; where the weight p divides the
-    error, both are the largest of error·p and of bound·p."""
+    """A row of the accuracy table: an operation's largest error over `cases`, and its bound.
+
+    Both are in LSB, unless `work` names another unit. If the error grows with 1/p for the weight p,
+    both are multiplied by p.
+    """
 
     work: str
     f: int
@@ -42,8 +44,7 @@ class Row:
 
 
 def pairs(rng: np.random.Generator, n: int, f: int) -> tuple[IntArray, IntArray]:
-    """States on the grid, (n, 2, 2, 2) each: unrelated (pure, mixed, basis, maximally mixed),
-    equal, opposite, and with tiny Bloch vectors."""
+    """Draw two arrays of states (n, 2, 2, 2): unrelated, equal, opposite or almost fully mixed."""
     a, b = states(rng, n, f), states(rng, n, f)
     opposite = np.flip(a, axis=(1, 2)) * np.array([[1, -1], [-1, 1]])[..., None]
     half: IntArray = fixed.identity(2, f) >> 1
@@ -56,7 +57,7 @@ def pairs(rng: np.random.Generator, n: int, f: int) -> tuple[IntArray, IntArray]
 
 
 def evolve_rows(rng: np.random.Generator, n: int, f: int) -> Iterator[Row]:
-    """Unitary operators, and contractions: projectors, and unitaries shrunk to any weight."""
+    """Measure the errors of `fixed.evolve` under unitaries, projectors and scaled operators."""
     a, b = pairs(rng, n, f)
     u = operators(rng, n, f)
     shrunk = rng.random(n) < 0.2
@@ -82,7 +83,7 @@ def evolve_rows(rng: np.random.Generator, n: int, f: int) -> Iterator[Row]:
 
 
 def other_rows(rng: np.random.Generator, n: int, f: int) -> Iterator[Row]:
-    """Interference, purification, and the joint operations."""
+    """Measure the errors of interference, purification, Kronecker product, gossip and U X U†."""
     a, b = pairs(rng, n, f)
     exact_a, exact_b = _value(a, f), _value(b, f)
     symmetric = Q(2, f).quantise(np.stack([SYMMETRIC.real, SYMMETRIC.imag], axis=-1))
@@ -105,85 +106,87 @@ def other_rows(rng: np.random.Generator, n: int, f: int) -> Iterator[Row]:
 
 
 def _meeting_row(rng: np.random.Generator, n: int, f: int) -> Row:
-    """A component of a Bloch vector after a meeting; `EACH` meetings an operator."""
-    one, worst = 1 << f, 0.0
+    """Measure the error of a Bloch component after `pauli.evolve` under random unitaries."""
+    unit, worst = 1 << f, 0.0
     count = max(1, n // EACH)
     g = rng.normal(size=(count, 4, 4)) + 1j * rng.normal(size=(count, 4, 4))
     for c in pauli.transfer(np.linalg.qr(g)[0]):
         r = rng.normal(size=(2, 3, EACH))
         r /= np.linalg.norm(r, axis=1, keepdims=True) * rng.choice([1, 1, 1.2, 1e3], (2, 1, EACH))
-        own, other = np.trunc(r * one)
+        own, other = np.trunc(r * unit)
         for form in c:
-            got, _ = pauli.evolve(np.rint(form * one), own, other, f)
-            exact = reference.meet(form, own / one, other / one) * one
+            got, _ = pauli.evolve(np.rint(form * unit), own, other, f)
+            exact = reference.meet(form, own / unit, other / unit) * unit
             worst = max(worst, float(np.abs(got - exact).max()))
     return Row("meeting (Bloch vector)", f, 2 * count * EACH, worst, bounds.MEET)
 
 
 def round_rows(rng: np.random.Generator, n: int, f: int) -> Iterator[Row]:
-    """Components of Bloch vectors after whole rounds, and the figures of an observation."""
-    one = 1 << f
+    """Measure the errors of means, swap tests, weighted operators and observations of states."""
+    unit = 1 << f
     own, b = _vectors(rng, (2, n), f)
     others = _vectors(rng, (n, 8), f)
-    there = rng.random((n, 8)) < 0.9
+    present = rng.random((n, 8)) < 0.9
     for dephase in (False, True):
-        fraction = fractions.mean(own, others, there, dephase, f)
-        exact = own + np.sum(others * there[..., None], axis=1)
-        exact = exact / (one * (1 + np.sum(there, axis=1))[:, None])
+        fraction = fractions.mean(own, others, present, dephase, f)
+        exact = own + np.sum(others * present[..., None], axis=1)
+        exact = exact / (unit * (1 + np.sum(present, axis=1))[:, None])
         exact[:, :2] *= not dephase
         for squarings, kappa in enumerate((1, 2, 4, 8)):
             got, _ = fractions.settle(fraction, squarings, f)
-            error = np.abs(got - reference.squared(exact, squarings) * one).max()
+            error = np.abs(got - reference.squared(exact, squarings) * unit).max()
             name = f"agent round, κ = {kappa}{', dephased' if dephase else ''} (Bloch vector)"
             yield Row(name, f, n, float(error), bounds.agent_round(kappa))
     fraction = fractions.interfere(own, b, f)
     got, _ = fractions.settle(fraction, 0, f)
-    visibility = (3 + np.sum(own * b, axis=1) / one**2) / 4
+    visibility = (3 + np.sum(own * b, axis=1) / unit**2) / 4
     error = np.abs(got - (own + b) / (2 * visibility[:, None])).max()
     yield Row("swap test (Bloch vector)", f, n, float(error), bounds.SWAP_TEST)
     yield _weighted_row(rng, n, f)
-    seen, length = fractions.observe(own, f), np.linalg.norm(own, axis=1) / one
-    error = np.abs(seen.eigenvalues[:, 1] - (1 + length) / 2 * one).max()
+    observation, length = fractions.observe(own, f), np.linalg.norm(own, axis=1) / unit
+    error = np.abs(observation.eigenvalues[:, 1] - (1 + length) / 2 * unit).max()
     yield Row("observed eigenvalue", f, n, float(error), bounds.EIGENVALUE[2])
-    gap = np.abs(seen.entropy / one - reference.binary_entropy(length)).max() * 1e3
+    gap = np.abs(observation.entropy / unit - reference.binary_entropy(length)).max() * 1e3
     yield Row("observed entropy in mnat", f, n, float(gap), bounds.entropy(f) * 1e3)
 
 
 def _weighted_row(rng: np.random.Generator, n: int, f: int) -> Row:
-    """Error times weight; `EACH` meetings an operator."""
-    one, worst = 1 << f, 0.0
+    """Measure the error of `fractions.weigh`, times the weight, under random contractions."""
+    unit, worst = 1 << f, 0.0
     count = max(1, n // EACH)
     g = rng.normal(size=(count, 4, 4)) + 1j * rng.normal(size=(count, 4, 4))
     for u in g / np.linalg.norm(g, ord=2, axis=(1, 2))[:, None, None]:
         own, other = _vectors(rng, (2, EACH), f)
         for form in pauli.forms(pauli.rows(u)):
-            fraction = fractions.weigh(np.rint(form * one).astype(np.int64), own, other, f)
+            fraction = fractions.weigh(np.rint(form * unit).astype(np.int64), own, other, f)
             got, _ = fractions.settle(fraction, 0, f)
-            *vector, p = reference.meet(form, own.T / one, other.T / one)
-            error = np.abs(got.T * p - np.stack(vector) * one)[:, ~fraction.vanished]
+            *vector, p = reference.meet(form, own.T / unit, other.T / unit)
+            error = np.abs(got.T * p - np.stack(vector) * unit)[:, ~fraction.vanished]
             worst = max(worst, float(error.max(initial=0.0)))
     return Row("weighted meeting: error·p", f, 2 * count * EACH, worst, bounds.WEIGHTED)
 
 
 def _vectors(rng: np.random.Generator, shape: tuple[int, ...], f: int) -> IntArray:
-    """Bloch vectors on the grid: pure, mixed and tiny ones."""
+    """Draw pure, mixed and tiny Bloch vectors (*shape, 3) in Q(2, f)."""
     r = rng.normal(size=(*shape, 3))
     r /= np.linalg.norm(r, axis=-1, keepdims=True) * rng.choice([1, 1, 1.2, 1e3], (*shape, 1))
     return np.trunc(r * (1 << f)).astype(np.int64)
 
 
 def spectral_rows(rng: np.random.Generator, n: int, f: int) -> Iterator[Row]:
-    """Eigenvalues, eigenvectors and entropy over `n` matrices of every kind of spectrum."""
+    """Measure the errors of eigenvalues, eigenvectors and entropy for every kind of spectrum."""
     for size in (2, 4, 8):
         count = n if size < 8 else max(1, n // 20)
         for kind, x in spectra(rng, count, size, f).items():
             name = f"{size}×{size} {kind}"
             exact = _value(x, f)
-            lone, whole = (jacobi.eigh(x, f, vectors=vectors) for vectors in (False, True))
+            values_only, with_vectors = (
+                jacobi.eigh(x, f, vectors=vectors) for vectors in (False, True)
+            )
             alone, beside = (
-                _lsb(Q(2, f).value(jacobi.to_format(found.values, f)[0]) - wanted, f)
+                _lsb(Q(2, f).value(jacobi.to_format(spectrum.values, f)[0]) - wanted, f)
                 for wanted in [np.linalg.eigvalsh(exact)]
-                for found in (lone, whole)
+                for spectrum in (values_only, with_vectors)
             )
             residual, orthogonality = vector_errors(x, f)
             for work, errors, limits in (
@@ -201,13 +204,13 @@ def spectral_rows(rng: np.random.Generator, n: int, f: int) -> Iterator[Row]:
                 "maximally mixed",
                 "rank-deficient",
             ):
-                s = Q(2, f).value(entropy.entropy(lone.values, f))
+                s = Q(2, f).value(entropy.entropy(values_only.values, f))
                 nats = float(np.abs(s - reference.entropy(exact)).max())
                 yield Row(f"entropy in mnat, {name}", f, n, nats * 1e3, bounds.entropy(f) * 1e3)
 
 
 def cordic_rows(rng: np.random.Generator, n: int, f: int) -> Iterator[Row]:
-    """Rotation and vectoring of vectors of length up to 2."""
+    """Measure the errors of CORDIC rotation and vectoring, for vectors of length up to 2."""
     fmt = CordicFormat(f)
     unit = 2.0 ** (f - fmt.fraction)  # in LSB of the format
     length = rng.uniform(0, 2, n) * 2.0**fmt.fraction
@@ -218,13 +221,13 @@ def cordic_rows(rng: np.random.Generator, n: int, f: int) -> Iterator[Row]:
     turned = cordic.rotate(x, y, z, fmt)
     error = np.maximum(np.abs(turned[0] - exact.real), np.abs(turned[1] - exact.imag)).max() * unit
     yield Row("CORDIC rotation", f, n, float(error), bounds.CORDIC_ROTATION)
-    found, _ = cordic.vector(x, y, fmt)
-    error = np.abs(np.abs(found) - np.hypot(x, y)).max() * unit
+    lengths, _ = cordic.vector(x, y, fmt)
+    error = np.abs(np.abs(lengths) - np.hypot(x, y)).max() * unit
     yield Row("CORDIC length", f, n, float(error), bounds.CORDIC_LENGTH)
 
 
 def measure(cases: int, seed: int, f: int) -> list[Row]:
-    """One row for each kind of work, merged over chunks."""
+    """Measure every operation on `cases` random operands in Q(2, f); return a row for each."""
     merged: dict[str, Row] = {}
     for start in range(0, cases, CHUNK):
         n = min(CHUNK, cases - start)
@@ -256,12 +259,12 @@ def _lsb(x: FloatArray, f: int) -> FloatArray:
 
 
 def _worst(x: ComplexArray, f: int) -> FloatArray:
-    """Largest |re| or |im| of each matrix, in LSB."""
+    """Return the largest |re| or |im| of each matrix, in LSB."""
     return _lsb(np.maximum(np.abs(x.real), np.abs(x.imag)).max(axis=(-2, -1)), f)
 
 
 def report(cases: int, seed: int) -> list[dict[str, Any]]:
-    """Print the table; its rows."""
+    """Print the accuracy table for Q(2,16) and Q(2,14), and return its rows."""
     print("| work, in LSB if not said | format | cases | measured | bound |")
     print("|---|---|--:|--:|--:|")
     rows = []

@@ -29,10 +29,10 @@ def run(
     answers: int | None = None,
     limit: int = 100_000,
 ) -> Outcome:
-    """Send `inputs` and collect `answers` replies (default: as many), holding back either side with
-    chance `stall`; a stream that is always ready is not held back.
+    """Simulate `dut`: send the rows `inputs`, and collect `answers` replies (default: one each).
 
-    Raises `SimulationError` after `limit` cycles, and if a stalled reply changes.
+    In each cycle, each side stalls with probability `stall`, unless its stream is always ready.
+    Raises `SimulationError` after `limit` cycles, or if a stalled reply changes.
     """
     i_fields, o_fields = fields(dut.i.payload.shape()), fields(dut.o.payload.shape())
     replies: list[IntArray] = []

@@ -8,7 +8,7 @@ import random
 from tmesh_sim.board import CLOCKS
 from tmesh_sim.ethernet_board import Peer, VerilatedDatagrams
 
-#: The host's end. No socket has it: the datagrams stay in this process.
+#: The host's address. No socket binds it: the datagrams stay in this process.
 HOST = ("127.0.0.1", 40_000)
 
 #: Seconds by which a late datagram or a copy is delayed at most: some hundred datagrams.
@@ -35,7 +35,7 @@ class BadNetwork:
         self.sent, self.received = list[bytes](), list[bytes]()
 
     def write(self, data: bytes) -> None:
-        """See `tmesh.link.Transport`."""
+        """Send a datagram towards the board, with random faults."""
         self.sent.append(data)
         self._carry(data, self._outward)
 

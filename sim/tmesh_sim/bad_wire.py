@@ -1,4 +1,4 @@
-"""`tmesh link`: words over a wire that changes, loses, adds and delays bytes."""
+"""`tmesh check link`: a test of the link over a wire that changes, loses, adds and delays bytes."""
 
 import dataclasses
 import itertools
@@ -25,8 +25,11 @@ from tmesh_sim.loopback import Loopback
 
 
 class BadWire:
-    """A `tmesh.link.Transport` to a simulated board: each byte is changed in a bit, lost, and
-    followed by another with chance `rate` each, and as often what follows comes later."""
+    """A `tmesh.link.Transport` to a simulated board that injects faults in both directions.
+
+    Each byte suffers each fault with probability `rate`: a flipped bit, its loss, an extra byte, or
+    a delay. `there` and `back` count the bytes to and from the board.
+    """
 
     def __init__(self, board: VerilatedBytes, rate: float, seed: int) -> None:
         self._board, self._rate = board, rate
@@ -36,33 +39,33 @@ class BadWire:
         self.there = self.back = 0
 
     def write(self, data: bytes) -> None:
-        """See `tmesh.link.Transport`."""
+        """Queue `data` for the board, with random faults."""
         self.there += len(data)
         # Frame by frame, so that a seed's faults do not depend on how the host batches its writes.
         for frame in re.findall(rb"\0*[^\0]+\0?|\0+", data):
-            self._outward += self._spoiled(frame)
+            self._outward += self._inject_faults(frame)
 
     def read(self) -> bytes:
-        """See `tmesh.link.Transport`."""
-        now = len(self._outward) if self._punctual(self._outward) else len(self._outward) // 2
+        """Run the board for a moment, and return its output with random faults."""
+        now = len(self._outward) if self._draw_punctual(self._outward) else len(self._outward) // 2
         taken, came = self._board.clock(self._outward[:now])
         self._outward = self._outward[taken:]
         self.back += len(came)
-        self._inward += self._spoiled(came)
-        now = len(self._inward) if self._punctual(self._inward) else len(self._inward) // 2
+        self._inward += self._inject_faults(came)
+        now = len(self._inward) if self._draw_punctual(self._inward) else len(self._inward) // 2
         result, self._inward = self._inward[:now], self._inward[now:]
         return result
 
     def close(self) -> None:
-        """Bytes in flight are lost."""
+        """Discard the bytes in flight."""
         self._outward = self._inward = b""
 
-    def _punctual(self, data: bytes) -> bool:
+    def _draw_punctual(self, data: bytes) -> bool:
         late = self._rng.random() < 1 - (1 - self._rate) ** len(data)
         self.faults += late
         return not late
 
-    def _spoiled(self, data: bytes) -> bytes:
+    def _inject_faults(self, data: bytes) -> bytes:
         rng = self._rng
         result = np.frombuffer(data, dtype=np.uint8).copy()
         flips, drops, inserts = rng.random((3, len(result))) < self._rate
@@ -76,10 +79,10 @@ class BadWire:
 def packets(
     rng: np.random.Generator, link: int, words: int
 ) -> tuple[npt.NDArray[np.uint32], npt.NDArray[np.bool_]]:
-    """Random words, and which of them end a packet.
+    """Draw random words (words, link/32), and the flags that mark the end of each packet.
 
-    The first half has many zero bytes. In the other half all words end a packet, since the mark of
-    others is a zero: no frame has one, so COBS makes long blocks.
+    The first half has many zero bytes. The second half has none, not even in its flags, so COBS
+    makes long blocks there.
     """
     half = words // 2
     data = rng.integers(1, 256, (words, link // 8), dtype=np.uint8)
@@ -92,7 +95,7 @@ def packets(
 def looped_back(
     words: npt.NDArray[np.uint32], last: npt.NDArray[np.bool_]
 ) -> npt.NDArray[np.uint32]:
-    """The answer of `Loopback`."""
+    """Return the words that a `Loopback` sends back for these words."""
     marks = np.zeros_like(words)
     marks[:, 0] = last
     return words ^ marks
@@ -100,8 +103,11 @@ def looped_back(
 
 @dataclasses.dataclass(frozen=True)
 class Carried:
-    """Figures of a run: bytes of words that arrived, bytes on the wire both ways, faults, and words
-    that came back changed."""
+    """The counts of a run over a `BadWire`.
+
+    `payload` is the bytes of words delivered. `there` and `back` are the bytes on the wire to and
+    from the board. `faults` were injected, and `wrong` counts the wrong results.
+    """
 
     payload: int
     there: int
@@ -120,7 +126,7 @@ KNOWN = {
 
 
 def loopback_board(link: int, depth: int = 256, vendor: Vendor | None = None) -> VerilatedBytes:
-    """A simulated `Loopback`, made of the cells of a vendor if there is one."""
+    """Build a Verilated `Loopback`; with a `vendor`, from its synthesised netlist."""
     top = Loopback(link=link, depth=depth)
     text = simulation_verilog(top) if vendor is None else netlist(top, vendor)
     plain = Source(lambda: text, text)
@@ -128,7 +134,7 @@ def loopback_board(link: int, depth: int = 256, vendor: Vendor | None = None) ->
 
 
 def carry(board: VerilatedBytes, link: int, payload: int, rate: float, seed: int) -> Carried:
-    """Send `payload` bytes of words and more to an `Loopback` and back, over a `BadWire`."""
+    """Loop at least `payload` bytes through a `Loopback` over a `BadWire`, and count the errors."""
     rng = np.random.default_rng(seed)
     wire = BadWire(board, rate, seed)
     # A clock of 100 MHz; the wire carries a byte every cycle.
@@ -147,7 +153,7 @@ def carry(board: VerilatedBytes, link: int, payload: int, rate: float, seed: int
 
 
 def engine() -> VerilatedBytes:
-    """The engine of the configuration `board` and its link, without a serial line."""
+    """Build the Verilated engine of the configuration `board` with its link, but no UART."""
     config = core_config("board")
     digest = build_digest(config)
     top = LinkedEngine(config=config, digest=digest)
@@ -155,8 +161,10 @@ def engine() -> VerilatedBytes:
 
 
 def compute(board: VerilatedBytes, payload: int, rate: float, seed: int) -> Carried:
-    """Let an engine of the configuration `board` compute over a `BadWire` until `payload` bytes of
-    words went each way; `wrong` counts calls whose results differ from the model's."""
+    """Run device calls on an engine over a `BadWire`, and compare the results with the model.
+
+    The run ends once `payload` bytes went each way. `wrong` counts the calls that differ.
+    """
     rng = np.random.default_rng(seed)
     config = core_config("board")
     wire = BadWire(board, rate, seed)
@@ -175,9 +183,9 @@ def compute(board: VerilatedBytes, payload: int, rate: float, seed: int) -> Carr
     ):
         for call in itertools.cycle(_calls(rng, config.agents)):
             state = rng.bit_generator.state
-            found = call(device)
+            results = call(device)
             rng.bit_generator.state = state
-            wrong += not all(map(np.array_equal, found, call(model)))
+            wrong += not all(map(np.array_equal, results, call(model)))
             if min(device.link.carried) >= payload:
                 break
         done = min(device.link.carried)
@@ -187,7 +195,7 @@ def compute(board: VerilatedBytes, payload: int, rate: float, seed: int) -> Carr
 def _calls(
     rng: np.random.Generator, agents: int
 ) -> list[Callable[[Device], Sequence[npt.NDArray[np.generic]]]]:
-    """Calls of a device, each with other operands every time; together they change every state."""
+    """List functions that each call a device with fresh random operands and return the results."""
 
     def load(device: Device) -> list[npt.NDArray[np.generic]]:
         r = rng.normal(size=(agents, 3))
@@ -211,7 +219,7 @@ def _calls(
 
 
 def report(payload: int, rate: float, seed: int, *, through_engine: bool = False) -> None:
-    """Print a row for each size of words, or one for commands and replies of an engine."""
+    """Run the test and print its table: a row for each word size, or one row for an engine."""
     if through_engine:
         print(
             "| bytes each way | sent | received | faults | wrong results |\n|--:|--:|--:|--:|--:|"

@@ -1,4 +1,4 @@
-"""The Verilated model of a block against its integer model: thousands of transactions a second."""
+"""Fast checks of a Verilated block against its integer model, in batches of transactions."""
 
 import math
 from typing import Any
@@ -17,16 +17,17 @@ from tmesh_sim.payload_rows import ports
 from tmesh_sim.sweep_commands import to_row
 from tmesh_sim.vectors import LARGE, vectors
 
-#: Chances that an input and that a reply waits in a cycle.
+#: Pairs of probabilities that the input and the output stall in a cycle.
 STALLS = ((0, 0), (0.4, 0.4), (0, 0.8))
 
-#: A reply waits a thousand clocks in the mean, so that a block fills up; of a few transactions.
+#: Stalls that hold each reply for 1,000 clocks on average, so that a block fills up, and the number
+#: of transactions to run with them.
 BLOCKED, FEW = (0, 0.999), 24
 
 #: Clocks between a transaction and a reset, and clocks without a transaction after a batch.
 RESETS, QUIET = range(0, 64, 4), 200
 
-#: Clocks that an engine stands idle; its own clock must count them.
+#: The idle clocks with which an engine's cycle counter is checked.
 WAITED = 70_000
 
 #: Clocks of 400 mixed commands of a two-body datapath, by its lanes. A change that needs more or
@@ -45,12 +46,12 @@ COMMANDED = ("core", "engine", "microcoded_engine", "sweep_unit", "spectra_port"
 
 
 def transactions(name: str) -> int:
-    """How many transactions of a block take about a second."""
+    """Return the number of transactions that the block `name` simulates in about a second."""
     return 400 if name.endswith("engine") else 1000 if name in LARGE else 4000
 
 
 def verilated(dut: Any) -> VerilatedCore:
-    """A block as in hardware: in the form for Verilator some pipelines are one delay."""
+    """Verilate a block with its real pipelines, which the fast simulation replaces by delays."""
     text = simulation_verilog(dut, None)
     return VerilatedCore(ports(dut), Source(lambda: text, text))
 
@@ -62,23 +63,23 @@ def check(
     batch: tuple[IntArray, IntArray],
     patience: int = PATIENCE,
 ) -> None:
-    """Compare a batch, inputs and expected replies, under each of `STALLS`, some of it `BLOCKED`,
-    and all once after resets.
+    """Run `batch`, a pair of inputs and expected replies, on `core` and compare the replies.
 
-    Raises AssertionError for a wrong or surplus reply, `SimulationError` for a missing one.
+    The batch runs under each of `STALLS`, partly under `BLOCKED`, and again after resets. Raises
+    ``AssertionError`` for a wrong or surplus reply, and `SimulationError` for a missing one.
     """
     inputs, expected = batch
 
-    def compare(some: IntArray, wanted: IntArray, late_in: float, late_out: float) -> None:
-        replies, _ = core.run(some, len(wanted), patience, stalls=(late_in, late_out))
+    def compare(sent: IntArray, wanted: IntArray, late_in: float, late_out: float) -> None:
+        replies, _ = core.run(sent, len(wanted), patience, stalls=(late_in, late_out))
         np.testing.assert_array_equal(replies, wanted)
         assert not core.wait(QUIET), "a reply too many"
 
     for chances in STALLS:
         compare(inputs, expected, *chances)
-    i, o = (_ends(rows, name) for rows in batch)
+    i, o = (_find_boundaries(rows, name) for rows in batch)
     if len(i) == len(o):  # each transaction has a reply
-        first = _prepared(inputs, i) if name.endswith("engine") else 0
+        first = _count_setup_packets(inputs, i) if name.endswith("engine") else 0
         compare(inputs[: i[first]], expected[: o[first]], 0, 0)
         last = min(first + FEW, len(i) - 1)
         compare(inputs[i[first] : i[last]], expected[o[first] : o[last]], *BLOCKED)
@@ -89,15 +90,15 @@ def check(
     compare(inputs, expected, 0, 0)
 
 
-def _ends(rows: IntArray, name: str) -> IntArray:
-    """How many rows 0, 1, 2, … transactions have. Those of an engine are packets."""
+def _find_boundaries(rows: IntArray, name: str) -> IntArray:
+    """Return the row at which each transaction starts, and the end. An engine's are packets."""
     if name.endswith("engine"):
         return np.concatenate([[0], np.flatnonzero(rows[:, -1]) + 1])
     return np.arange(len(rows) + 1)
 
 
-def _prepared(inputs: IntArray, ends: IntArray) -> int:
-    """How many packets load states and operators, before the first bundles."""
+def _count_setup_packets(inputs: IntArray, ends: IntArray) -> int:
+    """Count the packets before the first GOSSIP, which load states and operators."""
     commands = inputs[ends[:-1], 0] & 0xFF
     return int(np.flatnonzero(commands == Command.GOSSIP)[0])
 
@@ -143,7 +144,7 @@ def check_clocks(core: VerilatedCore, name: str, dut: Any, patience: int = PATIE
 
 
 def _check_sweep_clocks(core: VerilatedCore, dut: Any, patience: int) -> None:
-    """Check that links take the unit's interval, or four of them if each waits for the last."""
+    """Check that a link takes the unit's interval, or four if it depends on the previous link."""
     for stride, intervals in ((2, 1), (0, 4)):
         pairs = [(stride * link, stride * link + 1) for link in range(4)]
         links = [(Command.WRITE_LINK, n, np.pad(pair, (0, 6))) for n, pair in enumerate(pairs)]
@@ -158,7 +159,7 @@ def _check_sweep_clocks(core: VerilatedCore, dut: Any, patience: int) -> None:
 
 
 def counted(core: VerilatedCore, dut: Any, counter: Counter, patience: int) -> tuple[int, int]:
-    """A counter of an engine, and how many clocks the question took."""
+    """Read a counter of a Verilated engine; return its value and the clocks that the read took."""
     asked = packet(dut.config, Command.COUNTER, counter).astype(np.int64)
     last = np.arange(len(asked))[:, None] == len(asked) - 1
     answers = -(-6 // asked.shape[1])  # a header of two integers, and four
@@ -168,7 +169,10 @@ def counted(core: VerilatedCore, dut: Any, counter: Counter, patience: int) -> t
 
 
 def alone(name: str, dut: Any, row: IntArray) -> tuple[IntArray, int, float]:
-    """The row (1, fields), changed where the timing depends on it; its latency and interval."""
+    """Prepare an input `row` (1, fields) for timing; return it with its latency and interval.
+
+    Fields that select a block's mode may be overwritten, so that the timing is known.
+    """
     timed = isinstance(dut, Timed)
     assert timed, f"{name} does not say its timing"
     row = row.copy()

@@ -1,4 +1,4 @@
-"""Blocks, each with the part of its owner that a bench needs."""
+"""Wrappers that give a block one input and one output stream, so that a bench can drive it."""
 
 from typing import Any
 
@@ -16,7 +16,7 @@ from tmesh_hw.numbers import matrix
 
 
 class WholeTraces(wiring.Component):
-    """`EntrywisePartialTrace`, with its parameters.
+    """A wrapper that feeds whole 4×4 matrices to an `EntrywisePartialTrace`, entry by entry.
 
     Members
     -------
@@ -32,16 +32,16 @@ class WholeTraces(wiring.Component):
 
     @property
     def latency(self) -> int:
-        """From the last entries taken, which are the command's."""
+        """The clocks from accepting a matrix, with its last entries, to the result."""
         return self._traces.latency
 
     @property
     def interval(self) -> int:
-        """The block's."""
+        """The clocks between two matrices at full rate."""
         return self._traces.interval
 
     def model(self, x: IntArray) -> IntArray:
-        """As the block's."""
+        """Return both partial traces of `x`, from the wrapped block's integer model."""
         return self._traces.model(x)
 
     def elaborate(self, platform: Any) -> Module:
@@ -64,7 +64,7 @@ class WholeTraces(wiring.Component):
 
 
 class EchoedSpectra(wiring.Component):
-    """A small `SpectraPort` with a checksum for an eigensolver, so that a bench fills it quickly.
+    """A small `SpectraPort` with a checksum in place of the eigensolver, for a quick bench.
 
     A packet is one word with the count of matrices less one, and a body. Its reply is the verdict,
     twice. A packet without a body is another command, and gets the last verdict again.

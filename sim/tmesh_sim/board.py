@@ -22,27 +22,29 @@ from tmesh_sim.harness import Source, shared_library
 
 _DRIVER = Path(__file__).with_name("bytes.cpp")
 
-#: Clocks of one call: few, since a byte may have to wait for all of them; but far more than the
-#: call costs.
+#: The clocks that one call simulates: few enough for a prompt answer, but enough to outweigh the
+#: cost of the call.
 CLOCKS = 1024
 
-#: Words that the link keeps each way where the configuration is that of no board.
+#: The depth of the link's queues in words, for a configuration that belongs to no board.
 DEPTH = 512
 
-#: Bytes that are taken from a terminal, or given, at a time.
+#: The most bytes of one read from the terminal or the simulator.
 BUFFER = 4096
 
-#: Clocks without a byte after which the board stands still until one comes; the slowest command
-#: takes 10 000, and the link has no timer.
+#: The simulation pauses after this many clocks without a byte, until the next one arrives. The
+#: slowest command takes 10 000 clocks, and the link has no timer.
 IDLE = 20_000
 
-#: The same for an engine with a sweep unit, whose commands take up to 500 000 clocks.
+#: `IDLE` for an engine with a sweep unit, whose commands take up to 500 000 clocks.
 SWEEP_IDLE = 1_000_000
 
 
 class VerilatedBytes:
-    """A running Verilated top that talks in bytes: over a serial line with `divisor` clocks a bit,
-    or, with 0, over AXI4-Streams of bytes."""
+    """A running Verilated design that sends and receives bytes.
+
+    `divisor` is the clocks per bit of its serial line; 0 means AXI4-Streams of bytes instead.
+    """
 
     def __init__(self, source: str | Source, divisor: int = 0, trace: Path | None = None) -> None:
         header = f"#define DIVISOR {divisor}\n" if divisor else ""
@@ -70,8 +72,10 @@ class VerilatedBytes:
         self.cycles = 0
 
     def clock(self, data: bytes, cycles: int = CLOCKS) -> tuple[int, bytes]:
-        """Run `cycles` clocks, or fewer if bytes come and then nothing moves: how many of `data`
-        were taken, and the bytes that came."""
+        """Offer `data` and run `cycles` clocks; return the count of bytes taken, and the output.
+
+        The run ends early if the design has sent bytes and then falls idle.
+        """
         if self._handle is None:
             raise InvalidInput("the simulator is closed")
         taken, got = ctypes.c_int64(), ctypes.c_int64()
@@ -96,9 +100,9 @@ class VerilatedBytes:
 
 
 class ServedBoard(abc.ABC):
-    """A simulated board: a context manager, in which a thread runs it; or call `serve`."""
+    """The base of simulated boards. A ``with`` block runs one in a thread; or call `serve`."""
 
-    #: Its name for `tmesh.open_device`, and the digest of its build.
+    #: The board's name for `tmesh.open_device`, and the digest of its build.
     device: str
     digest: str
 
@@ -129,17 +133,19 @@ class ServedBoard(abc.ABC):
         self.close()
 
     def close(self) -> None:
-        """Unplug it."""
+        """Release the board's resources."""
         os.close(self._wake)
         os.close(self._waker)
 
 
 class SimulatedBoard(ServedBoard):
-    """The complete top of a board, `SerialEngine`, Verilated behind a pseudo-terminal.
+    """A serial board in simulation: the Verilated `SerialEngine` behind a pseudo-terminal.
 
-    config: the core configuration; that of a board has its link's queues, too. divisor: clocks of a
-    bit on the line; few make it fast. trace: a waveform file. `path` is the terminal, `core` what
-    runs, `digest` its build.
+    config: the core configuration; a real board's configuration also selects its queue depth.
+    divisor: clocks per bit on the serial line; a small one simulates faster.
+    trace: a waveform file to write.
+
+    `path` names the terminal, and `core` is the running simulation.
     """
 
     def __init__(
@@ -163,7 +169,7 @@ class SimulatedBoard(ServedBoard):
         super().__init__()
 
     def serve(self) -> None:
-        """Run the board until `stop`. It stands still while nothing is to be done."""
+        """Run the board until `stop` is called. The simulation pauses while the board is idle."""
         inward = outward = b""
         busy = 0
         while True:
@@ -182,7 +188,7 @@ class SimulatedBoard(ServedBoard):
             busy = self._longest_silence if taken or came else busy - CLOCKS
 
     def close(self) -> None:
-        """Unplug it: a process that has the terminal open gets an error."""
+        """Free the simulator and close the terminal. A process that still uses it gets an error."""
         self.core.close()
         os.close(self._terminal)
         os.close(self._other)

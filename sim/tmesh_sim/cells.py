@@ -6,7 +6,7 @@ from tmesh_sim.harness import Source
 
 
 def with_models(netlist: Source, vendor: Vendor) -> Source:
-    """A netlist with models of the vendor's cells, compiled for short runs."""
+    """Add simulation models of the vendor's cells to a netlist."""
     # In one file with the netlist: a module of a file precedes one of a library.
     own = vendor.cell_models()
     key = f"{vendor.name} {vendor.passes()} {netlist.key}\n{own}"

@@ -1,8 +1,8 @@
-"""`tmesh convergence`: matrices that the Jacobi solver is slow on, of every spectrum and by search.
+"""`tmesh measure convergence`: a search for matrices on which the Jacobi solver is slowest.
 
-First the largest errors over many random matrices of every kind of `tmesh_sim.vectors.spectra`.
-Then hill climbing from them: matrices with large errors, perturbed copies, again and again. It
-shows how many steps suffice not only for random matrices.
+It first samples random matrices of every kind in `tmesh_sim.vectors.spectra`. Hill climbing then
+perturbs the matrices with the largest errors, generation after generation. The result shows how
+many steps suffice for hard matrices too.
 """
 
 from collections.abc import Callable
@@ -21,20 +21,21 @@ from tmesh_sim.vectors import hermitian, spectra
 #: Matrices that survive a generation, and perturbed copies of each.
 SURVIVORS, COPIES = 100, 40
 
-#: Norm up to which perturbed matrices are scaled.
+#: The largest norm of a perturbed matrix; larger ones are scaled down.
 TOP = 1.9995
 
 #: Matrices solved at a time; the words of a step fit into the processor's cache.
 CHUNK = 2_000
 
-#: Largest error of each of some matrices after a number of steps, or as many as the solver takes.
+#: A function of matrices, f and a number of steps (None: the solver's own) that returns each
+#: matrix's largest error.
 Score = Callable[[IntArray, int, int | None], FloatArray]
 
 
 def eigenvalue_errors(
     x: IntArray, f: int, steps: int | None = None, arithmetic: int = 1
 ) -> FloatArray:
-    """Largest error of the unrounded eigenvalues of each matrix, in LSB."""
+    """Return the largest error of the unrounded eigenvalues of each matrix, in LSB."""
     spectrum = jacobi.eigh(x, f, vectors=False, steps=steps, arithmetic=arithmetic)
     assert not spectrum.saturated.any(), "flagged, but in range"
     exact = np.linalg.eigvalsh(_exact(x, f))
@@ -45,8 +46,10 @@ def eigenvalue_errors(
 def vector_errors(
     x: IntArray, f: int, steps: int | None = None, arithmetic: int = 1
 ) -> tuple[FloatArray, FloatArray]:
-    """Largest ‖Xv − λv‖₂, and largest entry of |V†V − I|, of each matrix in LSB; the parts of the
-    eigenvectors are rounded to the format."""
+    """Return the largest ‖Xv − λv‖₂ and the largest entry of |V†V − I| of each matrix, in LSB.
+
+    The eigenvectors are first rounded to Q(2, f).
+    """
     spectrum = jacobi.eigh(x, f, vectors=True, steps=steps, arithmetic=arithmetic)
     assert not spectrum.saturated.any(), "flagged, but in range"
     assert spectrum.vectors is not None
@@ -58,18 +61,21 @@ def vector_errors(
 
 
 def residuals(x: IntArray, f: int, steps: int | None = None, arithmetic: int = 1) -> FloatArray:
-    """The first of `vector_errors`."""
+    """Return the largest eigenvector residual ‖Xv − λv‖₂ of each matrix, in LSB."""
     return vector_errors(x, f, steps, arithmetic)[0]
 
 
 def orthogonality(x: IntArray, f: int, steps: int | None = None, arithmetic: int = 1) -> FloatArray:
-    """The second of `vector_errors`."""
+    """Return the largest entry of |V†V − I| for each matrix's eigenvectors V, in LSB."""
     return vector_errors(x, f, steps, arithmetic)[1]
 
 
 def perturbed(rng: np.random.Generator, x: IntArray, f: int) -> IntArray:
-    """Copies with random Hermitian perturbations of all sizes, or turned by random unitaries near
-    one, which keep the spectrum; on the grid, in range."""
+    """Return `COPIES` random variations of each Hermitian matrix, rounded and within range.
+
+    A copy gets Hermitian noise of a random size, or a small unitary rotation that keeps its
+    spectrum.
+    """
     y = np.repeat(_exact(x, f), COPIES, axis=0)
     g = rng.normal(size=y.shape) + 1j * rng.normal(size=y.shape)
     g *= rng.random(y.shape) < rng.choice([0.1, 0.5, 1], (len(y), 1, 1))
@@ -93,8 +99,10 @@ def climb(
     score: Score,
     survivors: int = SURVIVORS,
 ) -> tuple[IntArray, dict[int, float]]:
-    """The worst matrices for `steps` steps that a search from `pool` finds, worst first; and the
-    largest error by the number of steps, up to that."""
+    """Hill-climb from the matrices of `pool` towards the largest `score` after `steps` steps.
+
+    Returns the worst matrices, worst first, and the largest error for each number of steps tried.
+    """
     rng = np.random.default_rng(seed)
     n = pool.shape[-2]
     largest: dict[int, float] = {}
@@ -106,21 +114,24 @@ def climb(
         largest[steps] = max(top, largest.get(steps, 0.0))
         return np.asarray(x[order])
 
-    found = worst(pool, steps)
+    hardest = worst(pool, steps)
     for generation in range(generations):
         # Fewer steps first: their errors show the way where those of `steps` are all rounding.
         fewer = round(n * (n - 2) / 4 * (1 - generation / max(1, generations - 1)))
         best = worst(pool, steps - fewer)
-        found = worst(np.concatenate([found, best]), steps)
+        hardest = worst(np.concatenate([hardest, best]), steps)
         pool = np.concatenate([best, perturbed(rng, best, f)])
-    return worst(np.concatenate([found, pool]), steps), dict(sorted(largest.items()))
+    return worst(np.concatenate([hardest, pool]), steps), dict(sorted(largest.items()))
 
 
 def sampled(
     n: int, f: int, cases: int, seed: int, arithmetic: int = 1
 ) -> tuple[dict[str, list[float]], IntArray]:
-    """The largest eigenvalue error, residual and entry of V†V − I over `cases` matrices of each
-    kind of spectrum; and some matrices of every kind to begin a search with, the worst and some."""
+    """Measure the solver's errors on `cases` random n×n matrices of each kind of spectrum.
+
+    Returns the largest eigenvalue, residual and orthogonality errors by kind. Also returns a
+    starting pool for `climb`, with the worst matrices and some random ones.
+    """
     largest: dict[str, list[float]] = {}
     pools: dict[str, IntArray] = {}
     for start in range(0, cases, CHUNK):
@@ -144,8 +155,7 @@ def _exact(x: IntArray, f: int) -> ComplexArray:
 
 
 def differ(x: IntArray, f: int, arithmetic: int = 1) -> int:
-    """Matrices for which the Verilated solver gives other bits than the model, with eigenvectors
-    or without."""
+    """Count the matrices for which the Verilated solver and the model give different bits."""
     # Only this function needs the gateware.
     from tmesh_hw.eigen import HermitianJacobi
     from tmesh_hw.export import simulation_verilog
@@ -169,7 +179,7 @@ def differ(x: IntArray, f: int, arithmetic: int = 1) -> int:
 
 
 def searches(n: int, arithmetic: int = 1) -> list[tuple[str, Score, int]]:
-    """Errors to search for by name, with the steps after which they must be small."""
+    """List the searches to run: each error's name, its scoring function, and the solver's steps."""
     of_values, of_vectors = jacobi.get_steps(n, arithmetic)
     return [
         ("eigenvalue", partial(eigenvalue_errors, arithmetic=arithmetic), of_values),
@@ -188,7 +198,7 @@ def report(
     gateware: bool = False,
     arithmetic: int = 1,
 ) -> dict[str, Any]:
-    """Print the largest errors of every spectrum and of the search; the same as JSON values."""
+    """Print the largest errors of the samples and of the search, and return them for JSON."""
     checks.choice("n", n, list(jacobi.STEPS))
     limits = [b[n] for b in (bounds.INNER_EIGENVALUE, bounds.RESIDUAL, bounds.ORTHOGONALITY)]
     largest, pool = sampled(n, f, cases, seed, arithmetic)
@@ -202,13 +212,13 @@ def report(
         for name, score, steps in searches(n, arithmetic)
     }
     by_steps = {name: errors for name, (_, errors) in climbs.items()}
-    found = [by_steps[name][steps] for name, _, steps in searches(n, arithmetic)]
-    print(_row("found by search", found))
+    searched = [by_steps[name][steps] for name, _, steps in searches(n, arithmetic)]
+    print(_row("found by search", searched))
     print(_row("limit", limits))
     for name, errors_after in by_steps.items():
         steps = ", ".join(f"{error:.1f} after {k}" for k, error in errors_after.items())
         print(f"\n{name}, by steps: {steps}")
-    worst = np.concatenate([found for found, _ in climbs.values()])
+    worst = np.concatenate([matrices for matrices, _ in climbs.values()])
     differing = differ(worst, f, arithmetic) if gateware else None
     if differing is not None:
         print(f"\ngateware: {differing} of {len(worst):,} matrices differ from the model")

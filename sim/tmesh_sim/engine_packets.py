@@ -1,4 +1,4 @@
-"""Packets for the engine: good ones with as many conflicts as can be, and one of each bad kind."""
+"""Test packets for the engine: valid ones with many data hazards, and each kind of invalid one."""
 
 import random
 from collections.abc import Iterator
@@ -15,15 +15,15 @@ from tmesh.isa.opcodes import Opcode
 from tmesh.isa.packets import Counter
 from tmesh.numeric import IntArray
 
-#: Any 128 bits: the identity of the engine of the tests.
+#: An arbitrary 128-bit build digest for the engines under test.
 DIGEST = 0xFEDCBA98_76543210_00112233_DEADBEEF
 
-#: Lanes and link of the engine that is tested, by fraction bits and whether it is a wide one.
+#: The gossip lanes and word size of a test engine, by its fraction bits and whether it is wide.
 _SHAPES = {(16, False): (1, 64), (14, False): (1, 32), (16, True): (3, 128), (14, True): (2, 64)}
 
 
 def engine_config(f: int, lanes: int) -> CoreConfig:
-    """An engine with few agents, so that most events depend on those just before them."""
+    """Return a test engine's configuration, with so few agents that most events conflict."""
     gossip_lanes, link = _SHAPES[f, lanes > 1]
     return CoreConfig(
         f=f,
@@ -45,7 +45,7 @@ def packet(
     tag: int = 0,
     version: int = packets.VERSION,
 ) -> Words:
-    """One packet (words, link/32); the body is made of 32-bit integers."""
+    """Build one packet (words, link/32) from a command, its argument and a body of integers."""
     parts = config.link // 32
     header = np.array([(command, version, tag, argument)], dtype=packets.HEADER).view(np.uint32)
     integers = np.asarray(body, dtype=np.int64).astype(np.uint32)
@@ -57,8 +57,11 @@ def packet(
 
 
 def bundles(config: CoreConfig, rng: np.random.Generator, count: int) -> IntArray:
-    """Random bundles as 32-bit integers (count, n): three of four slots used, some doubles. Bits
-    that belong to no slot mean nothing, so they are random, too."""
+    """Draw `count` random bundles for GOSSIP, as rows of 32-bit integers.
+
+    Three quarters of the slots are valid, and some write both agents. The unused bits are random
+    too, since the engine must ignore them.
+    """
     lanes, size = config.gossip_lanes, max(packets.bundle_bits(config.gossip_lanes), config.link)
     width, rest = sum(packets.SLOT.values()), random.Random(count)
     slots = sum((1 << width) - 1 << packets.SLOT_STRIDE * lane for lane in range(lanes))
@@ -80,8 +83,8 @@ def bundles(config: CoreConfig, rng: np.random.Generator, count: int) -> IntArra
     return np.array(result).astype(np.int64)
 
 
-def _nowhere(config: CoreConfig) -> Iterator[IntArray]:
-    """Bundles whose first slot alone is used, with an address of no state: one high bit is set."""
+def _list_bad_bundles(config: CoreConfig) -> Iterator[IntArray]:
+    """Yield bundles whose only valid slot names a missing row, one for each high address bit."""
     integers = max(packets.bundle_bits(config.gossip_lanes), config.link) // packets.INTEGER
     for name in ("own", "other"):
         for value in (1 << n for n in range(packets.ROW_BITS)):
@@ -90,61 +93,63 @@ def _nowhere(config: CoreConfig) -> Iterator[IntArray]:
                 yield np.pad(slot.astype(np.int64), (0, integers - len(slot)))
 
 
-def _section(config: CoreConfig, rng: np.random.Generator, count: int) -> list[Words]:
-    """Packets of the same sizes each time, with other contents."""
-    one, parts = 1 << config.f, config.link // 32
+def _draw_section(config: CoreConfig, rng: np.random.Generator, count: int) -> list[Words]:
+    """Draw packets that load an engine, try its commands, and read it back; sizes never vary."""
+    unit, parts = 1 << config.f, config.link // 32
     places = [
         bank << packets.ROW_BITS | row
         for bank in range(config.gossip_lanes)
         for row in range(config.rows)
     ]
-    made: list[tuple[int, int, IntArray]] = []
+    requests: list[tuple[int, int, IntArray]] = []
 
     def add(command: int, argument: int, body: npt.ArrayLike = ()) -> None:
-        made.append((command, argument, np.asarray(body, dtype=np.int64)))
+        requests.append((command, argument, np.asarray(body, dtype=np.int64)))
 
     add(Command.RESET, 0)
     for part in range(PARTS):
         add(Command.IDENTIFY, part)
     for place in places:
         vector = rng.normal(size=3)
-        add(Command.WRITE_STATE, place, [*np.rint(vector * one / np.linalg.norm(vector)), 0])
+        add(Command.WRITE_STATE, place, [*np.rint(vector * unit / np.linalg.norm(vector)), 0])
     g = rng.normal(size=(4, 4)) + 1j * rng.normal(size=(4, 4))
     unitary, weighted = (
-        np.rint(pauli.rows(u) * one) for u in (np.linalg.qr(g)[0], g / np.linalg.norm(g, ord=2))
+        np.rint(pauli.rows(u) * unit) for u in (np.linalg.qr(g)[0], g / np.linalg.norm(g, ord=2))
     )
     # Operator 1 is no operator at all: everything saturates.
-    wild = rng.integers(-2 * one, 2 * one, unitary.shape)
+    wild = rng.integers(-2 * unit, 2 * unit, unitary.shape)
     for number, coefficients in enumerate((unitary, wild, weighted)):
         for n, row in enumerate(coefficients):
             add(Command.WRITE_OPERATOR, number << packets.OPERATOR_SHIFT | n, row)
-    many = bundles(config, rng, count)
+    drawn_bundles = bundles(config, rng, count)
     for number in (0, 1, 0):
-        add(Command.GOSSIP, number, many.reshape(-1))
-    for bits in _nowhere(config):
-        add(Command.GOSSIP, 0, np.concatenate([many[0], bits, many[1]]))  # the last one is ignored
-    split = many.reshape(-1)[: -parts if many.shape[1] > parts else None]
+        add(Command.GOSSIP, number, drawn_bundles.reshape(-1))
+    for bits in _list_bad_bundles(config):
+        add(
+            Command.GOSSIP, 0, np.concatenate([drawn_bundles[0], bits, drawn_bundles[1]])
+        )  # the last one is ignored
+    split = drawn_bundles.reshape(-1)[: -parts if drawn_bundles.shape[1] > parts else None]
     add(Command.GOSSIP, 0, split)
-    add(Command.GOSSIP, config.operators, many.reshape(-1))
-    for command, argument, addresses in _rounds(rng, places, parts, count):
+    add(Command.GOSSIP, config.operators, drawn_bundles.reshape(-1))
+    for command, argument, addresses in _draw_rounds(rng, places, parts, count):
         add(command, argument, addresses)
-    for command, argument, opinions in _audits(rng, config, count):
+    for command, argument, opinions in _draw_audits(rng, config, count):
         add(command, argument, opinions)
-    for command, argument, operands in _matrices(rng, config, count):
+    for command, argument, operands in _draw_matrices(rng, config, count):
         add(command, argument, operands)
     for command, argument, integers in list_refused(config):
         add(command, argument, integers)
     # As long as an unchecked state can be.
-    add(Command.WRITE_STATE, places[0], [2 * one - 1, -2 * one, 2 * one - 1, 0])
+    add(Command.WRITE_STATE, places[0], [2 * unit - 1, -2 * unit, 2 * unit - 1, 0])
     add(Command.OBSERVE, places[0])
-    add(0x7F, 0, many[0])
+    add(0x7F, 0, drawn_bundles[0])
     for counter in (Counter.EVENTS, Counter.SATURATIONS, Counter.ROUNDS):
         add(Command.COUNTER, counter)
     for place in places:
         add(Command.READ_STATE, place)
     result = [
         packet(config, command, argument, body, tag=int(rng.integers(1 << 16)))
-        for command, argument, body in made
+        for command, argument, body in requests
     ]
     result.append(packet(config, Command.RESET, 0, version=packets.VERSION + 1))
     if parts == 1:
@@ -153,7 +158,7 @@ def _section(config: CoreConfig, rng: np.random.Generator, count: int) -> list[W
 
 
 def list_refused(config: CoreConfig) -> Iterator[tuple[int, int, IntArray]]:
-    """Each command with a wrong argument, and with a body too short, too long or too large."""
+    """Yield (command, argument, body) with a bad argument, a wrong length or too large a value."""
     parts = config.link // packets.INTEGER
     for command in Command:
         if command.spec.unit in (Unit.SWEEPS, Unit.SPECTRA) and not config.links:
@@ -177,11 +182,13 @@ def list_refused(config: CoreConfig) -> Iterator[tuple[int, int, IntArray]]:
                 yield command, 0, wrong
 
 
-def _rounds(
+def _draw_rounds(
     rng: np.random.Generator, places: list[int], parts: int, count: int
 ) -> Iterator[tuple[int, int, list[int]]]:
-    """Good rounds, most of which read what those just before them write, then bad ones. The bits
-    above their fields mean nothing, so they are random."""
+    """Draw valid rounds, most of which depend on the previous ones, and then invalid rounds.
+
+    The unused high bits are random, since the engine must ignore them.
+    """
     width, rest = sum(packets.ROUND.values()), random.Random(count)
 
     def asked(others: int, operator: int = 0, **chosen: int) -> int:
@@ -209,18 +216,18 @@ def _rounds(
         yield Command.OBSERVE, places[0], []
 
 
-def _audits(
+def _draw_audits(
     rng: np.random.Generator, config: CoreConfig, count: int
 ) -> Iterator[tuple[int, int, IntArray]]:
-    """Claims, half of them true; then bodies too short, too long, or beyond the format."""
+    """Draw AUDIT commands, half with a true claim; then some of a wrong length or out of range."""
     f, parts = config.f, config.link // packets.INTEGER
     for n in range(count):
         asked = {"others": n % 9, "squarings": int(rng.integers(4))}
         argument = int(packets.packed(packets.ROUND, asked)[0]) | int(rng.integers(16)) << 28
         z = rng.integers(-(1 << f), (1 << f) + 1, asked["others"] + 2)
         states = z[None, :-1, None] * np.array([0, 0, 1])
-        there = np.ones((1, len(z) - 2), dtype=np.bool_)
-        mean = fractions.mean(states[:, 0], states[:, 1:], there, True, f)
+        present = np.ones((1, len(z) - 2), dtype=np.bool_)
+        mean = fractions.mean(states[:, 0], states[:, 1:], present, True, f)
         if n % 2:
             z[-1] = fractions.settle(mean, asked["squarings"], f)[0][0, 2]
         yield Command.AUDIT, argument, z
@@ -228,14 +235,14 @@ def _audits(
         yield Command.AUDIT, argument, wrong
 
 
-def _matrices(
+def _draw_matrices(
     rng: np.random.Generator, config: CoreConfig, count: int
 ) -> Iterator[tuple[int, int, IntArray]]:
-    """Operations on any numbers, a vanishing weight among them, and one that the core lacks."""
+    """Draw random MATRIX commands, some with a vanishing weight, and one with a missing opcode."""
     known = [code for code in Opcode if code.available(config)] or [Opcode.KRON]
-    one, diagonal = 1 << config.f, np.arange(4)
+    unit, diagonal = 1 << config.f, np.arange(4)
     for n in range(count):
-        u, x = rng.integers(-one // 2, one // 2, (2, 4, 4, 2))
+        u, x = rng.integers(-unit // 2, unit // 2, (2, 4, 4, 2))
         u //= 1 + 999 * (n % 5 == 4)
         x = (x + fixed.dagger(x)) // 2
         x[diagonal, diagonal, 1] = 0
@@ -245,15 +252,17 @@ def _matrices(
 
 
 def sections(config: CoreConfig, rng: np.random.Generator, count: int) -> tuple[IntArray, IntArray]:
-    """Rows of words in and of words out: sections of equal length, `count` bundles in all. Each
-    section has its own operators and states. Up to 399 bundles make four sections, more make more.
+    """Draw an engine's test vectors: rows of input words, and the model's rows of reply words.
+
+    The input has sections of equal length, each with its own operators and states. They share about
+    `count` bundles. Up to 399 bundles make four sections; more bundles make more.
     """
     model = EngineModel(config, DIGEST)
     sent: list[IntArray] = []
     expected: list[IntArray] = []
-    many = 4 * max(1, count // 200)
-    for _ in range(many):
-        for words in _section(config, rng, max(3, count // many)):
+    section_count = 4 * max(1, count // 200)
+    for _ in range(section_count):
+        for words in _draw_section(config, rng, max(3, count // section_count)):
             for into, flow in ((sent, words), (expected, model.execute(words))):
                 last = np.zeros((len(flow), 1), dtype=np.int64)
                 last[-1] = 1

@@ -80,10 +80,10 @@ class VerilatedDatagrams:
 
 
 class SimulatedEthernetBoard(ServedBoard):
-    """`DatagramEngine`, Verilated behind a free UDP port of 127.0.0.1.
+    """An Ethernet board in simulation: `DatagramEngine` behind a free UDP port of 127.0.0.1.
 
-    config: the core configuration. trace: a waveform file. `device` is its name for
-    `tmesh.open_device`, `core` what runs, `digest` its build.
+    `config` is the core configuration, and `trace` a waveform file to write. `device` is the
+    board's name for `tmesh.open_device`, and `core` is the running simulation.
     """
 
     def __init__(self, config: str | CoreConfig = "ecpix5", trace: Path | None = None) -> None:
@@ -102,7 +102,7 @@ class SimulatedEthernetBoard(ServedBoard):
         super().__init__()
 
     def serve(self) -> None:
-        """Run the board until `stop`. It stands still while nothing is to be done."""
+        """Run the board until `stop` is called. The simulation pauses while the board is idle."""
         runs, awaited = False, [self._wake, self._socket.fileno()]
         while True:
             ready, _, _ = select.select(awaited, [], [], 0 if runs else None)
@@ -118,7 +118,7 @@ class SimulatedEthernetBoard(ServedBoard):
             runs = self.core.cycles != before
 
     def close(self) -> None:
-        """Unplug it."""
+        """Free the simulator and close the socket."""
         self.core.close()
         self._socket.close()
         super().close()

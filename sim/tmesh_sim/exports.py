@@ -1,4 +1,4 @@
-"""Checks exported Verilog with Icarus, Verilator and Yosys; `tmesh exports` checks all of it."""
+"""`tmesh check exports`: checks of the exported Verilog with Icarus, Verilator and Yosys."""
 
 import dataclasses
 import shutil
@@ -59,32 +59,32 @@ class Findings:
 
     @property
     def clean(self) -> bool:
-        """Nothing is wrong."""
+        """Whether no tool complained, no path is combinational, and Yosys was fast enough."""
         return not (self.icarus or self.verilator or self.paths) and self.seconds < SECONDS
 
 
 def icarus(source: Path) -> str | None:
-    """The messages of ``iverilog -g2005``; None if it is not installed."""
+    """Compile with ``iverilog -g2005`` and return its messages; None if it is not installed."""
     if shutil.which("iverilog") is None:
         return None
-    return _said(["iverilog", "-g2005", "-Wall", "-t", "null", str(source)])
+    return _collect_messages(["iverilog", "-g2005", "-Wall", "-t", "null", str(source)])
 
 
 def lint(source: Path) -> str:
-    """The messages of ``verilator --lint-only -Wall``."""
-    return _said([verilator_program(), "--lint-only", "-Wall", str(source)])
+    """Return the messages of ``verilator --lint-only -Wall``."""
+    return _collect_messages([verilator_program(), "--lint-only", "-Wall", str(source)])
 
 
-def _said(command: list[str]) -> str:
+def _collect_messages(command: list[str]) -> str:
     done = subprocess.run(command, env=verilator_environment(), capture_output=True, text=True)
     # Verilator counts what it read in lines that begin with a dash.
     lines = (done.stdout + done.stderr).strip().splitlines()
-    said = "\n".join(line for line in lines if not line.startswith("- "))
-    return said or (f"exit status {done.returncode}" if done.returncode else "")
+    messages = "\n".join(line for line in lines if not line.startswith("- "))
+    return messages or (f"exit status {done.returncode}" if done.returncode else "")
 
 
 def paths(source: Path) -> tuple[set[str], float]:
-    """Inputs on which an output depends in the same clock, and seconds in which Yosys read it."""
+    """Return the inputs with a combinational path to an output, and Yosys's seconds to read."""
     read = [f"read_verilog {source}", "hierarchy -auto-top", "proc"]
     start = time.monotonic()
     yosys.run("", *read, "tee -q -o {out} stat")
@@ -97,7 +97,7 @@ def paths(source: Path) -> tuple[set[str], float]:
 
 
 def findings(text: str) -> Findings:
-    """Runs all tools on an exported text."""
+    """Check the Verilog `text` with Icarus, Verilator and Yosys."""
     with tempfile.TemporaryDirectory() as folder:
         source = Path(folder, "export.v")
         source.write_text(text, encoding="utf-8")
@@ -105,56 +105,55 @@ def findings(text: str) -> Findings:
         return Findings(icarus(source), lint(source), reached, seconds)
 
 
-def _named(name: str) -> str:
+def _export_config(name: str) -> str:
     config = CONFIGS[name]
     if config.has_engine:
         return package.verilog(component(config), package.module_name(name))
     return verilog(component(config))
 
 
-def _solver(n: int, vectors: bool) -> str:
+def _export_solver(n: int, vectors: bool) -> str:
     return verilog(HermitianJacobi(f=16, n=n, cordics=4, vectors=vectors))
 
 
-def _packed(text: str) -> str:
+def _export_packed(text: str) -> str:
     return block_design(block(text), text, beat=32).verilog
 
 
-def _block(name: str, f: int, lanes: int) -> str:
+def _export_block(name: str, f: int, lanes: int) -> str:
     return verilog(build(name, f, lanes))
 
 
 def exports() -> Iterator[tuple[str, Callable[[], str]]]:
-    """Everything that can be exported: engines of all named configurations, solvers, and blocks of
-    each kind."""
+    """Yield the name and a Verilog generator of each named configuration, solver and block."""
     for name in CONFIGS:
-        yield name, partial(_named, name)
+        yield name, partial(_export_config, name)
     for n in (2, 4, 8):
-        yield f"eigenvalues {n}×{n}", partial(_solver, n, False)
-        yield f"eigenvectors {n}×{n}", partial(_solver, n, True)
+        yield f"eigenvalues {n}×{n}", partial(_export_solver, n, False)
+        yield f"eigenvectors {n}×{n}", partial(_export_solver, n, True)
     for text in PACKED:
-        yield f"{text}, in packets", partial(_packed, text)
+        yield f"{text}, in packets", partial(_export_packed, text)
     for name, f, lanes in cases():
-        yield f"{name} Q(2,{f}) {lanes}", partial(_block, name, f, lanes)
+        yield f"{name} Q(2,{f}) {lanes}", partial(_export_block, name, f, lanes)
 
 
 def report(wanted: Sequence[str]) -> int:
-    """Print a line for each export with one of `wanted` in its name. Returns 1 if one is faulty."""
+    """Check each export whose name contains one of `wanted`. Return 1 if any is faulty, else 0."""
     failed = 0
     warnings.filterwarnings("ignore", category=UnusedElaboratable)  # blocks that are only looked at
     for name, make in exports():
         if not any(part in name for part in wanted):
             continue
         text = make()
-        found = findings(text)
-        failed += not found.clean
+        result = findings(text)
+        failed += not result.clean
         slow = f"Yosys took over {SECONDS} s"
-        said = found.verilator or found.icarus or ", ".join(sorted(found.paths)) or slow
-        verdict = "ok" if found.clean else f"FAILED: {said[:300]}"
-        absent = "" if found.icarus is not None else "  (no iverilog)"
+        reason = result.verilator or result.icarus or ", ".join(sorted(result.paths)) or slow
+        verdict = "ok" if result.clean else f"FAILED: {reason[:300]}"
+        absent = "" if result.icarus is not None else "  (no iverilog)"
         lines = len(text.splitlines())
         print(
-            f"{name:28} {lines:7,} lines  read in {found.seconds:5.1f} s  {verdict}{absent}",
+            f"{name:28} {lines:7,} lines  read in {result.seconds:5.1f} s  {verdict}{absent}",
             flush=True,
         )
     return int(failed > 0)

@@ -1,5 +1,4 @@
-"""Bad frames against both ends of the link: `tmesh link --frames 1000000` sends a million each
-way."""
+"""A fuzzer that sends bad frames to both ends of the link: `tmesh check link --frames N`."""
 
 import dataclasses
 import random
@@ -14,15 +13,16 @@ from tmesh.link import Frame, Link, decode, encode
 from tmesh_sim.bad_wire import loopback_board, looped_back, packets
 from tmesh_sim.board import VerilatedBytes
 
-#: Bits of a word of the board that is tried.
+#: The word size in bits of the board under test.
 WORD = 64
 
-#: Bad frames before a good one, there and back; the board answers every bad one.
+#: The number of bad frames before each good one, to the board and to the host. The board answers
+#: every bad frame.
 SHARES = 40, 1
 
 
 def damaged(rng: np.random.Generator, wire: bytes) -> bytes:
-    """A frame with bits or bytes changed, lost, repeated or added, or cut in two."""
+    """Damage a frame's bytes at random: flip a bit, drop, add or repeat bytes, or cut it in two."""
     data = bytearray(wire)
     for _ in range(rng.integers(1, 4)):
         at = int(rng.integers(len(data) + 1))
@@ -41,12 +41,14 @@ def damaged(rng: np.random.Generator, wire: bytes) -> bytes:
 
 
 def foreign(rng: np.random.Generator, frame: Frame) -> bytes:
-    """A whole frame that means nothing to a receiver that expects `frame`: of another session, of
-    other words, of words from before or from beyond, with an acknowledgement of words that were
-    never sent, or of an unknown kind."""
-    some = rng.integers(0, 1 << 32, (int(rng.integers(1, 4)), WORD // 32), dtype=np.uint32)
+    """Build a frame with a good CRC that a receiver must ignore while it expects `frame`.
+
+    It has another session, word size or position, an unknown kind, or acknowledges words that were
+    never sent.
+    """
+    words = rng.integers(0, 1 << 32, (int(rng.integers(1, 4)), WORD // 32), dtype=np.uint32)
     bad = dataclasses.replace(
-        frame, kind=Kind.DATA, words=some, last=np.ones(len(some), dtype=np.bool_)
+        frame, kind=Kind.DATA, words=words, last=np.ones(len(words), dtype=np.bool_)
     )
     # Further than all words in flight, and less than half a turn.
     far = int(64 * 2 ** rng.uniform(0, 8.9))
@@ -57,20 +59,20 @@ def foreign(rng: np.random.Generator, frame: Frame) -> bytes:
         case 1:
             bad = dataclasses.replace(bad, position=(frame.position + far) % (1 << 16))
         case 2:
-            position = (frame.position - len(some) - far) % (1 << 16)
+            position = (frame.position - len(words) - far) % (1 << 16)
             bad = dataclasses.replace(bad, position=position)
         case 3:
             ahead = (frame.acknowledged + far) % (1 << 16)
-            bad = dataclasses.replace(bad, words=some[:0], last=bad.last[:0], acknowledged=ahead)
+            bad = dataclasses.replace(bad, words=words[:0], last=bad.last[:0], acknowledged=ahead)
         case 4:
-            return _of_no_kind(bad)
+            return _encode_unknown_kind(bad)
         case _:
-            bad = dataclasses.replace(bad, words=np.repeat(some, 2, axis=1), link=2 * WORD)
+            bad = dataclasses.replace(bad, words=np.repeat(words, 2, axis=1), link=2 * WORD)
     return encode(bad)[:-1]
 
 
-def _of_no_kind(frame: Frame) -> bytes:
-    """A whole frame of a kind that there is not; `encode` makes none."""
+def _encode_unknown_kind(frame: Frame) -> bytes:
+    """Encode `frame` with an undefined kind and a good CRC, which `encode` cannot do."""
     content = bytearray(cobs.decode(encode(frame)[:-1]))[: -frames.CRC_BYTES]
     content[0] |= len(Kind)
     check = zlib.crc32(content).to_bytes(frames.CRC_BYTES, "little")
@@ -78,8 +80,10 @@ def _of_no_kind(frame: Frame) -> bytes:
 
 
 class Noise:
-    """A `tmesh.link.Transport` to a simulated board: every frame comes whole, but after bad
-    ones made of it, and of nothing; `inputs` counts them, there and back."""
+    """A `tmesh.link.Transport` to a simulated board that inserts bad frames before each good one.
+
+    `inputs` counts the bad frames to the board and to the host.
+    """
 
     def __init__(self, board: VerilatedBytes, seed: int) -> None:
         self._board = board
@@ -88,8 +92,8 @@ class Noise:
         self.inputs = [0, 0]
 
     def write(self, data: bytes) -> None:
-        """See `tmesh.link.Transport`."""
-        data = self._among_bad(data, 0)
+        """Feed the frames of `data` to the board, each after some bad frames."""
+        data = self._insert_bad_frames(data, 0)
         came = b""
         while data:
             taken, more = self._board.clock(data, 4 * len(data))
@@ -97,15 +101,15 @@ class Noise:
         self._rest += came
 
     def read(self) -> bytes:
-        """See `tmesh.link.Transport`."""
+        """Run the board for a moment, and return its complete frames, each after a bad frame."""
         _, came = self._board.clock(b"")
         whole, end, self._rest = (self._rest + came).rpartition(b"\0")
-        return self._among_bad(whole + end, 1)
+        return self._insert_bad_frames(whole + end, 1)
 
     def close(self) -> None:
-        """Nothing to let go of."""
+        """Do nothing: the caller closes the board."""
 
-    def _among_bad(self, data: bytes, way: int) -> bytes:
+    def _insert_bad_frames(self, data: bytes, way: int) -> bytes:
         rng, result = self._rng, b""
         for wire in filter(None, data.split(b"\0")):
             frame = decode(wire, WORD)
@@ -125,7 +129,7 @@ class Noise:
 
 
 def fuzz(board: VerilatedBytes, inputs: int, seed: int) -> tuple[list[int], int, int]:
-    """Carry words over `Noise` to a `Loopback` until either end has received `inputs` bad frames.
+    """Carry words over `Noise` to a `Loopback` until both ends have received `inputs` bad frames.
 
     Returns the bad frames of each end, the words sent, and how many of these came back wrong.
     """
@@ -145,7 +149,7 @@ def fuzz(board: VerilatedBytes, inputs: int, seed: int) -> tuple[list[int], int,
 
 
 def report(inputs: int, seed: int) -> None:
-    """Print the numbers of frames and words."""
+    """Run the fuzzer, and print the counts of bad frames, words and wrong words."""
     (there, back), words, wrong = fuzz(loopback_board(WORD, depth=32), inputs, seed)
     print(
         f"bad frames to the board {there:,}, to the host {back:,}; words {words:,}, wrong {wrong}"

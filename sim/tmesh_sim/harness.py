@@ -96,9 +96,10 @@ def _trace_flags(trace: Path | None) -> tuple[list[str], str]:
 
 @dataclasses.dataclass(frozen=True)
 class Source:
-    """Verilog that is made only if it is not built yet; `key` must tell it from any other.
+    """Verilog that is generated only if its build is not in the cache.
 
-    library: a file of modules that it may instantiate.
+    `make` returns the text, and `key` must identify that text uniquely. `library` is a file of
+    modules that the text may instantiate.
     """
 
     make: Callable[[], str]
@@ -107,17 +108,17 @@ class Source:
 
 
 def build(source: str | Source, i: list[Field], o: list[Field], trace: Path | None = None) -> Path:
-    """The shared library for Verilog of a stream component; see `shared_library`."""
+    """Build a stream component with the payload fields `i` and `o`; see `shared_library`."""
     return shared_library(source, _SOURCE, _ports(i, o), trace)
 
 
 def shared_library(
     source: str | Source, driver: Path, header: str, trace: Path | None = None
 ) -> Path:
-    """The shared library for Verilog, from the cache or built now: `driver` in C++, which is given
-    `header` as ports.h, has its entry points.
+    """Verilate `source` into a shared library, or find it in the cache; return its path.
 
-    The cache key is a digest of everything that goes in, so a change of any of it rebuilds.
+    The C++ file `driver` defines the entry points, and includes `header` as ports.h. The cache key
+    is a digest of all inputs, so any change rebuilds the library.
     """
     if isinstance(source, str):
         source = Source(functools.partial(str, source), source)
@@ -164,7 +165,7 @@ class VerilatedCore:
     def __init__(
         self, layouts: tuple[Any, Any], source: str | Source, trace: Path | None = None
     ) -> None:
-        """layouts: of the payloads in and out."""
+        """Build and start the simulator. `layouts` are those of the input and output payloads."""
         self._i, self._o = (fields(layout) for layout in layouts)
         library = ctypes.CDLL(str(build(source, self._i, self._o, trace)))
         library.tmesh_open.restype = ctypes.c_void_p
@@ -192,13 +193,14 @@ class VerilatedCore:
         stalls: tuple[float, float] = (0, 0),
         seed: int = 1,
     ) -> tuple[IntArray, int]:
-        """Replies (answers, fields) to `inputs` (n, fields), and the clock cycles that it took; an
-        answer to each input unless told otherwise.
+        """Send `inputs` (n, fields); return the replies (answers, fields) and the cycles taken.
 
-        stalls: the chances that an input and that a reply waits in a cycle, drawn with `seed`; a
-        component that cannot wait loses replies that do. Raises `SimulationError` when nothing
-        moves for `patience` cycles, or a ``$fatal`` of the Verilog says why it cannot go on; the
-        core is then reset.
+        `answers` defaults to one reply for each input. `stalls` are the probabilities that input
+        and output stall in a cycle, drawn with `seed`. A component without back-pressure loses
+        stalled replies.
+
+        Raises `SimulationError` after `patience` cycles without a transfer, or on a ``$fatal`` in
+        the Verilog. The core is then reset.
         """
         rows = self._rows(inputs)
         count = len(rows) if answers is None else checks.integer("answers", answers, least=0)
@@ -221,7 +223,7 @@ class VerilatedCore:
         self._library.tmesh_reset(self._opened())
 
     def wait(self, clocks: int) -> bool:
-        """Let the core go on without input. Returns whether it had a reply."""
+        """Run `clocks` cycles without input, and return whether the core offered a reply."""
         clocks = checks.integer("clocks", clocks, least=0)
         return bool(self._library.tmesh_wait(self._opened(), clocks))
 
@@ -231,16 +233,16 @@ class VerilatedCore:
         return self._handle
 
     def _rows(self, inputs: IntArray) -> IntArray:
-        """`inputs` as the library takes them: a field is given signed or as its bits."""
+        """Validate `inputs` and convert them for the library. A field may be signed or raw bits."""
         form = f" (n, {len(self._i)})"
         rows = checks.integers("inputs", inputs, form)
         if rows.ndim != 2 or rows.shape[1] != len(self._i):
             raise InvalidInput(f"inputs must be{form}, not {rows.shape}")
         for n, field in enumerate(self._i):
-            least, most = -(1 << (field.width - 1)), (1 << field.width) - 1
+            lowest, highest = -(1 << (field.width - 1)), (1 << field.width) - 1
             column = rows[:, n]
-            if not (np.min(column, initial=0) >= least and np.max(column, initial=0) <= most):
-                bad = column[(column < least) | (column > most)][0]
+            if not (np.min(column, initial=0) >= lowest and np.max(column, initial=0) <= highest):
+                bad = column[(column < lowest) | (column > highest)][0]
                 raise InvalidInput(f"inputs: field {n} has {field.width} bits, no room for {bad}")
         return np.ascontiguousarray(rows, dtype=np.int64)
 

@@ -1,4 +1,4 @@
-"""A board without an engine, to try the link with."""
+"""Gateware that echoes the link's words in place of an engine, for tests of the link."""
 
 from typing import Any
 
@@ -14,8 +14,7 @@ from tmesh_hw.link.wire import BYTE
 
 
 class Loopback(wiring.Component):
-    """A `tmesh_hw.link.Link` whose commands are their own replies, but for the lowest bit of a word
-    that ends its packet, which changes.
+    """A `tmesh_hw.link.Link` that echoes each word, and flips bit 0 of a packet's last word.
 
     Members
     -------

@@ -1,5 +1,8 @@
-"""Stream payloads as flat integer rows: one column for each leaf of a layout, in layout order; a
-leaf that an int64 does not hold has a column for every 32 bits."""
+"""Conversion between stream payloads and flat rows of integers.
+
+A row has one column for each scalar field of a layout, in the layout's order. A field too wide for
+int64 has a column for every 32 bits.
+"""
 
 import dataclasses
 from typing import Any
@@ -15,14 +18,14 @@ WIDEST, PART = 62, 32
 
 @dataclasses.dataclass(frozen=True)
 class Field:
-    """One leaf of a payload."""
+    """The width and signedness of one scalar field of a payload."""
 
     width: int
     signed: bool
 
 
 def fields(layout: Any) -> list[Field]:
-    """Leaves of an Amaranth layout, lowest bits first (zero-width members have none)."""
+    """Flatten an Amaranth layout into its scalar fields, lowest bits first; skip empty members."""
     if isinstance(layout, data.StructLayout):
         return [leaf for _, member in layout for leaf in fields(member.shape)]
     if isinstance(layout, data.ArrayLayout):
@@ -36,12 +39,12 @@ def fields(layout: Any) -> list[Field]:
 
 
 def ports(component: Any) -> tuple[Any, Any]:
-    """Layouts of the payloads of streams `i` and `o`."""
+    """Return the payload layouts of a component's streams `i` and `o`."""
     return component.i.payload.shape(), component.o.payload.shape()
 
 
 def pack(row: IntArray, layout: list[Field]) -> int:
-    """A row as the bits of the payload."""
+    """Pack a row of field values into the bits of a payload."""
     bits, at = 0, 0
     for value, field in zip(row.tolist(), layout, strict=True):
         bits |= (value & ((1 << field.width) - 1)) << at
@@ -50,7 +53,7 @@ def pack(row: IntArray, layout: list[Field]) -> int:
 
 
 def unpack(bits: int, layout: list[Field]) -> IntArray:
-    """The bits of a payload as a row."""
+    """Split the bits of a payload into a row of field values."""
     row = []
     for field in layout:
         value = bits & ((1 << field.width) - 1)

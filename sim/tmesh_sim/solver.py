@@ -27,17 +27,19 @@ _ENGINES = (("pdr", 0.1), ("bmc3", 0.3), ("pdr", 1.0))
 
 
 def proven(top: Elaboratable, platform: Any = None) -> bool:
-    """Whether all assertions in `top` hold for every value of its `amaranth.asserts.AnySeq`, at any
-    time. Raises `SimulationError` if five minutes give neither a proof nor a counterexample."""
+    """Tell whether all assertions in `top` always hold, for every value of its `AnySeq` inputs.
+
+    Raises `SimulationError` if five minutes give neither a proof nor a counterexample.
+    """
     text = rtlil.convert(top, platform=platform, ports=[], emit_src=False)
-    found = holds(text, 300)
-    if found is None:
+    verdict = holds(text, 300)
+    if verdict is None:
         raise SimulationError("neither a proof nor a counterexample in five minutes")
-    return found
+    return verdict
 
 
 def holds(text: str, seconds: int, top: str = "top") -> bool | None:
-    """Whether all assertions in a module of RTLIL text hold; None if the seconds are too few."""
+    """Tell whether all assertions in the RTLIL module `top` hold; return None on a timeout."""
     with tempfile.TemporaryDirectory() as folder:
         circuit = Path(folder, "proof.aig")
         yosys.run(
@@ -59,19 +61,19 @@ def holds(text: str, seconds: int, top: str = "top") -> bool | None:
         for engine, share in _ENGINES:
             limit = max(1, round(share * seconds))
             script = f"read_aiger {circuit}; scorr; {engine} -T {limit}"
-            verdict = _verdict(script, 2 * seconds)
+            verdict = _run_abc(script, 2 * seconds)
             if verdict is not None:
                 return verdict
     return None
 
 
-def _verdict(script: str, seconds: int) -> bool | None:
-    """The verdict of ABC; None if the seconds are too few."""
+def _run_abc(script: str, seconds: int) -> bool | None:
+    """Run an ABC script. Return True for a proof, False for a counterexample, None on a timeout."""
     try:  # `scorr` knows no limit
-        said = yosys.abc(script, seconds)
+        output = yosys.abc(script, seconds)
     except subprocess.TimeoutExpired:
         return None
     for sign, verdict in _VERDICTS.items():
-        if sign in said:
+        if sign in output:
             return verdict
-    raise ToolError(f"ABC failed: {said.strip()[-300:]}")
+    raise ToolError(f"ABC failed: {output.strip()[-300:]}")

@@ -1,4 +1,4 @@
-"""Commands for the sweep unit: honest sweeps with many conflicts, hostile ones, and bad ones."""
+"""Test commands for the sweep unit: valid sweeps with many hazards, extreme ones, and bad ones."""
 
 from collections.abc import Iterator
 
@@ -27,18 +27,18 @@ def draw_requests(config: CoreConfig, rng: np.random.Generator, scene: int) -> I
     K, T or a result just overflows; and any numbers.
     """
     draw = (_draw_valid, _draw_off_weight, _draw_overflowing, _draw_any)[scene % 4]
-    one = 1 << config.f
+    unit = 1 << config.f
     qubits, rotations, couplings = (
-        np.rint(numbers * one).astype(np.int64) for numbers in draw(config, rng)
+        np.rint(numbers * unit).astype(np.int64) for numbers in draw(config, rng)
     )
-    for address, qubit in enumerate(np.clip(qubits, -one, one - 1)):
-        yield _request(Command.WRITE_QUBIT, address, *qubit, rng.integers(-2 * one, 2 * one))
-    for link, rotation in enumerate(np.clip(rotations, -2 * one, 2 * one - 1)):
+    for address, qubit in enumerate(np.clip(qubits, -unit, unit - 1)):
+        yield _request(Command.WRITE_QUBIT, address, *qubit, rng.integers(-2 * unit, 2 * unit))
+    for link, rotation in enumerate(np.clip(rotations, -2 * unit, 2 * unit - 1)):
         pair = rng.choice(config.agents, 2, replace=scene % 4 == 3)
-        yield _request(Command.WRITE_LINK, link, *pair, *rng.integers(-one, one, 2), *rotation)
+        yield _request(Command.WRITE_LINK, link, *pair, *rng.integers(-unit, unit, 2), *rotation)
     first = int(rng.choice([0, COUPLINGS - len(couplings), int(rng.integers(COUPLINGS // 2))]))
     for sweep, coupling in enumerate(couplings, first):
-        yield _request(Command.WRITE_COUPLING, sweep, *coupling, *rng.integers(-one, one, 2))
+        yield _request(Command.WRITE_COUPLING, sweep, *coupling, *rng.integers(-unit, unit, 2))
     yield from _draw_refused(config, rng, first)
     last = first + len(couplings) - 1
     yield _request(Command.SWEEP, config.links - 1, first, last - 1, 0, 0)
@@ -71,12 +71,12 @@ def _request(command: Command, argument: int, *body: int | np.integer) -> Reques
 
 def _draw_refused(config: CoreConfig, rng: np.random.Generator, sweep: int) -> Iterator[Request]:
     """Draw bodies that fit the format but not the unit. Each would change the sweeps."""
-    one = 1 << config.f
+    unit = 1 << config.f
     high_bit = 1 << int(rng.integers(COUPLINGS.bit_length() - 1, config.f + 1))
     for command, argument, size, places, wrong_numbers in (
-        (Command.WRITE_QUBIT, 0, 4, 3, (one, -one - 1)),
+        (Command.WRITE_QUBIT, 0, 4, 3, (unit, -unit - 1)),
         (Command.WRITE_LINK, 0, 8, 2, (config.agents, -1, max(high_bit, config.agents))),
-        (Command.WRITE_COUPLING, sweep, 4, 2, (one + 1, -one - 1, one + high_bit // 2)),
+        (Command.WRITE_COUPLING, sweep, 4, 2, (unit + 1, -unit - 1, unit + high_bit // 2)),
     ):
         for number in wrong_numbers:
             body = np.zeros(size, dtype=np.int64)

@@ -53,7 +53,7 @@ Vectors = tuple[IntArray, IntArray]
 
 
 def build(name: str, f: int, lanes: int) -> Any:
-    """The block `name` with Q(2, f) and `lanes` complex multipliers or CORDIC units."""
+    """Construct the block `name` for Q(2, f), with `lanes` complex multipliers or CORDIC units."""
     # A normalisation must keep up with the MAC that feeds it.
     interval = EntrywiseMac.cycles(lanes, hermitian=True)
     cordics, iterative = min(lanes, 8), lanes == 1
@@ -147,8 +147,11 @@ LARGE, NARROW = ("jacobi_2", "jacobi_4", "real_jacobi", "core"), ("microcoded_en
 
 
 def cases(few: Collection[str] = LARGE) -> list[tuple[str, int, int]]:
-    """(block, fraction bits, lanes) of every test: Q(2,16) and Q(2,14), 1 lane and 16, in all four
-    combinations; those of `few` in two, wide at 16 bits and narrow at 14."""
+    """List the test cases as (block, fraction bits, lanes).
+
+    A block runs with 16 and 14 fraction bits, and with 1 and 16 lanes if lanes matter. The slow
+    blocks of `few` run only as (16, 16) and (14, 1).
+    """
     both = [(16, 16), (14, 1)]
     return [
         (name, f, lanes)
@@ -160,7 +163,7 @@ def cases(few: Collection[str] = LARGE) -> list[tuple[str, int, int]]:
 
 
 def share(name: str, dut: Any) -> int:
-    """How many times fewer transactions a block gets that takes thousands of cycles for one."""
+    """Return the factor by which a slow block's number of transactions is reduced."""
     if name == "jacobi_8":
         return 20
     if name in ("jacobi_4", "real_jacobi") and dut.iterative:
@@ -171,7 +174,7 @@ def share(name: str, dut: Any) -> int:
 
 
 def integers(rng: np.random.Generator, shape: tuple[int, ...], width: int) -> IntArray:
-    """Signed `width`-bit integers: uniform, small, and the extremes of the format."""
+    """Draw signed `width`-bit integers: uniform ones, small ones, and the format's extremes."""
     half = 1 << (width - 1)
     values = rng.integers(-half, half, shape)
     small = rng.integers(-4, 5, shape)
@@ -183,8 +186,11 @@ def integers(rng: np.random.Generator, shape: tuple[int, ...], width: int) -> In
 
 
 def near_tie(rng: np.random.Generator, odd: IntArray, rest: IntArray, shift: IntArray) -> IntArray:
-    """x for which odd·x + rest is the middle of two multiples of 2^shift, or a power of two from
-    it, mostly 1. Then every bit of the sum and of its terms decides how it is rounded."""
+    """Draw x so that odd·x + rest is at or near a rounding tie for a right shift by `shift`.
+
+    The sum is halfway between two multiples of 2^shift, or off by a power of two, mostly 1. Every
+    bit of the terms then matters to the rounding.
+    """
     modulus, inverse = 1 << shift, odd
     for _ in range(5):  # Newton's method: twice as many bits are right each time
         inverse = inverse * (2 - odd * inverse) % modulus
@@ -196,32 +202,37 @@ def near_tie(rng: np.random.Generator, odd: IntArray, rest: IntArray, shift: Int
 def near_ties(
     rng: np.random.Generator, n: int, count: int, shift: IntArray
 ) -> tuple[IntArray, IntArray]:
-    """Complex numbers (n, 2), and `count` others for each, (n, count, 2). Of each product the real
-    or the imaginary part is a `near_tie` for 2^shift, (n,)."""
+    """Draw complex factors (n, 2) and (n, count, 2) whose products are near rounding ties.
+
+    The real or the imaginary part of each product is a `near_tie` for `shift` (n,).
+    """
     low, high = -(2 << shift.min()), 2 << shift.min()
     a, b = (rng.integers(low, high, shape) for shape in ((n, 2), (n, count, 2)))
     a |= 1
     (re, im), shift = a.T[..., None], shift[:, None]
     real = near_tie(rng, re, -im * b[..., 1], shift), b[..., 1]
     imaginary = b[..., 0], near_tie(rng, re, im * b[..., 0], shift)
-    some = rng.random((n, count, 1)) < 0.5
-    return a, np.where(some, np.stack(real, axis=-1), np.stack(imaginary, axis=-1))
+    is_real_tie = rng.random((n, count, 1)) < 0.5
+    return a, np.where(is_real_tie, np.stack(real, axis=-1), np.stack(imaginary, axis=-1))
 
 
 def at_limits(rng: np.random.Generator, n: int, places: int, f: int) -> tuple[IntArray, IntArray]:
-    """Two rows of factors, (n, places) each, with one product that is not 0: it is at the end of a
-    format, with the slack that it has or without, or just beyond."""
-    one, slack = 1 << f, fixed.SLACK // 2
+    """Draw two arrays of factors (n, places) whose products are at the edge of saturation.
+
+    Each row has one nonzero factor. A product lies at or just beyond the end of the format, with or
+    without its slack.
+    """
+    unit, slack = 1 << f, fixed.SLACK // 2
     rows = np.zeros((2, n, places), dtype=np.int64)
     at = rng.integers(0, places, (2, n))
     beyond = rng.choice([-1, 0, 1, slack - 1, slack, slack + 1], n)
-    rows[0, np.arange(n), at[0]] = rng.choice([one, 2 * one - 1, -2 * one], n)
-    rows[1, np.arange(n), at[1]] = rng.choice([-1, 1], n) * (one + beyond)
+    rows[0, np.arange(n), at[0]] = rng.choice([unit, 2 * unit - 1, -2 * unit], n)
+    rows[1, np.arange(n), at[1]] = rng.choice([-1, 1], n) * (unit + beyond)
     return rows[0], rows[1]
 
 
 def states(rng: np.random.Generator, n: int, f: int) -> IntArray:
-    """Density matrices on the grid, (n, 2, 2, 2): mixed, pure, basis states, maximally mixed."""
+    """Draw density matrices (n, 2, 2, 2) in Q(2, f): mixed, pure, basis and maximally mixed."""
     r = rng.normal(size=(n, 3))
     r /= np.linalg.norm(r, axis=1, keepdims=True)
     kind = rng.integers(0, 5, n)[:, None]
@@ -230,14 +241,14 @@ def states(rng: np.random.Generator, n: int, f: int) -> IntArray:
     r = np.select([kind < 2, kind == 2, kind == 3], [r * radius, r, basis], 0.0)
     half = np.rint(r * (1 << (f - 1))).astype(np.int64)
     x, y, z = half.T
-    one, zero = 1 << f, np.zeros(n, dtype=np.int64)
-    top = (one >> 1) + z
-    entries = [top, zero, x, -y, x, y, one - top, zero]
+    unit, zero = 1 << f, np.zeros(n, dtype=np.int64)
+    top = (unit >> 1) + z
+    entries = [top, zero, x, -y, x, y, unit - top, zero]
     return np.stack(entries, axis=-1).reshape(n, 2, 2, 2)
 
 
 def operators(rng: np.random.Generator, n: int, f: int) -> IntArray:
-    """Operators on the grid, (n, 4, 4, 2): unitaries, permutations with phases, projectors."""
+    """Draw operators (n, 4, 4, 2) in Q(2, f): unitaries, permutations with phases, projectors."""
     g = rng.normal(size=(n, 4, 4)) + 1j * rng.normal(size=(n, 4, 4))
     unitary = np.linalg.qr(g)[0]
     permutation = np.eye(4)[rng.permuted(np.tile(np.arange(4), (n, 1)), axis=1)]
@@ -250,16 +261,19 @@ def operators(rng: np.random.Generator, n: int, f: int) -> IntArray:
 
 
 def eigenvalues(rng: np.random.Generator, count: int, n: int, f: int) -> dict[str, FloatArray]:
-    """Spectra (count, n) by kind, within ±`highest`: spectra of density matrices, and
-    spectra on which Jacobi converges slowly."""
+    """Draw `count` sets of n eigenvalues for each named kind of spectrum.
+
+    The kinds include density matrices, and spectra on which Jacobi converges slowly. `spectra`
+    clips them to ±`highest`.
+    """
     top = highest(n, f)
     edge, row = min(top, 2 - 2.0**-13), np.arange(n)
     weights = rng.dirichlet(np.ones(n), count)
-    some = weights * (row < rng.integers(1, n, (count, 1)))
+    truncated = weights * (row < rng.integers(1, n, (count, 1)))
     level = rng.uniform(-1.9, 1.9, (count, 1))
     cluster = rng.choice([-1, 0.3, 1.5], (count, n))
     spread = rng.normal(size=(count, n)) * 2.0 ** -rng.integers(4, 20, (count, 1))
-    one = np.eye(n)[rng.integers(0, n, count)]
+    one_hot = np.eye(n)[rng.integers(0, n, count)]
     signs = rng.choice([-1, 1], (4, count, n))
     nested = signs[0] + sum(
         signs[k] * 2.0 ** -rng.integers(4 * k, 8 * k, (count, 1)) for k in (1, 2)
@@ -267,10 +281,10 @@ def eigenvalues(rng: np.random.Generator, count: int, n: int, f: int) -> dict[st
     return {
         "density matrices": weights,
         "any": rng.uniform(-top, top, (count, n)),
-        "pure": one,
+        "pure": one_hot,
         "maximally mixed": np.full((count, n), 1 / n),
-        "rank-deficient": some / some.sum(axis=1, keepdims=True),
-        "rank one": one * level,
+        "rank-deficient": truncated / truncated.sum(axis=1, keepdims=True),
+        "rank one": one_hot * level,
         "zero": np.zeros((count, n)),
         "degenerate": np.where(rng.random((count, n)) < 0.5, level, cluster),
         "near-degenerate": np.where(rng.random((count, 1)) < 0.5, level, cluster) + spread,
@@ -284,12 +298,12 @@ def eigenvalues(rng: np.random.Generator, count: int, n: int, f: int) -> dict[st
 
 
 def highest(n: int, f: int) -> float:
-    """Largest eigenvalue of `spectra`: rounding to the grid may add n/2 LSB."""
+    """Return the largest eigenvalue that stays below 2 when rounding a matrix adds n/2 LSB."""
     return 2 - 2.0**-f * (n / 2 + 1)
 
 
 def hermitian(x: ComplexArray, f: int) -> IntArray:
-    """Hermitian matrices (..., n, n) rounded to the grid, both triangles alike, half to even."""
+    """Round Hermitian matrices (..., n, n) to Q(2, f), keeping them exactly Hermitian."""
     n = x.shape[-1]
     grid = np.rint(np.stack([x.real, x.imag], axis=-1) * 2**f).astype(np.int64)
     grid[..., np.arange(n), np.arange(n), 1] = 0
@@ -297,8 +311,11 @@ def hermitian(x: ComplexArray, f: int) -> IntArray:
 
 
 def spectra(rng: np.random.Generator, count: int, n: int, f: int) -> dict[str, IntArray]:
-    """Hermitian matrices on the grid, ‖X‖₂ < 2, (count, n, n, 2) of each kind of `eigenvalues` with
-    random eigenvectors, and sparse ones with entries of few values."""
+    """Draw Hermitian matrices (count, n, n, 2) in Q(2, f), with ‖X‖₂ < 2, by kind of spectrum.
+
+    Each kind of `eigenvalues` gets random eigenvectors. The kind "sparse" has entries of few
+    values.
+    """
     g = rng.normal(size=(count, n, n)) + 1j * rng.normal(size=(count, n, n))
     q = np.linalg.qr(g)[0]
     top = highest(n, f)
@@ -317,7 +334,7 @@ def spectra(rng: np.random.Generator, count: int, n: int, f: int) -> dict[str, I
 
 
 def vectors(name: str, dut: Any, n: int, seed: int) -> Vectors:
-    """About `n` input rows for `dut`, fewer where they take long, and the rows it must answer."""
+    """Draw about `n` input rows for `dut` (fewer for a slow block), and the expected replies."""
     rng = np.random.default_rng(seed)
     kind = name.rstrip("0123456789").rstrip("_")
     return _VECTORS[kind](dut, rng, max(2, n // share(name, dut)))
@@ -336,8 +353,8 @@ def _rounded_product(dut: RoundedProduct, rng: np.random.Generator, n: int) -> V
     a[physical] = states(rng, int(physical.sum()), dut.f)[:, 0, 1]
     b[physical] = states(rng, int(physical.sum()), dut.f)[:, 0, 0]
     fine, near = rng.integers(0, 2, n), np.nonzero(rng.random(n) < 0.3)[0]
-    a[near], some = near_ties(rng, len(near), 1, dut.f - fine[near])
-    b[near] = some[:, 0]
+    a[near], partners = near_ties(rng, len(near), 1, dut.f - fine[near])
+    b[near] = partners[:, 0]
     a[: n // 8], b[: n // 8] = at_limits(rng, n // 8, 2, dut.f)
     (p1, s1), (p0, s0) = dut.model(a, b, True), dut.model(a, b, False)
     p = np.where(fine[:, None] == 1, p1, p0)
@@ -350,10 +367,10 @@ def _kronecker(dut: Kronecker, rng: np.random.Generator, n: int) -> Vectors:
     a[physical] = states(rng, int(physical.sum()), dut.f)
     b[physical] = states(rng, int(physical.sum()), dut.f)
     fine, near = rng.integers(0, 2, n), np.nonzero(rng.random(n) < 0.3)[0]
-    same, some = near_ties(rng, len(near), 4, dut.f - fine[near])
-    a[near], b[near] = same[:, None, None], some.reshape(-1, 2, 2, 2)
+    same, partners = near_ties(rng, len(near), 4, dut.f - fine[near])
+    a[near], b[near] = same[:, None, None], partners.reshape(-1, 2, 2, 2)
     ends = at_limits(rng, n // 8, 8, dut.f)
-    a[: n // 8], b[: n // 8] = (some.reshape(-1, 2, 2, 2) for some in ends)
+    a[: n // 8], b[: n // 8] = (factors.reshape(-1, 2, 2, 2) for factors in ends)
     (k1, s1), (k0, s0) = dut.model(a, b, True), dut.model(a, b, False)
     k = np.where(fine[:, None, None, None] == 1, k1, k0)
     return rows(a, b, fine), rows(k, np.where(fine == 1, s1, s0))
@@ -396,10 +413,10 @@ def _reciprocal(dut: Reciprocal, rng: np.random.Generator, n: int) -> Vectors:
 
 
 def _normalise(dut: Normalise, rng: np.random.Generator, n: int) -> Vectors:
-    one = 1 << (2 * dut.f + 1)
+    unit = 1 << (2 * dut.f + 1)
     scale = 2.0 ** rng.uniform(-10, 1.2, n)
-    p = (one * scale).astype(np.int64)
-    p[:6] = one, one >> 8, (one >> 8) - 1, 0, -5, 2 * one
+    p = (unit * scale).astype(np.int64)
+    p[:6] = unit, unit >> 8, (unit >> 8) - 1, 0, -5, 2 * unit
     y = np.zeros((n, 2, 2, 2, 2), dtype=np.int64)
     for s in range(2):
         top = (p * rng.random(n)).astype(np.int64)
@@ -417,17 +434,17 @@ def _cordic(dut: Cordic, rng: np.random.Generator, n: int) -> Vectors:
     z = rng.integers(-(1 << dut.format.angle), 1 << dut.format.angle, n)
     x[: n // 8], y[: n // 16] = 0, 0
     x[n // 8 : n // 4] = rng.integers(-3, 4, n // 4 - n // 8)
-    some, half = slice(n // 4, n // 2), 1 << dut.format.angle
-    y[some] = rng.integers(-3, 4, n // 2 - n // 4)
-    z[some] = rng.choice([-half, -1, 0, 1, half - 1], n // 2 - n // 4)
+    near_axis, half = slice(n // 4, n // 2), 1 << dut.format.angle
+    y[near_axis] = rng.integers(-3, 4, n // 2 - n // 4)
+    z[near_axis] = rng.choice([-half, -1, 0, 1, half - 1], n // 2 - n // 4)
     vectoring = rng.integers(0, 2, n)
     words = zip(dut.model(x, y, z, True), dut.model(x, y, z, False), strict=True)
     return rows(x, y, z, vectoring), rows(*(np.where(vectoring == 1, a, b) for a, b in words))
 
 
 def _entropy(dut: Entropy, rng: np.random.Generator, n: int) -> Vectors:
-    one = 1 << dut.format.fraction
-    values = np.rint(rng.dirichlet(np.full(dut.n, 0.3), n) * one).astype(np.int64)
+    unit = 1 << dut.format.fraction
+    values = np.rint(rng.dirichlet(np.full(dut.n, 0.3), n) * unit).astype(np.int64)
     rare = integers(rng, (n, dut.n), dut.format.width)
     values = np.where(rng.random((n, 1)) < 0.2, rare, values)
     carry = rng.integers(0, 32, n)
@@ -435,7 +452,7 @@ def _entropy(dut: Entropy, rng: np.random.Generator, n: int) -> Vectors:
 
 
 def _mixture(rng: np.random.Generator, count: int, n: int, f: int) -> IntArray:
-    """Matrices of every spectrum, and some whose spectrum is out of range."""
+    """Draw a mix of matrices with every kind of spectrum, including spectra out of range."""
     kinds = spectra(rng, count, n, f)
     wild = integers(rng, (count, n, n, 2), f + 2)
     wild[:, np.arange(n), np.arange(n), 1] = 0
@@ -493,7 +510,7 @@ def _real_jacobi(dut: HermitianJacobi, rng: np.random.Generator, count: int) -> 
 def _commands(
     dut: Core | TwoBodyDatapath, rng: np.random.Generator, n: int, opcode: IntArray
 ) -> tuple[IntArray, IntArray, fixed.Reply]:
-    """Operators, operands and replies for random data of the kind that each opcode takes."""
+    """Draw operands U and X that suit each opcode, and return them with the model's replies."""
     f = dut.config.f
     # Some operators and states are too large, so one result or another leaves its format.
     scale = np.where(rng.random((2, n)) < 0.2, rng.uniform(1, 1.9, (2, n)), 1)[
@@ -556,14 +573,16 @@ def _quotient(dut: Quotient, rng: np.random.Generator, n: int) -> Vectors:
 
 
 def _auditor(dut: Auditor, rng: np.random.Generator, n: int) -> Vectors:
-    f, most, each = dut.f, MOST, np.arange(n)
-    some = np.where(rng.random(-(-n // 4)) < 0.02, most, rng.integers(1, 12, -(-n // 4)))
-    count = np.resize(some, n)  # the benches cut the rows into four equal parts
-    squarings, z = rng.integers(0, 4, n), integers(rng, (n, most + 1), f + 2)
+    f, max_count, each = dut.f, MOST, np.arange(n)
+    quarter_counts = np.where(
+        rng.random(-(-n // 4)) < 0.02, max_count, rng.integers(1, 12, -(-n // 4))
+    )
+    count = np.resize(quarter_counts, n)  # the benches cut the rows into four equal parts
+    squarings, z = rng.integers(0, 4, n), integers(rng, (n, max_count + 1), f + 2)
     right = np.stack([dut.model(z, count, s) for s in range(4)])[squarings, each]
     stated = np.clip(right + rng.choice([0, 0, 1, -1], n), -(2 << f), (2 << f) - 1)
     z[each, count] = stated
-    author, place = np.nonzero(np.arange(most + 1) <= count[:, None])
+    author, place = np.nonzero(np.arange(max_count + 1) <= count[:, None])
     last = place == count[author]
     unused = rng.integers(0, 4, len(place))
     inputs = rows(z[author, place], np.where(last, squarings[author], unused), last)
@@ -580,33 +599,33 @@ def _square_root(dut: SquareRoot, rng: np.random.Generator, n: int) -> Vectors:
 
 
 def _pauli_lane(dut: PatientLane, rng: np.random.Generator, n: int) -> Vectors:
-    f, one, count = dut.f, 1 << dut.f, max(1, n // 16)
+    f, unit, count = dut.f, 1 << dut.f, max(1, n // 16)
     forms = np.zeros((16, 2, 3, 4, 4), dtype=np.int64)
     own, other = np.zeros((2, 16, count, 3), dtype=np.int64)
     # Operators, on states that are pure, mixed or no states, and pure ones that become too long.
     r = rng.normal(size=(2, 4, count, 3))
     r /= np.linalg.norm(r, axis=-1, keepdims=True) * rng.choice([1, 1, 1.5, 1e3], (2, 4, count, 1))
-    own[:4], other[:4] = np.rint(r * one)
-    own[1] = np.rint(r[0, 1] * (one + rng.integers(-2, 20, (count, 1))))
+    own[:4], other[:4] = np.rint(r * unit)
+    own[1] = np.rint(r[0, 1] * (unit + rng.integers(-2, 20, (count, 1))))
     matrices = rng.normal(size=(4, 4, 4)) + 1j * rng.normal(size=(4, 4, 4))
     unitary = np.linalg.qr(matrices)[0]
     unitary[1] = np.kron(np.linalg.qr(matrices[1, :2, :2])[0], np.eye(2))
     unitary[2] = reference.partial_swap(rng.uniform(0, 2)) * 1j ** rng.integers(0, 4, 4)
-    forms[:4] = np.rint(pauli.transfer(unitary) * one)
+    forms[:4] = np.rint(pauli.transfer(unitary) * unit)
     forms[3] = integers(rng, forms[3].shape, f + 2)  # so large that every register saturates
     # One sum that is not 0, of any size. Of four vectors one brings it near the end of its format
     # and slack, and two near a tie.
     for part, (i, j) in enumerate(itertools.product(range(3), range(4)), 4):
-        wide = one if j else 3 * one // 2
+        wide = unit if j else 3 * unit // 2
         c = integers(rng, (4,), f + 2) | 1
         c[:2] = 0, wide
         forms[part, :, i, j] = c
         own[part], other[part] = integers(rng, (2, count, 3), f + 2)
-        end = one + pauli.SLACK // 2 if j else 2 * one * one // wide
+        end = unit + pauli.SLACK // 2 if j else 2 * unit * unit // wide
         other[part, ::4] = 0
         other[part, ::4, 0] = (end + rng.integers(-2, 3, count))[::4]
         other[part, ::8] *= -1
-        own[part, 1::2] = one
+        own[part, 1::2] = unit
         rest = other[part] @ c[1:] - c[2] * other[part, :, 1]
         shift = np.full(count, f - 1 if j else f)
         other[part, 1::2, 1] = near_tie(rng, np.full(count, c[2]), rest, shift)[1::2]

@@ -1,4 +1,4 @@
-"""The rules of AXI for VALID, as cocotb checks them on any top."""
+"""cocotb monitors that check AXI's handshake and reset rules on any top-level module."""
 
 import dataclasses
 import json
@@ -12,20 +12,20 @@ from cocotb.triggers import FallingEdge, RisingEdge, Timer
 
 @dataclasses.dataclass(frozen=True)
 class Channel:
-    """The ports of a channel that a top drives, and the READY that answers it."""
+    """The port names of an AXI channel that the design drives: VALID, READY and the payload."""
 
     valid: str
     ready: str
     payload: tuple[str, ...]
 
 
-#: The file beside the vectors with the clocks in which a word waits, by the names of the engine's
-#: registers that count them.
+#: The file beside the vectors in which a bench stores its counts of stalled clocks. The keys are
+#: the names of the engine's registers that count the same.
 WAITS = "waits.json"
 
 
 async def count_waits(dut: Any, clocks: Counter[str]) -> None:
-    """Count the clocks in which a word waits."""
+    """Count clocks with TVALID but no TREADY: "waited" at the input, "blocked" at the output."""
     while True:
         await FallingEdge(dut.aclk)
         for name, side in (("waited", "s_axis"), ("blocked", "m_axis")):
@@ -34,14 +34,17 @@ async def count_waits(dut: Any, clocks: Counter[str]) -> None:
 
 
 def write_waits(clocks: Counter[str]) -> None:
-    """Write what was counted, for the runner."""
+    """Write the counts of stalled clocks to the file `WAITS`, for the runner."""
     counts = {name: clocks[name] for name in ("waited", "blocked")}
     Path(os.environ["TMESH_VECTORS"]).with_name(WAITS).write_text(json.dumps(counts), "utf-8")
 
 
 async def valid_is_low_in_reset(dut: Any, channels: list[Channel]) -> None:
-    """VALID is low from the moment at which ARESETn falls until the first edge of the clock after
-    it has risen (IHI 0022, A3.1.2). Looks before each edge, and between two."""
+    """Assert that VALID is low during a reset (IHI 0022, A3.1.2).
+
+    The reset lasts from the fall of ARESETn until the first clock edge after its rise. The monitor
+    samples before each rising edge, and between two.
+    """
     held = True
     while True:
         for edge in (FallingEdge, RisingEdge):
@@ -54,7 +57,7 @@ async def valid_is_low_in_reset(dut: Any, channels: list[Channel]) -> None:
 
 
 async def valid_waits_for_ready(dut: Any, channels: list[Channel]) -> None:
-    """VALID and its payload wait for READY, unless there is a reset (IHI 0022, A3.2.1)."""
+    """Assert that VALID and its payload are stable until READY or a reset (IHI 0022, A3.2.1)."""
     waiting: dict[str, tuple[int, ...]] = {}
     while True:
         await RisingEdge(dut.aclk)
@@ -72,8 +75,11 @@ async def valid_waits_for_ready(dut: Any, channels: list[Channel]) -> None:
 
 
 async def reset_in_the_middle(dut: Any, rng: Any, valid: str, times: int, patience: int) -> None:
-    """Short resets around the moments at which `valid` rises: every other one falls between two
-    edges, the rest with the clock; ARESETn is low for one edge or a few."""
+    """Reset the design `times` times, each time shortly after the port `valid` is high.
+
+    Every second reset starts between two clock edges, and each lasts one to five clocks. Fails if
+    `valid` stays low for `patience` clocks.
+    """
     for n in range(times):
         for _ in range(patience):
             await RisingEdge(dut.aclk)

@@ -10,7 +10,10 @@ from tmesh_sim.payload_rows import Field, fields
 
 
 def covered(dut: Any, sent: IntArray) -> str:
-    """Of an engine, its commands; of another block, the corners of its numbers. sent: its rows."""
+    """Describe the coverage of the input rows `sent`, such as "12 of 14 commands".
+
+    An engine counts its commands. Any other block counts the corner values of its input fields.
+    """
     layout = fields(dut.i.payload.shape())
     if hasattr(dut, "digest"):  # words of packets
         first = np.concatenate([[True], sent[:-1, -1] == 1])
@@ -19,13 +22,13 @@ def covered(dut: Any, sent: IntArray) -> str:
         return f"{len(codes & set(known))} of {len(known)} commands"
     wanted = [corners(field) for field in layout]
     seen = sum(
-        len(some & set(column.tolist())) for some, column in zip(wanted, sent.T, strict=True)
+        len(values & set(column.tolist())) for values, column in zip(wanted, sent.T, strict=True)
     )
     return f"{seen} of {sum(map(len, wanted))} corners"
 
 
 def corners(field: Field) -> set[int]:
-    """The ends of a number's range, zero, and its neighbours."""
+    """Return the corner values of a field: both ends of its range, zero, and zero's neighbours."""
     if field.signed:
         half = 1 << (field.width - 1)
         return {-half, -1, 0, 1, half - 1} if field.width > 1 else {-1, 0}

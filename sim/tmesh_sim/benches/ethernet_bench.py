@@ -105,7 +105,7 @@ class Host:
         return await self.receive(microseconds)
 
     def read(self) -> bytes:
-        """See `tmesh.link.Transport`."""
+        """Return the board's next datagram, or no bytes after 5 µs of simulated time."""
         if (datagram := resume(self.receive)(5)) is None:
             return b""
         assert (datagram.sport, datagram.dport) == (datagrams.PORT, HOST_PORT)
@@ -113,7 +113,7 @@ class Host:
         return bytes(datagram.data)
 
     def write(self, data: bytes) -> None:
-        """See `tmesh.link.Transport`."""
+        """Send one UDP datagram to the board."""
         resume(self._write)(data)
 
     async def _write(self, data: bytes) -> None:
@@ -121,7 +121,7 @@ class Host:
         self.send_ip(udp, damaged=next(self._numbers) in self.damaged)
 
     def close(self) -> None:
-        """See `tmesh.link.Transport`."""
+        """Do nothing: the simulated cable needs no closing."""
 
     async def carry(self, count: int) -> float:
         """Connect, send `count` words through the loop, and return the seconds that they took."""
@@ -161,8 +161,11 @@ async def pings_in_a_row_are_answered_unless_they_are_too_long(dut: Any) -> None
 
 @cocotb.test(timeout_time=2, timeout_unit="ms")
 async def full_datagrams_pass_at_the_rate_of_the_wire(dut: Any) -> None:
-    """Each word crosses the wire twice. That adds one datagram's time, and the loop adds less
-    than another."""
+    """Check that looping ten full datagrams back takes less than the wire time of twelve.
+
+    Each word crosses the wire twice. That adds one datagram's time, and the loop adds less than
+    another.
+    """
     host, count = Host(dut), 10
     await host.plug_in()
     seconds = await host.carry(count * datagrams.words_per_datagram(CONFIG.link))

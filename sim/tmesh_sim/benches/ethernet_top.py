@@ -1,4 +1,4 @@
-"""The design of `ethernet_bench`: LiteEth and the link on RGMII pins, with a loop for an engine."""
+"""The design for `ethernet_bench`: LiteEth and the link, with a loopback in place of the engine."""
 
 from pathlib import Path
 from typing import Any
@@ -41,7 +41,7 @@ class EthernetLoopback(wiring.Component):
 
 
 def ethernet_verilog() -> str:
-    """Write the design with LiteEth and the cells at its pins."""
+    """Return the design's Verilog, together with LiteEth and the models of its I/O cells."""
     cells = Path(__file__).with_name("rgmii_cells.v").read_text(encoding="utf-8")
     liteeth = udp_core.generate_verilog(CONFIG.clock_hz)
     return "\n".join([liteeth, cells, pins_verilog(EthernetLoopback())])

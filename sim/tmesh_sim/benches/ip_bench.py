@@ -1,7 +1,7 @@
-"""The bench of the exported top, which cocotb loads: bus models on all three AXI interfaces.
+"""The cocotb bench of the exported IP core, with bus models on its three AXI interfaces.
 
-Commands and replies come as an NPZ file from the runner, which has the model; ``TMESH_SHAPE`` names
-the engine, ``TMESH_SEED`` the stalls.
+The runner supplies commands and expected replies in an NPZ file. ``TMESH_SHAPE`` names the engine,
+and ``TMESH_SEED`` seeds the stalls.
 """
 
 import os
@@ -55,7 +55,7 @@ ADDRESS = {register.name: register.address for register in REGISTERS}
 
 
 def frames(name: str) -> list[bytes]:
-    """Packets of the vectors; each word has its last flag in the byte behind it."""
+    """Load the array `name` from the file of vectors, and split it into packets of bytes."""
     with np.load(Path(os.environ["TMESH_VECTORS"])) as archive:
         words = archive[name]
     ends = np.flatnonzero(words[:, -1]) + 1
@@ -63,13 +63,13 @@ def frames(name: str) -> list[bytes]:
 
 
 def stalls(rng: np.random.Generator, share: float) -> Iterator[bool]:
-    """Whether to wait, for ever."""
+    """Yield an endless pause pattern for a bus model: True with probability `share`."""
     while True:
         yield bool(rng.random() < share)
 
 
 class IpBench:
-    """Clock, reset and a model on each interface."""
+    """The clock, the reset, and a bus model for each AXI interface of the IP core."""
 
     def __init__(self, dut: Any) -> None:
         self.dut = dut
@@ -96,10 +96,10 @@ class IpBench:
         return await with_timeout(self.registers.write(address, data), 100, "us")
 
     async def read(self, name: str) -> int:
-        """A register by name."""
-        found = await self.get(ADDRESS[name], 4)
-        assert found.resp == AxiResp.OKAY
-        return int.from_bytes(found.data, "little")
+        """Read a 32-bit register by its name."""
+        response = await self.get(ADDRESS[name], 4)
+        assert response.resp == AxiResp.OKAY
+        return int.from_bytes(response.data, "little")
 
     async def exchange(self, sent: list[bytes], answers: int) -> list[bytes]:
         """Send packets, and receive the given number of replies."""
@@ -114,7 +114,7 @@ class IpBench:
 
 @cocotb.test()
 async def replies_equal_the_model(dut: Any) -> None:
-    """Without stalls, with stalls on each side, and on both; then the counters."""
+    """Compare all replies with the model under four patterns of stalls, then check the counters."""
     bench, clocks = IpBench(dut), Counter[str]()
     await bench.reset()
     cocotb.start_soon(count_waits(dut, clocks))
@@ -140,7 +140,7 @@ async def replies_equal_the_model(dut: Any) -> None:
 
 @cocotb.test()
 async def registers_say_what_it_is(dut: Any) -> None:
-    """Constants are those of the configuration; nothing else can be read, or written."""
+    """Check that the registers describe the configuration, and that only `control` is writable."""
     bench = IpBench(dut)
     await bench.reset()
     block, f, lanes = os.environ["TMESH_SHAPE"].split()
@@ -164,7 +164,7 @@ async def registers_say_what_it_is(dut: Any) -> None:
 
 @cocotb.test()
 async def counters_use_all_bits(dut: Any) -> None:
-    """From values that take hours to reach."""
+    """Preset the counters to large values, and check that all 32 bits count and wrap."""
     bench, clocks = IpBench(dut), Counter[str]()
     await bench.reset()
     cocotb.start_soon(count_waits(dut, clocks))
@@ -187,7 +187,7 @@ async def counters_use_all_bits(dut: Any) -> None:
 
 @cocotb.test()
 async def control_keeps_what_is_written(dut: Any) -> None:
-    """Whole words and single bytes, also where addresses and data do not come together."""
+    """Write words and bytes to `control` and read them back, with address and data out of step."""
     bench, rng = IpBench(dut), np.random.default_rng(int(os.environ["TMESH_SEED"]))
     await bench.reset()
     writes = bench.registers.write_if
@@ -203,7 +203,7 @@ async def control_keeps_what_is_written(dut: Any) -> None:
 
 @cocotb.test()
 async def software_resets_the_engine(dut: Any) -> None:
-    """In the middle of a packet: the rest is forgotten, and then it works as after power-up."""
+    """Check that a reset through `control` discards a partial packet and clears the counters."""
     bench = IpBench(dut)
     await bench.reset()
     identify, answer = frames("sent")[1], frames("expected")[1]
@@ -227,7 +227,10 @@ async def software_resets_the_engine(dut: Any) -> None:
 
 @cocotb.test()
 async def a_reset_ends_a_reply_that_has_begun(dut: Any) -> None:
-    """An offered word stays until it is taken, the packet ends, and the next reply is whole."""
+    """Reset the engine during a reply, and check that the output stream stays valid AXI.
+
+    The offered word stays until it is taken, the packet ends, and the next reply is complete.
+    """
     bench = IpBench(dut)
     await bench.reset()
     identify, answer = frames("sent")[1], frames("expected")[1]
@@ -254,7 +257,7 @@ async def a_reset_ends_a_reply_that_has_begun(dut: Any) -> None:
 
 @cocotb.test()
 async def a_reset_obeys_axi(dut: Any) -> None:
-    """Resets at any moment, while all channels are busy and stall."""
+    """Check AXI's rules under resets at random moments, while all channels are busy and stall."""
     rng = np.random.default_rng(int(os.environ["TMESH_SEED"]))
     command = int.from_bytes(frames("sent")[1], "little")
     width, size = len(dut.s_axis_tdata), 8 * len(frames("sent")[1])

@@ -1,5 +1,4 @@
-"""The time of resident two-body operations under cocotb: the same core and Verilator, driven from
-Python."""
+"""A benchmark of the engine's two-body operations when cocotb drives the Verilated core."""
 
 import tempfile
 from collections.abc import Iterator
@@ -24,8 +23,8 @@ from tmesh_sim.benches.runner import payloads, simulate
 from tmesh_sim.harness import CXXFLAGS
 from tmesh_sim.payload_rows import fields
 
-#: How cocotb's runner builds the engine: a name, whether cocotb sees the ports alone, and variables
-#: for Verilator's makefile.
+#: The builds to compare. Each has a name, whether cocotb sees only the ports, and variables for
+#: Verilator's makefile.
 BUILDS = (("as it comes", False, ""), (f"ports alone, {CXXFLAGS}", True, f"OPT_FAST={CXXFLAGS}"))
 
 
@@ -73,7 +72,7 @@ def seconds(
 
 
 def _rows(words: Words, last: npt.NDArray[np.bool_] | None = None) -> Words:
-    """Words with their last flags, by default of one packet."""
+    """Append the end-of-packet flags to `words` as a column; by default they form one packet."""
     if last is None:
         last = np.arange(len(words)) == len(words) - 1
     return np.column_stack([words, last.astype(np.uint32)])

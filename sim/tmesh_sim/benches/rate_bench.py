@@ -1,7 +1,7 @@
-"""The bench that cocotb loads to be timed: the bus models of `ip_bench`, without stalls.
+"""The cocotb bench that `rate` times: the bus models of `ip_bench`, without stalls.
 
-The first part of the vectors prepares for the others, and the seconds of the fastest of these go to
-``TMESH_SECONDS``: of this process, whatever else the machine does.
+The first part of the vectors loads the engine. The bench writes the processor time of the fastest
+other part to the file ``TMESH_SECONDS``.
 """
 
 import os
@@ -17,7 +17,7 @@ from tmesh_sim.benches.ip_bench import IpBench, frames
 
 @cocotb.test()
 async def replies_equal_the_model(dut: Any) -> None:
-    """Each part; timed results are compared, too."""
+    """Time each part of the vectors, and compare its replies with the model's."""
     with np.load(Path(os.environ["TMESH_VECTORS"])) as archive:
         parts = len(archive) // 2
     bench, seconds = IpBench(dut), []

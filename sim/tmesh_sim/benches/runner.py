@@ -1,4 +1,4 @@
-"""Builds and runs cocotb benches; `tmesh sim` runs all of them."""
+"""Builds and runs cocotb benches; `tmesh check sim` runs all of them."""
 
 import json
 import os
@@ -27,11 +27,11 @@ PORTS = ["aclk", "aresetn"] + [
     f"{side}_axis_{name}" for side in "sm" for name in ("tdata", "tvalid", "tready")
 ]
 
-#: A bench simulates for a second, so compiling is what takes time: without optimisation, and all in
-#: one file.
+#: Make variables for the fastest build: no optimisation, and one file. A bench simulates for only a
+#: second, so compiling dominates.
 QUICK = "OPT_FAST=-O0 OPT_SLOW=-O0 VM_PARALLEL_BUILDS=0"
 
-#: Benches of engines with AXI ports, as others get them, driven by bus models, and their blocks.
+#: The benches of the exported IP cores, which bus models drive, and the block inside each.
 IP = {"ip": "engine", "microcoded_ip": "microcoded_engine"}
 
 #: (block, fraction bits, lanes) of every bench; engines of the narrow format have AXI ports.
@@ -67,12 +67,12 @@ def run_ethernet(folder: Path) -> None:
 
 
 def ip_signals(config: CoreConfig) -> list[str]:
-    """The ports of an engine's AXI top, and its counters, which `ip_bench` presets."""
+    """List the signals that `ip_bench` needs: the AXI ports, and the counters that it presets."""
     return [*(port.name for port in ports(config)), "commands", "replies", "waited", "blocked"]
 
 
 def stimuli(name: str, dut: Any, folder: Path, transactions: int, seed: int) -> dict[str, str]:
-    """Write the vectors of a block to `folder`. Returns the variables that tell a bench of them."""
+    """Write a block's vectors to `folder`, and return the environment variables for its bench."""
     sent, expected = vectors(name, dut, transactions, seed)
     i, o = (fields(port.payload.shape()) for port in (dut.i, dut.o))
     folder.mkdir(parents=True, exist_ok=True)
@@ -83,7 +83,7 @@ def stimuli(name: str, dut: Any, folder: Path, transactions: int, seed: int) -> 
 
 
 def coverage(folder: Path) -> str:
-    """Coverage of the last bench in a folder: transactions, values, and waits."""
+    """Summarise the last bench run in `folder`: its replies, input coverage and stalled clocks."""
     with np.load(folder / "vectors.npz") as archive:
         replies, text = len(archive["expected"]), str(archive["covered"])
     waits = json.loads((folder / WAITS).read_text(encoding="utf-8"))
@@ -91,7 +91,7 @@ def coverage(folder: Path) -> str:
 
 
 def quick() -> str:
-    """Variables for Verilator's makefile with which a bench is built soonest."""
+    """Return the variables for Verilator's makefile that build a bench fastest."""
     return " ".join([QUICK, *runtime_variables(runtime(vpi=True))])
 
 
@@ -103,15 +103,15 @@ def simulate(
     touched: list[str] | None,
     make: str,
 ) -> None:
-    """Build Verilog in `folder` and run the tests of a `module` on it: see `built` and `tested`."""
+    """Build the Verilog `text` in `folder` and run the bench `module`: see `built` and `tested`."""
     tested(built(text, folder, touched, make), module, folder, variables)
 
 
 def built(text: str, folder: Path, touched: list[str] | None, make: str) -> Runner:
-    """Build Verilog in `folder`, with variables for Verilator's makefile.
+    """Build the Verilog `text` in `folder`, and return cocotb's runner for it.
 
-    touched: the signals that cocotb sees; None: everything, as the runner has it by itself. Builds
-    and runs take twice as long then.
+    `make` holds variables for Verilator's makefile. `touched` lists the signals that cocotb can
+    access. None exposes all signals, which doubles the time to build and to run.
     """
     source = folder / "tmesh.v"
     source.write_text(text, encoding="utf-8")
@@ -136,8 +136,10 @@ def built(text: str, folder: Path, touched: list[str] | None, make: str) -> Runn
 
 
 def tested(runner: Runner, module: str, folder: Path, variables: dict[str, str]) -> None:
-    """Run the tests of a `module` on what was built, with variables of the environment. Raises
-    ``AssertionError`` when one fails."""
+    """Run the cocotb tests of `module` on a built design, with these environment `variables`.
+
+    Raises ``AssertionError`` if a test fails, or none runs.
+    """
     results = runner.test(
         hdl_toplevel=TOP,
         test_module=f"tmesh_sim.benches.{module}",
@@ -154,14 +156,14 @@ def tested(runner: Runner, module: str, folder: Path, variables: dict[str, str])
 def payloads(
     rows: IntArray, layout: list[Field]
 ) -> np.ndarray[tuple[int, int], np.dtype[np.uint8]]:
-    """Rows as the bytes of payloads, little-endian."""
+    """Pack each row into the little-endian bytes of its payload."""
     size = -(-sum(field.width for field in layout) // 8)
     data = [pack(row, layout).to_bytes(size, "little") for row in rows]
     return np.frombuffer(b"".join(data), dtype=np.uint8).reshape(len(rows), size)
 
 
 def outcome(bench: tuple[str, int, int]) -> tuple[bool, str]:
-    """Run one bench: whether it passed, and its line."""
+    """Run one bench, and return whether it passed and its line of the report."""
     name, f, lanes = bench
     seed = int(os.environ.get("TMESH_SEED", "1"))
     root = Path(os.environ.get("TMESH_BENCHES", "build/sim"))
@@ -183,8 +185,7 @@ def outcome(bench: tuple[str, int, int]) -> tuple[bool, str]:
 
 
 def report() -> int:
-    """Print a line for each bench, and run as many at once as there are cores. Returns 1 if one
-    fails."""
+    """Run all benches in parallel and print a line for each. Return 1 if any fails, else 0."""
     failed = 0
     with ProcessPoolExecutor() as pool:
         for passed, line in pool.map(outcome, [*BENCHES, ETHERNET]):

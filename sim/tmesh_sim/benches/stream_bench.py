@@ -1,4 +1,4 @@
-"""The bench that cocotb loads: random stalls on both sides, every reply compared bit for bit.
+"""The cocotb bench of a stream block: it stalls both sides at random, and compares every reply.
 
 Only top-level ports (AXI4-Stream names) are touched. The vectors come as an NPZ file from the
 runner, which has the model; the seed of the stalls is in ``TMESH_SEED``.
@@ -39,7 +39,7 @@ class StreamBench:
         for payload in expected:
             self.expected.put_nowait(payload)
         self.rng = np.random.default_rng(seed)
-        self.quiet = 0  # cycles in which a reply too many would come
+        self.quiet = 0  # cycles to watch for a surplus reply
         self.log = logging.getLogger("bench")
 
     async def reset(self) -> None:
@@ -55,7 +55,7 @@ class StreamBench:
         await RisingEdge(dut.aclk)
 
     async def drive(self, stall: float) -> None:
-        """Send every payload; TVALID stays until TREADY."""
+        """Send every payload, pausing with probability `stall` in each cycle before it."""
         dut = self.dut
         for payload in self.sent:
             while self.rng.random() < stall:
@@ -68,7 +68,7 @@ class StreamBench:
             dut.s_axis_tvalid.value = 0
 
     async def check(self, stall: float) -> None:
-        """Compare every reply; end when none is owed."""
+        """Receive and compare all expected replies, dropping TREADY with probability `stall`."""
         dut = self.dut
         number = cycles = 0
         while not self.expected.empty():
@@ -83,7 +83,7 @@ class StreamBench:
         self.quiet = 200 + cycles // number
 
     async def nothing_left(self) -> None:
-        """A block that is done says nothing more."""
+        """Assert that the block sends no surplus reply."""
         self.dut.m_axis_tready.value = 1
         for _ in range(self.quiet):
             await RisingEdge(self.dut.aclk)
@@ -96,7 +96,7 @@ def _payloads(words: Any) -> list[int]:
 
 @cocotb.test()
 async def replies_equal_the_model(dut: Any) -> None:
-    """Without stalls, with stalls on each side, and on both."""
+    """Compare all replies with the model: without stalls, with stalls on each side, and on both."""
     with np.load(Path(os.environ["TMESH_VECTORS"])) as archive:
         sent, expected = _payloads(archive["sent"]), _payloads(archive["expected"])
     clocks = Counter[str]()
@@ -120,7 +120,7 @@ async def replies_equal_the_model(dut: Any) -> None:
 
 @cocotb.test()
 async def a_reset_obeys_axi(dut: Any) -> None:
-    """Resets at any moment, while both sides stall."""
+    """Check AXI's rules under resets at random moments, while both sides stall."""
     with np.load(Path(os.environ["TMESH_VECTORS"])) as archive:
         sent = _payloads(archive["sent"])
     rng = np.random.default_rng(int(os.environ["TMESH_SEED"]))
