@@ -43,7 +43,7 @@ class BadWire:
         self.there += len(data)
         # Frame by frame, so that a seed's faults do not depend on how the host batches its writes.
         for frame in re.findall(rb"\0*[^\0]+\0?|\0+", data):
-            self._outward += self._inject_faults(frame)
+            self._outward += self._spoiled(frame)
 
     def read(self) -> bytes:
         """Run the board for a moment, and return its output with random faults."""
@@ -51,7 +51,7 @@ class BadWire:
         taken, came = self._board.clock(self._outward[:now])
         self._outward = self._outward[taken:]
         self.back += len(came)
-        self._inward += self._inject_faults(came)
+        self._inward += self._spoiled(came)
         now = len(self._inward) if self._draw_punctual(self._inward) else len(self._inward) // 2
         result, self._inward = self._inward[:now], self._inward[now:]
         return result
@@ -65,7 +65,7 @@ class BadWire:
         self.faults += late
         return not late
 
-    def _inject_faults(self, data: bytes) -> bytes:
+    def _spoiled(self, data: bytes) -> bytes:
         rng = self._rng
         result = np.frombuffer(data, dtype=np.uint8).copy()
         flips, drops, inserts = rng.random((3, len(result))) < self._rate
