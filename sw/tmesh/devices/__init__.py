@@ -24,7 +24,8 @@ __all__ = [
     "open_device",
 ]
 
-#: By name. `open_device` also takes ``netlist:VENDOR``, ``serial:PATH`` and ``udp:HOST``.
+#: The device classes by name. `open_device` also takes ``netlist:VENDOR``, ``serial:PATH`` and
+#: ``udp:HOST``.
 DEVICES: dict[str, Callable[[str | CoreConfig], Device]] = {
     "reference": ReferenceDevice,
     "model": ModelDevice,
@@ -34,7 +35,7 @@ DEVICES: dict[str, Callable[[str | CoreConfig], Device]] = {
 
 
 def device_name(name: str) -> str:
-    """`name`, if `open_device` knows it. Raises ``ValueError`` with those it knows."""
+    """Return `name` if `open_device` accepts it; else raise ``ValueError`` with the choices."""
     if not isinstance(name, str):
         raise InvalidInput(f"device must be a name, not {type(name).__name__}")
     kind, _, path = name.partition(":")
@@ -58,8 +59,10 @@ def choose_config(name: str, config: str, arithmetic: int) -> str | CoreConfig:
 def open_device(
     name: str, config: str | CoreConfig | None = None, *, trace: str | Path | None = None
 ) -> Device:
-    """A device by name (``reference``, ``model``, ``verilator``, ``netlist`` in cells of ECP5,
-    ``netlist:ice40``, or a board at ``serial:PATH`` or ``udp:HOST[:PORT]``), a context manager.
+    """Open a device by name. Close it after use, or use it as a context manager.
+
+    The names are ``reference``, ``model``, ``verilator``, ``netlist`` (in cells of ECP5),
+    ``netlist:ice40``, and for a board ``serial:PATH`` or ``udp:HOST[:PORT]``.
 
     `config` is ``default`` unless given, and ``ecpix5`` for ``udp:``.
     `trace` names a waveform file to write, .vcd or .fst; only ``verilator`` has one. Raises

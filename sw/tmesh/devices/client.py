@@ -1,4 +1,4 @@
-"""The engine from the host's side: packets out, packets in, over any link."""
+"""The host's client of the engine, which encodes commands and decodes replies over any link."""
 
 import dataclasses
 import itertools
@@ -25,16 +25,19 @@ from tmesh.numeric import BoolArray, IntArray
 #: Events of one GOSSIP packet: they bound the memory of one scheduling.
 EVENTS = 1 << 16
 
-#: No opinion.
+#: The marker for a missing opinion in an array of integers.
 ABSENT = np.iinfo(np.int32).min
 
 
 class EngineClient:
-    """Commands of `tmesh.isa.packets`, encoded and decoded for whole batches.
+    """A client that sends the commands of `tmesh.isa` in batches, and decodes their replies.
 
-    exchange: takes words (n, link/32), their packet ends (n,), and the number of words to wait for;
-    returns these. distance: bundles from an event to one that may read its result without being
-    held; for speed alone.
+    exchange: a function that sends words (n, link/32) with their end-of-packet flags (n,), waits
+    for the given number of reply words, and returns them.
+    distance: how many bundles after an event its result can be read without a stall. It affects
+    only the speed.
+
+    All numbers are integers of Q(2, f). A refused command raises `EngineError`.
     """
 
     def __init__(
@@ -45,7 +48,7 @@ class EngineClient:
     ) -> None:
         self.config, self._distance, self._exchange = config, distance, exchange
         self._parts = config.link // 32
-        #: Replies with the flag SATURATED so far.
+        #: The number of replies so far with the flag SATURATED.
         self.flagged = 0
         #: The sweep unit, if `identify` found one. Bitstreams of one configuration differ in that.
         self.sweep_unit: SweepClient | None = None
@@ -53,13 +56,13 @@ class EngineClient:
         self.spectra: SpectraClient | None = None
 
     def identify(self, digest: int | None = None, *, any_arithmetic: bool = False) -> int:
-        """The digest of the engine's build.
+        """Check the engine's identity, and return the digest of its build.
 
         Raises `EngineError` unless it is a build of this configuration, and of `digest` if given.
         With `any_arithmetic`, `config` takes the engine's version of the arithmetic.
         """
-        *found, build = self._send(Command.IDENTIFY, np.arange(PARTS), None)["identity"]
-        arithmetic = 1 + (int(found[0][FIELDS.index("f")]) >> ARITHMETIC_SHIFT)
+        *stated, build = self._send(Command.IDENTIFY, np.arange(PARTS), None)["identity"]
+        arithmetic = 1 + (int(stated[0][FIELDS.index("f")]) >> ARITHMETIC_SHIFT)
         if any_arithmetic and arithmetic in ARITHMETICS:
             self.config = self.config.with_arithmetic(arithmetic)
         if arithmetic != self.config.arithmetic:
@@ -67,13 +70,13 @@ class EngineClient:
                 f"the engine has arithmetic = {arithmetic}, not {self.config.arithmetic}"
             )
         *wanted, _ = identity(self.config, 0)
-        for name, value, expected in zip(FIELDS, np.ravel(found), np.ravel(wanted), strict=False):
+        for name, value, expected in zip(FIELDS, np.ravel(stated), np.ravel(wanted), strict=False):
             if value != expected:
                 raise EngineError(f"the engine has {name} = {value}, not {expected}")
         built = int.from_bytes(build.tobytes(), "little")
         if digest is not None and built != digest:
             raise EngineError(f"the engine is build {built:032x}, not {digest:032x}")
-        agents, links = np.ravel(found)[len(FIELDS) :].tolist()
+        agents, links = np.ravel(stated)[len(FIELDS) :].tolist()
         f = self.config.f
         self.sweep_unit = SweepClient(self.send_requests, f, agents, links) if links > 0 else None
         has_spectra = links > 0 and self.config.cordics > 0
@@ -81,43 +84,49 @@ class EngineClient:
         return built
 
     def write_states(self, agents: IntArray, r: IntArray) -> None:
-        """Bloch vectors (m, 3) of agents (m,)."""
+        """Store the Bloch vectors `r` (m, 3) as the states of `agents` (m,)."""
         body = np.zeros(len(r), dtype=Command.WRITE_STATE.spec.body)
         body["r"] = r
         self._send(Command.WRITE_STATE, self._address(agents), body)
 
     def read_states(self, agents: IntArray) -> IntArray:
-        """Bloch vectors (m, 3) of agents (m,)."""
+        """Return the Bloch vectors (m, 3) of `agents` (m,)."""
         replies = self._send(Command.READ_STATE, self._address(agents), None)
         return replies["r"].astype(np.int64)
 
     def write_operator(self, number: int, c: IntArray) -> None:
-        """An operator by its rows (8, 16), see `tmesh.golden.pauli.rows`."""
+        """Store operator `number`, given as the rows (8, 16) of `tmesh.golden.pauli.rows`."""
         arguments = (number << packets.OPERATOR_SHIFT) + np.arange(len(c))
         self._send(Command.WRITE_OPERATOR, arguments, c.astype(np.int32))
 
     def gossip(self, number: int, pairs: IntArray, both: bool) -> None:
-        """Events of `pairs` (m, 2) under an operator, with the result of one after another."""
+        """Combine `pairs` (m, 2) of agents, as if in order, under the stored unitary `number`."""
         for first in range(0, len(pairs), EVENTS):
             body = self._bundles(pairs[first : first + EVENTS], both)
             self._send(Command.GOSSIP, np.array([number]), body.reshape(1, -1))
 
     def evolve(self, number: int, pairs: IntArray, both: bool) -> BoolArray:
-        """The same of any operator; whose weight vanished (m,), so that nothing happened."""
+        """Combine `pairs` (m, 2) of agents under the stored operator `number`, unitary or not.
+
+        Returns a mask (m,) of the pairs that stayed unchanged because their weight vanished.
+        """
         replies = self._rounds(Command.EVOLVE, pairs, both=both, operator=number)
         return np.asarray(replies["status"] == Status.VANISHED)
 
     def interfere(self, pairs: IntArray) -> IntArray:
-        """Swap tests of `pairs` (m, 2), the first of which is written; visibilities (m,)."""
+        """Swap-test `pairs` (m, 2), update the first of each, and return the visibilities (m,)."""
         return self._rounds(Command.INTERFERE, pairs)["visibility"].astype(np.int64)
 
     def update(self, members: IntArray, squarings: int, dephase: bool) -> tuple[IntArray, IntArray]:
-        """Rounds of the first of each of `members` (m, n), −1 for none: S(diag ρ) and outcome."""
+        """Set the first agent in each row of `members` (m, n) to the row's purified mean.
+
+        −1 marks an empty place. Returns the entropy S(diag ρ) and the outcome of each new state.
+        """
         replies = self._rounds(Command.UPDATE, members, squarings=squarings, dephase=dephase)
         return replies["entropy"].astype(np.int64), replies["outcome"].astype(np.int64)
 
     def observe(self, agents: IntArray) -> fractions.Observation:
-        """Spectrum, entropy, purity and diagonal of agents (m,)."""
+        """Return the eigenvalues, entropy, purity and diagonal of the states of `agents` (m,)."""
         replies = self._send(Command.OBSERVE, self._address(agents), None)
         names = (field.name for field in dataclasses.fields(fractions.Observation))
         return fractions.Observation(**{name: replies[name].astype(np.int64) for name in names})
@@ -125,8 +134,11 @@ class EngineClient:
     def recompute(
         self, own: IntArray, heard: IntArray, claimed: IntArray | int, squarings: int
     ) -> tuple[IntArray, BoolArray]:
-        """Dephased updates of opinions `own` (m,) by `heard` (m, k), `ABSENT` for none; and whether
-        they are the `claimed` ones (m,)."""
+        """Recompute the dephased updates of the opinions `own` (m,) from `heard` (m, k).
+
+        `ABSENT` marks a missing opinion. Returns the new opinions (m,), and whether each equals
+        `claimed`.
+        """
         cited, others = _present_first(heard, heard != ABSENT)
         body = np.zeros((len(own), heard.shape[1] + 2), dtype=np.int32)
         body[:, 0], body[:, 1:-1] = own, cited
@@ -136,7 +148,7 @@ class EngineClient:
         return replies["r"][:, 2].astype(np.int64), np.asarray(replies["equal"] == 1)
 
     def matrix(self, code: Opcode, u: IntArray, x: IntArray) -> fixed.Reply:
-        """An operation of the core on operands (n, 4, 4, 2) each."""
+        """Run the matrix operation `code` on the operands `u` and `x`, each (n, 4, 4, 2)."""
         n = len(x)
         body = np.zeros(n, dtype=Command.MATRIX.spec.body)
         body["u"], body["x"] = u, x
@@ -153,7 +165,7 @@ class EngineClient:
         )
 
     def _rounds(self, command: Command, members: IntArray, **asked: int) -> Replies:
-        """A packet for each of `members` (m, n), without those of −1."""
+        """Send one round for each row of `members` (m, n), leaving out members that are −1."""
         ordered, count = _present_first(members, members >= 0)
         body = self._address(np.maximum(ordered, 0)).astype(np.uint32)
         addresses = self._address(members[:, 0])
@@ -167,7 +179,7 @@ class EngineClient:
         body: npt.NDArray[np.generic],
         lengths: IntArray,
     ) -> Replies:
-        """Like `_send`, at most `EVENTS` packets at a time, to bound the memory."""
+        """Call `_send` with at most `EVENTS` packets at a time, to bound the memory."""
         parts = [
             self._send(command, arguments[part], body[part], lengths[part])
             for part in (slice(n, n + EVENTS) for n in range(0, len(arguments), EVENTS))
@@ -175,7 +187,7 @@ class EngineClient:
         return np.concatenate(parts) if parts else np.zeros(0, dtype=command.spec.reply)
 
     def counter(self, counter: Counter) -> int:
-        """A counter of the engine."""
+        """Read one of the engine's counters."""
         (reply,) = self._send(Command.COUNTER, np.array([counter]), None)
         return int.from_bytes(reply["count"].tobytes(), "little")
 
@@ -184,12 +196,12 @@ class EngineClient:
         return np.asarray(row | (bank << packets.ROW_BITS))
 
     def _places(self, agents: IntArray) -> tuple[IntArray, IntArray]:
-        """Rows and banks; `np.divmod` takes several times as long."""
+        """Return the rows and banks of `agents`. `np.divmod` would take several times as long."""
         rows = agents // self.config.gossip_lanes
         return rows, agents - rows * self.config.gossip_lanes
 
     def _bundles(self, pairs: IntArray, both: bool) -> npt.NDArray[np.uint32]:
-        """The bundles of events (m, 2), (bundles, 32-bit parts)."""
+        """Schedule the events `pairs` (m, 2), and encode each bundle as a row of uint32."""
         lanes = self.config.gossip_lanes
         where = schedule.bundles(pairs, both, self.config.agents, lanes, self._distance)
         slots = np.zeros((where.max(initial=-1) + 1, lanes), dtype=np.uint64)
@@ -240,7 +252,7 @@ def _join(arrays: Sequence[npt.NDArray[Any]]) -> npt.NDArray[Any]:
 
 
 def _present_first(values: IntArray, present: BoolArray) -> tuple[IntArray, IntArray]:
-    """Rows (m, k) with the present values first, and their number in each row, (m,)."""
+    """Move the present values to the front of each row (m, k); also return their counts (m,)."""
     order = np.argsort(~present, axis=1, kind="stable")
     return np.take_along_axis(values, order, axis=1), np.count_nonzero(present, axis=1)
 
@@ -248,6 +260,6 @@ def _present_first(values: IntArray, present: BoolArray) -> tuple[IntArray, IntA
 def _slot(
     own: IntArray, other: IntArray, bank: IntArray, second: npt.ArrayLike, double: npt.ArrayLike
 ) -> npt.NDArray[np.uint64]:
-    """Slots as integers, see `packets.SLOT`."""
+    """Encode valid slots of bundles as integers; see `packets.SLOT`."""
     values = {"own": own, "other": other, "bank": bank, "second": second, "double": double}
     return packets.packed(packets.SLOT, {**values, "valid": 1})

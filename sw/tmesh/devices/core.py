@@ -1,4 +1,4 @@
-"""Common parts of all devices with the core's arithmetic: the grid, and commands."""
+"""The base of all devices with the core's fixed-point arithmetic."""
 
 import abc
 
@@ -19,7 +19,7 @@ from tmesh.numeric import ComplexArray, FloatArray, IntArray
 
 
 def device_info(device: str, config: CoreConfig, clock_hz: float | None, digest: str) -> DeviceInfo:
-    """`DeviceInfo` of a device with the core's arithmetic."""
+    """Build the `DeviceInfo` of a device with the core's arithmetic."""
     kinds = {"pauli": config.gossip_lanes, "matrix": config.lanes}
     arithmetic = "+".join(kind for kind, lanes in kinds.items() if lanes)
     lanes, capacity = config.gossip_lanes or config.lanes, config.capacity
@@ -27,9 +27,9 @@ def device_info(device: str, config: CoreConfig, clock_hz: float | None, digest:
 
 
 class CoreDevice(Device):
-    """Rounds operands to the grid, runs one command per matrix, and scales replies back.
+    """A device that rounds operands to Q(2, f), runs integer commands, and converts the replies.
 
-    `saturations` counts replies on matrices, and resident vectors, that saturated.
+    `saturations` counts the matrix results and the resident vectors that saturated.
     """
 
     saturations = 0
@@ -100,7 +100,7 @@ class CoreDevice(Device):
         return self.config.q.value(self.run_command(Opcode.SQUARE, None, x).weight)
 
     def _spectrum(self, x: ComplexArray, *, vectors: bool) -> fixed.Reply:
-        """The reply of the eigensolver for (m, n, n) matrices, a 2×2 in the leading block."""
+        """Run the eigensolver on matrices (m, n, n); a 2×2 goes into the leading block."""
         n = x.shape[-1]
         operands = np.zeros((len(x), 4, 4, 2), dtype=np.int64)
         operands[:, :n, :n] = self._grid(x)

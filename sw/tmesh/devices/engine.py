@@ -1,4 +1,4 @@
-"""Common parts of all devices that have an engine behind packets."""
+"""The base of all devices that send packets to an engine."""
 
 import contextlib
 from collections.abc import Iterator
@@ -20,9 +20,9 @@ from tmesh.numeric import BoolArray, ComplexArray, FloatArray, IntArray
 
 
 class EngineDevice(CoreDevice):
-    """Rounds operands to the grid and has an `EngineClient` do the rest.
+    """A device that rounds operands to Q(2, f) and sends them through an `EngineClient`.
 
-    A device makes the client, whose exchange adds the clocks that it takes to `_cycles`.
+    A subclass creates `_client`, whose exchange function must add its clocks to `_cycles`.
     """
 
     _client: EngineClient
@@ -38,7 +38,7 @@ class EngineDevice(CoreDevice):
         return self._cycles
 
     def counters(self) -> dict[Counter, int]:
-        """The engine's counters; reading them takes none of `cycles`."""
+        """Read all counters of the engine, without adding to `cycles`."""
         cycles = self._cycles
         counted = {counter: self._client.counter(counter) for counter in Counter}
         self._cycles = cycles
@@ -91,30 +91,30 @@ class EngineDevice(CoreDevice):
         return self.config.q.value(self._client.read_states(agents))
 
     def _gossip(self, pairs: IntArray, c: FloatArray, both: bool) -> None:
-        with self._counted():
+        with self._count_saturations():
             self._client.write_operator(0, self._form(c))
             self._client.gossip(0, pairs, both)
 
     def _gossip_weighted(self, pairs: IntArray, c: FloatArray, both: bool) -> BoolArray:
-        with self._counted():
+        with self._count_saturations():
             self._client.write_operator(0, self._form(c))
             return self._client.evolve(0, pairs, both)
 
     def _swap_test(self, pairs: IntArray) -> FloatArray:
-        with self._counted():
+        with self._count_saturations():
             return self.config.q.value(self._client.interfere(pairs))
 
     def _update(
         self, members: IntArray, squarings: int, dephase: bool
     ) -> tuple[FloatArray, IntArray]:
-        with self._counted():
+        with self._count_saturations():
             entropy, outcome = self._client.update(members, squarings, dephase)
         return self.config.q.value(entropy), outcome
 
     def _advance(self, own: FloatArray, heard: FloatArray, kappa: int, how: str) -> FloatArray:
         if how != "purify":
             return super()._advance(own, heard, kappa, how)
-        return self.config.q.value(self._recomputed(own, heard, 0, kappa)[0])
+        return self.config.q.value(self._recompute(own, heard, 0, kappa)[0])
 
     def _audit(
         self, own: FloatArray, heard: FloatArray, claimed: FloatArray, kappa: int, how: str
@@ -124,25 +124,25 @@ class EngineDevice(CoreDevice):
         q = self.config.q
         # A claim that the format lacks is false, whatever the rounded one is.
         claims = np.clip(np.rint(claimed / q.lsb), q.min, q.max).astype(np.int64)
-        _, equal = self._recomputed(own, heard, claims, kappa)
+        _, equal = self._recompute(own, heard, claims, kappa)
         return equal & (q.value(claims) == claimed)
 
-    def _recomputed(
+    def _recompute(
         self, own: FloatArray, heard: FloatArray, claims: IntArray | int, kappa: int
     ) -> tuple[IntArray, BoolArray]:
-        """`EngineClient.recompute` for opinions from −1 to 1, NaN for none."""
-        q, there = self.config.q, ~np.isnan(heard)
+        """Call `EngineClient.recompute` with real opinions from −1 to 1; NaN means none."""
+        q, present = self.config.q, ~np.isnan(heard)
         cited = np.full(heard.shape, ABSENT, dtype=np.int64)
-        cited[there] = q.quantise(heard[there])
-        with self._counted():
+        cited[present] = q.quantise(heard[present])
+        with self._count_saturations():
             return self._client.recompute(q.quantise(own), cited, claims, KAPPAS.index(kappa))
 
     def _observe(self, agents: IntArray) -> Observation:
         return self._observation(self._client.observe(agents))
 
     @contextlib.contextmanager
-    def _counted(self) -> Iterator[None]:
-        """Add the vectors that saturate meanwhile.
+    def _count_saturations(self) -> Iterator[None]:
+        """Add the vectors that saturate during the ``with`` block to `saturations`.
 
         A flag in a reply may stand for many vectors. So the counter is read after a flag, and once
         at the start; other calls save that round trip.
@@ -156,7 +156,7 @@ class EngineDevice(CoreDevice):
             self.saturations += self._saturations_read - before
 
     def _read_saturations(self) -> int:
-        """Read the engine's counter, which takes none of `cycles`."""
+        """Read the engine's counter of saturations, without adding to `cycles`."""
         cycles = self._cycles
         count, self._cycles = self._client.counter(Counter.SATURATIONS), cycles
         return count

@@ -22,19 +22,20 @@ from tmesh.numeric.states import density
 #: Weights below this are refused: the result would be noise.
 MINIMUM_WEIGHT = 2.0**-WEIGHT_BITS
 
-#: Orders of purification.
+#: The exponents κ that a purification ρ^κ/Tr ρ^κ may have.
 KAPPAS = (1, 2, 4, 8)
 
 
 @dataclasses.dataclass(frozen=True)
 class DeviceInfo:
-    """The identity of a device.
+    """The description of a device.
 
-    arithmetic: how states meet (`float64`; `matrix`: Kronecker → 4×4 MAC → partial trace; `pauli`:
-    real forms on resident Bloch vectors; `pauli+matrix`: resident states, and matrices). lanes:
-    those for resident states where there are any, else those of the MAC. capacity: resident states.
-    clock_hz: the clock assumed for turning cycles into time, None where there is no core. digest:
-    of the built core, empty where there is none.
+    arithmetic: how states are combined. ``float64`` is the reference, ``matrix`` the 4×4 datapath,
+    and ``pauli`` real forms on resident Bloch vectors; ``pauli+matrix`` has both.
+    lanes: the gossip lanes if there are any, else the multipliers of the MAC.
+    capacity: the most resident states.
+    clock_hz: the clock rate for converting cycles into time; None without a core.
+    digest: the digest of the core's build; empty without a core.
     """
 
     device: str
@@ -48,8 +49,11 @@ class DeviceInfo:
 
 @dataclasses.dataclass(frozen=True)
 class Observation:
-    """Figures of m resident states. Eigenvalues (m, 2) ascend; the von Neumann entropy (m,) is in
-    nats; purity (m,) is Tr ρ²; the diagonal (m, 2) has the probabilities of the outcomes."""
+    """The figures that `Device.observe` returns for m resident states.
+
+    `eigenvalues` (m, 2) ascend. `entropy` (m,) is the von Neumann entropy in nats, and `purity`
+    (m,) is Tr ρ². `diagonal` (m, 2) holds the probabilities of the two outcomes.
+    """
 
     eigenvalues: FloatArray
     entropy: FloatArray
@@ -58,8 +62,10 @@ class Observation:
 
 
 class Device(abc.ABC):
-    """Kronecker products, evolution, interference, purification and spectra of batches of matrices;
-    and states that stay on the device, as Bloch vectors, and meet there.
+    """The interface of all devices: operations on batches of matrices, and on resident states.
+
+    Matrix calls compute Kronecker products, evolution, interference, purification and spectra.
+    Resident states are Bloch vectors that stay on the device, where gossip combines them.
 
     Arguments are array-like. Matrices broadcast over leading axes like NumPy; calls on resident
     states take agents by number. Results are complex128 or float64. Bad input raises ``ValueError``
@@ -80,11 +86,11 @@ class Device(abc.ABC):
 
     @property
     def cycles(self) -> int | None:
-        """Core clocks from the first command to the last reply, summed; None without a core."""
+        """The core's clock cycles spent on all calls so far; None for a device without a core."""
         return None
 
     def kron(self, a: npt.ArrayLike, b: npt.ArrayLike) -> ComplexArray:
-        """Kronecker product a ⊗ b, (..., 4, 4), of matrices (..., 2, 2) with ‖a‖‖b‖ < 2."""
+        """Return the Kronecker products (..., 4, 4) of matrices (..., 2, 2) with ‖a‖‖b‖ < 2."""
         left = operands.bounded("a", operands.matrices("a", a, 2), self._q)
         right = operands.bounded("b", operands.matrices("b", b, 2), self._q)
         (left, right), lead = _broadcast(left, right)
@@ -95,16 +101,18 @@ class Device(abc.ABC):
         return self._kron(left, right).reshape(*lead, 4, 4)
 
     def conjugate(self, u: npt.ArrayLike, x: npt.ArrayLike) -> ComplexArray:
-        """U X U† for Hermitian X with ‖X‖₂ < 2 and ‖U‖₂ ≤ 1."""
+        """Return U X U† for matrices (..., 4, 4). X is Hermitian with ‖X‖₂ < 2, and ‖U‖₂ ≤ 1."""
         operator = operands.contraction("u", u, self._q)
-        joint = self._joint("x", x)
+        joint = self._check_joint("x", x)
         (operator, joint), lead = _broadcast(operator, joint)
         return self._conjugate(operator, joint).reshape(*lead, 4, 4)
 
     def partial_trace(self, x: npt.ArrayLike, keep: int = 0) -> ComplexArray:
-        """Reduced matrix (..., 2, 2) of factor `keep` (0 or 1) of Hermitian X with ‖X‖₂ < 2, where
-        its own norm is below 2, too."""
-        keep, joint = checks.choice("keep", keep, (0, 1)), self._joint("x", x)
+        """Return the reduced matrices (..., 2, 2) of qubit `keep` (0 or 1) of X (..., 4, 4).
+
+        X must be Hermitian. Both X and the result must have a spectral norm below 2.
+        """
+        keep, joint = checks.choice("keep", keep, (0, 1)), self._check_joint("x", x)
         operands.check_reduced("x", joint, keep, self._q)
         (joint,), lead = _broadcast(joint)
         return self._partial_trace(joint, keep).reshape(*lead, 2, 2)
@@ -127,10 +135,11 @@ class Device(abc.ABC):
     def evolve(
         self, u: npt.ArrayLike, a: npt.ArrayLike, b: npt.ArrayLike, *, weight: bool = False
     ) -> tuple[ComplexArray, ComplexArray] | tuple[ComplexArray, ComplexArray, FloatArray]:
-        """(Tr₂, Tr₁) of U(a⊗b)U†/p; with ``weight`` also p = Tr U(a⊗b)U†, at least 2⁻⁸.
+        """Apply U (..., 4, 4) to the states `a` and `b` (..., 2, 2); return both new states.
 
-        p is a probability where ‖U‖₂ ≤ 1. An operator whose norm is above that by roundings, at
-        most 4 LSB, has a weight above 1 by as little.
+        They are Tr₂ and Tr₁ of U(a⊗b)U†/p. With ``weight``, a third result is p = Tr U(a⊗b)U†.
+        Raises ``ValueError`` if p is below 2⁻⁸. As ‖U‖₂ ≤ 1, p is a probability. Rounding may lift
+        the norm above 1 by up to 4 LSB, and p then exceeds 1 slightly too.
         """
         weighed = checks.flag("weight", weight)
         operator = operands.contraction("u", u, self._q)
@@ -146,39 +155,51 @@ class Device(abc.ABC):
         return new_first, new_second, np.maximum(p, MINIMUM_WEIGHT).reshape(lead)
 
     def interfere(self, a: npt.ArrayLike, b: npt.ArrayLike) -> tuple[ComplexArray, FloatArray]:
-        """Swap-test interference: Tr₂(P(a⊗b)P)/p with P = ½(I + SWAP), and the visibility p.
+        """Return the swap-test interference of the states `a` and `b`, and its visibility p.
 
+        States are (..., 2, 2), and the result is Tr₂(P(a⊗b)P)/p with P = ½(I + SWAP).
         On Bloch vectors r' = 2(a+b)/(3+a·b) and p = (3+a·b)/4.
         """
         state, _, visibility = self.evolve(SYMMETRIC, a, b, weight=True)
         return state, np.clip(visibility, 0.5, 1)
 
     def purify(self, a: npt.ArrayLike, kappa: int) -> ComplexArray:
-        """ρ^κ / Tr ρ^κ for κ in {1, 2, 4, 8}; artanh|r'| = κ·artanh|r|."""
+        """Return ρ^κ/Tr ρ^κ of density matrices (..., 2, 2), for κ = 1, 2, 4 or 8.
+
+        The Bloch vector keeps its direction and grows: artanh|r'| = κ·artanh|r|.
+        """
         order = checks.choice("kappa", kappa, KAPPAS)
         (flat,), lead = _broadcast(operands.density_matrix("a", a, self._q, 2))
         return results.states(self._purify(flat, order), self._q).reshape(*lead, 2, 2)
 
     def purity(self, a: npt.ArrayLike) -> FloatArray:
-        """Tr ρ² of density matrices (..., 2, 2)."""
+        """Return the purity Tr ρ² of density matrices (..., 2, 2)."""
         (flat,), lead = _broadcast(operands.density_matrix("a", a, self._q, 2))
         return np.clip(self._purity(flat), 0.5, 1).reshape(lead)
 
     def eigvalsh(self, x: npt.ArrayLike) -> FloatArray:
-        """Eigenvalues (..., n), ascending, of Hermitian X (..., n, n), n 2 or 4, with ‖X‖₂ < 2."""
-        (flat,), lead = self._spectral(x)
+        """Return the ascending eigenvalues (..., n) of Hermitian matrices (..., n, n).
+
+        n is 2 or 4, and ‖X‖₂ must be below 2.
+        """
+        (flat,), lead = self._check_spectral(x)
         return self._eigvalsh(flat).reshape(*lead, flat.shape[-1])
 
     def eigh(self, x: npt.ArrayLike) -> tuple[FloatArray, ComplexArray]:
-        """Eigenvalues like `eigvalsh`, and eigenvectors in columns, each of some phase."""
-        (flat,), lead = self._spectral(x)
+        """Return the eigenvalues like `eigvalsh`, and eigenvectors (..., n, n) in columns.
+
+        The phase of each eigenvector is arbitrary.
+        """
+        (flat,), lead = self._check_spectral(x)
         n = flat.shape[-1]
         values, vectors = self._eigh(flat)
         return values.reshape(*lead, n), vectors.reshape(*lead, n, n)
 
     def entropy(self, x: npt.ArrayLike, *, diagonal: bool = False) -> FloatArray:
-        """Von Neumann entropy −Σ λ ln λ in nats of density matrices (..., n, n), n 2 or 4; with
-        ``diagonal`` of their diagonals, S(diag x): the entropy of the outcomes of a measurement."""
+        """Return the von Neumann entropy in nats of density matrices (..., n, n), n = 2 or 4.
+
+        With ``diagonal``, return S(diag x) instead: the entropy of a measurement's outcome.
+        """
         state = operands.density_matrix("x", x, self._q, 2, 4)
         if checks.flag("diagonal", diagonal):
             state = state * np.eye(state.shape[-1])
@@ -242,7 +263,10 @@ class Device(abc.ABC):
         self._resident = len(vectors)
 
     def write(self, agents: npt.ArrayLike, r: npt.ArrayLike) -> None:
-        """Give resident agents (m,) new Bloch vectors (m, 3), `|r| ≤ 1`; the last one counts."""
+        """Set the resident states of `agents` (m,) to the Bloch vectors `r` (m, 3), `|r| ≤ 1`.
+
+        An agent that is listed twice keeps its last vector.
+        """
         self._capacity()
         vectors = operands.bloch_vectors("r", r, self._q)
         numbers = operands.agents("agents", agents, self._resident)
@@ -251,7 +275,7 @@ class Device(abc.ABC):
         self._write(numbers, vectors)
 
     def read(self, agents: npt.ArrayLike | None = None) -> FloatArray:
-        """Resident states, Bloch vectors (m, 3): of some agents (m,), or of all."""
+        """Return the resident Bloch vectors (m, 3) of `agents` (m,), or by default of all."""
         self._capacity()
         if agents is None:
             return self._read(np.arange(self._resident))
@@ -273,7 +297,7 @@ class Device(abc.ABC):
         self._capacity()
         both = checks.choice("write", write, ("first", "both")) == "both"
         meetings = operands.pairs("pairs", pairs, self._resident)
-        operator = self._one_operator(u)
+        operator = self._check_operator(u)
         if operands.is_unitary(operator, self._q.lsb):
             self._gossip(meetings, pauli.rows(operator), both)
             return
@@ -284,8 +308,11 @@ class Device(abc.ABC):
             raise InvalidInput(f"u: the weight of the pair ({a}, {b}) is below 2⁻⁸")
 
     def swap_test(self, pairs: npt.ArrayLike) -> FloatArray:
-        """Resident agents interfere, one pair of `pairs` (m, 2) after another: the first of each
-        takes r' = 2(a+b)/(3+a·b). The visibilities (3+a·b)/4, (m,)."""
+        """Apply the swap test to `pairs` (m, 2) of resident agents, one pair after another.
+
+        The first agent of a pair takes r' = 2(a+b)/(3+a·b). Returns the visibilities (3+a·b)/4,
+        (m,).
+        """
         self._need_rounds()
         visibilities = self._swap_test(operands.pairs("pairs", pairs, self._resident))
         return np.clip(visibilities, 0.5, 1)
@@ -298,8 +325,10 @@ class Device(abc.ABC):
         *,
         dephase: bool = True,
     ) -> tuple[FloatArray, IntArray]:
-        """Whole rounds of resident agents (m,), one after another: each takes the mean of its state
-        and those of its `neighbours` (m, k), −1 for none, then ρ^κ/Tr ρ^κ.
+        """Average each of `agents` (m,) with its `neighbours` (m, k), and purify the mean.
+
+        The resident states change one agent after another. −1 marks a missing neighbour, and the
+        purification is ρ^κ/Tr ρ^κ.
 
         With `dephase` only the diagonals count. Returns S(diag ρ) in nats of each new state, and
         its likelier outcome, both (m,).
@@ -314,13 +343,16 @@ class Device(abc.ABC):
     def advance(
         self, own: npt.ArrayLike, heard: npt.ArrayLike, kappa: int = 1, *, amplify: str = "purify"
     ) -> FloatArray:
-        """Dephased updates of opinions that are not resident: z components `own` (m,) and the cited
-        components, `heard` (m, k), NaN for none. Returns the new z components, (m,).
+        """Return the updated opinions (m,) of agents whose states are not resident.
 
-        An update takes the mean of all, and with `amplify` "purify" ρ^κ/Tr ρ^κ of it; with
-        "interfere" the own state interferes with the mean. The resident states stay as they are.
+        An opinion is the z component of a Bloch vector. `own` (m,) holds the agents' opinions, and
+        `heard` (m, k) the opinions that they cite, with NaN for none.
+
+        An update takes the mean of all. With `amplify` "purify", the result is ρ^κ/Tr ρ^κ of the
+        mean. With "interfere", the agent's own state interferes with the mean. The resident states
+        do not change.
         """
-        return self._advance(*self._opinions(own, heard, kappa, amplify))
+        return self._advance(*self._check_opinions(own, heard, kappa, amplify))
 
     def audit(
         self,
@@ -331,17 +363,17 @@ class Device(abc.ABC):
         *,
         amplify: str = "purify",
     ) -> BoolArray:
-        """Whether `advance` of the same arguments gives exactly the `claimed` z components (m,)."""
-        first, others, order, how = self._opinions(own, heard, kappa, amplify)
+        """Tell for each agent whether `advance` gives exactly its `claimed` opinion (m,)."""
+        first, others, order, how = self._check_opinions(own, heard, kappa, amplify)
         claims = checks.reals("claimed", claimed)
         if claims.shape != first.shape:
             raise InvalidInput(f"claimed must have shape {first.shape}, not {claims.shape}")
         return self._audit(first, others, claims, order, how)
 
-    def _opinions(
+    def _check_opinions(
         self, own: npt.ArrayLike, heard: npt.ArrayLike, kappa: int, amplify: str
     ) -> tuple[FloatArray, FloatArray, int, str]:
-        """The arguments of `advance`, checked."""
+        """Validate and convert the arguments of `advance`."""
         self._need_rounds()
         order = checks.choice("kappa", kappa, KAPPAS)
         how = checks.choice("amplify", amplify, ("purify", "interfere"))
@@ -369,12 +401,12 @@ class Device(abc.ABC):
     def _advance_batch(
         self, own: FloatArray, heard: FloatArray, kappa: int, how: str
     ) -> FloatArray:
-        """Load each opinion into a separate place, and the author's own into two."""
-        there = ~np.isnan(heard)
+        """Compute updates that fit the state memory. Each agent's own opinion is loaded twice."""
+        present = ~np.isnan(heard)
         count = len(own)
         places = np.full(heard.shape, -1)
-        places[there] = 2 * count + np.arange(np.count_nonzero(there))
-        z = np.concatenate([own, own, heard[there]])
+        places[present] = 2 * count + np.arange(np.count_nonzero(present))
+        z = np.concatenate([own, own, heard[present]])
         self._load(np.stack([0 * z, 0 * z, z], axis=1))
         agents, copies = np.arange(count), count + np.arange(count)
         if how == "purify":
@@ -387,26 +419,28 @@ class Device(abc.ABC):
         return self._read(agents)[:, 2]
 
     def joint(self, pairs: npt.ArrayLike, u: npt.ArrayLike) -> ComplexArray:
-        """U (a⊗b) U†, (m, 4, 4), of pairs (m, 2) of resident agents, as `conjugate` of `kron` gives
-        it. The states do not change."""
+        """Return the joint states U (a⊗b) U†, (m, 4, 4), of `pairs` (m, 2) of resident agents.
+
+        The result equals `conjugate` applied to `kron`. The resident states do not change.
+        """
         self._capacity()
-        meetings, operator = operands.pairs("pairs", pairs, self._resident), self._one_operator(u)
+        meetings, operator = operands.pairs("pairs", pairs, self._resident), self._check_operator(u)
         rho = density(self._read(meetings.reshape(-1))).reshape(-1, 2, 2, 2)
         (operator, a, b), _ = _broadcast(operator, rho[:, 0], rho[:, 1])
         return self._joint_state(operator, a, b)
 
     def observe(self, agents: npt.ArrayLike) -> Observation:
-        """Spectrum, entropy, purity and diagonal of the states of resident agents (m,)."""
+        """Return the eigenvalues, entropy, purity and diagonal of the resident `agents` (m,)."""
         self._need_rounds()
-        seen = self._observe(operands.agents("agents", agents, self._resident))
+        observation = self._observe(operands.agents("agents", agents, self._resident))
         return Observation(
-            eigenvalues=np.clip(seen.eigenvalues, 0, 1),
-            entropy=seen.entropy,
-            purity=np.clip(seen.purity, 0.5, 1),
-            diagonal=np.clip(seen.diagonal, 0, 1),
+            eigenvalues=np.clip(observation.eigenvalues, 0, 1),
+            entropy=observation.entropy,
+            purity=np.clip(observation.purity, 0.5, 1),
+            diagonal=np.clip(observation.diagonal, 0, 1),
         )
 
-    def _one_operator(self, u: npt.ArrayLike) -> ComplexArray:
+    def _check_operator(self, u: npt.ArrayLike) -> ComplexArray:
         operator = operands.contraction("u", u, self._q)
         if operator.ndim != 2:
             raise InvalidInput(f"u must be one operator, not of shape {operator.shape}")
@@ -422,11 +456,11 @@ class Device(abc.ABC):
         if not self.config.rounds:
             raise NotSupported("this configuration has no rounds of agents (rounds = 0)")
 
-    def _spectral(self, x: npt.ArrayLike) -> tuple[tuple[ComplexArray, ...], tuple[int, ...]]:
+    def _check_spectral(self, x: npt.ArrayLike) -> tuple[tuple[ComplexArray, ...], tuple[int, ...]]:
         array = operands.hermitian("x", operands.matrices("x", x, 2, 4), self._q)
         return _broadcast(operands.bounded("x", array, self._q))
 
-    def _joint(self, name: str, x: npt.ArrayLike) -> ComplexArray:
+    def _check_joint(self, name: str, x: npt.ArrayLike) -> ComplexArray:
         array = operands.hermitian(name, operands.matrices(name, x, 4), self._q)
         return operands.bounded(name, array, self._q)
 
@@ -473,21 +507,21 @@ class Device(abc.ABC):
 
     @abc.abstractmethod
     def _gossip(self, pairs: IntArray, c: FloatArray, both: bool) -> None:
-        """Meetings (m, 2) under a unitary operator given by its rows `c` (8, 16)."""
+        """Combine `pairs` (m, 2) under a unitary operator, given as its rows `c` (8, 16)."""
 
     @abc.abstractmethod
     def _gossip_weighted(self, pairs: IntArray, c: FloatArray, both: bool) -> BoolArray:
-        """The same of any operator; whose weight vanished (m,)."""
+        """Combine `pairs` (m, 2) under any operator; flag the pairs whose weight vanished."""
 
     @abc.abstractmethod
     def _swap_test(self, pairs: IntArray) -> FloatArray:
-        """Visibilities (m,)."""
+        """Swap-test `pairs` (m, 2), and return the visibilities (m,)."""
 
     @abc.abstractmethod
     def _update(
         self, members: IntArray, squarings: int, dephase: bool
     ) -> tuple[FloatArray, IntArray]:
-        """Rounds of the first of each of `members` (m, n), of which some are −1."""
+        """Update the first agent in each row of `members` (m, n); return entropies, outcomes."""
 
     @abc.abstractmethod
     def _observe(self, agents: IntArray) -> Observation: ...
@@ -503,7 +537,7 @@ class Device(abc.ABC):
 
 
 def check_weight(p: FloatArray) -> FloatArray:
-    """Refuse weights too small to divide by."""
+    """Return the weights `p`, or raise `InvalidInput` if one is too small to divide by."""
     lowest = float(np.min(p, initial=1.0))
     if not lowest >= MINIMUM_WEIGHT:
         raise InvalidInput(f"u: the weight {lowest:.6g} is below 2⁻⁸")
@@ -511,7 +545,7 @@ def check_weight(p: FloatArray) -> FloatArray:
 
 
 def _broadcast(*arrays: ComplexArray) -> tuple[tuple[ComplexArray, ...], tuple[int, ...]]:
-    """Arrays (..., n, n) as batches (m, n, n), and their common leading shape."""
+    """Broadcast arrays (..., n, n) into batches (m, n, n); also return their leading shape."""
     try:
         lead = np.broadcast_shapes(*(x.shape[:-2] for x in arrays))
     except ValueError:

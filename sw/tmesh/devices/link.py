@@ -20,16 +20,19 @@ from tmesh.isa.commands import Command
 from tmesh.isa.packets import Counter
 from tmesh.link import DatagramLink, Link, SerialTransport, Transport, UdpTransport
 
-#: A bundle takes longer on the line than the result of the one before it: none need be put off.
+#: The scheduler's distance between dependent bundles. A bundle takes longer to transmit than to
+#: compute, so it never waits for the one before.
 DISTANCE = 1
 
 
 class LinkDevice(EngineDevice):
-    """An engine at the end of a `tmesh.link.Link`.
+    """A device whose engine runs on a board, behind a `tmesh.link.Link`.
 
-    path: the device's name. config: that of the board. transport, timeout, patience, clock, draw:
-    see `Link`. Raises `LinkError` when the board is gone or does not answer, and so does every call
-    after that, until `reconnect`; `EngineError` if the board is another.
+    `path` is the device's name, and `config` must be the board's configuration. `Link` describes
+    the other parameters.
+
+    Raises `LinkError` if the board is gone or does not answer, and so does every later call until
+    `reconnect`. Raises `EngineError` if the board has another configuration.
     """
 
     name = "link"
@@ -66,7 +69,7 @@ class LinkDevice(EngineDevice):
         return device_info(self._path, self.config, self.config.clock_hz, self._digest)
 
     def reconnect(self) -> None:
-        """Open the transport again and reset the engine; no states are loaded then."""
+        """Reopen the transport and reset the engine. Resident states must be loaded again."""
         self._resident, self._saturations_read = 0, None
         self.link.connect()
         try:
@@ -88,7 +91,7 @@ class LinkDevice(EngineDevice):
         return np.pad(words, (0, -len(words) % parts)).reshape(-1, parts)
 
     def _exchange(self, words: Words, last: npt.NDArray[np.bool_], answers: int) -> Words:
-        """The engine's own clock is read before and after."""
+        """Exchange words with the board, reading its cycle counter before and after."""
         mark = np.arange(len(self._clock)) == len(self._clock) - 1
         size = -(-8 * packets.REPLY.itemsize // self.config.link)
         replies = self.link.exchange(

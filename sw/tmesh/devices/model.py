@@ -14,7 +14,7 @@ from tmesh.numeric import BoolArray, FloatArray, IntArray
 
 
 class ModelDevice(CoreDevice):
-    """Integer NumPy, bit-exact with the core."""
+    """A device that computes with integers in NumPy, and gives the same bits as the core."""
 
     name = "model"
 
@@ -60,11 +60,11 @@ class ModelDevice(CoreDevice):
             # Where both are written, the weight of the second counts: it comes first.
             sides = [(b, fractions.weigh(second, other, own, f))] if both else []
             sides += [(a, fractions.weigh(first, own, other, f))]
-            there = ~sides[0][1].vanished
-            vanished[events] = ~there
+            has_weight = ~sides[0][1].vanished
+            vanished[events] = ~has_weight
             for agents, fraction in sides:
-                r = self._settle(fraction, 0, there)
-                self._states[agents[there]] = r[there]
+                r = self._settle(fraction, 0, has_weight)
+                self._states[agents[has_weight]] = r[has_weight]
         return vanished
 
     def _swap_test(self, pairs: IntArray) -> FloatArray:
@@ -89,13 +89,13 @@ class ModelDevice(CoreDevice):
         return entropy, (result[:, 2] < 0).astype(np.int64)
 
     def _advance(self, own: FloatArray, heard: FloatArray, kappa: int, how: str) -> FloatArray:
-        """Without a state memory in between, which costs most of the time of a small batch."""
+        """Compute the updates directly; loading them as states would dominate a small batch."""
         if how != "purify":
             return super()._advance(own, heard, kappa, how)
-        there, q = ~np.isnan(heard), self.config.q
+        present, q = ~np.isnan(heard), self.config.q
         states, others = np.zeros((len(own), 3), np.int64), np.zeros((*heard.shape, 3), np.int64)
-        states[:, 2], others[there, 2] = q.quantise(own), q.quantise(heard[there])
-        mean = fractions.mean(states, others, there, True, self.config.f)
+        states[:, 2], others[present, 2] = q.quantise(own), q.quantise(heard[present])
+        mean = fractions.mean(states, others, present, True, self.config.f)
         return q.value(self._settle(mean, KAPPAS.index(kappa))[:, 2])
 
     def _observe(self, agents: IntArray) -> Observation:

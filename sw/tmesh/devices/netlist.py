@@ -1,4 +1,4 @@
-"""The synthesised core: cells of a vendor instead of the source, Verilated, in process."""
+"""A device that simulates the synthesised netlist of the core with Verilator, in this process."""
 
 from typing import TYPE_CHECKING
 

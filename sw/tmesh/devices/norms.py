@@ -45,8 +45,10 @@ def is_positive_definite(array: ComplexArray) -> BoolArray:
 
 
 def largest_beyond(array: ComplexArray, limit: float) -> float:
-    """Return the largest spectral norm of a batch (..., n, n) if it reaches `limit`, and else some
-    number below `limit`."""
+    """Return the largest spectral norm of matrices (..., n, n), if it reaches `limit`.
+
+    Otherwise the result is some number below `limit`, which is much cheaper to prove.
+    """
     doubtful = array[~(frobenius(array) < limit * (1 - MARGIN))]
     if len(doubtful):
         room = np.eye(array.shape[-1]) - dagger(doubtful) @ doubtful * limit**-2

@@ -1,7 +1,8 @@
-"""Operands of a device, judged as the core sees them: on the grid of its format.
+"""Validation and rounding of a device's operands.
 
-A device rounds its operands, so the limits are those of the rounded value. `reference` computes
-with the value itself, but refuses the same operands as the other devices.
+A device rounds its operands to the grid, the multiples of one LSB, so the limits apply to the
+rounded values. `reference` computes without rounding, but refuses the same operands. A failed check
+raises `InvalidInput` with the argument's `name`.
 """
 
 import numpy as np
@@ -23,12 +24,12 @@ EXCESS = 2
 #: The noun in errors about agents that are not loaded.
 RESIDENT = "resident agents"
 
-#: Neighbours of one round.
+#: The most neighbours that one round can average.
 MOST_NEIGHBOURS = (1 << packets.ROUND["others"]) - 1
 
 
 def matrices(name: str, value: object, *sizes: int) -> ComplexArray:
-    """`value` as finite complex128 of shape (..., n, n), n one of `sizes`.
+    """Validate `value` as finite complex matrices (..., n, n), with n one of `sizes`.
 
     No part may be beyond ±2, the range of the format: squares and sums of larger ones overflow.
     """
@@ -41,7 +42,7 @@ def matrices(name: str, value: object, *sizes: int) -> ComplexArray:
 
 
 def bounded(name: str, array: ComplexArray, q: Q) -> ComplexArray:
-    """A matrix with spectral norm below 2, the range of the format."""
+    """Return `array` after checking that its rounded matrices have a spectral norm below 2."""
     # Rounding adds at most n/√2 LSB to the Frobenius norm, so most need not be rounded here.
     doubtful = ~(norms.frobenius(array) < 2 - array.shape[-1] * q.lsb)
     check_norm(name, on_grid(array[doubtful], q))
@@ -49,14 +50,14 @@ def bounded(name: str, array: ComplexArray, q: Q) -> ComplexArray:
 
 
 def check_norm(name: str, rounded: ComplexArray) -> None:
-    """Refuse a spectral norm of 2 or more: below, every part fits the format."""
+    """Refuse a spectral norm of 2 or more. Below that, every entry fits the format."""
     norm = norms.largest_beyond(rounded, 2)
     if not norm < 2:
         raise InvalidInput(f"{name} must have a spectral norm below 2, not {norm:.6g}")
 
 
 def hermitian(name: str, array: ComplexArray, q: Q) -> ComplexArray:
-    """A Hermitian matrix; deviations up to half an LSB are symmetrised."""
+    """Return the Hermitian part of matrices; refuse those that are more than half an LSB off."""
     scratch = np.conj(np.swapaxes(array, -1, -2), order="C")
     scratch -= array
     parts = _parts(scratch)
@@ -70,7 +71,7 @@ def hermitian(name: str, array: ComplexArray, q: Q) -> ComplexArray:
 
 
 def density_matrix(name: str, value: object, q: Q, *sizes: int) -> ComplexArray:
-    """`value` as Hermitian with trace 1 and no negative eigenvalue, to within 4 LSB."""
+    """Validate density matrices: Hermitian, and to within 4 LSB of trace 1 and semidefinite."""
     array = hermitian(name, matrices(name, value, *sizes), q)
     rounded = on_grid(array, q)
     traces = trace(rounded).real
@@ -88,7 +89,7 @@ def density_matrix(name: str, value: object, q: Q, *sizes: int) -> ComplexArray:
 
 
 def contraction(name: str, value: object, q: Q) -> ComplexArray:
-    """`value` as operators (..., 4, 4) with a spectral norm of at most 1 + 4 LSB."""
+    """Validate `value` as operators (..., 4, 4) with a spectral norm of at most 1 + 4 LSB."""
     array, limit = matrices(name, value, 4), 1 + TOLERANCE * q.lsb
     norm = norms.largest_beyond(on_grid(array, q), limit)
     if not norm <= limit:
@@ -103,14 +104,14 @@ def check_reduced(name: str, array: ComplexArray, keep: int, q: Q) -> None:
 
 
 def is_unitary(array: ComplexArray, lsb: float) -> bool:
-    """Whether ‖U†U − I‖₂ is at most 8 LSB: unitary, its parts rounded or not."""
+    """Tell whether ‖U†U − I‖₂ is at most 8 LSB, as it is for a unitary with rounded entries."""
     excess, limit = dagger(array) @ array - np.eye(array.shape[-1]), 2 * TOLERANCE * lsb
     # The spectral norm is at least the largest entry.
     return bool(np.all(np.abs(excess) <= limit)) and norms.largest_beyond(excess, limit) <= limit
 
 
 def bloch_vectors(name: str, value: object, q: Q) -> FloatArray:
-    """`value` as Bloch vectors (n, 3), none longer than 1 by more than 4 LSB.
+    """Validate `value` as Bloch vectors (n, 3) of length at most 1 + 4 LSB.
 
     A vector longer than 1 by more than 2 LSB is shortened radially, as a device shortens its own.
     """
@@ -135,7 +136,7 @@ def bloch_vectors(name: str, value: object, q: Q) -> FloatArray:
 
 
 def pairs(name: str, value: object, loaded: int) -> IntArray:
-    """`value` as pairs (m, 2) of different resident agents."""
+    """Validate `value` as pairs (m, 2) of different agents, numbered below `loaded`."""
     array = checks.numbered(name, checks.rows(name, value, 2), loaded, RESIDENT)
     return checks.different(name, array)
 
@@ -143,8 +144,10 @@ def pairs(name: str, value: object, loaded: int) -> IntArray:
 def opinions(
     name: str, own: object, other: str, heard: object, q: Q
 ) -> tuple[FloatArray, FloatArray]:
-    """z components (m,), and the components that each cites (m, k), NaN for none, all from −1 to
-    1."""
+    """Validate the opinions `own` (m,) and `heard` (m, k): z components from −1 to 1.
+
+    NaN in `heard` means no opinion. Errors call the two arguments `name` and `other`.
+    """
     first, others = checks.reals(name, own), checks.reals_or_nan(other, heard)
     if first.ndim != 1:
         raise InvalidInput(f"{name} must have shape (m,), not {first.shape}")
@@ -159,12 +162,12 @@ def opinions(
 
 
 def agents(name: str, value: object, loaded: int) -> IntArray:
-    """`value` as resident agents (m,)."""
+    """Validate `value` as agents (m,), numbered below `loaded`."""
     return checks.numbered(name, checks.column(name, value), loaded, RESIDENT)
 
 
 def neighbours(name: str, value: object, count: int, loaded: int) -> IntArray:
-    """`value` as resident agents (count, k), −1 for none; k up to `MOST_NEIGHBOURS`."""
+    """Validate `value` as resident agents (count, k), −1 for none; k ≤ `MOST_NEIGHBOURS`."""
     form = f" ({count}, k), −1 for none"
     array = checks.integers(name, value, form)
     if array.shape == (0,) and count == 0 and isinstance(value, list | tuple):
@@ -177,23 +180,23 @@ def neighbours(name: str, value: object, count: int, loaded: int) -> IntArray:
 
 
 def on_grid(array: ComplexArray, q: Q) -> ComplexArray:
-    """`array` with its parts rounded to the grid, but not to the range of the format."""
+    """Round real and imaginary parts to multiples of an LSB, without clipping them."""
     parts = np.rint(_parts(array) * 2.0**q.f) * q.lsb
     return parts.view(np.complex128)[..., 0]
 
 
 def integers(array: ComplexArray, q: Q) -> IntArray:
-    """Matrices (..., n, n) as the core takes them, (..., n, n, 2)."""
+    """Convert complex matrices (..., n, n) to the core's integers (..., n, n, 2)."""
     return q.quantise(_parts(array))
 
 
 def form(c: FloatArray, q: Q) -> IntArray:
-    """An operator's rows on the grid; entries of 1 that are a few LSB more are 1."""
+    """Clip an operator's coefficients to ±1, and convert them to integers of the format."""
     return q.quantise(np.clip(c, -1, 1))
 
 
 def length(array: ComplexArray) -> FloatArray:
-    """|r| of Hermitian (..., 2, 2): the distance of their eigenvalues."""
+    """Return the Bloch length |r| of Hermitian matrices (..., 2, 2): their eigenvalues' gap."""
     z = array[..., 0, 0].real - array[..., 1, 1].real
     return np.asarray(np.hypot(z, 2 * np.abs(array[..., 0, 1])))
 

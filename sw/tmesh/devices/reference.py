@@ -1,4 +1,4 @@
-"""The float64 device: the mathematical truth."""
+"""The float64 device, against which the fixed-point devices are measured."""
 
 import numpy as np
 
@@ -17,7 +17,7 @@ from tmesh.numeric import BoolArray, ComplexArray, FloatArray, IntArray, Q
 
 
 class ReferenceDevice(Device):
-    """float64 NumPy; nothing is rounded to the format."""
+    """A device that computes in float64 with NumPy, and rounds nothing to the core's format."""
 
     name = "reference"
 
@@ -43,7 +43,7 @@ class ReferenceDevice(Device):
         self, u: ComplexArray, a: ComplexArray, b: ComplexArray
     ) -> tuple[ComplexArray, ComplexArray, FloatArray]:
         p = reference.weight(u, a, b)
-        near = _near(p, self._q)
+        near = _mark_borderline(p, self._q)
         if np.any(near):
             u_near, a_near, b_near = (operands.integers(x[near], self._q) for x in (u, a, b))
             core = fixed.evolve(u_near, a_near, b_near, self._q.f)
@@ -90,19 +90,19 @@ class ReferenceDevice(Device):
             a, b = meetings.T
             own, other = r[a].T, r[b].T
             *vector, p = reference.unchecked_meet(first, own, other)
-            small = vanished[events] = self._vanished(p, c, own, other, both)
+            small = vanished[events] = self._mark_vanished(p, c, own, other, both)
             p = np.where(small, 1.0, p)
-            r[a] = np.where(small, own, self._shortened(vector / p)).T
+            r[a] = np.where(small, own, self._shorten(vector / p)).T
             if both:
-                met = self._shortened(reference.unchecked_meet(second[:3], other, own) / p)
-                r[b] = np.where(small, other, met).T
+                combined = self._shorten(reference.unchecked_meet(second[:3], other, own) / p)
+                r[b] = np.where(small, other, combined).T
         return vanished
 
-    def _vanished(
+    def _mark_vanished(
         self, p: FloatArray, c: FloatArray, own: FloatArray, other: FloatArray, both: bool
     ) -> BoolArray:
-        """Which weights (m,) are below 2⁻⁸, of meetings of vectors (3, m) under the rows `c`."""
-        vanished, near = p < MINIMUM_WEIGHT, _near(p, self._q)
+        """Flag the weights `p` (m,) below 2⁻⁸; the integer model decides the borderline ones."""
+        vanished, near = p < MINIMUM_WEIGHT, _mark_borderline(p, self._q)
         if np.any(near):
             a, b = (self._q.quantise(vectors.T[near]) for vectors in (own, other))
             first, second = pauli.forms(operands.form(c, self._q))
@@ -111,8 +111,8 @@ class ReferenceDevice(Device):
             vanished[near] = fractions.weigh(*sides, self._q.f).vanished
         return vanished
 
-    def _shortened(self, r: FloatArray) -> FloatArray:
-        """Vectors (3, m), none longer than 1 by more than a device lets stand."""
+    def _shorten(self, r: FloatArray) -> FloatArray:
+        """Scale to length 1 the vectors (3, m) that exceed it by more than `operands.EXCESS`."""
         length = np.sqrt(np.sum(r * r, axis=0))
         return np.where(length > self._longest, r / np.maximum(length, 1), r)
 
@@ -129,8 +129,8 @@ class ReferenceDevice(Device):
     ) -> tuple[FloatArray, IntArray]:
         r, z = self._states, np.zeros(len(members))
         for events, rows in in_levels(members, False, len(r)):
-            there = rows >= 0
-            mean = np.sum(r[rows] * there[..., None], axis=1) / np.sum(there, axis=1)[:, None]
+            present = rows >= 0
+            mean = np.sum(r[rows] * present[..., None], axis=1) / np.sum(present, axis=1)[:, None]
             if dephase:
                 mean[:, :2] = 0
             r[rows[:, 0]] = mean = reference.squared(mean, squarings)
@@ -148,9 +148,10 @@ class ReferenceDevice(Device):
         )
 
 
-def _near(p: FloatArray, q: Q) -> BoolArray:
-    """Which weights are so close to 2⁻⁸ that the core's roundings may decide: the integer model is
-    asked then, so that all devices refuse the same meetings.
+def _mark_borderline(p: FloatArray, q: Q) -> BoolArray:
+    """Flag the weights so close to 2⁻⁸ that the core's rounding decides whether they vanish.
+
+    The integer model judges these, so that all devices refuse the same pairs.
 
     The core's weight is off by at most `bounds.WEIGHT`, and rounding the operands adds as much. A
     weight of half the limit is refused whatever the model says: where roundings reach that far, in

@@ -1,4 +1,4 @@
-"""Density matrices as a device gives them out: with probabilities on the diagonal."""
+"""Clean-up of computed density matrices, so that a device returns only valid states."""
 
 import numpy as np
 
@@ -7,10 +7,10 @@ from tmesh.numeric import ComplexArray, FloatArray, Q
 
 
 def states(rho: ComplexArray, q: Q) -> ComplexArray:
-    """Computed states (..., 2, 2) with trace 1 and a diagonal from 0 to 1.
+    """Return the computed states (..., 2, 2) with trace 1 and a diagonal between 0 and 1.
 
     Rounding may push a pure state out of the Bloch ball, and a small weight magnifies that. A state
-    that no device would take back is shortened radially, towards zero on the grid.
+    that a device would refuse as input is shortened radially, rounding towards zero.
     """
     half = (rho[..., 0, 0].real - rho[..., 1, 1].real) / 2
     across, long = rho[..., 0, 1], length(rho)

@@ -1,4 +1,4 @@
-"""Bundles of events on resident states, for a core with one or more lanes.
+"""The scheduler that packs events on resident states into bundles for the core's lanes.
 
 The result equals that of one event after another. An event reads its two agents and writes the
 first, or both. Other events may overlap or overtake it, unless one of them writes a state that the
@@ -14,7 +14,7 @@ from tmesh.numeric import BoolArray, IntArray
 
 
 def bundles(pairs: IntArray, both: bool, agents: int, lanes: int, distance: int) -> IntArray:
-    """The bundle (m,) of each event of `pairs` (m, 2).
+    """Assign each event of `pairs` (m, 2) to a bundle, and return the bundle numbers (m,).
 
     lanes: slots of a bundle; lane i mod `lanes` writes agent i. distance: cycles after which the
     core reads what an event wrote.
@@ -29,19 +29,21 @@ def bundles(pairs: IntArray, both: bool, agents: int, lanes: int, distance: int)
     events = checks.rows("pairs", pairs, 2)
     # Compiled code would write beyond its arrays for an agent out of range.
     checks.numbered("pairs", events, agents, "agents")
-    cycles, taken = _cycles(events, both, agents, lanes, distance)
+    cycles, taken = _assign_cycles(events, both, agents, lanes, distance)
     return np.asarray((np.cumsum(np.any(taken, axis=0)) - 1)[cycles])
 
 
 @compiled
-def _cycles(
+def _assign_cycles(
     pairs: IntArray, both: bool, agents: int, lanes: int, distance: int
 ) -> tuple[IntArray, BoolArray]:
-    """The cycle of each event, and the taken slots (lanes, cycles)."""
+    """Return the cycle of each event, and a mask (lanes, cycles) of the slots in use."""
 
     def free(taken: IntArray, time: int) -> int:
-        """The first free cycle of a lane from `time` on. The entry of a free cycle is 0. Another
-        entry says how far on to look, and each search makes it larger."""
+        """Return a lane's first free cycle from `time` on, compressing the path to it.
+
+        `taken` is 0 for a free cycle, and otherwise the distance to the next candidate.
+        """
         end = time
         while taken[end]:
             end += taken[end]

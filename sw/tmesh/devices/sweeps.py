@@ -1,4 +1,4 @@
-"""The engine's sweep unit from the host's side."""
+"""The host's client of the engine's sweep unit."""
 
 from collections.abc import Iterator
 

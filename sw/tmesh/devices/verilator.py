@@ -1,4 +1,4 @@
-"""The core itself, Verilated, in process."""
+"""A device that simulates the core's Verilog with Verilator, in this process."""
 
 from pathlib import Path
 from typing import TYPE_CHECKING
@@ -58,7 +58,7 @@ class VerilatorDevice(EngineDevice):
             self._client.identify(digest)
 
     def _source(self, digest: int, verilog: str | None) -> "Source":
-        """The simulated design."""
+        """Return the Verilog to simulate, with its cache key."""
         from tmesh_hw.engine import component
         from tmesh_hw.export import simulation_verilog
         from tmesh_sim.harness import Source
