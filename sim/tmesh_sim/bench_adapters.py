@@ -84,7 +84,7 @@ class EchoedSpectra(wiring.Component):
         m = Module()
         m.submodules.port = port = self.port
         m.submodules.solver = solver = Queue(port.i_results.payload.shape(), depth=4)
-        m.submodules.replies = replies = Queue(port.o.payload.shape(), depth=8)
+        m.submodules.replies = replies = Queue(port.o.payload.shape(), depth=16)
         wiring.connect(m, solver.o, port.i_results)
         wiring.connect(m, replies.o, port.i_replies)
         wiring.connect(m, port.o, wiring.flipped(self.o))

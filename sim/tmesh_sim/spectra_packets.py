@@ -46,7 +46,7 @@ def draw_rows(dut: EchoedSpectra, rng: np.random.Generator, n: int) -> tuple[Int
             appended = [pack_records(results, config).reshape(-1, parts)] if is_whole else []
             sent.append(_mark_end(header, body))
             expected.append(_mark_end(reply, *appended))
-            for _ in range(count % 3):
+            for _ in range(count % 8):
                 sent.append(_mark_end(header))
                 expected.append(_mark_end(reply))
     return np.concatenate(sent), np.concatenate(expected)
