@@ -30,10 +30,11 @@ SPECTRAL_SHARE = 10
 
 @dataclasses.dataclass(frozen=True)
 class Row:
-    """A row of the accuracy table: an operation's largest error over `cases`, and its bound.
+    """A row of the accuracy table: an operation's largest measured error, and its error bound.
 
-    Both are in LSB, unless `work` names another unit. If the error grows with 1/p for the weight p,
-    both are multiplied by p.
+    `work` names the operation, and `cases` is the number of random operands tried. Error and bound
+    are in LSB, unless `work` names another unit. Some operations divide by a weight p, which
+    amplifies the error; their error and bound are multiplied by p.
     """
 
     work: str
@@ -44,7 +45,10 @@ class Row:
 
 
 def pairs(rng: np.random.Generator, n: int, f: int) -> tuple[IntArray, IntArray]:
-    """Draw two arrays of states (n, 2, 2, 2): unrelated, equal, opposite or almost fully mixed."""
+    """Draw `n` pairs of qubit density matrices in Q(2, f), as two arrays (n, 2, 2, 2).
+
+    The two states of a pair are unrelated, equal or opposite, or the first is almost fully mixed.
+    """
     a, b = states(rng, n, f), states(rng, n, f)
     opposite = np.flip(a, axis=(1, 2)) * np.array([[1, -1], [-1, 1]])[..., None]
     half: IntArray = fixed.identity(2, f) >> 1
@@ -151,7 +155,11 @@ def round_rows(rng: np.random.Generator, n: int, f: int) -> Iterator[Row]:
 
 
 def _weighted_row(rng: np.random.Generator, n: int, f: int) -> Row:
-    """Measure the error of `fractions.weigh`, times the weight, under random contractions."""
+    """Measure the error of `fractions.weigh` under random operators of spectral norm 1.
+
+    The result is divided by the weight p = Tr U(a⊗b)U†, which amplifies its error. So the returned
+    row has the error times p.
+    """
     unit, worst = 1 << f, 0.0
     count = max(1, n // EACH)
     g = rng.normal(size=(count, 4, 4)) + 1j * rng.normal(size=(count, 4, 4))

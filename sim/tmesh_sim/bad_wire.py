@@ -79,10 +79,10 @@ class BadWire:
 def packets(
     rng: np.random.Generator, link: int, words: int
 ) -> tuple[npt.NDArray[np.uint32], npt.NDArray[np.bool_]]:
-    """Draw random words (words, link/32), and the flags that mark the end of each packet.
+    """Draw random test data for a link: words (words, link/32) and their end-of-packet flags.
 
-    The first half has many zero bytes. The second half has none, not even in its flags, so COBS
-    makes long blocks there.
+    The first half of the words has many zero bytes. The second half has none, not even in its
+    flags, which tests the longest blocks of the COBS byte stuffing.
     """
     half = words // 2
     data = rng.integers(1, 256, (words, link // 8), dtype=np.uint8)
@@ -95,7 +95,7 @@ def packets(
 def looped_back(
     words: npt.NDArray[np.uint32], last: npt.NDArray[np.bool_]
 ) -> npt.NDArray[np.uint32]:
-    """Return the words that a `Loopback` sends back for these words."""
+    """Predict a `Loopback`'s echo of `words`: it flips bit 0 of the words that `last` marks."""
     marks = np.zeros_like(words)
     marks[:, 0] = last
     return words ^ marks
@@ -103,10 +103,10 @@ def looped_back(
 
 @dataclasses.dataclass(frozen=True)
 class Carried:
-    """The counts of a run over a `BadWire`.
+    """The byte, fault and error counts of one link test over a `BadWire`.
 
-    `payload` is the bytes of words delivered. `there` and `back` are the bytes on the wire to and
-    from the board. `faults` were injected, and `wrong` counts the wrong results.
+    `payload` counts the useful bytes delivered each way. `there` and `back` count all bytes on the
+    wire to and from the board. `faults` counts the injected faults, and `wrong` the wrong results.
     """
 
     payload: int
@@ -153,7 +153,7 @@ def carry(board: VerilatedBytes, link: int, payload: int, rate: float, seed: int
 
 
 def engine() -> VerilatedBytes:
-    """Build the Verilated engine of the configuration `board` with its link, but no UART."""
+    """Build a Verilated engine with its link but no UART, in the configuration named "board"."""
     config = core_config("board")
     digest = build_digest(config)
     top = LinkedEngine(config=config, digest=digest)
@@ -219,7 +219,11 @@ def _calls(
 
 
 def report(payload: int, rate: float, seed: int, *, through_engine: bool = False) -> None:
-    """Run the test and print its table: a row for each word size, or one row for an engine."""
+    """Test the link over a wire with random faults, and print the counts as a Markdown table.
+
+    The test echoes `payload` bytes, with a row for each word size. With `through_engine`, it runs
+    device calls on an engine instead, and prints one row.
+    """
     if through_engine:
         print(
             "| bytes each way | sent | received | faults | wrong results |\n|--:|--:|--:|--:|--:|"

@@ -51,7 +51,11 @@ def transactions(name: str) -> int:
 
 
 def verilated(dut: Any) -> VerilatedCore:
-    """Verilate a block with its real pipelines, which the fast simulation replaces by delays."""
+    """Build and start a Verilator simulation of the block `dut`, with its real pipelines.
+
+    The fast simulation of a device replaces those pipelines by plain delays, so it cannot test
+    them.
+    """
     text = simulation_verilog(dut, None)
     return VerilatedCore(ports(dut), Source(lambda: text, text))
 
@@ -63,9 +67,10 @@ def check(
     batch: tuple[IntArray, IntArray],
     patience: int = PATIENCE,
 ) -> None:
-    """Run `batch`, a pair of inputs and expected replies, on `core` and compare the replies.
+    """Send test inputs to the Verilated block `core`, and compare its replies with the model's.
 
-    The batch runs under each of `STALLS`, partly under `BLOCKED`, and again after resets. Raises
+    `batch` holds the inputs and the expected replies. It runs with each pair of stall probabilities
+    in `STALLS`, in part with an almost blocked output, and again after resets. Raises
     ``AssertionError`` for a wrong or surplus reply, and `SimulationError` for a missing one.
     """
     inputs, expected = batch
@@ -91,7 +96,11 @@ def check(
 
 
 def _find_boundaries(rows: IntArray, name: str) -> IntArray:
-    """Return the row at which each transaction starts, and the end. An engine's are packets."""
+    """Return the index at which each transaction starts in `rows`, followed by the end index.
+
+    If the block `name` is an engine, a transaction is a packet of several rows. Otherwise it is one
+    row.
+    """
     if name.endswith("engine"):
         return np.concatenate([[0], np.flatnonzero(rows[:, -1]) + 1])
     return np.arange(len(rows) + 1)
@@ -104,10 +113,11 @@ def _count_setup_packets(inputs: IntArray, ends: IntArray) -> int:
 
 
 def check_clocks(core: VerilatedCore, name: str, dut: Any, patience: int = PATIENCE) -> None:
-    """Compare measured clocks with the block's latency and interval. An engine must count its own
-    clocks, and have the counters of `ENGINES` after known batches.
+    """Assert that the Verilated block `core` takes the expected numbers of clock cycles.
 
-    Raises AssertionError for other clocks than expected.
+    A block with fixed timing must match its declared latency and interval. An engine's cycle
+    counter must count every clock. After known test batches, the engine's counters must equal the
+    values recorded in `ENGINES`.
     """
     if name not in COMMANDED:
         row, latency, interval = alone(name, dut, vectors(name, dut, 100, seed=0)[0][-1:])
@@ -144,7 +154,11 @@ def check_clocks(core: VerilatedCore, name: str, dut: Any, patience: int = PATIE
 
 
 def _check_sweep_clocks(core: VerilatedCore, dut: Any, patience: int) -> None:
-    """Check that a link takes the unit's interval, or four if it depends on the previous link."""
+    """Assert that the sweep unit takes its declared interval for each link of the mesh.
+
+    A link that joins the same agents as the previous link must wait for its result, and takes four
+    intervals.
+    """
     for stride, intervals in ((2, 1), (0, 4)):
         pairs = [(stride * link, stride * link + 1) for link in range(4)]
         links = [(Command.WRITE_LINK, n, np.pad(pair, (0, 6))) for n, pair in enumerate(pairs)]
@@ -169,9 +183,10 @@ def counted(core: VerilatedCore, dut: Any, counter: Counter, patience: int) -> t
 
 
 def alone(name: str, dut: Any, row: IntArray) -> tuple[IntArray, int, float]:
-    """Prepare an input `row` (1, fields) for timing; return it with its latency and interval.
+    """Prepare an input `row` (1, fields) with which to measure the timing of the block `dut`.
 
-    Fields that select a block's mode may be overwritten, so that the timing is known.
+    Returns a copy of the row, and the latency and interval that the block declares for it. Fields
+    that select the block's mode may be overwritten in the copy, so that the timing is known.
     """
     timed = isinstance(dut, Timed)
     assert timed, f"{name} does not say its timing"

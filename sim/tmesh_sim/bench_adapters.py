@@ -32,7 +32,7 @@ class WholeTraces(wiring.Component):
 
     @property
     def latency(self) -> int:
-        """The clocks from accepting a matrix, with its last entries, to the result."""
+        """The clock cycles from accepting an input matrix to offering its partial traces."""
         return self._traces.latency
 
     @property
@@ -64,10 +64,11 @@ class WholeTraces(wiring.Component):
 
 
 class EchoedSpectra(wiring.Component):
-    """A small `SpectraPort` with a checksum in place of the eigensolver, for a quick bench.
+    """A test wrapper around a small `SpectraPort`, with a checksum in place of the eigensolver.
 
-    A packet is one word with the count of matrices less one, and a body. Its reply is the verdict,
-    twice. A packet without a body is another command, and gets the last verdict again.
+    An input packet is a header word, which holds the number of matrices minus one, and then the
+    matrices. The reply starts with the port's status word, sent twice. A packet with only a header
+    stands for any other command, and its reply repeats the previous status.
     """
 
     def __init__(self, *, f: int) -> None:
@@ -76,7 +77,11 @@ class EchoedSpectra(wiring.Component):
         super().__init__({"i": In(port.o.signature), "o": Out(port.o.signature)})
 
     def model(self, triangles: IntArray) -> IntArray:
-        """Return the checksums (m, 6) of matrices (m, 16); a negative last number is the flag."""
+        """Return the results (m, 6) that this wrapper gives for upper triangles (m, 16).
+
+        A result is five XOR checksums and a stand-in for the saturation flag. The flag is set if
+        the triangle's last number is negative.
+        """
         sums = np.bitwise_xor.reduce(triangles[:, :-1].reshape(-1, 3, 5), axis=1)
         return np.column_stack([sums ^ triangles[:, -1:], triangles[:, -1] < 0])
 

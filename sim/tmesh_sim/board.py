@@ -100,7 +100,10 @@ class VerilatedBytes:
 
 
 class ServedBoard(abc.ABC):
-    """The base of simulated boards. A ``with`` block runs one in a thread; or call `serve`."""
+    """The base class of simulated boards that a host can open like real ones.
+
+    A ``with`` block runs the board in a background thread. `serve` runs it in the calling thread.
+    """
 
     #: The board's name for `tmesh.open_device`, and the digest of its build.
     device: str
@@ -112,10 +115,10 @@ class ServedBoard(abc.ABC):
 
     @abc.abstractmethod
     def serve(self) -> None:
-        """Run the board until `stop`, which makes `_wake` readable."""
+        """Simulate the board until `stop` is called, which makes the pipe `_wake` readable."""
 
     def stop(self) -> None:
-        """Let `serve` return."""
+        """Ask the board's simulation loop, `serve`, to return. Any thread may call this."""
         os.write(self._waker, b"\0")
 
     def __enter__(self) -> Self:

@@ -1,4 +1,8 @@
-"""The time that a call would take on an Ethernet board, from a simulation and a replay."""
+"""Estimates of the time that a device call would take on a real Ethernet board.
+
+A simulation gives the board's share of the time. A replay of the board's recorded answers gives the
+host's share.
+"""
 
 import contextlib
 import dataclasses
@@ -22,7 +26,7 @@ Result = TypeVar("Result")
 
 @dataclasses.dataclass(frozen=True)
 class Recording:
-    """One call on a simulated board. Times are in seconds."""
+    """A simulated board's answers and timings, in seconds, during one device call."""
 
     config: CoreConfig
     answers: list[bytes]  #: the board's datagrams
@@ -32,9 +36,10 @@ class Recording:
 
 @dataclasses.dataclass(frozen=True)
 class BoardTime:
-    """The durations of one call, in seconds, without the latency of a network.
+    """The estimated seconds of one device call on an Ethernet board, without network latency.
 
-    A real call takes at most ``board + host``, and at least `overlapped`.
+    A real call takes at most ``board + host``, if board and host never work at the same time. It
+    takes at least `overlapped`, if they work in parallel.
     """
 
     board: float  #: simulated cycles of board and link, at the configuration's clock
@@ -43,7 +48,7 @@ class BoardTime:
 
 
 def record_call(config: CoreConfig, call: Callable[[Device], Result]) -> tuple[Result, Recording]:
-    """Run `call` on a simulated board, and record the board's side of it."""
+    """Run `call` on a simulated Ethernet board; return its result and a `Recording` for replay."""
     with contextlib.closing(SimulatedEthernetBoard(config)) as board:
         network = BadNetwork(board.core, config.clock_hz, rate=0, seed=0)
         with _TimedDevice(network, config, lambda: network.now, lambda: network.now) as device:
@@ -54,8 +59,11 @@ def record_call(config: CoreConfig, call: Callable[[Device], Result]) -> tuple[R
 
 
 def replay_call(recording: Recording, call: Callable[[Device], object]) -> BoardTime:
-    """Time the host's side of a recorded call. Waiting for a simulator would cost the host more
-    than its work does."""
+    """Run `call` again on the board's recorded answers, and estimate its time on a real board.
+
+    The replay measures the host's own processor time. Against a live simulator, polling for answers
+    would dominate that time.
+    """
     with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as board:
         replay = _Replay(board, recording.answers)
         with _TimedDevice(replay, recording.config, time.monotonic, time.thread_time) as device:
@@ -68,9 +76,10 @@ def replay_call(recording: Recording, call: Callable[[Device], object]) -> Board
 
 
 class _TimedDevice(DatagramDevice):
-    """Lists the duration of each exchange by `meter`, from the connection on.
+    """A datagram device that records how long each of its exchanges with the board takes.
 
-    Its session is fixed, so that recorded datagrams fit a later device.
+    `meter` is the clock for these durations, and connecting is not counted. The link's session
+    number is always the same, so that one instance accepts the datagrams that another recorded.
     """
 
     def __init__(
@@ -92,7 +101,10 @@ class _TimedDevice(DatagramDevice):
 
 
 class _Replay(UdpTransport):
-    """A loopback socket to which `board` sends the next recorded datagram before each read."""
+    """A UDP transport on the loopback interface that replays a board's recorded `answers`.
+
+    Before each read, the socket `board` sends the next recorded datagram to this transport.
+    """
 
     def __init__(self, board: socket.socket, answers: list[bytes]) -> None:
         board.bind(("127.0.0.1", 0))

@@ -99,7 +99,10 @@ def climb(
     score: Score,
     survivors: int = SURVIVORS,
 ) -> tuple[IntArray, dict[int, float]]:
-    """Hill-climb from the matrices of `pool` towards the largest `score` after `steps` steps.
+    """Search for matrices on which the eigensolver errs most, by hill climbing from `pool`.
+
+    `score` gives each matrix's error after `steps` Jacobi steps. Early generations select by the
+    error after fewer steps, where rounding does not hide slow convergence.
 
     Returns the worst matrices, worst first, and the largest error for each number of steps tried.
     """
@@ -179,7 +182,10 @@ def differ(x: IntArray, f: int, arithmetic: int = 1) -> int:
 
 
 def searches(n: int, arithmetic: int = 1) -> list[tuple[str, Score, int]]:
-    """List the searches to run: each error's name, its scoring function, and the solver's steps."""
+    """List the eigensolver's three error measures, for which to search worst-case n×n matrices.
+
+    Each entry has the measure's name, its scoring function, and the number of Jacobi steps to run.
+    """
     of_values, of_vectors = jacobi.get_steps(n, arithmetic)
     return [
         ("eigenvalue", partial(eigenvalue_errors, arithmetic=arithmetic), of_values),
@@ -198,7 +204,7 @@ def report(
     gateware: bool = False,
     arithmetic: int = 1,
 ) -> dict[str, Any]:
-    """Print the largest errors of the samples and of the search, and return them for JSON."""
+    """Search for the eigensolver's largest errors on n×n matrices; print and return them."""
     checks.choice("n", n, list(jacobi.STEPS))
     limits = [b[n] for b in (bounds.INNER_EIGENVALUE, bounds.RESIDUAL, bounds.ORTHOGONALITY)]
     largest, pool = sampled(n, f, cases, seed, arithmetic)

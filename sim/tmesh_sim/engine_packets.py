@@ -23,7 +23,7 @@ _SHAPES = {(16, False): (1, 64), (14, False): (1, 32), (16, True): (3, 128), (14
 
 
 def engine_config(f: int, lanes: int) -> CoreConfig:
-    """Return a test engine's configuration, with so few agents that most events conflict."""
+    """Return a test engine's configuration. Its few agents make data hazards frequent."""
     gossip_lanes, link = _SHAPES[f, lanes > 1]
     return CoreConfig(
         f=f,
@@ -84,7 +84,10 @@ def bundles(config: CoreConfig, rng: np.random.Generator, count: int) -> IntArra
 
 
 def _list_bad_bundles(config: CoreConfig) -> Iterator[IntArray]:
-    """Yield bundles whose only valid slot names a missing row, one for each high address bit."""
+    """Yield invalid GOSSIP bundles, in which one operation names a row beyond the state memory.
+
+    Each bundle sets a single high bit of one row address, so that the check of every bit is tested.
+    """
     integers = max(packets.bundle_bits(config.gossip_lanes), config.link) // packets.INTEGER
     for name in ("own", "other"):
         for value in (1 << n for n in range(packets.ROW_BITS)):
@@ -94,7 +97,10 @@ def _list_bad_bundles(config: CoreConfig) -> Iterator[IntArray]:
 
 
 def _draw_section(config: CoreConfig, rng: np.random.Generator, count: int) -> list[Words]:
-    """Draw packets that load an engine, try its commands, and read it back; sizes never vary."""
+    """Draw a self-contained run of test packets: load an engine, try its commands, read it back.
+
+    The contents are random, but the number and the sizes of the packets do not depend on `rng`.
+    """
     unit, parts = 1 << config.f, config.link // 32
     places = [
         bank << packets.ROW_BITS | row
@@ -158,7 +164,10 @@ def _draw_section(config: CoreConfig, rng: np.random.Generator, count: int) -> l
 
 
 def list_refused(config: CoreConfig) -> Iterator[tuple[int, int, IntArray]]:
-    """Yield (command, argument, body) with a bad argument, a wrong length or too large a value."""
+    """Yield commands that the engine must refuse, as (command, argument, body).
+
+    Each has an argument out of range, a body of the wrong length, or a value outside the format.
+    """
     parts = config.link // packets.INTEGER
     for command in Command:
         if command.spec.unit in (Unit.SWEEPS, Unit.SPECTRA) and not config.links:
@@ -185,9 +194,10 @@ def list_refused(config: CoreConfig) -> Iterator[tuple[int, int, IntArray]]:
 def _draw_rounds(
     rng: np.random.Generator, places: list[int], parts: int, count: int
 ) -> Iterator[tuple[int, int, list[int]]]:
-    """Draw valid rounds, most of which depend on the previous ones, and then invalid rounds.
+    """Draw UPDATE, INTERFERE, EVOLVE and OBSERVE commands: first valid ones, then invalid ones.
 
-    The unused high bits are random, since the engine must ignore them.
+    All use the few state addresses in `places`, so most depend on the results of earlier commands.
+    Unused bits of their options are random, since the engine must ignore them.
     """
     width, rest = sum(packets.ROUND.values()), random.Random(count)
 
@@ -219,7 +229,10 @@ def _draw_rounds(
 def _draw_audits(
     rng: np.random.Generator, config: CoreConfig, count: int
 ) -> Iterator[tuple[int, int, IntArray]]:
-    """Draw AUDIT commands, half with a true claim; then some of a wrong length or out of range."""
+    """Draw AUDIT commands, of which half claim the correct result of their update.
+
+    Three more commands follow, with a body that is too short, too long or out of range.
+    """
     f, parts = config.f, config.link // packets.INTEGER
     for n in range(count):
         asked = {"others": n % 9, "squarings": int(rng.integers(4))}
@@ -238,7 +251,10 @@ def _draw_audits(
 def _draw_matrices(
     rng: np.random.Generator, config: CoreConfig, count: int
 ) -> Iterator[tuple[int, int, IntArray]]:
-    """Draw random MATRIX commands, some with a vanishing weight, and one with a missing opcode."""
+    """Draw `count` random MATRIX commands, and one with an opcode that the test engine lacks.
+
+    Every fifth operator U is so small that the weight Tr U(a⊗b)U† is too small to divide by.
+    """
     known = [code for code in Opcode if code.available(config)] or [Opcode.KRON]
     unit, diagonal = 1 << config.f, np.arange(4)
     for n in range(count):
@@ -254,8 +270,9 @@ def _draw_matrices(
 def sections(config: CoreConfig, rng: np.random.Generator, count: int) -> tuple[IntArray, IntArray]:
     """Draw an engine's test vectors: rows of input words, and the model's rows of reply words.
 
-    The input has sections of equal length, each with its own operators and states. They share about
-    `count` bundles. Up to 399 bundles make four sections; more bundles make more.
+    The input consists of independent runs of equal length, each of which loads new operators and
+    states. About `count` gossip bundles are divided among the runs. There are four runs for a
+    `count` up to 399, and more for a larger one.
     """
     model = EngineModel(config, DIGEST)
     sent: list[IntArray] = []

@@ -30,9 +30,10 @@ LONGEST = 1472
 
 
 class VerilatedDatagrams:
-    """A running Verilated top with a `tmesh_hw.ethernet.layouts.SOCKET`, on a wire of 1 Gb/s.
+    """A running Verilated design that sends and receives datagrams on a simulated 1 Gb/s wire.
 
-    hertz: its clock. `cycles` counts the clocks so far; none pass while the top has nothing to do.
+    The design has a `tmesh_hw.ethernet.layouts.SOCKET`, and `hertz` is its clock rate. `cycles`
+    counts the clock cycles so far; none pass while the design is idle.
     """
 
     def __init__(self, source: str | Source, hertz: float, trace: Path | None = None) -> None:
@@ -57,7 +58,10 @@ class VerilatedDatagrams:
         self._library.tmesh_send(self._open_handle(), datagram, len(datagram), bits)
 
     def clock(self, cycles: int = CLOCKS) -> tuple[bytes, Peer] | None:
-        """Run until a datagram comes, at most `cycles` clocks; return it with its destination."""
+        """Run the design until it sends a datagram, and return that with its destination.
+
+        Returns None if it sends none within `cycles` clock cycles.
+        """
         got, bits = ctypes.c_int64(), ctypes.c_int64()
         self.cycles += self._library.tmesh_clock(
             self._open_handle(), cycles, self._out, LONGEST, ctypes.byref(got), ctypes.byref(bits)

@@ -46,10 +46,11 @@ _CLOCKED = "$dff,$dffe,$adff,$adffe,$sdff,$sdffe,$sdffce,$aldff,$mem_v2"
 
 @dataclasses.dataclass(frozen=True)
 class Findings:
-    """The faults of an export, and the time to read it.
+    """The problems that Icarus, Verilator and Yosys found in one exported Verilog file.
 
-    icarus, verilator: messages of the tool; None if it is not installed. paths: inputs on which an
-    output depends in the same clock. seconds: until Yosys had read the export.
+    `icarus` and `verilator` hold each tool's messages; `icarus` is None if it is not installed.
+    `paths` names the inputs with a combinational path to an output. `seconds` is the time that
+    Yosys took to read the file.
     """
 
     icarus: str | None
@@ -59,7 +60,7 @@ class Findings:
 
     @property
     def clean(self) -> bool:
-        """Whether no tool complained, no path is combinational, and Yosys was fast enough."""
+        """Whether the export has no warning or combinational path, and Yosys read it in time."""
         return not (self.icarus or self.verilator or self.paths) and self.seconds < SECONDS
 
 
@@ -84,7 +85,10 @@ def _collect_messages(command: list[str]) -> str:
 
 
 def paths(source: Path) -> tuple[set[str], float]:
-    """Return the inputs with a combinational path to an output, and Yosys's seconds to read."""
+    """Find the inputs of the Verilog file `source` that have a combinational path to an output.
+
+    Returns their names, and the seconds that Yosys took to read the file.
+    """
     read = [f"read_verilog {source}", "hierarchy -auto-top", "proc"]
     start = time.monotonic()
     yosys.run("", *read, "tee -q -o {out} stat")

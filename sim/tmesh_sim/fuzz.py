@@ -129,9 +129,10 @@ class Noise:
 
 
 def fuzz(board: VerilatedBytes, inputs: int, seed: int) -> tuple[list[int], int, int]:
-    """Carry words over `Noise` to a `Loopback` until both ends have received `inputs` bad frames.
+    """Echo words through a simulated `Loopback` board while injecting bad frames both ways.
 
-    Returns the bad frames of each end, the words sent, and how many of these came back wrong.
+    The run ends when board and host have each received `inputs` bad frames. Returns these two
+    counts, the number of words sent, and the number of words that came back wrong.
     """
     rng = np.random.default_rng(seed)
     noise = Noise(board, seed)

@@ -108,7 +108,10 @@ class Source:
 
 
 def build(source: str | Source, i: list[Field], o: list[Field], trace: Path | None = None) -> Path:
-    """Build a stream component with the payload fields `i` and `o`; see `shared_library`."""
+    """Verilate a stream component into a cached shared library, and return the library's path.
+
+    `i` and `o` list the fields of the component's input and output payloads.
+    """
     return shared_library(source, _SOURCE, _ports(i, o), trace)
 
 
@@ -233,7 +236,10 @@ class VerilatedCore:
         return self._handle
 
     def _rows(self, inputs: IntArray) -> IntArray:
-        """Validate `inputs` and convert them for the library. A field may be signed or raw bits."""
+        """Check that each column of `inputs` fits its payload field; return contiguous int64 rows.
+
+        A value may be given as a signed number or as the field's unsigned bit pattern.
+        """
         form = f" (n, {len(self._i)})"
         rows = checks.integers("inputs", inputs, form)
         if rows.ndim != 2 or rows.shape[1] != len(self._i):

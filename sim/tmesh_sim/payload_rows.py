@@ -65,6 +65,6 @@ def unpack(bits: int, layout: list[Field]) -> IntArray:
 
 
 def rows(*members: Any) -> IntArray:
-    """Concatenate batches (n, ...) of members into rows (n, fields)."""
+    """Flatten arrays (n, ...), one for each member of a payload, into rows (n, fields)."""
     arrays = [np.asarray(member, dtype=np.int64) for member in members]
     return np.concatenate([array.reshape(len(array), -1) for array in arrays], axis=1)

@@ -1,4 +1,4 @@
-"""Good and bad bodies of SPECTRA, for the engine and for the bench of its port."""
+"""Test packets for the batch eigenvalue command SPECTRA, with right and wrong lengths."""
 
 from collections.abc import Iterator
 
@@ -18,9 +18,10 @@ NUMBERS = len(spectra.TRIANGLE)
 def draw_bodies(
     config: CoreConfig, rng: np.random.Generator, batch: int
 ) -> Iterator[tuple[int, Records]]:
-    """Yield counts of matrices with bodies of random bits, (words, link/32).
+    """Yield test cases for SPECTRA: a number of matrices, and a random body (words, link/32).
 
-    Good bodies alternate with those that are too short or too long. Each call has the same sizes.
+    Each body that is too short or too long is followed by two of the right length. The sizes do not
+    depend on `rng`.
     """
     words = spectra.count_words(NUMBERS, config)
     wrong = [(1, -1), (1, 1), (2, -words), (batch, -1), (batch, 2 * words + 1), (3, 1 - 3 * words)]
@@ -31,7 +32,10 @@ def draw_bodies(
 
 
 def draw_rows(dut: EchoedSpectra, rng: np.random.Generator, n: int) -> tuple[IntArray, IntArray]:
-    """Return about `n` rows of words in, and their rows of words out, in four equal parts."""
+    """Draw test vectors for `dut`: about `n` rows of input words, and the expected output rows.
+
+    The vectors can be split into four independent parts of equal length.
+    """
     config, parts = dut.config, dut.config.link // INTEGER
     sent, expected = list[IntArray](), list[IntArray]()
     for _ in range(4 * max(1, n // 2000)):

@@ -16,15 +16,19 @@ Request = tuple[Command, int, IntArray]
 
 
 def sweep_config(f: int) -> CoreConfig:
-    """Return a small unit, in which about half of the links must wait for an earlier one."""
+    """Return the configuration of a small sweep unit for tests.
+
+    It has so few agents that about half of all random links must wait for an earlier link's result.
+    """
     return CoreConfig(f=f, lanes=1, agents=13, links=12, rounds=0, cordics=0)
 
 
 def draw_requests(config: CoreConfig, rng: np.random.Generator, scene: int) -> Iterator[Request]:
-    """Fill the unit, send bad commands, sweep, and read all qubits. All scenes are equally long.
+    """Yield one test scene for the sweep unit: fill it, send bad commands, sweep, and read back.
 
-    Scenes take turns: valid operands; weights across the window and beyond it; numbers at which
-    K, T or a result just overflows; and any numbers.
+    All scenes have the same number of commands. `scene` modulo 4 selects the operands. They are
+    valid (0), give weights Tr U(a⊗b)U† around the accepted limits (1), just overflow the datapath
+    (2), or are arbitrary (3).
     """
     draw = (_draw_valid, _draw_off_weight, _draw_overflowing, _draw_any)[scene % 4]
     unit = 1 << config.f
@@ -60,7 +64,10 @@ def draw_rows(config: CoreConfig, rng: np.random.Generator, n: int) -> tuple[Int
 
 
 def to_row(command: Command, argument: int, body: IntArray) -> list[int]:
-    """Return the unit's input for a command. Like the engine, align the body at its end."""
+    """Encode a command as a row of the sweep unit's input fields.
+
+    A body shorter than eight integers is padded at the front, which is how the engine delivers it.
+    """
     integers = np.pad(body, (8 - len(body), 0))
     return [*(command == kind for kind in SWEEPS), argument, *integers[:2], *integers[4:]]
 
@@ -70,7 +77,10 @@ def _request(command: Command, argument: int, *body: int | np.integer) -> Reques
 
 
 def _draw_refused(config: CoreConfig, rng: np.random.Generator, sweep: int) -> Iterator[Request]:
-    """Draw bodies that fit the format but not the unit. Each would change the sweeps."""
+    """Draw commands that the sweep unit must refuse, although their numbers fit Q(2, f).
+
+    A unit that wrongly accepted one would compute different sweep results.
+    """
     unit = 1 << config.f
     high_bit = 1 << int(rng.integers(COUPLINGS.bit_length() - 1, config.f + 1))
     for command, argument, size, places, wrong_numbers in (

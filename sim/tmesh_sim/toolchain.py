@@ -69,10 +69,11 @@ def verilator_environment() -> dict[str, str]:
 def tool_versions() -> str:
     """Describe the versions of Verilator and the C++ compiler, for the cache key of a build.
 
-    The wheel has its version in its metadata alone. A program that ``TMESH_VERILATOR`` names may be
-    replaced at the same path by one of the same version, so its size and time count too.
+    The version of the `verilator` package comes from its metadata. A program that
+    ``TMESH_VERILATOR`` names may be rebuilt without a new version, so its file size and
+    modification time are included.
 
-    Raises `ToolError` where one of them is missing.
+    Raises `ToolError` if Verilator or the compiler is missing.
     """
     chosen = _find_override()
     if chosen is None:
@@ -163,7 +164,7 @@ def building(target: Path) -> Iterator[Path | None]:
 
 @contextmanager
 def _locked(path: Path) -> Iterator[None]:
-    """Hold the lock file `path`, which is removed in the end."""
+    """Hold an exclusive lock on the file `path` during a ``with`` block, then delete the file."""
     while True:
         with path.open("w") as lock:
             fcntl.flock(lock, fcntl.LOCK_EX)
@@ -220,9 +221,12 @@ def runtime_variables(archive: Path) -> list[str]:
 def compile_verilated(
     folder: Path, flags: list[str], rule: str, variables: list[str], target: Path
 ) -> None:
-    """Verilate tmesh.v in `folder` with these flags, and build `target`. `rule` is added to
-    Verilator's makefile, and `variables` change that. Raises `ToolError`; the log beside `target`
-    then has the output of the tools."""
+    """Run Verilator with `flags` on tmesh.v in `folder`, and compile the result into `target`.
+
+    `rule` is an extra make rule, whose product becomes `target`. `variables` override those of
+    Verilator's makefile. Raises `ToolError` on failure, and leaves the tool's output in a log
+    beside `target`.
+    """
     (folder / "rule.mk").write_text(rule, encoding="utf-8")
     environment, log = verilator_environment(), target.with_suffix(".log")
     verilate = [verilator_program(), "--cc", "-j", "2", "-Mdir", ".", *flags, "tmesh.v"]

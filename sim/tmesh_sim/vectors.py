@@ -163,7 +163,7 @@ def cases(few: Collection[str] = LARGE) -> list[tuple[str, int, int]]:
 
 
 def share(name: str, dut: Any) -> int:
-    """Return the factor by which a slow block's number of transactions is reduced."""
+    """Return the divisor for a block's number of test transactions: above 1 for slow blocks."""
     if name == "jacobi_8":
         return 20
     if name in ("jacobi_4", "real_jacobi") and dut.iterative:
@@ -219,8 +219,8 @@ def near_ties(
 def at_limits(rng: np.random.Generator, n: int, places: int, f: int) -> tuple[IntArray, IntArray]:
     """Draw two arrays of factors (n, places) whose products are at the edge of saturation.
 
-    Each row has one nonzero factor. A product lies at or just beyond the end of the format, with or
-    without its slack.
+    Each row of each array has one nonzero entry. The products lie around the limit of the format,
+    and around the larger limit beyond which clipping sets the overflow flag.
     """
     unit, slack = 1 << f, fixed.SLACK // 2
     rows = np.zeros((2, n, places), dtype=np.int64)
@@ -298,7 +298,10 @@ def eigenvalues(rng: np.random.Generator, count: int, n: int, f: int) -> dict[st
 
 
 def highest(n: int, f: int) -> float:
-    """Return the largest eigenvalue that stays below 2 when rounding a matrix adds n/2 LSB."""
+    """Return the largest eigenvalue for an n×n test matrix whose norm must stay below 2.
+
+    Rounding the entries to Q(2, f) can raise an eigenvalue by n/2 LSB, so the result leaves room.
+    """
     return 2 - 2.0**-f * (n / 2 + 1)
 
 
@@ -488,7 +491,11 @@ def _jacobi(dut: HermitianJacobi, rng: np.random.Generator, count: int) -> Vecto
 
 
 def _real_jacobi(dut: HermitianJacobi, rng: np.random.Generator, count: int) -> Vectors:
-    """Draw commands of all four kinds, in runs of any length. Entries without a result are zero."""
+    """Draw `count` inputs for the version 2 eigensolver `dut`, and their expected replies.
+
+    The inputs mix four modes in runs of random length: 2×2 or full size, with or without
+    eigenvectors. Eigenvector entries that a mode does not compute are expected to be zero.
+    """
     n, f = dut.n, dut.format.f
     x, carry = _mixture(rng, count, n, f), rng.integers(0, 32, count)
     lengths = rng.choice([1, 1, 2, 3, 1 + count // 6], 4 * count)
@@ -510,7 +517,7 @@ def _real_jacobi(dut: HermitianJacobi, rng: np.random.Generator, count: int) -> 
 def _commands(
     dut: Core | TwoBodyDatapath, rng: np.random.Generator, n: int, opcode: IntArray
 ) -> tuple[IntArray, IntArray, fixed.Reply]:
-    """Draw operands U and X that suit each opcode, and return them with the model's replies."""
+    """Draw operands U and X for each core operation in `opcode`; add the model's replies."""
     f = dut.config.f
     # Some operators and states are too large, so one result or another leaves its format.
     scale = np.where(rng.random((2, n)) < 0.2, rng.uniform(1, 1.9, (2, n)), 1)[

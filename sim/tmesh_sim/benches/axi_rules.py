@@ -25,7 +25,10 @@ WAITS = "waits.json"
 
 
 async def count_waits(dut: Any, clocks: Counter[str]) -> None:
-    """Count clocks with TVALID but no TREADY: "waited" at the input, "blocked" at the output."""
+    """Count the clock cycles in which an AXI stream stalls: TVALID is high and TREADY is low.
+
+    `clocks` gets the input stream's count under "waited", and the output stream's under "blocked".
+    """
     while True:
         await FallingEdge(dut.aclk)
         for name, side in (("waited", "s_axis"), ("blocked", "m_axis")):
@@ -34,7 +37,7 @@ async def count_waits(dut: Any, clocks: Counter[str]) -> None:
 
 
 def write_waits(clocks: Counter[str]) -> None:
-    """Write the counts of stalled clocks to the file `WAITS`, for the runner."""
+    """Save a bench's counts of stalled clocks as JSON beside its vectors, for the bench runner."""
     counts = {name: clocks[name] for name in ("waited", "blocked")}
     Path(os.environ["TMESH_VECTORS"]).with_name(WAITS).write_text(json.dumps(counts), "utf-8")
 

@@ -1,4 +1,4 @@
-"""Coverage of the transactions of a bench."""
+"""Coverage figures for a cocotb bench: which commands or corner values its inputs include."""
 
 from typing import Any
 

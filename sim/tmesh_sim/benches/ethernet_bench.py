@@ -1,6 +1,7 @@
-"""A host talks to the RGMII pins: cocotbext-eth is the PHY, and dpkt makes ARP, IP and UDP.
+"""A cocotb bench in which a simulated host talks to the board's Ethernet (RGMII) pins.
 
-The host's end of the link is the product's own, in a thread beside the simulation.
+cocotbext-eth models the PHY, and dpkt builds the ARP, IP and UDP packets. The host runs the real
+`DatagramLink`, in a thread beside the simulation.
 """
 
 import itertools
@@ -33,9 +34,10 @@ HOST_MAC, HOST_PORT = bytes.fromhex("020000000007"), 40_123
 
 
 class Host:
-    """A computer on the board's cable, and a `tmesh.link.Transport` of datagrams.
+    """A simulated computer on the board's Ethernet cable; a `tmesh.link.Transport` of datagrams.
 
-    `damaged` numbers the datagrams to the board that get a wrong bit behind their frame check.
+    `damaged` holds the serial numbers of the outgoing datagrams to corrupt. One bit of each is
+    flipped after its Ethernet checksum has been computed.
     """
 
     def __init__(self, dut: Any) -> None:
@@ -63,7 +65,7 @@ class Host:
         self.board_mac = answer.sha
 
     async def _delay_tx_clock(self) -> None:
-        """Stand in for the pin's delay cell, which Verilator does not time."""
+        """Drive a delayed copy of the transmit clock; Verilator ignores the pin's delay cell."""
         delay = Timer(round(1e12 * TX_DELAY), "ps")
         while True:
             await self.dut.tx_clk.value_change
@@ -85,7 +87,11 @@ class Host:
         self._send(dpkt.ip.IP(src=HOST_IP, dst=to, p=protocol, data=content), damaged)
 
     async def receive(self, microseconds: float) -> Any:
-        """Return the content of the board's next frame, or None. Answer its ARP requests."""
+        """Wait up to `microseconds` for the board's next Ethernet frame; return None on a timeout.
+
+        Returns the payload of an IP packet, or an ARP reply. An ARP request is answered, and the
+        wait starts again.
+        """
         await self._sink.wait(round(1000 * microseconds), "ns")
         self.now = get_sim_time("sec")
         if self._sink.empty():
@@ -124,7 +130,7 @@ class Host:
         """Do nothing: the simulated cable needs no closing."""
 
     async def carry(self, count: int) -> float:
-        """Connect, send `count` words through the loop, and return the seconds that they took."""
+        """Have the board echo `count` random words, check them; return the simulated seconds."""
         words, last = packets(np.random.default_rng(count), CONFIG.link, count)
         draw = random.Random(count).randrange
         link = DatagramLink("pins", lambda: self, CONFIG.link, 3e-4, 5e-5, lambda: self.now, draw)
@@ -161,10 +167,10 @@ async def pings_in_a_row_are_answered_unless_they_are_too_long(dut: Any) -> None
 
 @cocotb.test(timeout_time=2, timeout_unit="ms")
 async def full_datagrams_pass_at_the_rate_of_the_wire(dut: Any) -> None:
-    """Check that looping ten full datagrams back takes less than the wire time of twelve.
+    """Check that the board echoes ten full datagrams in less time than twelve take on the wire.
 
-    Each word crosses the wire twice. That adds one datagram's time, and the loop adds less than
-    another.
+    The echo overlaps with the sending, so the way back adds only one datagram's time. The board's
+    own delay must add less than another.
     """
     host, count = Host(dut), 10
     await host.plug_in()

@@ -55,7 +55,7 @@ ADDRESS = {register.name: register.address for register in REGISTERS}
 
 
 def frames(name: str) -> list[bytes]:
-    """Load the array `name` from the file of vectors, and split it into packets of bytes."""
+    """Load the array `name` from the bench's NPZ file of test vectors, as packets of bytes."""
     with np.load(Path(os.environ["TMESH_VECTORS"])) as archive:
         words = archive[name]
     ends = np.flatnonzero(words[:, -1]) + 1
@@ -187,7 +187,10 @@ async def counters_use_all_bits(dut: Any) -> None:
 
 @cocotb.test()
 async def control_keeps_what_is_written(dut: Any) -> None:
-    """Write words and bytes to `control` and read them back, with address and data out of step."""
+    """Check that the `control` register reads back the words and bytes written to it.
+
+    The AXI-Lite write channels stall independently, so address and data arrive at different times.
+    """
     bench, rng = IpBench(dut), np.random.default_rng(int(os.environ["TMESH_SEED"]))
     await bench.reset()
     writes = bench.registers.write_if

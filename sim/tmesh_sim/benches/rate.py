@@ -31,12 +31,14 @@ BUILDS = (("as it comes", False, ""), (f"ports alone, {CXXFLAGS}", True, f"OPT_F
 def seconds(
     config: CoreConfig, r: IntArray, form: IntArray, pairs: IntArray, repeats: int
 ) -> Iterator[tuple[str, float]]:
-    """Measure the seconds that a core takes for two-body operations, for each of `BUILDS`.
+    """Time gossip on the Verilated engine under cocotb; yield each build's name and seconds.
 
-    The operator `form` combines the pairs (m, 2) of agents, whose Bloch vectors are r (n, 3). All
-    numbers are on the grid. The result is the fastest of some repetitions, without the time to
-    build, to load the states and to start the simulator. The packets are those of `EngineClient`,
-    and replies that are not the model's are an error.
+    `BUILDS` lists the Verilator builds to compare. The operator `form` combines the `pairs` (m, 2)
+    of agents, whose Bloch vectors are `r` (n, 3). Operator and vectors are fixed-point integers.
+
+    A time is the fastest of `repeats` runs. It excludes building, starting the simulator and
+    loading the states. `EngineClient` encodes the packets, and a reply that differs from the
+    model's is an error.
     """
     digest = build_digest(config)
     model = EngineModel(config, digest)

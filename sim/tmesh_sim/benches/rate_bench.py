@@ -1,7 +1,8 @@
-"""The cocotb bench that `rate` times: the bus models of `ip_bench`, without stalls.
+"""The cocotb bench with which `tmesh_sim.benches.rate` times the engine, without stalls.
 
-The first part of the vectors loads the engine. The bench writes the processor time of the fastest
-other part to the file ``TMESH_SECONDS``.
+It uses the bus models of `ip_bench`. The test vectors are batches of packets. The first batch loads
+the engine, and the others repeat the timed work. The bench writes the processor time of the fastest
+repetition to the file that ``TMESH_SECONDS`` names.
 """
 
 import os
@@ -17,7 +18,7 @@ from tmesh_sim.benches.ip_bench import IpBench, frames
 
 @cocotb.test()
 async def replies_equal_the_model(dut: Any) -> None:
-    """Time each part of the vectors, and compare its replies with the model's."""
+    """Time each batch of test packets, and compare the engine's replies with the model's."""
     with np.load(Path(os.environ["TMESH_VECTORS"])) as archive:
         parts = len(archive) // 2
     bench, seconds = IpBench(dut), []

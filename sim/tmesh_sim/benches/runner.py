@@ -108,10 +108,11 @@ def simulate(
 
 
 def built(text: str, folder: Path, touched: list[str] | None, make: str) -> Runner:
-    """Build the Verilog `text` in `folder`, and return cocotb's runner for it.
+    """Build the Verilog `text` with Verilator in `folder`, and return cocotb's runner for it.
 
     `make` holds variables for Verilator's makefile. `touched` lists the signals that cocotb can
-    access. None exposes all signals, which doubles the time to build and to run.
+    access. If `touched` is None, all signals are exposed, which doubles the time to build and to
+    run.
     """
     source = folder / "tmesh.v"
     source.write_text(text, encoding="utf-8")
@@ -156,7 +157,7 @@ def tested(runner: Runner, module: str, folder: Path, variables: dict[str, str])
 def payloads(
     rows: IntArray, layout: list[Field]
 ) -> np.ndarray[tuple[int, int], np.dtype[np.uint8]]:
-    """Pack each row into the little-endian bytes of its payload."""
+    """Pack each row of field values into one stream payload of `layout`, as little-endian bytes."""
     size = -(-sum(field.width for field in layout) // 8)
     data = [pack(row, layout).to_bytes(size, "little") for row in rows]
     return np.frombuffer(b"".join(data), dtype=np.uint8).reshape(len(rows), size)

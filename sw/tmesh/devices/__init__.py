@@ -48,9 +48,10 @@ def device_name(name: str) -> str:
 
 
 def choose_config(name: str, config: str, arithmetic: int) -> str | CoreConfig:
-    """Return the configuration with which to open a device for a swarm of that arithmetic.
+    """Return the configuration for opening the device `name` in a swarm's arithmetic version.
 
-    A simulated core is generated in that version. A board has the version of its bitstream.
+    For a simulated device, that is `config` changed to the version `arithmetic`. A board's version
+    is fixed by its bitstream, so `config` is returned unchanged.
     """
     is_simulated = name.partition(":")[0] in DEVICES
     return core_config(config).with_arithmetic(arithmetic) if is_simulated else config

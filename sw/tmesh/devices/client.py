@@ -108,7 +108,8 @@ class EngineClient:
     def evolve(self, number: int, pairs: IntArray, both: bool) -> BoolArray:
         """Combine `pairs` (m, 2) of agents under the stored operator `number`, unitary or not.
 
-        Returns a mask (m,) of the pairs that stayed unchanged because their weight vanished.
+        Returns a mask (m,) of the pairs that stayed unchanged, because their weight Tr U(a⊗b)U† was
+        too small to divide by.
         """
         replies = self._rounds(Command.EVOLVE, pairs, both=both, operator=number)
         return np.asarray(replies["status"] == Status.VANISHED)
@@ -118,9 +119,11 @@ class EngineClient:
         return self._rounds(Command.INTERFERE, pairs)["visibility"].astype(np.int64)
 
     def update(self, members: IntArray, squarings: int, dephase: bool) -> tuple[IntArray, IntArray]:
-        """Set the first agent in each row of `members` (m, n) to the row's purified mean.
+        """Replace the state of the first agent in each row of `members` (m, n) by the row's mean.
 
-        −1 marks an empty place. Returns the entropy S(diag ρ) and the outcome of each new state.
+        −1 in a row means no agent. The mean is purified by applying ρ → ρ²/Tr ρ² `squarings` times,
+        and `dephase` keeps only its diagonal. Returns the entropy S(diag ρ) and the likelier
+        outcome of each new state.
         """
         replies = self._rounds(Command.UPDATE, members, squarings=squarings, dephase=dephase)
         return replies["entropy"].astype(np.int64), replies["outcome"].astype(np.int64)
@@ -134,9 +137,10 @@ class EngineClient:
     def recompute(
         self, own: IntArray, heard: IntArray, claimed: IntArray | int, squarings: int
     ) -> tuple[IntArray, BoolArray]:
-        """Recompute the dephased updates of the opinions `own` (m,) from `heard` (m, k).
+        """Have the engine average each opinion of `own` (m,) with its row of `heard` (m, k).
 
-        `ABSENT` marks a missing opinion. Returns the new opinions (m,), and whether each equals
+        An opinion is the z component of a Bloch vector, and `ABSENT` marks a missing one. Each mean
+        is purified by `squarings` squarings. Returns the new opinions (m,), and whether each equals
         `claimed`.
         """
         cited, others = _present_first(heard, heard != ABSENT)
@@ -165,7 +169,10 @@ class EngineClient:
         )
 
     def _rounds(self, command: Command, members: IntArray, **asked: int) -> Replies:
-        """Send one round for each row of `members` (m, n), leaving out members that are −1."""
+        """Send `command` once for each row of agents in `members` (m, n); return the replies.
+
+        A row's first agent is the command's argument. The others go into its body, except for −1.
+        """
         ordered, count = _present_first(members, members >= 0)
         body = self._address(np.maximum(ordered, 0)).astype(np.uint32)
         addresses = self._address(members[:, 0])
@@ -179,7 +186,7 @@ class EngineClient:
         body: npt.NDArray[np.generic],
         lengths: IntArray,
     ) -> Replies:
-        """Call `_send` with at most `EVENTS` packets at a time, to bound the memory."""
+        """Send a packet for each of `arguments`, at most `EVENTS` at a time to bound the memory."""
         parts = [
             self._send(command, arguments[part], body[part], lengths[part])
             for part in (slice(n, n + EVENTS) for n in range(0, len(arguments), EVENTS))
@@ -196,12 +203,15 @@ class EngineClient:
         return np.asarray(row | (bank << packets.ROW_BITS))
 
     def _places(self, agents: IntArray) -> tuple[IntArray, IntArray]:
-        """Return the rows and banks of `agents`. `np.divmod` would take several times as long."""
+        """Return the row and the bank at which the engine stores the state of each of `agents`.
+
+        This equals `np.divmod` by the number of lanes, but is several times faster.
+        """
         rows = agents // self.config.gossip_lanes
         return rows, agents - rows * self.config.gossip_lanes
 
     def _bundles(self, pairs: IntArray, both: bool) -> npt.NDArray[np.uint32]:
-        """Schedule the events `pairs` (m, 2), and encode each bundle as a row of uint32."""
+        """Schedule the gossip of `pairs` (m, 2) into bundles; encode each as a row of uint32."""
         lanes = self.config.gossip_lanes
         where = schedule.bundles(pairs, both, self.config.agents, lanes, self._distance)
         slots = np.zeros((where.max(initial=-1) + 1, lanes), dtype=np.uint64)
@@ -221,9 +231,10 @@ class EngineClient:
         return wide.view(np.uint32)
 
     def send_requests(self, requests: Sequence[Request]) -> list[tuple[Replies, Words]]:
-        """Send all packets in one exchange, so that the engine never waits for a round trip.
+        """Send the packets of all `requests` at once, so that the engine never waits for the host.
 
-        Returns `Request.decode_replies` of each request.
+        Returns a pair for each request: its decoded replies, and the result integers that follow
+        them.
         """
         words, last = zip(*(each.encode_packets(self._parts) for each in requests), strict=True)
         ends = [0, *itertools.accumulate(each.count_answers(self._parts) for each in requests)]
@@ -247,12 +258,12 @@ class EngineClient:
 
 
 def _join(arrays: Sequence[npt.NDArray[Any]]) -> npt.NDArray[Any]:
-    """Concatenate arrays, but spare a single one the copy."""
+    """Concatenate `arrays`; a single array is returned as it is, without a copy."""
     return arrays[0] if len(arrays) == 1 else np.concatenate(arrays)
 
 
 def _present_first(values: IntArray, present: BoolArray) -> tuple[IntArray, IntArray]:
-    """Move the present values to the front of each row (m, k); also return their counts (m,)."""
+    """Move the `values` (m, k) that `present` marks to the front of each row; count them too."""
     order = np.argsort(~present, axis=1, kind="stable")
     return np.take_along_axis(values, order, axis=1), np.count_nonzero(present, axis=1)
 
@@ -260,6 +271,6 @@ def _present_first(values: IntArray, present: BoolArray) -> tuple[IntArray, IntA
 def _slot(
     own: IntArray, other: IntArray, bank: IntArray, second: npt.ArrayLike, double: npt.ArrayLike
 ) -> npt.NDArray[np.uint64]:
-    """Encode valid slots of bundles as integers; see `packets.SLOT`."""
+    """Encode each gossip operation of a lane as one integer, in the layout `packets.SLOT`."""
     values = {"own": own, "other": other, "bank": bank, "second": second, "double": double}
     return packets.packed(packets.SLOT, {**values, "valid": 1})

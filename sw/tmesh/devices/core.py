@@ -100,7 +100,7 @@ class CoreDevice(Device):
         return self.config.q.value(self.run_command(Opcode.SQUARE, None, x).weight)
 
     def _spectrum(self, x: ComplexArray, *, vectors: bool) -> fixed.Reply:
-        """Run the eigensolver on matrices (m, n, n); a 2×2 goes into the leading block."""
+        """Run the core's eigensolver on matrices (m, n, n); a 2×2 is padded with zeros to 4×4."""
         n = x.shape[-1]
         operands = np.zeros((len(x), 4, 4, 2), dtype=np.int64)
         operands[:, :n, :n] = self._grid(x)

@@ -130,7 +130,10 @@ class EngineDevice(CoreDevice):
     def _recompute(
         self, own: FloatArray, heard: FloatArray, claims: IntArray | int, kappa: int
     ) -> tuple[IntArray, BoolArray]:
-        """Call `EngineClient.recompute` with real opinions from −1 to 1; NaN means none."""
+        """Round opinions from −1 to 1, have the engine update them, and compare with `claims`.
+
+        NaN in `heard` marks a missing opinion. Returns the results of `EngineClient.recompute`.
+        """
         q, present = self.config.q, ~np.isnan(heard)
         cited = np.full(heard.shape, ABSENT, dtype=np.int64)
         cited[present] = q.quantise(heard[present])
@@ -142,10 +145,11 @@ class EngineDevice(CoreDevice):
 
     @contextlib.contextmanager
     def _count_saturations(self) -> Iterator[None]:
-        """Add the vectors that saturate during the ``with`` block to `saturations`.
+        """Add the number of Bloch vectors that saturate in a ``with`` block to `saturations`.
 
-        A flag in a reply may stand for many vectors. So the counter is read after a flag, and once
-        at the start; other calls save that round trip.
+        A reply's saturation flag does not tell how many vectors saturated, but the engine's counter
+        does. Reading the counter costs a round trip, so it is read only at the first use and after
+        a flagged reply.
         """
         if self._saturations_read is None:
             self._saturations_read = self._read_saturations()

@@ -207,7 +207,7 @@ class Device(abc.ABC):
         return self._entropy(flat).reshape(lead)
 
     def has_command(self, opcode: Opcode) -> bool:
-        """Tell whether `run_command` can run `opcode`. Only exact devices have commands."""
+        """Tell whether `run_command` can run `opcode`. The float64 device runs no commands."""
         return False
 
     def run_command(self, opcode: Opcode, u: IntArray | None, x: IntArray) -> fixed.Reply:
@@ -220,11 +220,12 @@ class Device(abc.ABC):
         raise NotSupported(f"the {self.name} device has no integer commands")
 
     def run_sweeps(self, states: IntArray, links: ColouredLinks, couplings: IntArray) -> IntArray:
-        """Apply the gossip equation along all links, once for each row of `couplings`.
+        """Evolve the qubits at both ends of every link, once for each row of `couplings`.
 
+        Each link applies a partial swap by the angle η, which `tmesh.golden.sweeps` defines.
         `states` (n, k, 2, 2, 2) holds k qubits for each agent, and `couplings` (sweeps, 2) holds
-        cos η and sin η, both in Q(2, f). `tmesh.golden.sweeps` defines a step. The caller vouches
-        for valid states and unit quaternions.
+        cos η and sin η, both in Q(2, f). The caller must supply valid states, and unit quaternions
+        in `links`.
 
         Returns the new states. Raises `NotSupported` unless the device has the command EVOLVE, and
         `InvalidInput` for a wrong shape or an unknown agent.
@@ -240,7 +241,10 @@ class Device(abc.ABC):
         return self._run_sweeps(states, links, couplings)
 
     def _run_sweeps(self, states: IntArray, links: ColouredLinks, couplings: IntArray) -> IntArray:
-        """Send one batch for each colour, whose links do not depend on each other."""
+        """Implement `run_sweeps` with EVOLVE commands, in one batch for each colour of `links`.
+
+        Links of one colour share no agent, so they do not depend on each other.
+        """
         states, f = states.copy(), self.config.f
         exchanges = build_exchanges(links.rotations, f)
         batches = [np.flatnonzero(links.colours == colour) for colour in np.unique(links.colours)]
@@ -373,7 +377,7 @@ class Device(abc.ABC):
     def _check_opinions(
         self, own: npt.ArrayLike, heard: npt.ArrayLike, kappa: int, amplify: str
     ) -> tuple[FloatArray, FloatArray, int, str]:
-        """Validate and convert the arguments of `advance`."""
+        """Validate the opinions and options of an update; return them converted for `_advance`."""
         self._need_rounds()
         order = checks.choice("kappa", kappa, KAPPAS)
         how = checks.choice("amplify", amplify, ("purify", "interfere"))
@@ -385,7 +389,10 @@ class Device(abc.ABC):
         return np.asarray(claimed == self._advance(own, heard, kappa, how))
 
     def _advance(self, own: FloatArray, heard: FloatArray, kappa: int, how: str) -> FloatArray:
-        """Compute the updates in the state memory, and then write the resident states back."""
+        """Compute the updated opinions for `advance` in the device's state memory.
+
+        That overwrites the resident states, so they are saved first and restored afterwards.
+        """
         resident = self._read(np.arange(self._resident)) if self._resident else None
         step = self.config.capacity // (heard.shape[1] + 2)
         if not step:
@@ -401,7 +408,11 @@ class Device(abc.ABC):
     def _advance_batch(
         self, own: FloatArray, heard: FloatArray, kappa: int, how: str
     ) -> FloatArray:
-        """Compute updates that fit the state memory. Each agent's own opinion is loaded twice."""
+        """Compute updated opinions for a batch small enough to fit the device's state memory.
+
+        Each of the `own` opinions is loaded twice. If `how` is "interfere", one copy becomes the
+        mean, and the other interferes with it.
+        """
         present = ~np.isnan(heard)
         count = len(own)
         places = np.full(heard.shape, -1)
@@ -521,7 +532,10 @@ class Device(abc.ABC):
     def _update(
         self, members: IntArray, squarings: int, dephase: bool
     ) -> tuple[FloatArray, IntArray]:
-        """Update the first agent in each row of `members` (m, n); return entropies, outcomes."""
+        """Set the first agent in each row of `members` (m, n) to the row's purified mean state.
+
+        Returns the entropy S(diag ρ) and the likelier outcome of each new state.
+        """
 
     @abc.abstractmethod
     def _observe(self, agents: IntArray) -> Observation: ...
@@ -537,7 +551,7 @@ class Device(abc.ABC):
 
 
 def check_weight(p: FloatArray) -> FloatArray:
-    """Return the weights `p`, or raise `InvalidInput` if one is too small to divide by."""
+    """Return the weights p = Tr U(a⊗b)U†; raise `InvalidInput` if one is too small to divide by."""
     lowest = float(np.min(p, initial=1.0))
     if not lowest >= MINIMUM_WEIGHT:
         raise InvalidInput(f"u: the weight {lowest:.6g} is below 2⁻⁸")

@@ -89,7 +89,11 @@ class ModelDevice(CoreDevice):
         return entropy, (result[:, 2] < 0).astype(np.int64)
 
     def _advance(self, own: FloatArray, heard: FloatArray, kappa: int, how: str) -> FloatArray:
-        """Compute the updates directly; loading them as states would dominate a small batch."""
+        """Compute the updated opinions for `advance`, bypassing the state memory where possible.
+
+        For a small batch, loading the opinions as resident states would take longer than the
+        update.
+        """
         if how != "purify":
             return super()._advance(own, heard, kappa, how)
         present, q = ~np.isnan(heard), self.config.q

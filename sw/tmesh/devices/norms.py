@@ -47,7 +47,8 @@ def is_positive_definite(array: ComplexArray) -> BoolArray:
 def largest_beyond(array: ComplexArray, limit: float) -> float:
     """Return the largest spectral norm of matrices (..., n, n), if it reaches `limit`.
 
-    Otherwise the result is some number below `limit`, which is much cheaper to prove.
+    Otherwise return any number below `limit`. Showing that all norms are below a limit is much
+    cheaper than computing them.
     """
     doubtful = array[~(frobenius(array) < limit * (1 - MARGIN))]
     if len(doubtful):

@@ -31,7 +31,8 @@ MOST_NEIGHBOURS = (1 << packets.ROUND["others"]) - 1
 def matrices(name: str, value: object, *sizes: int) -> ComplexArray:
     """Validate `value` as finite complex matrices (..., n, n), with n one of `sizes`.
 
-    No part may be beyond ±2, the range of the format: squares and sums of larger ones overflow.
+    Real and imaginary parts must lie within ±2, the range of the core's format. Huge ones would
+    overflow in the later checks of norms.
     """
     array = checks.matrices(name, value, *sizes)
     parts = _parts(array)
@@ -57,7 +58,7 @@ def check_norm(name: str, rounded: ComplexArray) -> None:
 
 
 def hermitian(name: str, array: ComplexArray, q: Q) -> ComplexArray:
-    """Return the Hermitian part of matrices; refuse those that are more than half an LSB off."""
+    """Return (X + X†)/2 of matrices X; refuse any that differs from X† by over half an LSB."""
     scratch = np.conj(np.swapaxes(array, -1, -2), order="C")
     scratch -= array
     parts = _parts(scratch)
@@ -71,7 +72,11 @@ def hermitian(name: str, array: ComplexArray, q: Q) -> ComplexArray:
 
 
 def density_matrix(name: str, value: object, q: Q, *sizes: int) -> ComplexArray:
-    """Validate density matrices: Hermitian, and to within 4 LSB of trace 1 and semidefinite."""
+    """Validate `value` as density matrices, and return their Hermitian part.
+
+    After rounding to the format `q`, the trace must be within 4 LSB of 1, and no eigenvalue may be
+    below −4 LSB.
+    """
     array = hermitian(name, matrices(name, value, *sizes), q)
     rounded = on_grid(array, q)
     traces = trace(rounded).real
@@ -98,7 +103,7 @@ def contraction(name: str, value: object, q: Q) -> ComplexArray:
 
 
 def check_reduced(name: str, array: ComplexArray, keep: int, q: Q) -> None:
-    """Refuse joint matrices whose partial trace has no room in the format."""
+    """Refuse 4×4 matrices whose partial trace to qubit `keep` has a spectral norm of 2 or more."""
     reduced = partial_trace(on_grid(array, q), keep)
     check_norm(f"the partial trace of {name}", reduced)
 

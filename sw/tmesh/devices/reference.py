@@ -101,7 +101,11 @@ class ReferenceDevice(Device):
     def _mark_vanished(
         self, p: FloatArray, c: FloatArray, own: FloatArray, other: FloatArray, both: bool
     ) -> BoolArray:
-        """Flag the weights `p` (m,) below 2⁻⁸; the integer model decides the borderline ones."""
+        """Flag the pairs of states whose weight `p` (m,) is below 2⁻⁸, too small to divide by.
+
+        The integer model decides for weights close to 2⁻⁸, so that all devices refuse the same
+        pairs.
+        """
         vanished, near = p < MINIMUM_WEIGHT, _mark_borderline(p, self._q)
         if np.any(near):
             a, b = (self._q.quantise(vectors.T[near]) for vectors in (own, other))
@@ -149,13 +153,13 @@ class ReferenceDevice(Device):
 
 
 def _mark_borderline(p: FloatArray, q: Q) -> BoolArray:
-    """Flag the weights so close to 2⁻⁸ that the core's rounding decides whether they vanish.
+    """Flag the weights `p` so close to the minimum 2⁻⁸ that the core may round them across it.
 
-    The integer model judges these, so that all devices refuse the same pairs.
+    The caller lets the integer model judge these, so that all devices refuse the same pairs.
 
-    The core's weight is off by at most `bounds.WEIGHT`, and rounding the operands adds as much. A
-    weight of half the limit is refused whatever the model says: where roundings reach that far, in
-    formats below 11 bits, the weight of a core means nothing.
+    The margin covers the core's error, `bounds.WEIGHT`, and as much again from rounding the
+    operands. It is capped at half the minimum. That matters only in formats below 11 bits, where
+    the core's weight is too coarse to trust.
     """
     margin = min(4 * bounds.WEIGHT * q.lsb, MINIMUM_WEIGHT / 2)
     return np.abs(p - MINIMUM_WEIGHT) <= margin

@@ -1,4 +1,4 @@
-"""Batches of one command: their packets as words, and their replies from words."""
+"""Requests to the engine: batches of packets of one command, encoded as words of the link."""
 
 from collections.abc import Callable, Sequence
 from typing import NamedTuple
@@ -20,10 +20,10 @@ _HEADER, _REPLY = packets.HEADER.itemsize // 4, packets.REPLY.itemsize // 4
 
 
 class Request(NamedTuple):
-    """One packet of `command` for each of `arguments`, with its row of `body`.
+    """A batch of packets for the engine: one of `command` for each of `arguments`.
 
-    lengths: how many integers of each row are sent; all by default. results: the integers that
-    follow each reply. `parts` in the methods is the number of 32-bit integers in a word.
+    Each packet carries one row of `body`. `lengths` says how many integers of each row are sent, by
+    default all. `results` is the number of extra integers that follow each reply.
     """
 
     command: Command
@@ -33,7 +33,10 @@ class Request(NamedTuple):
     results: int = 0
 
     def encode_packets(self, parts: int) -> tuple[Words, BoolArray]:
-        """Return the words (m, parts), and which of them end a packet (m,)."""
+        """Encode the packets as link words (m, parts); return them with end-of-packet flags (m,).
+
+        `parts` is the number of 32-bit integers in a word.
+        """
         n, start = len(self.arguments), max(_HEADER, parts)
         integers = np.zeros(0, np.uint32) if self.body is None else self.body.view(np.uint32)
         length = integers.size // max(n, 1)
@@ -52,13 +55,13 @@ class Request(NamedTuple):
         return packet.reshape(n, each, parts)[kept], (place == ends)[kept]
 
     def count_answers(self, parts: int) -> int:
-        """Count the words of all replies."""
+        """Count the words, of `parts` 32-bit integers each, with which the engine will reply."""
         return len(self.arguments) * self._count_reply_words(parts)
 
     def decode_replies(self, words: Words) -> tuple[Replies, Words]:
-        """Split the answers into replies (n,) and the integers behind them (n, results).
+        """Decode the engine's `words` into replies (n,) and their extra integers (n, results).
 
-        Raises `EngineError` unless each reply has its packet's tag, and is OK or VANISHED.
+        Raises `EngineError` unless each reply has its packet's tag, and the status OK or VANISHED.
         """
         command, parts = self.command, words.shape[1]
         size = self._count_reply_words(parts) * parts

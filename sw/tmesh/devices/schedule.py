@@ -14,15 +14,14 @@ from tmesh.numeric import BoolArray, IntArray
 
 
 def bundles(pairs: IntArray, both: bool, agents: int, lanes: int, distance: int) -> IntArray:
-    """Assign each event of `pairs` (m, 2) to a bundle, and return the bundle numbers (m,).
+    """Schedule the gossip of `pairs` (m, 2) of agents; return each pair's bundle number (m,).
 
-    lanes: slots of a bundle; lane i mod `lanes` writes agent i. distance: cycles after which the
-    core reads what an event wrote.
+    A bundle has one operation for each of the core's `lanes`, and lane i mod `lanes` writes agent
+    i. A written state can be read `distance` cycles later.
 
-    An event takes one slot. An event that writes both agents takes a slot of each agent's lane. If
-    both agents have the same lane, it takes the lane's next free slot too. Each event takes the
-    earliest cycle in which its operands are ready. Empty cycles are no bundles: the core waits by
-    itself.
+    A pair occupies the lane of its first agent. With `both`, it also occupies the second agent's
+    lane; if that is the same lane, in its next free cycle. Each pair gets the earliest cycle in
+    which its operands are ready. Idle cycles get no bundle, because the core stalls by itself.
     """
     agents, lanes = checks.integer("agents", agents), checks.integer("lanes", lanes, least=1)
     distance = checks.integer("distance", distance, least=1)
@@ -37,12 +36,16 @@ def bundles(pairs: IntArray, both: bool, agents: int, lanes: int, distance: int)
 def _assign_cycles(
     pairs: IntArray, both: bool, agents: int, lanes: int, distance: int
 ) -> tuple[IntArray, BoolArray]:
-    """Return the cycle of each event, and a mask (lanes, cycles) of the slots in use."""
+    """Give each of `pairs` the earliest cycle in which its operands and lanes are available.
+
+    Returns these cycles, and a mask (lanes, cycles) that shows when each lane is busy.
+    """
 
     def free(taken: IntArray, time: int) -> int:
-        """Return a lane's first free cycle from `time` on, compressing the path to it.
+        """Return a lane's first free cycle from `time` on, with path compression as in union-find.
 
-        `taken` is 0 for a free cycle, and otherwise the distance to the next candidate.
+        `taken` is 0 for a free cycle. For a busy cycle, it is the distance to the next cycle to
+        try.
         """
         end = time
         while taken[end]:

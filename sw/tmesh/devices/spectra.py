@@ -1,7 +1,7 @@
-"""The command SPECTRA from the host's side.
+"""The host's client for SPECTRA, the command that finds the eigenvalues of many 4×4 matrices.
 
 NumPy needs a dozen passes over a batch to check, round and pack it, which takes longer than the
-board needs for the eigenvalues. So one compiled loop does all of that.
+board needs for the eigenvalues. So one compiled loop does all three.
 """
 
 import numpy as np
@@ -20,7 +20,7 @@ _TRIANGLE = np.array(spectra.TRIANGLE)
 
 
 class SpectraClient:
-    """Solves batches of 4×4 matrices with SPECTRA."""
+    """A client that gets eigenvalues and entropy of 4×4 matrices from the engine, by SPECTRA."""
 
     def __init__(self, send: Send, config: CoreConfig) -> None:
         self._send, self._config = send, config
@@ -28,17 +28,21 @@ class SpectraClient:
         self._result_size = spectra.count_integers(spectra.RESULT_NUMBERS, config)
 
     def pack_matrices(self, x: ComplexArray) -> tuple[Records, bool]:
-        """Symmetrise, round and pack matrices (m, 4, 4). Also tell whether all are plainly valid.
+        """Symmetrise, round and pack Hermitian matrices (m, 4, 4) for the command SPECTRA.
 
-        A plainly valid matrix passes every check of `tmesh.Device.eigvalsh`. Another one may pass
-        too; its record is right if it does.
+        Returns the packed rows, and whether a quick test proved all matrices valid. If not, the
+        caller must run the full checks of `tmesh.Device.eigvalsh`. If those pass, the rows can be
+        used.
         """
         parts = np.ascontiguousarray(x, dtype=np.complex128).view(np.float64).reshape(-1, 32)
         records = np.zeros((len(x), self._matrix_size), dtype=np.uint32)
         return records, _pack_hermitian(parts, self._config.f, records)
 
     def solve_records(self, records: Records) -> IntArray:
-        """Return the numbers of the results (m, 6), see `tmesh.isa.spectra`."""
+        """Send the packed matrices `records` to the engine, and return its results (m, 6).
+
+        A result has four ascending eigenvalues, the entropy and the saturation flag.
+        """
         count = len(records)
         numbers = np.empty((count, spectra.RESULT_NUMBERS), dtype=np.int64)
         if count:
@@ -54,7 +58,7 @@ class SpectraClient:
         return numbers
 
     def run_command(self, x: IntArray) -> fixed.Reply:
-        """Return the reply of EIGENVALUES_4 for integer operands (m, 4, 4, 2), m at least 1."""
+        """Run the operation EIGENVALUES_4 by SPECTRA, for m ≥ 1 integer matrices (m, 4, 4, 2)."""
         numbers = self.solve_records(pack_records(x[:, *_TRIANGLE.T], self._config))
         return fixed.Reply(
             y=np.zeros(x.shape, dtype=np.int64),
@@ -68,9 +72,10 @@ class SpectraClient:
 
 @compiled
 def _pack_hermitian(parts: FloatArray, f: int, records: Records) -> bool:
-    """Fill `records` from the real and imaginary parts (m, 32), and tell whether all are plain.
+    """Symmetrise 4×4 matrices, round them to Q(2, f), and pack their upper triangles in `records`.
 
-    Within these limits, `tmesh.devices.operands` accepts a matrix without a closer look.
+    `parts` (m, 32) holds the real and imaginary parts. Returns True if all matrices are so clearly
+    Hermitian and of norm below 2 that they need no further check.
     """
     one, width, is_plain = 2.0**f, f + 2, True
     numbers = np.empty(16, dtype=np.int64)
@@ -103,7 +108,7 @@ def _pack_hermitian(parts: FloatArray, f: int, records: Records) -> bool:
 
 @compiled
 def _unpack_numbers(records: Records, width: int, numbers: npt.NDArray[np.int64]) -> None:
-    """Fill each row of `numbers` with the signed numbers of `width` bits in its record."""
+    """Unpack signed numbers of `width` bits from each row of `records` into `numbers`."""
     for n in range(len(numbers)):
         bits, filled, place = 0, 0, 0
         for k in range(numbers.shape[1]):

@@ -1,4 +1,4 @@
-"""The host's client of the engine's sweep unit."""
+"""The host's client for the engine's sweep unit, which evolves qubits along stored mesh links."""
 
 from collections.abc import Iterator
 
@@ -23,9 +23,10 @@ PACKETS_PER_EXCHANGE = 1 << 16
 
 
 class SweepClient:
-    """Runs `tmesh.Device.run_sweeps` on a sweep unit, and remembers which links the unit holds.
+    """A client that runs `tmesh.Device.run_sweeps` on the engine's sweep unit.
 
-    f: fraction bits. agents, links: the unit's sizes, as the engine states them.
+    It remembers which links the unit holds, to avoid sending them again. `f` is the number of
+    fraction bits. `agents` and `links` are the unit's capacities, as the engine reports them.
     """
 
     def __init__(self, send: Send, f: int, agents: int, links: int) -> None:
@@ -37,9 +38,10 @@ class SweepClient:
     def run_sweeps(
         self, states: IntArray, links: ColouredLinks, couplings: IntArray
     ) -> IntArray | None:
-        """Return the states after the sweeps, or None if the unit cannot compute them.
+        """Evolve `states` along `links` on the sweep unit, once for each row of `couplings`.
 
-        The unit needs three density matrices for each agent, and must not have skipped a step.
+        Returns the new states. Returns None if the operands do not fit the unit, which holds three
+        qubits for each agent, or if the unit skipped a step that it cannot compute exactly.
         """
         qubits = pack_qubits(states, self._f)
         if not (
@@ -75,9 +77,10 @@ class SweepClient:
 
 
 def _plan_loads(parts: list[IntArray], resident: IntArray) -> tuple[list[Request], IntArray]:
-    """Return the request that makes each part resident in turn, and the resident rows at the end.
+    """Plan the writes that load each chunk of links in `parts` into the sweep unit in turn.
 
-    Only rows that differ are written, so a small excess of links costs little.
+    `resident` is the present content of the unit's link memory. Only rows that differ from it are
+    written. Returns one request for each chunk, and the content of the memory after the last.
     """
     loads = []
     for rows in parts:
@@ -92,7 +95,11 @@ def _plan_loads(parts: list[IntArray], resident: IntArray) -> tuple[list[Request
 def _plan_sweeps(
     parts: list[IntArray], loads: list[Request], reloads: list[Request], couplings: IntArray
 ) -> Iterator[Request]:
-    """Yield the requests of all sweeps. `loads` write the parts at first, and `reloads` later."""
+    """Yield the requests that make the sweep unit run one sweep for each row of `couplings`.
+
+    `parts` holds the links, in chunks that fit the unit's memory. `loads` write each chunk for the
+    first sweep, and `reloads` for the later ones.
+    """
     for start in range(0, len(couplings), COUPLINGS):
         body = _build_body(Command.WRITE_COUPLING, coupling=couplings[start : start + COUPLINGS])
         sweeps = np.arange(len(body))
@@ -110,7 +117,7 @@ def _plan_sweeps(
 
 
 def _group_requests(requests: list[Request]) -> Iterator[list[Request]]:
-    """Split requests into exchanges of about `PACKETS_PER_EXCHANGE` packets."""
+    """Split `requests` into groups of about `PACKETS_PER_EXCHANGE` packets, to bound the memory."""
     group, count = list[Request](), 0
     for request in requests:
         if count >= PACKETS_PER_EXCHANGE:

@@ -49,9 +49,9 @@ WEIGHTED = 2 * (0.5 * (1 + 3**0.5) ** 2 + 0.25 * 3**0.5) + SWAP_TEST
 def agent_round(kappa: int) -> float:
     """Return the error bound, in LSB, of a Bloch component after averaging and purifying.
 
-    `kappa` is the exponent of the purification, a power of two. The mean errs by a vector of at
-    most √3/2 LSB. Each squaring doubles the error and adds √3/2 again. The correction of the length
-    comes last.
+    Purifying computes ρ^κ/Tr ρ^κ by repeated squaring, and κ = `kappa` is a power of two. Rounding
+    the mean moves the Bloch vector by at most √3/2 LSB. Each squaring doubles the error and adds
+    √3/2 again. Shortening a result that is longer than 1 adds 1.5 LSB.
     """
     return 0.5 * 3**0.5 * (2 * checks.power_of_two("kappa", kappa) - 1) + 1.5
 
@@ -95,20 +95,22 @@ def entropy(f: int) -> float:
 
 
 def evolve(p: float, f: int) -> float:
-    """Return the error bound, in LSB, of both density matrices of an evolve with weight `p`.
+    """Return the error bound, in LSB, of both density matrices that `fixed.evolve` computes.
 
-    It holds for any operator with ‖U‖₂ ≤ 1. It is infinite if the error of the weight may reach the
-    weight itself (f < 11).
+    `p` is the weight Tr U(a⊗b)U†, by which the results are divided. The bound holds for any
+    operator with ‖U‖₂ ≤ 1. It is infinite if the weight's error δp may reach the weight itself
+    (f < 11).
 
-    Let A be σ_k ⊗ I or I ⊗ σ_k. A Bloch component r errs by Re Tr((A − r) E)/p to first order,
+    Derivation: E_K and E_T are the errors from rounding K = a ⊗ b and T = U K to steps of h = ½
+    LSB. Let A be σ_k ⊗ I or I ⊗ σ_k. A Bloch component r errs by Re Tr((A − r) E)/p to first order,
     where E = U E_K U† + E_T U†.
 
-    - ‖U†(A − r)U‖_F ≤ 2√2, so the first term is at most 2√2 · 2.78 h = 7.87 h.
-    - The core takes the upper triangle of T U†. The rows that weigh E_T then have norms of at most
-      3, 3, 1 and 1, so the second term is at most 8√2 h = 11.3 h.
+    Since ‖U†(A − r)U‖_F ≤ 2√2 and ‖E_K‖_F ≤ 2.78 h, the first term is at most 7.87 h. The core
+    takes the upper triangle of T U†. The rows that weigh E_T then have norms of at most 3, 3, 1 and
+    1, so the second term is at most 8√2 h = 11.3 h.
 
-    The density matrix has half of that error, 4.8/p LSB. The factor 1/(1 − δp/p) makes the first
-    order exact, where δp is the error of the weight.
+    The density matrix has half of that error, 4.8/p LSB. The factor 1/(1 − δp/p) covers the higher
+    orders.
     """
     p, f = checks.positive("p", p), checks.integer("f", f, least=2, most=MULTIPLIER_WIDTH - 2)
     share = WEIGHT * 2.0**-f / p
@@ -118,8 +120,9 @@ def evolve(p: float, f: int) -> float:
 def purify(kappa: int) -> float:
     """Return the error bound, in LSB, of ρ^κ/Tr ρ^κ computed by repeated squaring.
 
-    A squaring at most doubles the error of its input. Its T is exact, so only its normalisation
-    rounds. An error in one component can move to any other, hence the norm √3·NORMALISE.
+    Each squaring at most doubles the error of its input. Its only rounding is the division by the
+    trace, which adds `NORMALISE` to each component. A later squaring can move error between the
+    three components, so earlier roundings count √3 times.
     """
     bound, earlier, kappa = 0.0, 0.0, checks.power_of_two("kappa", kappa)
     while kappa > 1:

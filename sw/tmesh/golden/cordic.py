@@ -34,12 +34,12 @@ class CordicFormat:
 
     @property
     def fraction(self) -> int:
-        """Fraction bits of coordinates."""
+        """The number of fraction bits of the CORDIC's coordinates x and y."""
         return self.f + 6
 
     @property
     def width(self) -> int:
-        """Bits of a coordinate: four integer bits hold 2·√2 times the gain."""
+        """The bits of a CORDIC coordinate. Four are integer bits, to hold 2·√2 times the gain."""
         return self.fraction + 4
 
     @property
@@ -61,7 +61,10 @@ class CordicFormat:
 
     @functools.cached_property
     def compensation(self) -> tuple[tuple[int, int], ...]:
-        """1/gain as eight signed powers of two, ``(sign, shift)``: canonical signed digits."""
+        """The inverse of the CORDIC gain, as eight terms sign·2^−shift, listed as (sign, shift).
+
+        These canonical signed digits let shifts and additions undo the gain.
+        """
         gain = math.prod(math.sqrt(1 + 4.0**-i) for i in range(self.iterations))
         rest = Fraction(1 / gain)
         digits: list[tuple[int, int]] = []
@@ -88,10 +91,10 @@ HALF = (1 << (GUARD - 1)) - 1
 def _transform(
     words: IntArray, vectoring: bool, half: int, angles: IntArray, digits: IntArray
 ) -> None:
-    """Apply `transform` in place to `words` (3, n), whose rows are x, y and z.
+    """Run CORDIC vectoring or rotation in place on `words` (3, n), whose rows are x, y and z.
 
-    It is compiled because one matrix takes up to thousands of operations, and a search solves
-    millions of matrices.
+    The loop is compiled for speed: diagonalising one matrix takes up to thousands of CORDIC
+    operations, and a search for worst cases diagonalises millions of matrices.
     """
     for n in range(words.shape[1]):
         x, y, z = words[0, n], words[1, n], words[2, n]
@@ -121,11 +124,11 @@ def _transform(
 def transform(
     x: IntArray, y: IntArray, z: IntArray, vectoring: bool, cordic: CordicFormat
 ) -> tuple[IntArray, IntArray, IntArray]:
-    """Run one CORDIC operation on arrays that broadcast, and return the block's three outputs.
+    """Run CORDIC vectoring or rotation on arrays that broadcast, and return the new (x, y, z).
 
     Vectoring returns the length, the residual y and the angle. Rotation returns the rotated x and
-    y, and the residual angle. Eight truncated terms undo the gain; their sum is rounded to nearest,
-    halves down.
+    y, and the residual angle. A sum of eight shifted and truncated copies undoes the CORDIC gain.
+    That sum is rounded to nearest, halves down.
     """
     operands = [checks.integers(*named) for named in (("x", x), ("y", y), ("z", z))]
     try:

@@ -136,7 +136,11 @@ class EngineModel:
         return Status.VANISHED if result.vanished[0] else Status.OK
 
     def _solve_spectra(self, count: int, body: Words) -> Status:
-        """Answer a SPECTRA. Each result has its own flag, so no counter changes."""
+        """Execute SPECTRA: compute eigenvalues and entropy of the `count` matrices in `body`.
+
+        Each result carries a saturation flag, so the engine's counter of saturations does not
+        change.
+        """
         config, numbers = self.config, len(spectra.TRIANGLE)
         if body.size != count * spectra.count_integers(numbers, config):
             return Status.BAD_LENGTH
@@ -220,7 +224,10 @@ class EngineModel:
         return Status.OK
 
     def _settle_and_count(self, fraction: fractions.Fraction, squarings: int) -> IntArray:
-        """Return the Bloch vector (1, 3) that a round produces, and update the counters."""
+        """Divide and purify `fraction` to get a new Bloch vector (1, 3), and return that vector.
+
+        Also counts the operation, and any saturation, in the engine's counters.
+        """
         r, saturated = fractions.settle(fraction, squarings, self.config.f)
         self.counters[Counter.ROUNDS] += 1
         self.counters[Counter.SATURATIONS] += int(saturated[0])

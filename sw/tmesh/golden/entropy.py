@@ -26,22 +26,25 @@ SUM_FRACTION = 24
 
 
 def logarithms() -> tuple[list[int], list[int]]:
-    """Return the interpolation table: ln m at the start of each segment, and its rise there."""
+    """Return the table for interpolating ln m linearly in equal segments of 1 ≤ m < 2.
+
+    The two lists hold ln m at the start of each segment, and its increase across the segment.
+    """
     scale, segments = 1 << LOG_FRACTION, 1 << SEGMENT_BITS
     points = [round(math.log(1 + k / segments) * scale) for k in range(segments + 1)]
     return points[:-1], [b - a for a, b in itertools.pairwise(points)]
 
 
 def doublings(f: int) -> list[int]:
-    """Return the table of s·ln 2, for every shift s that can normalise an eigenvalue."""
+    """Tabulate s·ln 2 for each left shift s that can bring an eigenvalue into [1, 2)."""
     steps = CordicFormat(f).fraction + 1
     return [round(s * math.log(2) * (1 << LOG_FRACTION)) for s in range(steps)]
 
 
 def terms(values: IntArray, f: int) -> IntArray:
-    """Return −λ ln λ for each eigenvalue λ in `values`, with `SUM_FRACTION` fraction bits.
+    """Return the entropy term −λ ln λ for each eigenvalue λ in `values`.
 
-    The eigenvalues have the CORDIC's fraction bits.
+    The eigenvalues have ``CordicFormat(f).fraction`` fraction bits, and the results `SUM_FRACTION`.
     """
     fraction = CordicFormat(f).fraction
     u = np.clip(values, 0, 1 << fraction)

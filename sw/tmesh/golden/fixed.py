@@ -39,7 +39,11 @@ SLACK = 64
 
 @dataclasses.dataclass(frozen=True)
 class Normalised:
-    """Result of `normalise`: matrices (..., states, 2, 2, 2) in Q(2, f) and their common weight."""
+    """Density matrices after division by their common trace; the result of `normalise`.
+
+    `states` (..., states, 2, 2, 2) is in Q(2, f), and `weight` is the trace. `saturated` flags an
+    overflow, and `vanished` a trace too small to divide by.
+    """
 
     states: IntArray
     weight: IntArray
@@ -164,10 +168,11 @@ def evolve(u: IntArray, a: IntArray, b: IntArray, f: int) -> Normalised:
 
 
 def square(a: IntArray, f: int) -> Normalised:
-    """Return ρ²/Tr ρ² of ρ = `a`, computed on the datapath of `evolve`.
+    """Return ρ²/Tr ρ² of the qubit state ρ = `a`, computed on the datapath of `evolve`.
 
-    The MAC gets X = ρ ⊗ |0⟩⟨0|, L = I and R = ρ ⊗ I. Then T = X exactly and Y = ρ² ⊗ |0⟩⟨0|, so
-    only the normalisation rounds. State 0 of the result is ρ²/Tr ρ², state 1 is |0⟩⟨0|.
+    That datapath computes L X R†, here with L = I, X = ρ ⊗ |0⟩⟨0| and R = ρ ⊗ I. The product ρ² ⊗
+    |0⟩⟨0| is exact, so only the division by the trace rounds. State 0 of the result is ρ²/Tr ρ²,
+    and state 1 is |0⟩⟨0|.
     """
     eye = identity(2, f)
     zero_state = eye * np.array([[1, 0], [0, 0]])[..., None]

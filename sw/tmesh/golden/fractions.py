@@ -1,4 +1,4 @@
-"""An integer model of rounds on Bloch vectors: mean, interference, operators and purification.
+"""An integer model of the core's operations on Bloch vectors that end in a division.
 
 Each result is the exact quotient of a vector and a number, rounded once to Q(2, f):
 
@@ -27,10 +27,11 @@ from tmesh.numeric import BoolArray, IntArray, round_shift, saturate
 
 @dataclasses.dataclass(frozen=True)
 class Fraction:
-    """Bloch vectors before their division: numerators (m, 3) and denominators (m,).
+    """Bloch vectors as undivided fractions: numerators (m, 3) and denominators (m,).
 
-    A vector is numerator·2ᶠ/denominator LSB. `vanished` marks the denominators that were too small,
-    and were raised to `least_weight`.
+    A vector is numerator·2ᶠ/denominator, in LSB of Q(2, f). `saturated` flags an overflow on the
+    way. `vanished` flags a denominator that was too small to divide by, and was raised to
+    `least_weight`.
     """
 
     numerator: IntArray
@@ -66,9 +67,9 @@ def mean(own: IntArray, others: IntArray, there: BoolArray, dephase: bool, f: in
 
 
 def interfere(a: IntArray, b: IntArray, f: int) -> Fraction:
-    """Return the swap-test interference of the Bloch vectors `a` and `b` (m, 3), undivided.
+    """Return the swap-test interference 2(a + b)/(3 + a·b) of Bloch vectors (m, 3), undivided.
 
-    The visibility is a quarter of the denominator, and at least ½.
+    The test's success probability, or visibility, is a quarter of the denominator, and at least ½.
     """
     denominator = np.maximum((3 << (2 * f)) + np.sum(a * b, axis=1), 2 << (2 * f))
     return _fraction((a + b) << (f + 1), denominator)
@@ -77,8 +78,9 @@ def interfere(a: IntArray, b: IntArray, f: int) -> Fraction:
 def weigh(c: IntArray, own: IntArray, other: IntArray, f: int) -> Fraction:
     """Combine the Bloch vectors `own` and `other` (m, 3) under any operator, unitary or not.
 
-    `c` (4, 4, 4) holds the operator's bilinear forms for x, y, z and the weight. The roundings are
-    those of `pauli`, and the result has 2f + 1 fraction bits.
+    `c` (4, 4, 4) holds the operator's bilinear forms for x, y, z and the weight p = Tr U(a⊗b)U†.
+    Returns the new `own` before its division by p, with 2f + 1 fraction bits. Intermediate values
+    are rounded as in `tmesh.golden.pauli`.
     """
     moved = np.einsum("ijk,mk->mij", c[..., 1:], other) + (c[..., 0] << f)
     fine, outside = saturate(round_shift(moved[..., 1:], f - 1), f + 2, pauli.SLACK)
@@ -93,24 +95,26 @@ def weigh(c: IntArray, own: IntArray, other: IntArray, f: int) -> Fraction:
 
 
 def least_weight(f: int) -> int:
-    """Return the smallest denominator for which a result of `weigh` has not vanished."""
+    """Return 2⁻⁸, the smallest weight by which the core divides, with 2f + 1 fraction bits."""
     return 1 << (2 * f + 1 - WEIGHT_BITS)
 
 
 def weight(fraction: Fraction, f: int) -> IntArray:
-    """Return the weights p of a result of `weigh`, in Q(2, f)."""
+    """Return the weights Tr U(a⊗b)U† in Q(2, f): the denominators of a result of `weigh`."""
     return saturate(round_shift(fraction.denominator, f + 1), f + 2)[0]
 
 
 def visibility(fraction: Fraction, f: int) -> IntArray:
-    """Return the visibilities of a result of `interfere`, in Q(2, f)."""
+    """Return the swap test's success probabilities in Q(2, f), from a result of `interfere`."""
     return round_shift(fraction.denominator, f + 2)
 
 
 def settle(fraction: Fraction, squarings: int, f: int) -> tuple[IntArray, BoolArray]:
-    """Divide the fractions, purify by `squarings` squarings, and shorten vectors longer than 1.
+    """Turn undivided fractions into Bloch vectors, and purify them.
 
-    Returns the Bloch vectors (m, 3), of length at most 1 + 2 LSB, and their saturation flags (m,).
+    Purifying applies ρ → ρ²/Tr ρ² `squarings` times. A vector that ends up longer than 1 is
+    shortened. Returns the Bloch vectors (m, 3), of length at most 1 + 2 LSB, and their saturation
+    flags (m,).
     """
     r, saturated = quotient(fraction.numerator, fraction.denominator, f)
     for _ in range(squarings):
@@ -127,9 +131,10 @@ def _fraction(numerator: IntArray, denominator: IntArray) -> Fraction:
 
 
 def longest(f: int) -> int:
-    """Return the most LSB by which `settle` shortens a vector: a quarter of the unit length.
+    """Return the largest correction, in LSB, with which `settle` shortens a too long Bloch vector.
 
-    The limit is so large because dividing by a weight of 2⁻⁸ amplifies the earlier roundings.
+    It is a quarter of the unit length. Dividing by a weight as small as 2⁻⁸ amplifies earlier
+    rounding errors, so a vector can exceed length 1 by many LSB.
     """
     return 1 << (f - 2)
 
@@ -175,7 +180,10 @@ def square_root(n: IntArray) -> IntArray:
 
 
 def _eigenvalues(length: IntArray, f: int) -> IntArray:
-    """Return ½(1 ∓ |r|), (m, 2), with the CORDIC's fraction bits; `length` has one bit less."""
+    """Return the eigenvalues ½(1 ∓ |r|), (m, 2), of qubits whose Bloch length |r| is `length`.
+
+    The result has ``CordicFormat(f).fraction`` fraction bits, and `length` has one fewer.
+    """
     half = 1 << (CordicFormat(f).fraction - 1)
     return np.stack([half - length, half + length], axis=1)
 

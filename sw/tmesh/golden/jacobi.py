@@ -67,9 +67,10 @@ def order(n: int) -> list[int]:
 
 
 def spared_bits(n: int, fmt: CordicFormat) -> list[tuple[int, int]]:
-    """Return the thresholds below which a pivot is not rotated away, as ``(step, b)``.
+    """List the sizes below which late Jacobi steps leave an off-diagonal pivot unrotated.
 
-    From `step` on, the solver spares pivots from −2ᵇ to 2ᵇ − 1, in units of a coordinate.
+    An entry ``(step, b)`` applies from `step` on, to pivots whose integer value is from −2ᵇ to 2ᵇ −
+    1. Rotating such small pivots would slow the convergence for clustered eigenvalues.
     """
     return [(step, max(SPARED_BITS, fmt.fraction + exponent)) for step, exponent in SPARED[n]]
 
@@ -119,7 +120,10 @@ def eigh(
 
 
 def check_arithmetic(arithmetic: int, n: int) -> int:
-    """Return the version, or raise `InvalidInput` if it has no solver for n×n matrices."""
+    """Validate `arithmetic`, the eigensolver's version, for n×n matrices, and return it.
+
+    Raises `InvalidInput` if the version is unknown or cannot solve that size.
+    """
     arithmetic = checks.choice("arithmetic", checks.integer("arithmetic", arithmetic), ARITHMETICS)
     if arithmetic == 2 and n not in real_jacobi.STEPS:
         raise InvalidInput(f"n must be 2 or 4 with arithmetic 2, not {n}")
@@ -127,14 +131,17 @@ def check_arithmetic(arithmetic: int, n: int) -> int:
 
 
 def get_steps(n: int, arithmetic: int) -> tuple[int, int]:
-    """Return the numbers of Jacobi steps for an n×n matrix: for eigenvalues, and eigenvectors."""
+    """Return how many Jacobi steps an n×n matrix gets: for eigenvalues, and for eigenvectors."""
     return (real_jacobi.STEPS if check_arithmetic(arithmetic, n) == 2 else STEPS)[n]
 
 
 def _solve_real(
     matrix: IntArray, fmt: CordicFormat, steps: int, vectors: bool
 ) -> tuple[IntArray, IntArray, BoolArray]:
-    """Return the unsorted eigenvalues, their eigenvectors and the flags of version 2."""
+    """Diagonalise Hermitian matrices with solver version 2, which first makes them real.
+
+    Returns the unsorted eigenvalues, their eigenvectors, and a saturation flag for each matrix.
+    """
     n = matrix.shape[-2]
     units = real_jacobi.IntegerUnits(fmt, matrix.shape[:-3], RANGE)
     entries = [matrix[..., i, j, part] for i, j, part in real_jacobi.list_entries(n)]
@@ -150,7 +157,10 @@ def _solve_real(
 def _solve_complex(
     matrix: IntArray, fmt: CordicFormat, steps: int, vectors: bool
 ) -> tuple[IntArray, IntArray, BoolArray]:
-    """Return the unsorted eigenvalues, their eigenvectors and the flags of version 1."""
+    """Diagonalise Hermitian matrices with solver version 1, which uses complex Jacobi rotations.
+
+    Returns the unsorted eigenvalues, their eigenvectors, and a saturation flag for each matrix.
+    """
     n = matrix.shape[-2]
     basis = np.zeros_like(matrix)
     basis[..., 0] = np.eye(n, dtype=np.int64) << fmt.fraction
@@ -177,9 +187,10 @@ def _get_diagonal(matrix: IntArray) -> IntArray:
 def _solve_pairs(
     matrix: IntArray, fmt: CordicFormat, spared: int | None
 ) -> tuple[IntArray, IntArray]:
-    """Diagonalise the 2×2 block of each pair in place, but spare pivots of up to `spared` bits.
+    """Start a Jacobi step: diagonalise each 2×2 block on the diagonal of `matrix`, in place.
 
-    Returns the angles φ and t of the pairs, each (..., n/2).
+    A block whose off-diagonal entry has at most `spared` bits is not rotated. Returns the phase of
+    each block's off-diagonal entry and twice its rotation angle, each (..., n/2) in half turns.
     """
     re, im = matrix[..., 0], matrix[..., 1]
     p = np.arange(0, re.shape[-1], 2)
@@ -199,7 +210,11 @@ def _solve_pairs(
 def _turn_block(
     matrix: IntArray, j: int, k: int, phases: IntArray, turns: IntArray, fmt: CordicFormat
 ) -> None:
-    """Turn the block [[a, b], [c, d]] between the rows of pair j and the columns of k in place."""
+    """Apply a Jacobi step's rotations to one off-diagonal 2×2 block of `matrix`, in place.
+
+    The block has the rows 2j, 2j + 1 and the columns 2k, 2k + 1. `phases` and `turns` are the
+    angles that `_solve_pairs` returned.
+    """
     a, b, c, d = (matrix[..., 2 * j + row, 2 * k + col, :] for row in (0, 1) for col in (0, 1))
     phi_j, phi_k = phases[..., j], phases[..., k]
     for entry, phase in ((b, ~phi_k), (c, phi_j), (d, phi_j - phi_k)):
@@ -211,14 +226,17 @@ def _turn_block(
 
 
 def _turn_columns(basis: IntArray, phases: IntArray, turns: IntArray, fmt: CordicFormat) -> None:
-    """Turn the two columns of each pair in place."""
+    """Apply a Jacobi step's phases and rotations to the eigenvector columns `basis`, in place."""
     even, odd = basis[..., 0::2, :], basis[..., 1::2, :]
     odd[..., 0], odd[..., 1] = cordic.rotate(odd[..., 0], odd[..., 1], ~phases[..., None, :], fmt)
     even[...], odd[...] = cordic.rotate(even, odd, ~(turns[..., None, :, None] >> 1), fmt)
 
 
 def _permute_indices(matrix: IntArray, places: IntArray) -> IntArray:
-    """Reorder rows and columns. An entry from below the diagonal is its mirror's conjugate."""
+    """Permute rows and columns of Hermitian matrices, of which only the upper triangle is valid.
+
+    An entry needed from below the diagonal is taken as the conjugate of its mirror image.
+    """
     rows, columns = places[:, None], places[None, :]
     permuted = matrix[..., np.minimum(rows, columns), np.maximum(rows, columns), :]
     permuted[..., 1] = np.where(rows > columns, ~permuted[..., 1], permuted[..., 1])

@@ -68,7 +68,10 @@ def in_levels(members: IntArray, both: bool, agents: int) -> Iterator[tuple[IntA
 
 
 def _check_events(name: str, value: IntArray, both: bool, agents: int) -> IntArray:
-    """Validate the members of events, since compiled code does not check its indices."""
+    """Validate `value` (m, n) as the agent numbers of m gossip events, and return it as an array.
+
+    An agent that an event only reads may be −1, for none. The compiled scheduler checks no indices.
+    """
     members = checks.integers(name, value, " (m, n)")
     written = 1 + both
     if members.ndim != 2 or members.shape[1] < written:

@@ -61,9 +61,10 @@ def transfer(u: ComplexArray) -> FloatArray:
 
 
 def weights(u: ComplexArray) -> FloatArray:
-    """Return the weight p = Tr U(a⊗b)U† of operators (..., 4, 4) as bilinear forms.
+    """Express the weight p = Tr U(a⊗b)U† of operators U (..., 4, 4) as bilinear forms.
 
-    The result (..., 2, 4, 4) has a form in (1, own) and (1, other) for each of the two agents.
+    The result (..., 2, 4, 4) has one form for each of the two agents. A form's arguments are the
+    agent's Bloch vector and then its partner's, each with a leading 1.
     """
     gram = reference.dagger(u) @ u
     first = np.einsum("jkab,...ba->...jk", _PAIRS, gram).real / 4

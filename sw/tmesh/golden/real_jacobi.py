@@ -34,7 +34,11 @@ W = TypeVar("W", bound=_Invertible)
 
 
 class Units(Protocol[W]):
-    """The three operations of the solver, on words of any type."""
+    """The three arithmetic operations from which the eigensolver is built.
+
+    Operands may have any type: the model computes on integers, and the gateware generator records
+    the operations.
+    """
 
     zero: W
     one: W
@@ -50,10 +54,10 @@ class Units(Protocol[W]):
 
 
 class IntegerUnits:
-    """`Units` on arrays with one integer for each matrix.
+    """The eigensolver's three operations (`Units`) on integer arrays, one element for each matrix.
 
-    `saturated` flags a matrix once an operand reaches ±`limit`. Until then no word of the gateware
-    wraps, so model and gateware agree on every input.
+    `saturated` flags a matrix once one of its operands reaches ±`limit`. Below that limit no value
+    in the gateware overflows, so model and gateware agree on every input.
     """
 
     def __init__(self, fmt: CordicFormat, shape: tuple[int, ...], limit: int) -> None:
@@ -63,49 +67,56 @@ class IntegerUnits:
         self.saturated: BoolArray = np.zeros(shape, dtype=np.bool_)
 
     def check_range(self, *words: IntArray) -> None:
-        """Flag the matrices that have one of these words out of range."""
+        """Set `saturated` for each matrix whose value in any of `words` is out of range."""
         for word in words:
             self.saturated |= (word < -self._limit) | (word >= self._limit)
 
     def vector(self, x: IntArray, y: IntArray) -> tuple[IntArray, IntArray]:
-        """See `Units.vector`."""
+        """Return the signed length and the angle of (x, y), by integer CORDIC vectoring."""
         self.check_range(x, y)
         return cordic.vector(x, y, self._format)
 
     def rotate(
         self, x: IntArray, y: IntArray, *angles: IntArray, halve: bool = False
     ) -> tuple[IntArray, IntArray]:
-        """See `Units.rotate`."""
+        """Rotate (x, y) by the sum of `angles`, or by half of it, with the integer CORDIC."""
         self.check_range(x, y)
         return cordic.rotate(x, y, sum(angles, self.zero) >> int(halve), self._format)
 
     def butterfly(
         self, a: IntArray, b: IntArray, *, halve: bool = False
     ) -> tuple[IntArray, IntArray]:
-        """See `Units.butterfly`."""
+        """Return a + b and a − b; with `halve`, their halves, rounded down."""
         self.check_range(a, b)
         return (a + b) >> int(halve), (a - b) >> int(halve)
 
 
 @dataclasses.dataclass(frozen=True)
 class _Turn(Generic[W]):
-    """A factor of the reduction: a phase of one index, or a rotation in the plane of two."""
+    """One unitary step in making a Hermitian matrix real and tridiagonal.
+
+    With one index, it turns that index's phase by `angle`. With two, it is a plane rotation.
+    """
 
     indices: tuple[int, ...]
     angle: W
 
 
 def list_entries(n: int) -> list[tuple[int, int, int]]:
-    """Return (row, column, part) of the n² numbers of an upper triangle, the leading 2×2 first."""
+    """List the n² real numbers of a Hermitian matrix's upper triangle, as (row, column, part).
+
+    Part 0 is real and part 1 imaginary. The order is by columns, so the top left 2×2 comes first.
+    """
     return [(i, j, part) for j in range(n) for i in range(j + 1) for part in range(1 + (i < j))]
 
 
 def solve(
     units: Units[W], entries: Sequence[W], n: int, steps: int, *, vectors: bool
 ) -> tuple[list[W], list[list[tuple[W, W]]]]:
-    """Return the eigenvalues, unsorted, and an eigenvector of n complex entries for each.
+    """Diagonalise a Hermitian n×n matrix with the operations of `units`, for n = 2 or 4.
 
-    `entries` are in the order of `list_entries`. Without `vectors` the second list is empty.
+    `entries` is the upper triangle, in the order of `list_entries`. Returns the unsorted
+    eigenvalues and a list of their eigenvectors, which is empty unless `vectors` is set.
     """
     diagonal, beside, turns = _reduce(units, dict(zip(list_entries(n), entries, strict=True)), n)
     if n == 2:
@@ -122,7 +133,10 @@ def solve(
 def _reduce(
     units: Units[W], x: dict[tuple[int, int, int], W], n: int
 ) -> tuple[list[W], list[W], list[_Turn[W]]]:
-    """Make `x` real and tridiagonal. Return its diagonal, the entries beside it, and the turns."""
+    """Make the Hermitian matrix `x` real and tridiagonal, by phases and plane rotations.
+
+    Returns the diagonal, the superdiagonal, and the phases and rotations in the order applied.
+    """
     turns: list[_Turn[W]] = []
     for row in range(n - 1):
         rest, phases = range(row + 1, n), {}
@@ -148,11 +162,14 @@ def _reduce(
 def _diagonalise(
     units: Units[W], diagonal: list[W], beside: list[W], steps: int
 ) -> tuple[list[W], list[list[W]]]:
-    """Run Jacobi steps on a real tridiagonal 4×4. Return its diagonal, and each step's angles.
+    """Run Jacobi steps on a real tridiagonal 4×4 matrix, whose superdiagonal is `beside`.
 
-    These are the steps of `tmesh.golden.jacobi` without phases. The diagonal is kept as
-    centre ± offset ± half_gaps, and the block between the pairs as its halves β and δ. The other
-    halves, α and γ, are zero at the start of a step: they hold the pivots of the step before.
+    Returns the final diagonal, and the two rotation angles of each step. The steps are those of
+    `tmesh.golden.jacobi` without phases.
+
+    To save operations, the diagonal is kept as centre ± offset ± half_gaps. The off-diagonal block
+    [[a, b], [c, d]] is kept as β = (c − b)/2 and δ = (c + b)/2. Its entries a and d are zero at the
+    start of a step, because the previous step has eliminated them.
     """
     means, half_gaps = zip(
         *(units.butterfly(diagonal[k], diagonal[k + 1], halve=True) for k in (0, 2)), strict=True
@@ -178,7 +195,7 @@ def _diagonalise(
 
 
 def _accumulate(units: Units[W], angles: list[list[W]], n: int) -> list[list[W]]:
-    """Return the columns of the product of all steps' rotations: real eigenvectors."""
+    """Multiply the Jacobi rotations by `angles`; return the columns, the real eigenvectors."""
     columns = [[units.one if i == j else units.zero for i in range(n)] for j in range(n)]
     for step, pair_angles in enumerate(angles):
         if step:
@@ -191,7 +208,11 @@ def _accumulate(units: Units[W], angles: list[list[W]], n: int) -> list[list[W]]
 
 
 def _undo_reduction(units: Units[W], real: list[W], turns: list[_Turn[W]]) -> list[tuple[W, W]]:
-    """Turn an eigenvector of the real matrix into one of the Hermitian matrix."""
+    """Convert an eigenvector of the real tridiagonal matrix into one of the original matrix.
+
+    `turns` are the phases and rotations that made the Hermitian matrix real; they are undone in
+    reverse order. Returns (real, imaginary) pairs.
+    """
     re, im = list(real), [units.zero] * len(real)
     for turn in reversed(turns):
         if len(turn.indices) == 1:

@@ -1,4 +1,4 @@
-"""The command SPECTRA in integers: the records of `tmesh.isa.spectra`, bit by bit."""
+"""The integer model of SPECTRA, the command that finds the eigenvalues of many 4×4 matrices."""
 
 import numpy as np
 import numpy.typing as npt
@@ -14,7 +14,10 @@ Records = npt.NDArray[np.uint32]
 
 
 def pack_records(numbers: IntArray, config: CoreConfig) -> Records:
-    """Pack rows of numbers (m, k) into records, (m, 32-bit integers)."""
+    """Pack each row of `numbers` (m, k) into a record of SPECTRA: a row of 32-bit integers.
+
+    Each number takes f + 2 bits, lowest first. Zeros pad the record to whole words of the link.
+    """
     width, count = config.f + 2, numbers.shape[1]
     bits = np.zeros((len(numbers), INTEGER * spectra.count_integers(count, config)), np.uint8)
     bits[:, : count * width] = (numbers[..., None] >> np.arange(width) & 1).reshape(len(bits), -1)
@@ -22,7 +25,7 @@ def pack_records(numbers: IntArray, config: CoreConfig) -> Records:
 
 
 def unpack_records(records: Records, count: int, config: CoreConfig) -> IntArray:
-    """Return the first `count` numbers of each record, (m, count)."""
+    """Unpack `count` signed numbers of f + 2 bits from each row of `records`, into (m, count)."""
     width = config.f + 2
     bits = np.unpackbits(records.view(np.uint8), axis=1, bitorder="little")
     weights = np.append(1 << np.arange(width - 1), -1 << (width - 1))
@@ -30,9 +33,10 @@ def unpack_records(records: Records, count: int, config: CoreConfig) -> IntArray
 
 
 def solve_triangles(triangles: IntArray, config: CoreConfig) -> IntArray:
-    """Solve matrices given as upper triangles (m, 16); return the results (m, 6).
+    """Compute eigenvalues and entropy of Hermitian 4×4 matrices, given as upper triangles (m, 16).
 
-    A result has four ascending eigenvalues, the entropy and the saturation flag.
+    Each row of the result (m, 6) has four ascending eigenvalues, the entropy and the saturation
+    flag.
     """
     x = np.zeros((len(triangles), 4, 4, 2), dtype=np.int64)
     x[:, *np.transpose(spectra.TRIANGLE)] = triangles

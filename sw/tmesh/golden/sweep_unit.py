@@ -1,7 +1,7 @@
-"""The engine's sweep unit in integers: resident qubits, links and couplings, and their commands.
+"""An integer model of the engine's sweep unit, which evolves qubits along stored mesh links.
 
-The unit is built for unitary steps, so it has neither a divider nor logic that clips. It skips a
-step that would need either, and counts it. Every other step has the bits of
+The unit is built for unitary operators, so it has neither a divider nor logic that clips. It skips
+and counts a step that would need either. All other steps give the same bits as
 `tmesh.golden.fixed.evolve`.
 """
 
@@ -16,20 +16,25 @@ from tmesh.numeric import BoolArray, IntArray, round_shift
 
 
 def count_window_bits(f: int) -> int:
-    """Return n: the unit normalises weights that are at most 2ⁿ LSB of Q(2, f) away from 1.
+    """Return n such that the sweep unit can divide by any weight p within 2ⁿ LSB of 1.
 
-    Within that window, the reciprocal 1/p and its tangent 2 − p truncate to the same bits.
+    The unit has no divider, and multiplies by 2 − p instead. That close to 1, 2 − p and 1/p
+    truncate to the same bits. LSB are those of Q(2, f).
     """
     return (f - 6) // 2
 
 
 def fits_qubit(qubits: IntArray, f: int) -> bool:
-    """Tell whether the unit can keep packed qubits (..., 3): all numbers must lie in [−1, 1)."""
+    """Tell whether the sweep unit can store packed `qubits` (..., 3): all must lie in [−1, 1)."""
     return bool(np.all((qubits >= -(1 << f)) & (qubits < 1 << f)))
 
 
 def mark_skipped(exchange: IntArray, u: IntArray, a: IntArray, b: IntArray, f: int) -> BoolArray:
-    """Tell which steps (m,) the unit skips, for one G and U (4, 4, 2) and states (m, 2, 2, 2)."""
+    """Flag the pairs of states `a` and `b` (m, 2, 2, 2) that the sweep unit leaves unchanged.
+
+    `u` (4, 4, 2) is one link's operator, built from its rotated swap `exchange`. The unit skips a
+    pair if a value overflows, or if the weight Tr U(a⊗b)U† is too far from 1.
+    """
     products = fixed.complex_multiply(a[:, :, None, :, None], b[:, None, :, None, :])
     k = round_shift(products.reshape(-1, 4, 4, 2), f - 1)
     t = round_shift(fixed.matmul(u, k), f)
@@ -48,7 +53,7 @@ def mark_skipped(exchange: IntArray, u: IntArray, a: IntArray, b: IntArray, f: i
 
 
 class SweepUnitModel:
-    """Executes the commands of `tmesh.isa.commands.SWEEPS`, one step after another."""
+    """An integer model of the sweep unit, with its memories of qubits, links and couplings."""
 
     def __init__(self, config: CoreConfig) -> None:
         self._f = config.f
@@ -60,7 +65,10 @@ class SweepUnitModel:
     def execute(
         self, command: Command, argument: int, body: IntArray, reply: npt.NDArray[np.void]
     ) -> Status:
-        """Execute a command whose argument exists and whose body fits the format; fill `reply`."""
+        """Execute one command of the sweep unit, fill `reply`, and return the status.
+
+        The caller has checked that `argument` is in range, and that `body` fits Q(2, f).
+        """
         match command:
             case Command.READ_QUBIT:
                 reply["qubit"] = self.qubits[divmod(argument, AXES)]
@@ -84,7 +92,11 @@ class SweepUnitModel:
         return Status.OK
 
     def _run_sweeps(self, links: int, couplings: IntArray) -> int:
-        """Sweep along the first `links` links, and count the skipped steps."""
+        """Evolve the qubits along the first `links` stored links, once for each row of `couplings`.
+
+        Returns the number of steps that the sweep unit skips because it cannot compute them
+        exactly.
+        """
         f, skipped_steps = self._f, 0
         exchanges = sweeps.build_exchanges(self.rotations[:links], f)
         for cosine, sine in couplings.tolist():

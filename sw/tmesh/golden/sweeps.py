@@ -21,7 +21,10 @@ from tmesh.numeric import IntArray, round_shift
 
 @dataclasses.dataclass(frozen=True)
 class ColouredLinks:
-    """The links of a sweep in the order of execution, grouped by an edge colouring."""
+    """The mesh links along which qubits are evolved, in execution order, with their rotations.
+
+    The links are sorted by colour. Links of one colour share no agent, so they can run in parallel.
+    """
 
     pairs: IntArray  #: (m, 2): the agents i and j
     rotations: IntArray  #: (m, 4): unit quaternions in Q(2, f), from j's frame into i's
@@ -29,7 +32,11 @@ class ColouredLinks:
 
 
 def build_exchanges(rotations: IntArray, f: int) -> IntArray:
-    """Return the rotated swaps G, (m, 4, 4, 2), of unit quaternions (m, 4), all in Q(2, f)."""
+    """Build each link's swap operator G = (u ⊗ u†) SWAP, (m, 4, 4, 2), in Q(2, f).
+
+    u is the 2×2 unitary of the link's unit quaternion in `rotations` (m, 4). G exchanges two
+    agents' qubits, and turns each into the frame of its new holder.
+    """
     w, x, y, z = rotations.T
     # u = w I − i (x σx + y σy + z σz)
     u = np.stack([w, -z, -y, -x, y, -x, w, z], axis=-1).reshape(-1, 2, 2, 2)
@@ -59,10 +66,10 @@ def unpack_qubits(qubits: IntArray, f: int) -> IntArray:
 def run_sweeps(
     states: IntArray, links: ColouredLinks, couplings: IntArray, f: int
 ) -> tuple[IntArray, int]:
-    """Sweep over `links` once for each (cos η, sin η) of `couplings`; see `tmesh.Device`.
+    """Evolve the qubits at both ends of every link, once for each (cos η, sin η) of `couplings`.
 
-    `states` is (agents, qubits, 2, 2, 2). Returns the new states and the number of steps that
-    saturated.
+    This is the integer model of `tmesh.Device.run_sweeps`. `states` is (agents, qubits, 2, 2, 2).
+    Returns the new states and the number of steps that saturated.
     """
     states, pairs = states.copy(), np.ascontiguousarray(links.pairs)
     exchanges = build_exchanges(links.rotations, f)
@@ -77,10 +84,11 @@ def run_sweeps(
 
 @compiled
 def _run_sweep(states: IntArray, pairs: IntArray, u: IntArray, scratch: IntArray, f: int) -> int:
-    """Evolve the states of each pair in place, and count the steps that saturate.
+    """Evolve the `states` of each of `pairs` under its operator in `u`, in order and in place.
 
-    K, T, Y and their formats are those of `tmesh.golden.fixed`. A unitary keeps the weight near 1,
-    so the cases of a vanished or overflowing weight cannot arise.
+    Returns the number of steps that saturated. This compiled loop gives the bits of
+    `tmesh.golden.fixed.evolve`. It omits the cases of a tiny or overflowing trace, because a
+    unitary keeps the trace near 1.
     """
     k, t, y = scratch[0], scratch[1], scratch[2]
     limit = 1 << (f + 1)

@@ -39,7 +39,10 @@ class Argument(enum.Enum):
         return self not in (Argument.NONE, Argument.ROUND)
 
     def count(self, config: CoreConfig) -> int:
-        """Return how many objects of this kind the engine has; for agents, how many in one bank."""
+        """Return how many objects of this kind an engine with `config` has.
+
+        For `AGENT`, this is the number of states in one bank, not in all banks.
+        """
         return {
             Argument.PART: identity.PARTS,
             Argument.COUNTER: len(Counter),
@@ -108,12 +111,12 @@ class Unit(enum.Enum):
 
 
 def _body(**shapes: tuple[int, ...]) -> Layout:
-    """Build the layout of a body from the names and shapes of its arrays."""
+    """Build the NumPy dtype of a packet's body: named int32 arrays of the given shapes."""
     return np.dtype([(name, "<i4", shape) for name, shape in shapes.items()])
 
 
 def _reply(value: str = "value", **shapes: tuple[int, ...]) -> Layout:
-    """Build the layout of `packets.REPLY` with one command's names for its value and body."""
+    """Build the NumPy dtype of a command's reply: `packets.REPLY`, with value and body named."""
     body = _body(**shapes)
     unused = (packets.REPLY["body"].itemsize - body.itemsize) // 4
     names = [*packets.REPLY.descr[:3], (value, "<i4"), *body.descr, ("unused", "<i4", (unused,))]

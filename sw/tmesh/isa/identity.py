@@ -1,4 +1,4 @@
-"""The answers to IDENTIFY: configuration and build of an engine."""
+"""The engine's replies to the command IDENTIFY, which report its configuration and build."""
 
 from tmesh.config import CoreConfig
 from tmesh.isa import packets
@@ -16,9 +16,10 @@ ARITHMETIC_SHIFT = 16
 
 
 def identity(config: CoreConfig, digest: int) -> list[list[int]]:
-    """Return the engine's answers to IDENTIFY: four unsigned integers for each part.
+    """Return the engine's three replies to IDENTIFY, each of four unsigned integers.
 
-    `digest` is the 128-bit digest of the build.
+    The command's argument selects one of them. The first two describe `config`, and the third holds
+    `digest`, the 128-bit digest of the build.
     """
     c = config
     sweep_unit = [c.agents, c.links] if c.links else [0, 0]

@@ -124,5 +124,5 @@ def fields(layout: dict[str, int], bits: int) -> dict[str, int]:
 
 
 def place(address: Any) -> tuple[Any, Any]:
-    """Split an address into row and bank. It may be an integer, an array or a signal."""
+    """Split a state's address, an integer, array or Amaranth signal, into its row and its bank."""
     return address & ((1 << ROW_BITS) - 1), address >> ROW_BITS

@@ -24,10 +24,10 @@ RESULT_NUMBERS = 6
 
 
 def count_words(numbers: int, config: CoreConfig) -> int:
-    """Count the words of a record with that many numbers."""
+    """Count the link words that hold one matrix or result of SPECTRA with `numbers` numbers."""
     return -(-numbers * (config.f + 2) // config.link)
 
 
 def count_integers(numbers: int, config: CoreConfig) -> int:
-    """Count the 32-bit integers in the words of a record with that many numbers."""
+    """Count the 32-bit integers, padding included, of a SPECTRA matrix or result of `numbers`."""
     return count_words(numbers, config) * config.link // INTEGER

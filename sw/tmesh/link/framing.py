@@ -110,10 +110,10 @@ def encode(frame: Frame) -> bytes:
 
 
 def encode_burst(header: Header, words: Words, last: Bools, per_frame: int) -> bytes:
-    """Encode words as consecutive frames of `per_frame` words, or one frame if there are none.
+    """Encode `words` as consecutive link frames of at most `per_frame` words each.
 
-    `header` is that of the first frame; the others are DATA. NumPy lays out all words at once,
-    because its calls would take longer than the rest of a frame.
+    The first frame has `header`, and the others are DATA frames. No words give one empty frame. All
+    words are laid out in one pass, because NumPy calls for each frame would dominate the time.
     """
     kind, session, position, acknowledged, limit, link, version = header
     size = link // 8 + 1

@@ -105,7 +105,7 @@ class Link:
 
     @property
     def carried(self) -> tuple[int, int]:
-        """The bytes of payload since the reset: acknowledged by the board, and received."""
+        """The payload bytes since connecting: (sent and acknowledged by the board, received)."""
         return self._kept * self.bits // 8, self._expected * self.bits // 8
 
     def _choose_sizes(self) -> tuple[int, int, int]:
@@ -153,7 +153,7 @@ class Link:
         raise LinkError(f"{self.name}: no answer within {self._timeout:g} s")
 
     def _await_resets(self, transport: Transport) -> Iterator[Header]:
-        """Yield the board's RESET frames until it is time to ask again."""
+        """Yield the header of each RESET reply from the board, until the retry timeout."""
         again = self._clock() + 2 * self._patience
         while self._clock() < again:
             for content in self._receive(transport.read()):
@@ -227,7 +227,10 @@ class Link:
         return self._join(received)
 
     def _choose_stop(self) -> int:
-        """Return the position up to which words should be sent now."""
+        """Return the position in the outgoing word stream up to which the host may send now.
+
+        It is limited by the queued words, the board's buffer space, and the host's send window.
+        """
         return min(self._end, self._limit, self._kept + self._flight)
 
     def _go_back(self) -> None:
@@ -235,7 +238,7 @@ class Link:
         self._sent = self._kept
 
     def _take(self, header: Header, body: bytes, received: list[bytes]) -> tuple[bool, bool]:
-        """Accept a frame's acknowledgement, and append its new words to `received`.
+        """Process a frame from the board: note its acknowledgement, add new words to `received`.
 
         Returns whether the board asks for a retransmission, and whether the host has missed words.
         """
@@ -257,20 +260,23 @@ class Link:
         return reference + (position - reference + half) % self._turn - half
 
     def _header(self, kind: Kind) -> Header:
-        """Build the next frame's header, and record its acknowledgement and limit."""
+        """Build the header of the host's next frame, with its flow control for the board.
+
+        Also remembers how many words the header acknowledges, and how many it lets the board send.
+        """
         self._told = self._expected
         self._allowed = max(self._allowed, self._expected + self._window)
         counts = self._sent % self._turn, self._expected % self._turn, self._allowed % self._turn
         return Header(kind, self._session, *counts, self.bits)
 
     def _send(self, transport: Transport, header: Header, words: Words, last: Bools) -> None:
-        """Send the words in as many frames as they need, at least one."""
+        """Write `words` to the board in as many frames as needed; no words give one empty frame."""
         transport.write(encode_burst(header, words, last, self._most))
 
     def _receive(self, data: bytes) -> list[Content | None]:
-        """Return the frames that `data` completes, with None for a damaged one."""
+        """Decode the frames that the received bytes `data` complete; None marks a damaged one."""
         return [read_content(piece, self.bits) for piece in self._decoder.split(data)]
 
     def _join(self, bodies: list[bytes]) -> Words:
-        """Join the bodies of frames into words."""
+        """Concatenate the payloads of received frames, and return them as an array of words."""
         return split_words(b"".join(bodies), self.bits)[0]

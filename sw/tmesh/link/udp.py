@@ -34,9 +34,9 @@ _LONGEST = 2048
 
 
 def encode_datagrams(header: Header, words: Words, last: Bools) -> list[bytes]:
-    """Encode words as consecutive datagrams, or one datagram if there are none.
+    """Encode `words` as consecutive datagrams of the link; `last` marks the ends of packets.
 
-    `header` is that of the first datagram; the others are DATA.
+    The first datagram has `header`, and the others are DATA. No words give one empty datagram.
     """
     kind, session, position, acknowledged, limit, link, version = header
     most, size = datagrams.words_per_datagram(link), link // 8
@@ -61,14 +61,15 @@ def encode_datagrams(header: Header, words: Words, last: Bools) -> list[bytes]:
 
 @functools.cache
 def _encode_first_bytes(kind: Kind, link: int, version: int) -> tuple[int, int]:
-    """Return the first byte of a burst's first datagram, and that of the others."""
+    """Return the first header byte of a datagram of `kind`, and of the DATA datagrams after it."""
     return frames.first_byte(kind, link, version), frames.first_byte(Kind.DATA, link, version)
 
 
 def decode_datagram(datagram: bytes, link: int) -> Content | None:
-    """Check a datagram and split it; None if it is damaged, foreign, or of another version.
+    """Decode a received datagram into header and body, for a link with words of `link` bits.
 
-    A RESET is read whatever its version and the size of its words.
+    Returns None if it is damaged, or has an unknown kind, another version or another word size. A
+    RESET is accepted with any version and word size.
     """
     if len(datagram) < _HEADER.size + frames.CRC_BYTES or not has_good_crc(datagram):
         return None
@@ -93,7 +94,11 @@ class DatagramLink(Link):
         return size, datagrams.words_per_datagram(self.bits), datagrams.WINDOW // size
 
     def _reset(self, transport: Transport) -> None:
-        """Learn the board's session from its first answer, and then replace that session."""
+        """Reset the board, and start a session with a new random number.
+
+        The board obeys only a RESET that names its current session. So the host learns that session
+        from the board's answer, and then repeats the RESET.
+        """
         deadline, replaced = self._clock() + self._timeout, 0
         self._begin(0)
         while self._clock() < deadline:
@@ -111,7 +116,11 @@ class DatagramLink(Link):
         raise LinkError(f"{self.name}: no answer within {self._timeout:g} s")
 
     def _choose_stop(self) -> int:
-        """Prefer bursts of full datagrams: the host pays for each datagram, whatever its size."""
+        """Return the position in the outgoing word stream up to which the host should send now.
+
+        It prefers bursts of full datagrams, because a short datagram costs the host as much time as
+        a full one.
+        """
         stop = super()._choose_stop()
         if stop == self._end:
             return stop
@@ -163,7 +172,7 @@ class UdpTransport:
             raise
 
     def read(self) -> bytes:
-        """Return the next datagram, or nothing after a moment."""
+        """Return the board's next datagram, or no bytes after a short timeout."""
         try:
             return self._socket.recv(_LONGEST)
         except BlockingIOError:
@@ -182,6 +191,6 @@ class UdpTransport:
                 raise
 
     def close(self) -> None:
-        """See `Transport`."""
+        """Close the UDP socket. Closing twice is harmless."""
         self._selector.close()
         self._socket.close()
