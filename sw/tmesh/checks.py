@@ -1,10 +1,10 @@
 """Checks of arguments: type, shape, range and finiteness, before anything is converted.
 
-Every public call that takes numbers or arrays uses these, so one value gets one verdict everywhere.
+Every public call that takes numbers or arrays uses these, so all accept and refuse the same values.
 NumPy's scalars are accepted wherever Python's are. A value that conversion would change is refused:
-strings, objects, dates, truth values as numbers, floats as indices, complex numbers as reals, and
-ragged lists. So are subclasses of `numpy.ndarray`, since conversion drops what they add: a mask, a
-unit, another product.
+strings, objects, dates, booleans as numbers, floats as indices, complex numbers as reals, and
+ragged lists. So are subclasses of `numpy.ndarray`, because conversion would drop their mask, unit
+or matrix product.
 
 Each check raises `InvalidInput`, and uses `name` for the argument in its message.
 """
@@ -221,7 +221,7 @@ def different(name: str, pairs: npt.NDArray[np.int64]) -> npt.NDArray[np.int64]:
 def hermitian(
     name: str, array: npt.NDArray[np.complex128], tolerance: float
 ) -> npt.NDArray[np.complex128]:
-    """Return `array` (..., n, n), if each entry is within `tolerance` of the adjoint's."""
+    """Return the matrices `array` (..., n, n) if Hermitian, within `tolerance` in each entry."""
     with np.errstate(over="ignore"):
         differences = np.abs(array - np.conj(np.swapaxes(array, -1, -2)))
     deviation = float(np.max(differences, initial=0.0))
@@ -233,14 +233,14 @@ def hermitian(
 
 
 def finite(name: str, result: npt.NDArray[Any]) -> npt.NDArray[Any]:
-    """Return `result` if it is finite; otherwise report argument `name` as too large."""
+    """Return a computed `result` if it is finite; else report the argument `name` as too large."""
     if not np.all(np.isfinite(result)):
         raise InvalidInput(f"{name} is too large: the result is beyond float64")
     return result
 
 
 def _to_array(name: str, value: object, kind: str, form: str = "") -> npt.NDArray[Any]:
-    """Convert `value` to an array without a cast, and check that its dtype suits `kind`."""
+    """Convert `value` to an array without a cast, and check that it holds numbers of `kind`."""
     try:
         _check_leaves(name, value, kind, form)
         array = np.asarray(value)
@@ -273,7 +273,11 @@ def _check_leaves(name: str, value: object, kind: str, form: str) -> None:
 
 
 def _check_type(name: str, level: list[Any], one: type, kind: str, form: str) -> None:
-    """Refuse the entries of `level` with the type `one`, if conversion would change them."""
+    """Raise `InvalidInput` if NumPy would silently misread list entries of the type `one`.
+
+    Examples are booleans, masked arrays and bytes. `level` holds all entries at one depth of a
+    nested list. `kind` and `form` describe the expected numbers and shape.
+    """
     if issubclass(one, np.ndarray):
         for entry in level:
             if type(entry) is not one:

@@ -1,4 +1,4 @@
-"""Runs the opinion updates and audits of *rounds* agents on a device, in batches."""
+"""Computes opinion updates and audits on a device, in batches, for the protocol *rounds*."""
 
 import dataclasses
 from collections.abc import Iterator, Sequence
@@ -30,14 +30,17 @@ class Spent:
 
 
 class Evaluator:
-    """Carries out `Compute` effects on a device, and counts the work in `spent`."""
+    """Runs the opinion updates and audits that agents request (`Compute`) on a device.
+
+    `spent` counts the work done.
+    """
 
     def __init__(self, device: Device) -> None:
         self._device, self._scale = device, device.config.q.lsb
         self.spent = Spent()
 
     def results(self, asked: Sequence[Compute]) -> list[list[int]]:
-        """Compute a list of results for each effect, to pass to `Agent.computed`.
+        """Compute a list of results for each request in `asked`, to pass to `Agent.computed`.
 
         An update gives an opinion in units of 2⁻ᶠ, and an audit gives whether the claimed opinion
         is right. Identical requests are computed once.
@@ -81,7 +84,7 @@ class Evaluator:
         return verdicts
 
     def _group_works(self, works: list[Work]) -> Iterator[_Batch]:
-        """Group the works by their order of amplification, and yield a `_Batch` for each group."""
+        """Group opinion updates by amplification rule; yield the arrays for each device call."""
         groups: dict[int, list[int]] = {}
         for place, work in enumerate(works):
             groups.setdefault(work.order, []).append(place)
@@ -96,5 +99,8 @@ class Evaluator:
 
 
 def _list_claims(one: Compute) -> list[tuple[Work, int]]:
-    """Pair each work of an audit with its claimed result. An update gives an empty list."""
+    """Pair each update in an audit request with the result that its author claimed.
+
+    A request that is not an audit gives an empty list.
+    """
     return [] if one.claimed is None else list(zip(one.works, one.claimed, strict=True))

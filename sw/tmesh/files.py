@@ -152,8 +152,8 @@ def read_at_most(path: Path, most: int) -> bytes:
 def decode_text(path: Path, data: bytes) -> str:
     """Decode a user's file to text with Unix line ends, and without a byte-order mark.
 
-    The mark tells UTF-16. Code pages cannot be told apart, so any other file must be UTF-8.
-    Raises `InvalidInput` with the line.
+    A byte-order mark identifies UTF-16. Any other file must be UTF-8, because legacy code pages
+    cannot be detected reliably. Raises `InvalidInput` with the line.
     """
     encoding = "UTF-16" if data.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)) else "UTF-8"
     try:
@@ -183,7 +183,7 @@ class Digest(Protocol):
 
 
 def digest_sources(digest: Digest, source: Path) -> None:
-    """Hash the name and content of a Python file, or of all in a folder, into `digest`."""
+    """Feed `digest` the name and content of a Python file, or of every Python file in a folder."""
     for path in sorted(source.rglob("*.py")) if source.is_dir() else [source]:
         digest.update(path.relative_to(source.parent).as_posix().encode())
         digest.update(path.read_bytes())

@@ -75,10 +75,11 @@ def _square_concurrence(rho: ComplexArray) -> FloatArray:
 def support(
     authors: npt.ArrayLike, outcomes: npt.ArrayLike, agents: int, conflicting: int
 ) -> tuple[FloatArray, IntArray]:
-    """Return each outcome's share of the `agents`, and the agents that voted for several.
+    """Count votes, discarding those of agents that voted for more than one outcome.
 
-    Vote i is by `authors[i]` for `outcomes[i]`, one of `conflicting` outcomes. An agent that voted
-    for several counts for none, so the shares (conflicting,) sum to at most 1.
+    Vote i is by agent `authors[i]` for outcome `outcomes[i]`. `agents` is the number of agents, and
+    `conflicting` is the number of possible outcomes. Return the share of all agents that voted for
+    each outcome, and the indices of the discarded agents. The shares sum to at most 1.
     """
     agents = checks.integer("agents", agents, least=1)
     conflicting = checks.integer("conflicting", conflicting, least=1)

@@ -57,13 +57,13 @@ def beside(source: Path, name: str) -> str:
 
 
 def list_sources(classes: Iterable[type]) -> list[Path]:
-    """List the user's files that define these classes and their bases, with their imports."""
+    """List the user's files that define these classes or their bases, and the files they import."""
     bases = (base for cls in classes for base in _list_user_classes(cls))
     return [path for base in bases for path in _digest_sources(base)]
 
 
 def digest(classes: Iterable[type]) -> str:
-    """Hash the files of `list_sources`, as this process loaded them, to 16 hexadecimal digits."""
+    """Hash the user's source files behind these classes, as loaded, to 16 hexadecimal digits."""
     bases = (base for cls in classes for base in _list_user_classes(cls))
     return digest_bytes("".join("".join(_digest_sources(base).values()) for base in bases).encode())
 
@@ -84,7 +84,7 @@ def list_loaded_plugins() -> list[str]:
 
 
 def _list_user_classes(cls: type) -> list[type]:
-    """List a class and its bases, without T-MESH's classes and the bases of those."""
+    """List `cls` and its base classes, except those from T-MESH or the standard library."""
     ours = [base for base in cls.__mro__ if base.__module__.startswith("tmesh.")]
     inherited = {ancestor for base in ours for ancestor in base.__mro__}
     return [
@@ -104,7 +104,10 @@ def _find_source(cls: type) -> Path | None:
 
 @functools.cache
 def _digest_sources(cls: type) -> dict[Path, str]:
-    """Digest a class's files once, because a later edit does not change the loaded class."""
+    """Hash the source file of a plug-in class and the user's files that it imports, by path.
+
+    The result is cached, because editing a file later does not change the loaded class.
+    """
     path, module = _find_source(cls), cls.__module__
     if path is None:
         return {}

@@ -1,7 +1,8 @@
 """The interface between an agent of either protocol and its host, a node or the simulator.
 
-An agent has no clock, socket, disk or device. Each of its calls returns effects, and the host
-carries them out in order. The effects here are common; each protocol adds its own.
+An agent has no clock, socket, disk or device. Each of its methods instead returns *effects*:
+requests such as to send bytes, which the host carries out in order. This module has the effects
+that both protocols use.
 """
 
 import dataclasses
@@ -22,7 +23,7 @@ class Send:
 
 @dataclasses.dataclass(frozen=True)
 class Broadcast:
-    """Effect that sends a frame to the `receive` of all agents in range. Each may miss it."""
+    """An agent's request that its host send bytes to all agents in range. Any may miss them."""
 
     frame: bytes
 
@@ -37,20 +38,24 @@ class SetTimer:
 
 @dataclasses.dataclass(frozen=True)
 class Persist:
-    """Effect that writes a record to the agent's journal, before any later effect runs.
+    """An agent's request that its host write a record to the journal, before any later request.
 
-    If the write fails, the host must stop the agent. A new agent with `records=…` and `start()`
-    continues from the records on disk.
+    If the write fails, the host must stop the agent. To restart it, the host creates a new agent
+    with the stored records as `records=…`, and calls `start()`.
     """
 
     record: bytes
 
 
 class Machine(Protocol):
-    """The calls by which a host drives an agent. Each returns effects."""
+    """The methods by which a node or the simulator drives an agent.
+
+    Each returns effects: requests, such as to send bytes or set a timer, for the caller to carry
+    out.
+    """
 
     def start(self) -> Sequence[object]:
-        """Resume the open decisions of the journal."""
+        """Start the agent, and resume any unfinished decisions recorded in its journal."""
 
     def receive(self, message: bytes, source: int) -> Sequence[object]:
         """Handle a message from the neighbour `source`."""
@@ -59,4 +64,4 @@ class Machine(Protocol):
         """Handle a timer that has run out."""
 
     def computed(self, token: bytes, result: Any, /) -> Sequence[object]:
-        """Handle the device's result for the effect with this token."""
+        """Handle the result of a device computation that the agent requested under `token`."""

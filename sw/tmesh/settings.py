@@ -26,10 +26,10 @@ _MAX_KEY_DEPTH = 32
 class Settings(BaseModel):
     """The base class of every table of settings: immutable, strict, and without unknown keys.
 
-    A string below a field is its description, on the reference page, too.
+    The string literal below a field describes it, and also appears on the reference page.
 
-    NumPy's numbers and arrays stand for Python's. Nothing else is converted: ``"8"`` and ``8.0``
-    are no integers. Raises `InvalidInput` with key, rule and value.
+    NumPy's numbers and arrays are accepted in place of Python's. Nothing else is converted: ``"8"``
+    and ``8.0`` are not integers. Raises `InvalidInput` with key, rule and value.
     """
 
     model_config = ConfigDict(
@@ -79,7 +79,10 @@ def read_toml(path: Path) -> dict[str, Any]:
 
 
 def _quote_line(text: str, message: str) -> str:
-    """Quote the line that a message names, so that a no-break space or a curly quote shows."""
+    """Quote the line of `text` that a TOML error `message` points to, or return "" if none.
+
+    Non-ASCII characters are escaped, so that a no-break space or a curly quote becomes visible.
+    """
     place = re.search(r"\(at line (\d+), column \d+\)$", message)
     lines = text.split("\n")
     return f": {lines[int(place[1]) - 1][:80]!a}" if place else ""
@@ -98,9 +101,9 @@ def read_json(path: Path, max_bytes: int = LONGEST_FILE) -> str:
 
 
 def _nest_dotted_keys(values: dict[str, Any]) -> dict[str, Any]:
-    """Read a quoted key such as ``"rules.beat"`` as TOML reads it without quotes.
+    """Expand top-level keys with dots, such as ``"rules.beat"``, into nested tables.
 
-    Only a file's outermost keys are split. Inner ones may be addresses or the titles of columns.
+    Keys inside tables stay whole, because they may be addresses or column titles with dots.
     """
     nested = {key: value for key, value in values.items() if "." not in key}
     for key in [key for key in values if "." in key]:

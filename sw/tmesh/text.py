@@ -1,4 +1,4 @@
-"""Users' text on terminals, in logs and in CSV cells, where it must not act as a command."""
+"""Escapes users' text, so that terminals, logs and spreadsheets cannot take it for a command."""
 
 import json
 import logging
@@ -27,7 +27,7 @@ def format_json(value: object, indent: int | None = None) -> str:
 
 
 def protect_cell(cell: object) -> object:
-    """Escape the text of a CSV cell, and put an apostrophe before a formula."""
+    """Escape control characters in a CSV cell, and prefix an apostrophe to a would-be formula."""
     if not isinstance(cell, str):
         return cell
     return escape_controls(f"'{cell}" if _FORMULA.match(cell) else cell)

@@ -1,4 +1,4 @@
-"""Users' Python files: the modules that they import, and their content as a process loaded it."""
+"""Finds the modules that a user's Python file imports, and hashes their source files."""
 
 import ast
 import hashlib
@@ -83,7 +83,10 @@ def _list_imported_names(path: Path, package: str) -> Iterator[str]:
 
 
 def _find_user_roots(top: str) -> list[Path]:
-    """List the folders that hold a top-level module, unless it is installed or is T-MESH."""
+    """List the folders from which the top-level module `top` is imported, if it is user code.
+
+    The list is empty for an installed package, for T-MESH itself, and for an unknown module.
+    """
     try:
         spec = None if top in _OUR_PACKAGES else importlib.util.find_spec(top)
     except (ImportError, ValueError):

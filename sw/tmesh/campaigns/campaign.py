@@ -81,7 +81,7 @@ class Campaign:
 
     @property
     def missing(self) -> list[Run]:
-        """The runs without a result."""
+        """The runs of this campaign that have no stored result yet."""
         return [run for run in self.runs if run.key not in self._results]
 
     def measure(
@@ -90,11 +90,12 @@ class Campaign:
         executor: Executor | None = None,
         workers: int | None = None,
     ) -> Effort:
-        """Execute the missing runs, and call `done` with each run once its result is stored.
+        """Execute the runs that have no result yet, and call `done` with each once it is stored.
 
-        executor: by default `workers` processes, one for each core. They end with this call, also
-        after Ctrl-C or if `done` or a run raises an exception; the exception of a run names its
-        cell and seed. Raises `SimulationError` if a worker process ends, or has other code.
+        Without an `executor`, this starts `workers` processes, by default one for each core. They
+        end with this call, even after Ctrl-C or an exception. An exception from a run names the
+        run's parameters and seed. Raises `SimulationError` if a worker process dies, or has loaded
+        a different version of the code.
         """
         cores = count_cores() if workers is None else workers
         missing, start = self.missing, time.monotonic()
@@ -117,7 +118,7 @@ class Campaign:
         return self._results[run.key]
 
     def results(self, cell: Mapping[str, Any]) -> list[Any]:
-        """Return the results of a cell's finished runs, in the order of the seeds."""
+        """Return the results of the finished runs of the parameter set `cell`, in seed order."""
         return [self._results[key] for key in self._list_keys(cell) if key in self._results]
 
     def _spread(self, executor: Executor, backlog: Backlog, done: Callable[[Run], object]) -> None:
@@ -151,9 +152,10 @@ class Campaign:
                 done(run)
 
     def _submit(self, executor: Executor, chunk: list[Run]) -> Future[Answer]:
-        """Submit a chunk. If the executor is broken, return a future that holds the error.
+        """Submit a batch of runs to the executor, and return its future.
 
-        Chunks that finished earlier are then still stored.
+        If the executor is broken, the error goes into the future instead of being raised. The
+        caller can then still store the batches that finished earlier.
         """
         try:
             return executor.submit(work, self._measure, chunk, self._code)
@@ -173,7 +175,7 @@ class Campaign:
             self._results.update((run.key, result) for run, result in pairs)
 
     def _list_keys(self, cell: Mapping[str, Any]) -> list[str]:
-        """List the keys of a cell's runs, in the order of the seeds."""
+        """List the storage keys of all runs of the parameter set `cell`, in seed order."""
         if not isinstance(cell, Mapping):
             raise InvalidInput(f"cells: {type(cell).__name__} is no mapping")
         name = [self._measure.__module__, self._measure.__qualname__]
@@ -191,7 +193,7 @@ class Campaign:
 
 
 def check_run_count(count: int) -> None:
-    """Raise `InvalidInput` for more runs than a campaign holds."""
+    """Raise `InvalidInput` if `count` exceeds `MAX_RUNS`, the most runs of one campaign."""
     if count > MAX_RUNS:
         shown = f"{count:,}" if count < 10**30 else "more than 10³⁰"
         raise InvalidInput(f"the campaign has {shown} runs, over the limit of {MAX_RUNS:,}")

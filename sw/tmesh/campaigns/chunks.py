@@ -1,6 +1,7 @@
 """Batches a campaign's runs into chunks, each of which is one task for a worker.
 
-A task costs a Dask cluster milliseconds, and so does a short run. Runs therefore travel in chunks.
+A Dask cluster spends milliseconds to schedule a task, which is as long as a short run takes.
+Sending many runs in one task spreads that overhead.
 """
 
 import copy
@@ -28,9 +29,9 @@ class Run(NamedTuple):
 
 
 class Answer(NamedTuple):
-    """A worker's reply: the results of a chunk's first runs, and the seconds that they took.
+    """A worker's reply to a batch of runs: the results that it finished, in order, and its time.
 
-    `error` is the exception of the next run, if that run failed.
+    The worker may stop before the end of the batch. If a run failed, `error` is its exception.
     """
 
     results: list[Any]
@@ -55,9 +56,10 @@ def as_json(name: str, value: object) -> str:
 
 
 def work(measure: Measure, chunk: Sequence[Run], code: Code | None = None) -> Answer:
-    """Execute a chunk's runs in a worker, until all end, one fails or `SECONDS` have passed.
+    """Execute a batch of runs in a worker, until all end, one fails or `SECONDS` have passed.
 
-    If this process has other code than `code`, the answer has that error and no results.
+    `code` is the fingerprint of the campaign's source code. If the worker has loaded different
+    code, the answer holds an error and no results.
     """
     if code is None:
         return _measure_chunk(measure, chunk)
@@ -89,9 +91,10 @@ def _measure_chunk(measure: Measure, chunk: Sequence[Run]) -> Answer:
 
 
 class Backlog:
-    """Cuts the waiting runs into chunks, of which `slots` are in progress at a time.
+    """A campaign's queue of waiting runs, which hands them out in batches for the workers.
 
-    `finished` counts the runs with a result, and `busy` their seconds.
+    `slots` is the number of batches in progress at a time. `finished` counts the runs with a
+    result, and `busy` sums the seconds that the workers spent.
     """
 
     def __init__(self, runs: Iterable[Run], slots: int) -> None:
@@ -100,10 +103,10 @@ class Backlog:
         self._fitting = 1  # runs in `SECONDS`, at the pace of the last answer
 
     def take(self) -> list[Run]:
-        """Remove and return the next chunk, which is empty if no run waits.
+        """Remove and return the next batch of runs, which is empty if no run waits.
 
-        The first chunks are short, because the pace is still unknown. The last chunks are
-        short, so all workers end together.
+        Early batches are small, because the time per run is still unknown. The last batches are
+        small too, so that all workers finish together.
         """
         waiting = len(self._runs)
         size = max(1, min(self._fitting, self.finished // self.slots, waiting // self.slots))

@@ -1,4 +1,4 @@
-"""The workers of a Dask cluster as an executor, with errors that name their true cause."""
+"""Runs a campaign on a Dask cluster, and reports cluster failures separately from failed runs."""
 
 import contextlib
 import logging
@@ -21,10 +21,10 @@ _KEPT = "finished runs are kept, and the same command continues"
 
 @contextlib.contextmanager
 def open_cluster(address: str, warn: Callable[[str], object]) -> Iterator[tuple[Executor, int]]:
-    """Connect to a scheduler, and provide an executor with the number of its threads.
+    """Connect to a Dask scheduler, and yield an executor and the cluster's number of threads.
 
-    `warn` gets a line when the last worker leaves; the campaign then waits for new ones. Raises
-    `LinkError` if the scheduler is unreachable or has no workers.
+    `warn` is called with a message when the last worker leaves; the campaign then waits for new
+    ones. Raises `LinkError` if the scheduler is unreachable or has no workers.
     """
     if ":" not in address:
         raise InvalidInput(
@@ -46,7 +46,11 @@ def open_cluster(address: str, warn: Callable[[str], object]) -> Iterator[tuple[
 
 
 class _Cluster(Executor):
-    """An executor on Dask. Tasks never raise, so any exception is reported as a cluster failure."""
+    """An executor that sends a campaign's tasks to a Dask cluster.
+
+    A task returns its errors as values, so any exception from Dask is reported as a failure of the
+    cluster.
+    """
 
     def __init__(self, client: Any, address: str, warn: Callable[[str], object]) -> None:
         self._client, self._address, self._warn = client, address, warn

@@ -32,7 +32,7 @@ _RELEASED_SOURCES = bytes.fromhex(
 
 
 class Code(NamedTuple):
-    """The identity of a measurement's code."""
+    """A fingerprint of the source code and package versions behind a campaign's function."""
 
     digest: bytes
     #: The same code as the release 28025b9 named it, if its results still hold.
@@ -78,7 +78,7 @@ def identify_code(measure: Measure) -> Code:
 
 
 def check_code(measure: Measure, code: Code) -> None:
-    """Raise `SimulationError` if this process has loaded other code than `code` names."""
+    """Raise `SimulationError` if this process's loaded code differs from the fingerprint `code`."""
     for name, version in code.packages.items():
         if (present := _find_version(name)) != version:
             raise SimulationError(
@@ -98,14 +98,14 @@ def check_code(measure: Measure, code: Code) -> None:
 
 @functools.cache
 def sources_digest() -> bytes:
-    """Return a digest of T-MESH's sources, 32 bytes. Other sources may give other results."""
+    """Return a 32-byte hash of T-MESH's source files, to tell which code produced a result."""
     digest = hashlib.sha256()
     digest_sources(digest, Path(str(files("tmesh"))))
     return digest.digest()
 
 
 def _find_version(package: str) -> str:
-    """Return a library's major and minor version, or digits of T-MESH's digest."""
+    """Return a package's major and minor version; for T-MESH, a short hash of its sources."""
     return sources_digest().hex()[:16] if package == "T-MESH" else _find_library_version(package)
 
 

@@ -1,7 +1,7 @@
 """Carries a run's exception from a worker process to its campaign.
 
-An executor that cannot unpickle an answer reports a dead worker. So the exception travels as
-bytes, beside a description that always arrives.
+If an exception cannot be unpickled, the executor wrongly reports a dead worker. The exception is
+therefore pickled separately, and sent with a text description as a fallback.
 """
 
 import contextlib
@@ -12,14 +12,14 @@ from tmesh.errors import SimulationError
 
 
 class PackedError(NamedTuple):
-    """An exception as its pickle, which may be empty, and as text."""
+    """A worker's exception in transit: its pickle, empty if pickling failed, and a description."""
 
     pickled: bytes
     description: str
     notes: list[str]
 
     def unpack(self) -> Exception:
-        """Return the exception, or a `SimulationError` that describes it."""
+        """Unpickle a worker's exception, or else return a `SimulationError` that describes it."""
         try:
             error: Exception = pickle.loads(self.pickled)
         except Exception:

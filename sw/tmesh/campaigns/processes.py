@@ -39,7 +39,7 @@ def open_processes(workers: int) -> Iterator[Executor]:
 
 @contextlib.contextmanager
 def defer_interrupt() -> Iterator[None]:
-    """Block Ctrl-C inside the context, so that new processes miss it. It arrives afterwards."""
+    """Postpone Ctrl-C until the `with` block ends, so that it spares processes started inside."""
     before = signal.pthread_sigmask(signal.SIG_BLOCK, {signal.SIGINT})
     try:
         yield
@@ -48,7 +48,10 @@ def defer_interrupt() -> Iterator[None]:
 
 
 def _start_worker(ends: Connection) -> None:
-    """Leave Ctrl-C to the parent, and exit once it closes its end of the pipe or is killed."""
+    """Set up a worker process to ignore Ctrl-C, and to exit when its parent does.
+
+    `ends` is a pipe from the parent. The worker exits once the parent closes that pipe or dies.
+    """
     signal.signal(signal.SIGINT, signal.SIG_IGN)
     signal.pthread_sigmask(signal.SIG_UNBLOCK, {signal.SIGINT})
 

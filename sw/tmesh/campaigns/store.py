@@ -130,7 +130,10 @@ class Store:
 
 
 def _is_interrupted(line: bytes) -> bool:
-    """Tell whether a kill or a power failure explains a line that is no result."""
+    """Tell whether an invalid line of a results file is just the remains of an interrupted write.
+
+    A killed process leaves a truncated line, and a power failure may leave zero bytes.
+    """
     head, zero, _ = line.partition(b"\0")
     if not (head.startswith(BEGIN) or BEGIN.startswith(head)):
         return False

@@ -8,7 +8,7 @@ from tmesh.cli.options import JsonPath, Seed, check_outputs, write_json
 
 
 def bench(seed: Seed = 0, json_path: JsonPath = None) -> None:
-    """Measure the core beside what a user would pick instead."""
+    """Measure the core's speed beside NumPy, QuTiP and other software."""
     from tmesh.experiments import bench as benchmark
 
     check_outputs(json_path)

@@ -16,7 +16,7 @@ def boards(
     file: Annotated[Path, typer.Option(help="Figures of all commits.")] = Path("docs/boards.json"),
     seeds: Seeds = 5,
 ) -> None:
-    """Print size and speed of each board's design, and the changes."""
+    """Print size and speed of each board's design, and their changes between commits."""
     from tmesh_hw.boards.figures import update
 
     check_outputs(file)

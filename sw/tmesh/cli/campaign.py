@@ -1,4 +1,4 @@
-"""`tmesh campaign`: simulate all combinations of some values of a scenario."""
+"""`tmesh campaign`: simulate a scenario for every combination of the settings to vary."""
 
 from pathlib import Path
 from typing import Annotated
@@ -28,9 +28,9 @@ def campaign(
     seed: Seed = 0,
     json_path: JsonPath = None,
 ) -> None:
-    """Simulate all combinations of some values of a scenario, with many seeds.
+    """Simulate a scenario for every combination of varied settings, with many seeds.
 
-    FILE.jsonl keeps finished runs, so the same command continues.
+    FILE.jsonl keeps finished runs, so repeating the command resumes it.
     """
     import dataclasses
 
@@ -84,7 +84,10 @@ def campaign(
 
 
 def _check_holds_results(path: Path) -> None:
-    """Refuse to replace a file that the user did not name, unless a campaign wrote it."""
+    """Raise `InvalidInput` if `path` holds anything but the results of an earlier campaign.
+
+    This keeps the default output path from overwriting an unrelated file.
+    """
     if not path.is_file():
         return
     with named(path), path.open("rb") as file:

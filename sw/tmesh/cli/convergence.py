@@ -21,7 +21,7 @@ def convergence(
 ) -> None:
     """Search for matrices that the eigensolver is slow on.
 
-    Eight rows take a quarter of an hour.
+    With --n 8, the search takes a quarter of an hour.
     """
     from tmesh_sim.convergence import report
 

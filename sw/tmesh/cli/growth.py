@@ -1,4 +1,4 @@
-"""`tmesh measure growth`: the cost of operations on resident states as swarms grow."""
+"""`tmesh measure growth`: the cost of operations on the core's stored states as swarms grow."""
 
 from pathlib import Path
 from typing import Annotated
@@ -13,7 +13,7 @@ def growth(
     picture: Annotated[Path, typer.Option(help="Picture to write.")] = Path("build/growth.svg"),
     json_path: JsonPath = None,
 ) -> None:
-    """Measure resident operations as agents, events and lanes grow."""
+    """Measure operations on the core's stored states as agents, events and lanes grow."""
     from tmesh.experiments.growth import report
 
     check_outputs(picture, json_path)

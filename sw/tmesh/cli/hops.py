@@ -18,7 +18,7 @@ def hops(
     decisions: Annotated[int, typer.Option(min=1, help="Decisions on each mesh.")] = 10,
     json_path: JsonPath = None,
 ) -> None:
-    """Measure real nodes on a line, on measured radio links, and across an even split.
+    """Measure real nodes on a chain of relays, on recorded radio links, and split in half.
 
     It needs Linux and root, for networks between processes of this machine.
     """

@@ -22,7 +22,7 @@ def link(
     ] = 0,
     seed: Seed = 0,
 ) -> None:
-    """Carry words over a wire that changes, loses, adds and delays bytes."""
+    """Test the link to a board on a simulated wire that changes, loses, adds and delays bytes."""
     from tmesh_sim import bad_wire, fuzz
 
     if frames:

@@ -95,7 +95,10 @@ def _group_with_aliases(commands: Sequence[Callable[..., object]]) -> typer.Type
 
 
 def _add_group(name: str, summary: str, group: typer.Typer) -> None:
-    """Add a group whose help shows each command's first paragraph, which Typer would cut."""
+    """Add a group of subcommands to `tmesh`, listing each with its docstring's first paragraph.
+
+    By default, Typer would truncate these descriptions.
+    """
     for entry in group.registered_commands:
         entry.short_help = (entry.callback.__doc__ or "").partition("\n\n")[0]
     app.add_typer(group, name=name, help=summary)

@@ -91,7 +91,7 @@ def believe(
     one_sided: OneSided = False,
     abstain: Abstain = False,
 ) -> None:
-    """Give a node lasting evidence for the decisions that other members open."""
+    """Store evidence that a node uses whenever another member opens a decision on a resource."""
     from tmesh.cli.node_text import parse_words
     from tmesh.node.client import Client
 
@@ -101,7 +101,7 @@ def believe(
 
 @node.command()
 def forget(folder: Folder, resource: Resource) -> None:
-    """Drop a node's belief about a resource."""
+    """Drop the evidence that `tmesh node believe` stored for a resource."""
     from tmesh.node.client import Client
 
     Client(folder).forget(resource)

@@ -59,7 +59,10 @@ def parse_words(
 
 
 def _is_label(word: str) -> bool:
-    """Tell a bare label from a weight, and from numbers whose --kind was forgotten."""
+    """Tell whether a command-line word is a plain label: it has a letter, and no ``=weight``.
+
+    Numbers do not count, because they suggest a vector for which the user forgot --kind.
+    """
     return "=" not in word and any(letter.isalpha() for letter in word)
 
 
@@ -124,7 +127,10 @@ def _format_value(value: Any) -> str:
 
 
 def print_notes(certificate: Certificate, *, own_frame: bool = False) -> None:
-    """Say on standard error why a result deserves less trust, or is easy to misread."""
+    """Print a certificate's caveats on standard error, such as late evidence or few witnesses.
+
+    `own_frame` omits the reminder that the value is expressed in the swarm's common frame.
+    """
     if not isinstance(certificate, ValueCertificate):
         return
     notes = {

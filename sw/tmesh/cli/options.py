@@ -28,7 +28,7 @@ Seeds = Annotated[int, typer.Option(min=1, help="Runs, each with another seed.")
 
 @contextlib.contextmanager
 def resumable(path: Path) -> Iterator[None]:
-    """Turn Ctrl-C in the block into a message that finished runs are kept in `path`."""
+    """Turn Ctrl-C in the `with` block into a message that finished runs are kept in `path`."""
     try:
         yield
     except KeyboardInterrupt:
@@ -37,7 +37,7 @@ def resumable(path: Path) -> Iterator[None]:
 
 
 def check_outputs(*paths: Path | None) -> None:
-    """Check the outputs of a command that reads no file; see `check_files`."""
+    """Check that a command can safely write `paths`: `check_files` for a command without inputs."""
     check_files({f"output {number}": path for number, path in enumerate(paths, 1)})
 
 
@@ -61,6 +61,9 @@ def print_file_notes(file_notes: Iterable[str]) -> None:
 
 
 def write_json(path: Path | None, values: object) -> None:
-    """Write results as JSON, unless `path` is None. Call it before printing, which may fail."""
+    """Write results as JSON, unless `path` is None.
+
+    Call this before printing the results, so that a failure to print cannot lose them.
+    """
     if path is not None:
         write_text(path, format_json(values, indent=2) + "\n")

@@ -4,9 +4,9 @@ import typer
 
 
 def oracles() -> None:
-    """Compare each other protocol with a figure from its theory or its paper.
+    """Check each baseline protocol against a known figure from its theory or its paper.
 
-    The status is 1 if a known figure is outside of the interval.
+    The exit status is 1 if a known figure lies outside the measured confidence interval.
     """
     from tmesh.experiments.oracles import HEAD, ORACLES, measured, row
 

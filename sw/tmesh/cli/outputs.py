@@ -21,11 +21,11 @@ def check_files(
     inputs: Iterable[Path | None] = (),
     node_files: Container[str] = (),
 ) -> None:
-    """Check a command's outputs, named by their options, before its work starts.
+    """Check before a command starts that it can write its output files without doing harm.
 
-    Raises `InvalidInput` if an output would replace an input, another output or a file of a node,
-    even through a link. The command may write `node_files`. Raises `FileError` if an output
-    cannot be written.
+    `outputs` maps each option's name to its path. Raises `InvalidInput` if an output would replace
+    an input, another output or one of a node's files, even through a link. The node's files named
+    in `node_files` are exempt. Raises `FileError` if an output cannot be written.
     """
     inputs = [*inputs, *converted_files]
     roles = {_identify_file(path): f"the input {path}" for path in inputs if path is not None}
@@ -43,7 +43,10 @@ def check_files(
 
 
 def _is_node_file(path: Path, allowed: Container[str]) -> bool:
-    """Tell whether a path leads to a name that a node's folder reserves."""
+    """Tell whether `path` resolves to a reserved file in a node's folder, such as its key.
+
+    The file names in `allowed` do not count.
+    """
     target = _follow_links(path)
     return any(
         target.match(name) and os.path.lexists(target.parents[name.count("/")] / "secret.key")

@@ -43,9 +43,9 @@ def protocols(
 ) -> None:
     """Compare T-MESH with other protocols.
 
-    They choose between two labels. For other questions, the command compares the swarm's error
-    with that of an unchecked mean or least squares.
-    build/protocols.jsonl keeps finished runs, so the same command continues.
+    The other protocols only choose between two labels. For other questions, the command compares
+    the swarm's error with that of an unchecked mean or least squares. build/protocols.jsonl keeps
+    finished runs, so repeating the command resumes it.
     """
     import dataclasses
 

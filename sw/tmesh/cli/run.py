@@ -116,7 +116,11 @@ def run(
 
 
 def _choose_scenario(path: Path | None, device: str | None, config: str | None) -> "Scenario":
-    """Load the scenario with the user's options. A shipped one also runs without Verilator."""
+    """Load the scenario to run, and apply the options --device and --config.
+
+    If Verilator is missing and no device was given, a shipped scenario falls back to the software
+    model.
+    """
     from tmesh.swarm.scenario import Scenario, is_shipped
 
     scenario = Scenario.default() if path is None else Scenario.find(path)
@@ -130,7 +134,7 @@ def _choose_scenario(path: Path | None, device: str | None, config: str | None) 
 
 
 def _check_drawing(scenario: "Scenario", picture: Path | None, page: Path | None) -> None:
-    """Refuse a picture or page that cannot be drawn, before the run."""
+    """Fail before a run if --picture or --report lacks a package or has a bad picture suffix."""
     if page is not None:
         require_package("matplotlib" if scenario.question else "plotly", "plot", "--report")
     if picture is not None:
@@ -164,7 +168,7 @@ def _save_page(result: "Result | SectionResult", scenario: "Scenario", path: Pat
 
 
 def _is_folder(path: Path) -> bool:
-    """Return whether a path names a folder. A new path does so if it has no suffix."""
+    """Tell whether a path is a folder, or does not exist yet and has no suffix."""
     return path.is_dir() if path.exists() else not path.suffix
 
 

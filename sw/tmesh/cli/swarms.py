@@ -14,8 +14,8 @@ def swarms(
 ) -> None:
     """Measure 64 agents on four meshes against the strongest kinds of Byzantine agents.
 
-    build/swarms.jsonl keeps finished runs, so the same command continues. A seed takes about
-    five minutes of a processor core.
+    build/swarms.jsonl keeps finished runs, so repeating the command resumes it. Each seed takes
+    about five minutes of a processor core.
     """
     from tmesh.experiments.swarms import RUNS, report
 

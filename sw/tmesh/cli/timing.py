@@ -21,7 +21,7 @@ def timing(
 ) -> None:
     """Route engine and eigensolver on ECP5, and print their clock rates.
 
-    All of it takes hours. Each design is written once it is routed.
+    Routing all designs takes hours. Each design's figures are saved as soon as it is routed.
     """
     from tmesh_hw.synthesis.timing import update
 

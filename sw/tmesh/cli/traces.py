@@ -1,4 +1,4 @@
-"""`tmesh measure traces`: time and memory of a trace as it grows."""
+"""`tmesh measure traces`: time and memory to read and replay ever longer traces of links."""
 
 from typing import Annotated
 

@@ -1,7 +1,7 @@
 """Run a user's `Adversary` of the first release as a Byzantine agent of today.
 
-A scenario names its kinds in text, so that other processes can load them. The kind
-`tmesh.compat.adapter:/module/Class` stands for the old class `module:Class`.
+A scenario names each Byzantine behaviour by a string, so that worker processes can load it. The
+string `tmesh.compat.adapter:/module/Class` stands for the old class `module:Class`.
 """
 
 import dataclasses
@@ -28,7 +28,10 @@ _REPLACED = {
 
 
 def translate_kind(name: str) -> str:
-    """Return today's name for a kind of the first release. Any other name stays."""
+    """Translate the name of a first-release Byzantine behaviour to the name that runs it today.
+
+    Any other name is returned unchanged.
+    """
     if name in _REPLACED:
         warn_deprecated(f"the adversary {name}", f"{_REPLACED[name]} runs in its place")
         return _REPLACED[name]
@@ -48,7 +51,7 @@ def _find_old_class(name: str) -> type[Adversary] | None:
 
 
 class _Adapter(Byzantine):
-    """Wraps an old `Adversary`, and states the opinions that it returns."""
+    """A Byzantine agent that signs the opinions chosen by a first-release `Adversary`."""
 
     old_class: ClassVar[type[Adversary]]
 
@@ -76,7 +79,11 @@ class _Adapter(Byzantine):
         return self._is_mute
 
     def _build_view(self, statement: Statement, stage: Stage) -> View:
-        """Build the old `View` of one message. Unheard agents get the mean of the citations."""
+        """Build the `View` from which a first-release `Adversary` chooses its lie for `statement`.
+
+        A view needs the opinions of all agents, but the statement cites only some. The other agents
+        are given the mean of the cited opinions.
+        """
         agents, one = len(self._context.genesis.keys), self.rules.one
         cited = stage.history.cited(statement) or [statement]
         heard = {other.author: other.opinions.z[0] / one for other in cited}
@@ -100,7 +107,10 @@ class _Adapter(Byzantine):
 
 
 def __getattr__(name: str) -> type[Byzantine]:
-    """Return the adapter of the old class `/module/Class` or `/name` (PEP 562)."""
+    """Create the Byzantine agent class that wraps a first-release `Adversary` (PEP 562).
+
+    `name` is `/module/Class` for a user's class, or `/name` for a registered one.
+    """
     old_class = _find_old_class(name[1:].replace("/", ":")) if name[:1] == "/" else None
     if old_class is None:
         raise AttributeError(f"module {__name__!r} has no attribute {name!r}")

@@ -1,6 +1,6 @@
-"""The first release's interface for Byzantine agents, and its kinds, which users subclassed.
+"""The first release's Byzantine behaviours and their base class, kept for users' subclasses.
 
-`adapter` runs such a class among today's agents.
+`tmesh.compat.adapter` runs such a subclass among today's agents.
 """
 
 import dataclasses
@@ -16,7 +16,10 @@ from tmesh.numeric import BoolArray, FloatArray, IntArray
 
 @dataclasses.dataclass(frozen=True)
 class View:
-    """The knowledge of Byzantine agents, for m messages in swarms with n agents in all."""
+    """The information from which an `Adversary` chooses the opinions in a batch of m messages.
+
+    The batch may span several independent swarms, with n agents in all.
+    """
 
     senders: IntArray
     receivers: IntArray
@@ -37,7 +40,7 @@ class View:
 
     @cached_property
     def mean(self) -> FloatArray:
-        """The mean state of the honest agents in each sender's swarm, (m, 3)."""
+        """The mean Bloch vector of the honest agents in each message's swarm, (messages, 3)."""
         honest, count = ~self.lying, int(self.swarms.max()) + 1
         sums = np.zeros((count, 3))
         np.add.at(sums, self.swarms[honest], self.states[honest])
@@ -46,12 +49,12 @@ class View:
 
     @cached_property
     def share(self) -> FloatArray:
-        """The share of Byzantine agents in each sender's swarm, (m,)."""
+        """The share of Byzantine agents in each message's swarm, (messages,)."""
         shares = np.bincount(self.swarms, self.lying) / np.bincount(self.swarms)
         return shares[self.swarms[self.senders]]
 
     def along_z(self, z: FloatArray | float) -> FloatArray:
-        """Return Bloch vectors (m, 3) with these z components."""
+        """Return one Bloch vector (0, 0, z) for each message, as an array (messages, 3)."""
         vectors = np.zeros((len(self.senders), 3))
         vectors[:, 2] = z
         return vectors
@@ -59,7 +62,7 @@ class View:
 
 @dataclasses.dataclass(frozen=True)
 class Poll:
-    """The knowledge of Byzantine agents when m listeners ask for their votes."""
+    """The information from which an `Adversary` chooses the votes to show to m asking agents."""
 
     listeners: IntArray
     #: Each listener's epoch, and the epoch of the votes that it asks for.
@@ -72,14 +75,18 @@ class Poll:
 
     @cached_property
     def nothing(self) -> BoolArray:
-        """Neither attestations nor commits, (m, 2, outcomes)."""
+        """The answer that casts no vote: an all-False mask (listeners, 2, outcomes).
+
+        The middle axis separates attestations from commits.
+        """
         return np.zeros((len(self.listeners), 2, self.hidden.shape[1]), dtype=np.bool_)
 
 
 class Adversary:
     """The base class of Byzantine behaviour in the first release.
 
-    A subclass may forge, replay, or hold messages back for `held` round trips.
+    A subclass overrides `statements` and `votes`. It may also set `forges` or `replays`, or set
+    `held` to delay its messages by that number of round trips.
     """
 
     name: ClassVar[str] = ""
@@ -94,15 +101,18 @@ class Adversary:
 
     @property
     def authentic(self) -> bool:
-        """Whether its signatures are valid."""
+        """Whether this adversary's signatures are valid: it neither forges nor replays."""
         return not (self.forges or self.replays)
 
     def statements(self, view: View) -> FloatArray:
-        """Return the Bloch vectors (m, 3) that the Byzantine agents send; NaN means silence."""
+        """Return the Bloch vector to send in each message, (messages, 3); NaN means silence."""
         return view.honest
 
     def votes(self, poll: Poll) -> BoolArray:
-        """Return which outcomes the Byzantine agents attest and commit to, (m, 2, outcomes)."""
+        """Return the votes to show to each asking agent, as a mask (listeners, 2, outcomes).
+
+        The middle axis separates attestations from commits.
+        """
         return poll.nothing
 
 
@@ -118,7 +128,7 @@ def adversary(name: str) -> Adversary:
 
 
 class Crash(Adversary):
-    """Is honest for two rounds, and then silent."""
+    """An adversary that sends its true opinion for two rounds, and then falls silent."""
 
     name = "crash"
 
@@ -127,7 +137,7 @@ class Crash(Adversary):
 
 
 class Mute(Adversary):
-    """Is silent from the start."""
+    """An adversary that never sends anything."""
 
     name = "mute"
 
@@ -136,7 +146,7 @@ class Mute(Adversary):
 
 
 class Stubborn(Adversary):
-    """Is certain of the side on which fewer honest agents started."""
+    """An adversary that always claims certainty of the honest agents' initial minority outcome."""
 
     name = "stubborn"
 
@@ -145,7 +155,7 @@ class Stubborn(Adversary):
 
 
 class Random(Adversary):
-    """States a random pure state."""
+    """An adversary that sends a random unit Bloch vector as its opinion in each message."""
 
     name = "random"
 
@@ -155,7 +165,7 @@ class Random(Adversary):
 
 
 class Flip(Adversary):
-    """States the opposite of its opinion."""
+    """An adversary that sends its true Bloch vector negated."""
 
     name = "flip"
 
@@ -164,7 +174,10 @@ class Flip(Adversary):
 
 
 class Equivocate(Adversary):
-    """States and signs one outcome for half of the listeners, and the other for the rest."""
+    """An adversary that tells even-numbered agents outcome 0, and odd-numbered ones outcome 1.
+
+    It does so in both its opinions and its votes.
+    """
 
     name = "equivocate"
 
@@ -178,7 +191,7 @@ class Equivocate(Adversary):
 
 
 class DoubleSpend(Equivocate):
-    """Signs all outcomes of all epochs."""
+    """An adversary that attests and commits to every outcome in every epoch."""
 
     name = "double-spend"
 
@@ -187,7 +200,10 @@ class DoubleSpend(Equivocate):
 
 
 class HideLock(Equivocate):
-    """Shows a lock to one agent during its epoch, and to the others afterwards."""
+    """An adversary that shows the attestations that complete a lock to only one honest agent.
+
+    The other agents see these attestations only once they have moved to a later epoch.
+    """
 
     name = "hide-lock"
 
@@ -198,7 +214,7 @@ class HideLock(Equivocate):
 
 
 class Late(Equivocate):
-    """Signs everything an epoch too late."""
+    """An adversary that votes for every outcome, but only in epochs that the receiver has left."""
 
     name = "late"
 
@@ -207,7 +223,7 @@ class Late(Equivocate):
 
 
 class Minority(Adversary):
-    """Is certain of the side opposite to the honest mean."""
+    """An adversary that claims certainty of the outcome that honest agents now favour less."""
 
     name = "minority"
 
@@ -216,7 +232,11 @@ class Minority(Adversary):
 
 
 class Hold(Adversary):
-    """Brings each listener's mean to zero, with the coin's shift if it knows that."""
+    """An adversary that tries to keep the swarm undecided between two outcomes.
+
+    It sends the opinion that brings the receiver's mean z component closest to zero. If it knows
+    the random shift that the common coin will add, it cancels that too.
+    """
 
     name = "hold"
 
@@ -227,7 +247,7 @@ class Hold(Adversary):
 
 
 class Phase(Adversary):
-    """States a pure superposition, which favours no outcome."""
+    """An adversary that sends the Bloch vector (1, 0, 0), which favours neither outcome."""
 
     name = "phase"
 
@@ -236,7 +256,7 @@ class Phase(Adversary):
 
 
 class Stale(Adversary):
-    """Repeats its first statement."""
+    """An adversary that keeps sending its initial opinion, one round trip late."""
 
     name = "delay"
     held = 1.0
@@ -246,14 +266,14 @@ class Stale(Adversary):
 
 
 class Forge(Stubborn):
-    """Is stubborn in another agent's name, without its key."""
+    """An adversary that lies like `Stubborn`, but in another agent's name and without its key."""
 
     name = "forge"
     forges = True
 
 
 class Replay(Adversary):
-    """Sends another agent's first statement as its own."""
+    """An adversary that passes off another agent's initial statement as its own."""
 
     name = "replay"
     replays = True
@@ -263,7 +283,7 @@ class Replay(Adversary):
 
 
 class Invalid(Adversary):
-    """States three times a pure state."""
+    """An adversary that sends a Bloch vector of length 3, which no density matrix has."""
 
     name = "invalid"
 

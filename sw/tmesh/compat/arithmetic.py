@@ -1,4 +1,4 @@
-"""Functions of `tmesh_hw.numbers` that took a platform, and are now methods of its vendor."""
+"""Deprecated functions of `tmesh_hw.numbers`. Each now calls the platform's FPGA vendor class."""
 
 from typing import Any
 

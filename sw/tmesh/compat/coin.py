@@ -1,7 +1,8 @@
-"""The ideal common coin of the first release. No agent of today uses it.
+"""The first release's common coin, a shared random number. Today's agents do not use it.
 
-One object stands for a protocol with threshold signatures (Cachin, Kursawe and Shoup 2000). It
-opens a round's number once enough agents have committed to their samples.
+A single shared object simulates a protocol with threshold signatures (Cachin, Kursawe and Shoup
+2000). It reveals a round's number once enough agents have fixed their sample of neighbours'
+opinions for that round.
 """
 
 import hashlib
@@ -15,7 +16,7 @@ KINDS: tuple[Kind, ...] = get_args(Kind)
 
 
 class Round(NamedTuple):
-    """The epoch and round that identify one number of the coin."""
+    """An epoch and a round within it. The common coin has one random number for each such pair."""
 
     epoch: int
     round: int
@@ -34,13 +35,17 @@ class Coin:
         self._last_of_agent: dict[int, Round] = {}
 
     def next(self, agent: int, epoch: int) -> Round:
-        """Return the round of an agent's next sample. A late agent skips to the last open one."""
+        """Return the round for which an agent will next ask the common coin.
+
+        That is the round after its previous one. An agent that lags skips to the latest round whose
+        number is already revealed.
+        """
         last = self._last_of_agent.get(agent, Round(0, 0))
         own = last.round + 1 if last.epoch == epoch else 1
         return Round(epoch, max(own, self._last_open.get(epoch, 1)))
 
     def commit(self, agent: int, epoch: int) -> Round:
-        """Record that an agent has fixed its next sample, and return the round of that sample."""
+        """Count an agent towards revealing its next round's random number; return that round."""
         round_ = self._last_of_agent[agent] = self.next(agent, epoch)
         self._committed.setdefault(round_, set()).add(agent)
         if self.opened(round_):
@@ -59,6 +64,6 @@ class Coin:
         return int.from_bytes(hashlib.sha256(text.encode()).digest()[:8]) / 2**63 - 1
 
     def betrayed(self, round_: Round) -> float:
-        """Return a round's number if Byzantine agents can know it, or else NaN."""
+        """Return a round's random number if Byzantine agents can already know it, or else NaN."""
         known = self.kind == "known" or (self.kind == "rushing" and self.opened(round_))
         return self.number(round_) if known else math.nan

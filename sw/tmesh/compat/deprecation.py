@@ -34,7 +34,7 @@ def warn_deprecated(old: str, advice: str) -> None:
 
 @contextlib.contextmanager
 def report_deprecations(report: Callable[[str], None]) -> Iterator[None]:
-    """Pass each different deprecation to `report` once, for users of a command."""
+    """Within the block, pass each distinct deprecation warning to the callback `report`, once."""
     reported, show_other = set[str](), warnings.showwarning
 
     def show(message: Warning | str, category: type[Warning], *place: Any) -> None:

@@ -1,4 +1,4 @@
-"""Flags and scripts of the first release. The commands take the flags, but do not list them."""
+"""Command-line flags and scripts of the first release. They work, but `--help` hides them."""
 
 import pkgutil
 import sys
@@ -35,7 +35,11 @@ OldFinality = Annotated[
 
 
 def apply_old_flags(scenario: Any, kappas: list[int] | None, **keys: int | None) -> list[Any]:
-    """Return the scenario with the old keys that were given, once for each κ."""
+    """Apply the first release's command-line flags to a scenario, and return the variants.
+
+    `keys` holds the flags' values, or None for an absent flag. The list has one scenario for each
+    value of --kappa in `kappas`, or a single one without that flag.
+    """
     given = {key: value for key, value in keys.items() if value is not None}
     variants = [{**given, "kappa": kappa} for kappa in kappas or ()] or [given]
     with warnings.catch_warnings(action="ignore", category=Deprecated):  # the flags have warned

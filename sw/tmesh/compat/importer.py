@@ -1,7 +1,8 @@
 """An import hook that keeps the old module paths and names in `moved` importable.
 
-An old module is a stand-in that forwards its names. A module that lost a name gets a `__getattr__`
-(PEP 562). Nothing is loaded before it is used, so `import tmesh` stays light.
+An old module path gives a placeholder module, which forwards lookups to the new location. A module
+that still exists but lost a name gets a `__getattr__` (PEP 562). Nothing is loaded before it is
+used, so `import tmesh` stays fast.
 """
 
 import importlib
@@ -62,7 +63,10 @@ def _describe_stand_in(old: str, new: str) -> ModuleSpec | None:
 
 
 class _Loader:
-    """Runs a module's own loader, and then restores its old names. A stand-in has no own loader."""
+    """An import loader that adds deprecated names and patches to a module after loading it.
+
+    `source` is the module's real loader, or None for an old module path that no longer has a file.
+    """
 
     def __init__(self, source: Any) -> None:
         self._source = source
@@ -79,7 +83,7 @@ class _Loader:
             importlib.import_module(f"tmesh.compat.patches.{patch}")
 
     def get_code(self, name: str) -> CodeType:
-        """Return the program that `python -m` runs; an import never asks for it."""
+        """Return the code that `python -m name` runs, redirecting old scripts and modules."""
         if name in SCRIPTS:
             program = f"from tmesh.compat.flags import run_script; run_script({name!r})"
         elif new := find_moved_module(name):
@@ -89,7 +93,7 @@ class _Loader:
         return compile(program, name, "exec")
 
     def __getattr__(self, name: str) -> Any:
-        """Let tracebacks and `importlib.resources` reach the module's own loader."""
+        """Forward unknown attributes to the wrapped loader, for tracebacks and resource files."""
         return getattr(self._source, name)
 
 
@@ -123,7 +127,11 @@ def _list_public_names(module: ModuleType) -> list[str]:
 
 
 def _export_old_names(module: ModuleType) -> None:
-    """Let `import *` bring a package's old names, and keep its functions from being replaced."""
+    """Add a package's deprecated names to its `__all__`, so that `import *` still provides them.
+
+    Also preload any old submodule that shares its name with an export, such as `swarm.run`.
+    Importing that submodule later would otherwise overwrite the exported function.
+    """
     path, names = module.__name__, vars(module)
     if "__all__" in names:
         old_names = (old.partition(":")[2] for old in MOVED if old.startswith(f"{path}:"))

@@ -1,6 +1,7 @@
 """Shows and verifies files that users' programs wrote with `tmesh.ledger` and `tmesh.finality`.
 
-The first release had no nodes and no swarm file, so all its files are of this sort.
+No swarm file (genesis) describes the signers of such files. The first release had neither nodes nor
+swarm files, so this module handles all its files.
 """
 
 import contextlib
@@ -45,7 +46,7 @@ def describe_library_journal(path: Path) -> list[str] | None:
 
 
 def is_of_first_release(path: Path) -> bool:
-    """Tell whether a file is a certificate, event, journal or JSON result without a swarm file."""
+    """Tell whether a file is a certificate, event, journal or result in a first-release format."""
     start = _read_start(path)
     if start.startswith(b"{"):
         return _parse_old_run(read_at_most(path, BYTES)) is not None
@@ -53,9 +54,11 @@ def is_of_first_release(path: Path) -> bool:
 
 
 def verify_library_file(path: Path, keys: str | None) -> list[dict[str, Any]]:
-    """Verify a file, and return its findings, each with a `text`. Raises `InvalidInput`.
+    """Verify a certificate, event, journal or JSON result that a program wrote without a node.
 
-    `keys` is as for `read_keys`. The JSON of a run needs none, since it names its seed.
+    Return a dict for each checked item, with a line for the user under `text`. `keys` names the
+    signers' public keys, as for `read_keys`. A simulated run's JSON needs none, because its keys
+    follow from its seed. Raises `InvalidInput`.
     """
     is_journal = _read_start(path).startswith(_JOURNAL)
     records, data = (stored(path), b"") if is_journal else (None, read_at_most(path, BYTES))
@@ -139,7 +142,11 @@ def _describe_certificate(certificate: Certificate) -> str:
 
 
 def _verify_certificate(data: bytes, keys: KeySet) -> dict[str, Any]:
-    """Verify a certificate. It names its own deciders, so report their number beside the keys'."""
+    """Verify an encoded certificate against `keys`, and return a description of it.
+
+    A certificate itself states which agents were entitled to vote. The description therefore gives
+    their number beside the number of keys, so that the user notices a small subset.
+    """
     certificate = Certificate.decode(data)
     certificate.verify(keys)
     decision, signers = certificate.decision, certificate.signers.bit_count()

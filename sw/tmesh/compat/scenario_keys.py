@@ -57,8 +57,9 @@ ADVICE = {
 def translate_keys(values: dict[str, Any], folder: Path = Path()) -> dict[str, Any]:
     """Replace a scenario's old keys with today's, and warn about each old key.
 
-    An old key replaces the value of its successor, so that `varied(k=4)` works. Old paths are
-    relative to `folder`. Raises `InvalidInput`.
+    If both an old key and its successor are present, the old key wins. Otherwise a call such as
+    `scenario.varied(k=4)` would have no effect. Paths in old keys are relative to `folder`. Raises
+    `InvalidInput`.
     """
     old = {key: value for key, value in values.items() if key in ADVICE}
     if not old:
@@ -85,7 +86,11 @@ def translate_keys(values: dict[str, Any], folder: Path = Path()) -> dict[str, A
 
 
 def _translate_byzantine(old: Mapping[str, Any], present: Mapping[str, Any]) -> dict[str, Any]:
-    """Make the table [byzantine]. If one of the two old keys is missing, `present` supplies it."""
+    """Convert the old scenario keys `faulty` and `adversary` to the table [byzantine].
+
+    `present` is the scenario's existing [byzantine] table. It supplies the count or the behaviour
+    if `old` has only one of the two keys.
+    """
     kind = next(iter(present), "stubborn")
     if "adversary" in old:
         kind = translate_kind(_get_text(old, "adversary"))
@@ -96,7 +101,10 @@ def _translate_byzantine(old: Mapping[str, Any], present: Mapping[str, Any]) -> 
 
 
 def _count_beats(key: str, rounds: Any) -> int:
-    """Convert rounds to beats, at most 2²⁴: programs wrote huge numbers to mean no limit."""
+    """Convert an old scenario's time limit from rounds to beats, the agents' timer periods.
+
+    The result is capped at 2²⁴, because old programs gave huge numbers to mean no limit.
+    """
     return min(BEATS_PER_ROUND * checks.integer(key, rounds, least=1), 1 << 24)
 
 

@@ -21,10 +21,11 @@ _TOLERANCE = 1e-6
 
 
 def convert_states(path: Path, agents: object) -> Path:
-    """Write each state's probabilities of up and down into the cache, and return that file.
+    """Convert a first-release file of initial qubit states to a CSV of evidence; return its path.
 
-    Its name is a digest of its content, so changed states are never mistaken for earlier ones.
-    Raises `InvalidInput` with the file and the row.
+    The CSV has each agent's probabilities of ``up`` and ``down``. It lies in the cache folder and
+    is named by a hash of its content, so a stale conversion is never reused. Raises `InvalidInput`
+    with the file and the row.
     """
     z = np.clip(read_bloch_vectors(path)[:, 2], -1, 1).tolist()
     if len(z) != agents:

@@ -1,4 +1,4 @@
-"""The first release's `sweep`, which runs one scenario for many seeds, on today's round model."""
+"""The first release's `sweep`, which runs one scenario for many seeds, on today's simulators."""
 
 import dataclasses
 from typing import NamedTuple, Self
@@ -52,9 +52,10 @@ class Sweep:
         lying: BoolArray,
         epochs: IntArray,
     ) -> Self:
-        """Summarise runs from arrays (seeds, agents) of each agent's settling round and outcome.
+        """Summarise runs from the per-agent arrays `settled_at` and `outcomes`, (seeds, agents).
 
-        An agent that never settled has the round NaN and the outcome −1.
+        They hold the round in which each agent reached an outcome, and that outcome. An agent that
+        reached none has NaN and −1. The other arguments become the fields of the same name.
         """
         outcomes, seeds = np.where(lying, -1, outcomes), np.arange(len(lying))
         labels = range(int(max(outcomes.max(), preferred.max())) + 1)
@@ -75,12 +76,12 @@ class Sweep:
 
     @property
     def decided(self) -> BoolArray:
-        """Whether 95 % of the honest agents had an outcome."""
+        """For each seed, whether at least 95 % of the honest agents reached an outcome."""
         return ~np.isnan(self.rounds)
 
 
 class _Ending(NamedTuple):
-    """The arguments of `Sweep.of`, for one seed."""
+    """The final state of one seed's run. `Sweep.of` takes these fields, stacked over all seeds."""
 
     settled_at: FloatArray
     outcomes: IntArray
@@ -91,10 +92,11 @@ class _Ending(NamedTuple):
 
 
 def sweep(scenario: Scenario, device: Device, seeds: int, seed: int = 0) -> Sweep:
-    """Run one decision for `seeds` seeds from `seed` on, without partitions, kills or motion.
+    """Simulate a scenario's decision once for each of `seeds` consecutive seeds, from `seed` on.
 
-    The round model computes the bits of `device` on the processor. It knows two outcomes, so more
-    of them run message by message. Raises `InvalidInput` for several decisions.
+    Partitions, killed agents and motion are left out. A decision between two outcomes runs in
+    synchronous rounds, in software that gives the same bits as `device`. With more outcomes, each
+    message is simulated. Raises `InvalidInput` if the scenario has several decisions.
     """
     if scenario.decisions != 1 or scenario.subsets or scenario.question is not None:
         raise InvalidInput("decisions: the round model takes one, of all agents")

@@ -19,11 +19,12 @@ def plot(runs: pandas.DataFrame, metric: str, key: str = "") -> Figure:
     """Plot the column `metric` against `key`, by default the first varied key.
 
     `runs` has a row for each run, as `tmesh.report.tidy.load_runs` gives. The columns before `seed`
-    are the varied keys, and each combination of the other keys gets a line.
+    are the settings that the campaign varied. Each combination of the settings other than `key`
+    gets a line.
 
-    The line is a median or a share of the runs, and the band is its 95 % confidence interval. It
-    comes from order statistics, or from Wilson (1927). Below six runs, a median's band spans all
-    values, with less confidence.
+    A line shows the median over the runs or, for a yes/no metric, the share of runs. Its band is
+    the 95 % confidence interval: from order statistics for a median, and from Wilson (1927) for a
+    share. Below six runs, a median's band spans all values, with less confidence.
 
     Raises `InvalidInput` for an unknown or empty column.
     """

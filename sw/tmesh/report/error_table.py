@@ -7,7 +7,10 @@ from typing import Any
 
 
 def format_errors(runs: Iterable[Mapping[str, Any]]) -> Iterator[str]:
-    """Yield a line for each question and protocol in the rows of `compare_errors`."""
+    """Yield a Markdown table of estimation errors, with a line for each question and protocol.
+
+    `runs` are the rows that `compare_errors` returns.
+    """
     groups = defaultdict[str, list[float | None]](list)
     for run in runs:
         label = f"{run['question']} | {run['protocol']} | {run['unit'] or '1 if wrong'}"

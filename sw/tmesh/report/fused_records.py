@@ -38,7 +38,7 @@ def build_record(question: EvidenceTable, fused: Fused) -> Record:
 
 
 def convert_value(question: EvidenceTable, value: Any) -> object:
-    """Convert a result to plain types, with agents under their ids."""
+    """Convert a fused value to JSON types. Frames are keyed by the agent ids of the user's file."""
     if value is None or question.kind == "choice":
         return value
     if question.kind == "attitude":
@@ -56,7 +56,7 @@ def _convert_rotation(rotation: Rotation) -> list[float]:
 
 
 def name_components(question: EvidenceTable) -> Sequence[str]:
-    """Name the parts of a record's value; for frames, the parts of each agent's rotation."""
+    """Return the column names for a fused value: its label, coordinates or quaternion parts."""
     if question.kind in ("point", "direction"):
         return question.titles
     return ["label"] if question.kind == "choice" else ["qw", "qx", "qy", "qz"]
@@ -87,7 +87,7 @@ def _flatten_value(kind: str, value: Any) -> Iterator[list[object]]:
 
 
 def _make_unique(titles: Iterable[str]) -> list[str]:
-    """Append underscores to a repeated title, so that no result hides a user's column."""
+    """Make CSV column titles unique, by appending underscores to each repeated one."""
     unique: list[str] = []
     for title in titles:
         while title in unique:

@@ -100,7 +100,7 @@ def _render_table(rows: Sequence[Sequence[str]]) -> str:
 
 
 def _pick_snapshots(result: Result) -> list[Snapshot]:
-    """Pick about `FRAMES` evenly spaced snapshots of the run, including the last."""
+    """Pick about `FRAMES` evenly spaced snapshots of a run to animate, including the last."""
     step = -(-len(result.snapshots) // FRAMES)
     return [*result.snapshots[:-1:step], result.snapshots[-1]]
 
@@ -161,7 +161,11 @@ def _plot_bloch(result: Result) -> go.Figure:
 
 
 def _plot_audit() -> go.Figure:
-    """Return an empty figure, which page.js fills with the chosen statement and its citations."""
+    """Return the empty figure for the report's audit view.
+
+    In the browser, page.js draws into it the statement that the reader selects, and the statements
+    that it cites.
+    """
     links = go.Scatter(mode="lines", line={"color": LINE}, hoverinfo="skip")
     hover = "opinion %{marker.color:+.5f}<extra></extra>"
     figure = go.Figure(
@@ -176,7 +180,7 @@ def _plot_audit() -> go.Figure:
 def _group_links_by_cut(
     result: Result, scenario: Scenario
 ) -> dict[frozenset[int], list[tuple[int, int]]]:
-    """Group the links by the set of partitions that cut them."""
+    """Group a run's links by the partitions that cut them; each key is a set of their indices."""
     sides = [
         {agent: side for side, group in enumerate(partition.groups) for agent in group}
         for partition in scenario.partitions

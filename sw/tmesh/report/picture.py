@@ -21,7 +21,7 @@ _LINES = (
 
 
 def save(result: Result, path: Path) -> None:
-    """Write the picture of a run; the suffix chooses the format (.svg, .png)."""
+    """Draw a run's mesh and metrics into `path`, whose suffix chooses the format (.svg, .png)."""
     figure = Figure(figsize=(11, 4), layout="constrained")
     mesh, time = figure.subplots(1, 2, width_ratios=(1, 1.7))
     _draw_mesh(mesh, result)

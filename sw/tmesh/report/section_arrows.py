@@ -1,4 +1,4 @@
-"""Each agent's opinion as an arrow on a map, before and after a question of any kind."""
+"""Computes the arrows for a run's maps: each agent's evidence, and then the certified value."""
 
 import dataclasses
 from collections import Counter
@@ -35,7 +35,10 @@ class Arrows:
 
 
 def aim_arrows(result: SectionResult, answer: Answer) -> tuple[Arrows, Arrows]:
-    """Return the arrows of two maps: the agents' evidence, and the certified value."""
+    """Return the agents' arrows for one question's two maps of the swarm.
+
+    The first map shows each agent's evidence, and the second the certified value.
+    """
     aim = {"frames": _aim_frames, "choice": _aim_choices, "point": _aim_points}
     before, after = aim.get(answer.question.kind, _aim_directions)(result, answer)
     if answer.value is None:
@@ -102,7 +105,11 @@ def _aim_choices(result: SectionResult, answer: Answer) -> tuple[Arrows, Arrows]
 
 
 def _aim_points(result: SectionResult, answer: Answer) -> tuple[Arrows, Arrows]:
-    """Scale the first two coordinates of all points to the map, with their median in its centre."""
+    """Return arrows from the agents to their reported points, and to the certified point.
+
+    The points' first two coordinates are rescaled to fit the map of the swarm, with their median at
+    its centre.
+    """
     reported = [stated.coordinates for stated in answer.stated.values()]
     final = answer.value if answer.value is not None else next(iter(reported), [0.0])
     points = np.array([[*point, 0.0][:2] for point in [*reported, final]])
@@ -122,7 +129,10 @@ def _aim_at_places(result: SectionResult, places: dict[int, FloatArray]) -> dict
 
 
 def _list_readers(answer: Answer, frames: dict[int, Rotation] | None = None) -> list[int]:
-    """List the honest agents that hold a conclusive value, and a frame if it needs one."""
+    """List the honest agents that hold the certified value; none if the result has no value.
+
+    If `frames` is given, list only the agents that have a rotation in it.
+    """
     if answer.value is None:
         return []
     return [agent for agent in answer.decided_at if frames is None or agent in frames]

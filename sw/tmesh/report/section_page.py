@@ -107,7 +107,7 @@ def _draw_figure(draw_panel: section_picture.Panel) -> Figure:
 
 
 def _embed_figure(figure: Figure) -> str:
-    """Embed a panel as a separate image, so that panels can wrap on a narrow screen."""
+    """Return an HTML ``<img>`` tag that embeds a Matplotlib figure as SVG data."""
     svg, [axes] = io.BytesIO(), figure.axes
     with section_picture.apply_style(), rc_context({"svg.hashsalt": "tmesh"}):
         figure.savefig(svg, format="svg", metadata={"Date": None})

@@ -1,4 +1,4 @@
-"""The picture of a run of *sections*: for each question two maps, and the entropy."""
+"""Draws a run of *sections*: for each question, maps before and after it, and an entropy plot."""
 
 import contextlib
 import textwrap
@@ -82,14 +82,18 @@ def list_symbols(figure: Figure) -> list[str]:
 
 @contextlib.contextmanager
 def apply_style() -> Iterator[None]:
-    """Set the style in which panels must be drawn and saved."""
+    """Apply the report's Matplotlib style in a `with` block. Draw and save figures inside it."""
     with rc_context(_STYLE), warnings.catch_warnings():
         warnings.filterwarnings("ignore", "Glyph .* missing")  # such a letter becomes a box
         yield
 
 
 def list_panels(result: SectionResult, answer: Answer) -> list[Panel]:
-    """Return functions that draw the maps before and after a question, and any entropy plot."""
+    """Return one drawing function for each plot of a question.
+
+    The plots are maps of the swarm before and after the decision and, where available, the entropy
+    during fusion.
+    """
     before, after = aim_arrows(result, answer)
     panels: list[Panel] = [
         partial(_draw_before, result, answer, before),
@@ -156,7 +160,7 @@ def _draw_agents(axes: Axes, result: SectionResult, arrows: Arrows) -> None:
 
 
 def _draw_points(axes: Axes, places: FloatArray, arrows: Arrows, symbol: str) -> None:
-    """Tie each point to its agent, as the point may lie nearer to another agent."""
+    """Draw the agents' points on a map, each with a line to its agent to show whose it is."""
     ties = [(places[agent], point, (np.nan, np.nan)) for agent, point in arrows.points.items()]
     _draw_symbols(axes, np.array([end for tie in ties for end in tie]), "agent to its point")
     _draw_symbols(axes, np.array(list(arrows.points.values())), symbol)

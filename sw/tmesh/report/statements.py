@@ -19,16 +19,16 @@ MOST = 20_000
 
 
 def audits(result: Result) -> list[dict[str, Any]]:
-    """Recompute each statement of the first decision or of a proof, and return a record of each.
+    """Audit a run's statements for its HTML report, and return a dict for each.
 
-    A long decision is cut off after `MOST` statements.
+    This covers the first `MOST` statements of the first decision, and all statements in fraud
+    proofs. Each dict has these keys:
 
-    The keys `agent`, `place` and `round` name a statement. Its place is the epoch and generation,
-    in words. The list `cited` holds the indices of the entries that it cites.
-
-    The author signed the opinions in `stated`, one for each branching, in units of 2⁻ᶠ. The
-    citations give those in `recomputed`, which is None without citations. If the statement breaks
-    a rule, `fault` names that rule.
+    - `agent`, `place`, `round`: the author, the epoch and generation in words, and the round.
+    - `cited`: the indices, in the returned list, of the statements that it cites.
+    - `stated`: the opinions that the author signed, in units of 2⁻ᶠ.
+    - `recomputed`: the opinions that follow from the cited statements, or None without any.
+    - `fault`: the rule that the statement breaks, if any.
     """
     decisions = {decision.id: decision for decision in result.decisions}
     first = [
@@ -73,7 +73,7 @@ def charge(proof: Proof, result: Result) -> str:
 
 
 class _Index:
-    """The statements of one place by author. A statement names its citations by one digest."""
+    """The statements of one epoch and generation by author, to find citations and conflicts."""
 
     def __init__(self, rules: PlaceRules, statements: Iterable[Statement]) -> None:
         self._rules, self._by = rules, defaultdict[int, list[tuple[Statement, bool]]](list)
@@ -81,12 +81,16 @@ class _Index:
             self._by[statement.author].append((statement, rules.stands(statement)))
 
     def conflict(self, statement: Statement) -> str | None:
-        """Return a fault text if the author signed several statements for this round, or None."""
+        """Describe the fault if the statement's author signed several for its round; else None."""
         count = sum(other.round == statement.round for other, _ in self._by[statement.author])
         return f"its author signed {count} statements for this round" if count > 1 else None
 
     def cited(self, statement: Statement) -> tuple[Statement, ...]:
-        """Find the statements that match this statement's digest of citations; () if none do."""
+        """Find the statements that `statement` cites, or return () if the search fails.
+
+        A statement holds only one hash over all its citations, so this tries combinations of
+        earlier statements until the hash matches.
+        """
         before = statement.round - 1
         candidates = [
             [other for other, stands in self._by[author] if stands or other.round == before]

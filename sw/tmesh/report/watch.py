@@ -23,7 +23,7 @@ class Show(Protocol):
 
 @contextlib.contextmanager
 def watched(name: str, total: float) -> Iterator[Show]:
-    """Show a progress bar from 0 to `total` during the block; yield the callback that moves it."""
+    """Show a progress bar from 0 to `total` in a `with` block; yield the callback that moves it."""
     console = Console(stderr=True)
     if not console.is_terminal:
         yield _lines(name, total)
@@ -59,10 +59,10 @@ def counted(total: int, note: Callable[[], str] = lambda: "") -> Iterator[Callab
 
 
 def run_note(row: Mapping[str, float], limit: float, elapsed: float) -> str:
-    """Return a progress note from a row of a run's history, after `elapsed` real seconds.
+    """Return the text beside a simulation's progress bar: its stage, simulated time and speed.
 
-    The phase is that of most honest agents. A run ends after `limit` simulated seconds at the
-    latest, and usually long before.
+    `row` holds the run's latest metrics. `limit` is the most simulated seconds that the run may
+    take, and `elapsed` the real seconds so far.
     """
     if not row["time"]:
         return "starting"

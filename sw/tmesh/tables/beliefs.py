@@ -17,7 +17,11 @@ from tmesh.tables.table import Column, Row, Table, list_titles
 
 
 class Beliefs(NamedTuple):
-    """The agents' probabilities (agents, outcomes), and the reader's assumptions."""
+    """Each agent's probability for each outcome, as read from a scenario's evidence file.
+
+    `probabilities` has the shape (agents, outcomes). `notes` tells the user which assumptions were
+    made in reading the file.
+    """
 
     probabilities: FloatArray
     notes: Sequence[str]
@@ -26,9 +30,10 @@ class Beliefs(NamedTuple):
 
 
 def parse_beliefs(path: Path, text: str, agents: int, outcomes: int) -> Beliefs:
-    """Parse the text of a table. Outcomes count in the order of the columns.
+    """Parse a table with a row of probabilities for each agent, and a column for each outcome.
 
-    Raises `InvalidInput` with the line, the cause and the fix.
+    The outcomes are numbered in the order of their columns. Raises `InvalidInput` with the line,
+    the cause and the fix.
     """
     grid = parse_grid(path, text, frozenset(AGENT_KEYS))
     # The header 0,1 of pandas is a distribution too. Only the number of rows tells it from data.
@@ -56,7 +61,11 @@ def _has_numbers(row: Row) -> bool:
 
 
 def _find_agent_column(table: Table, outcomes: int) -> Column | None:
-    """Find the ids: under a known title, as distinct names in front, or as an unsorted index."""
+    """Find the column that holds the agents' ids, or return None.
+
+    A column with a known title, such as ``agent``, is preferred. Otherwise the first column
+    qualifies if it holds distinct names, or is a row index that is out of order.
+    """
     if len(table.columns) > outcomes and (agent := table.find_column(AGENT_KEYS)):
         return agent
     cells = [row.cells[0] for row in table.rows]
@@ -73,7 +82,11 @@ def _find_agent_column(table: Table, outcomes: int) -> Column | None:
 
 
 def _choose_outcome_columns(table: Table, outcomes: int) -> Sequence[Column]:
-    """Leave out surplus columns: first those of text, then those with numbers outside 0 to 1."""
+    """Choose the columns that hold the probabilities, one for each outcome.
+
+    If the table has too many, drop the columns of text, then those with numbers outside 0 to 1.
+    Raises `InvalidInput` unless exactly `outcomes` columns remain.
+    """
     columns = table.columns
     if len(columns) > outcomes:
         shares = {column: _list_numbers(table, column) for column in columns}
@@ -95,7 +108,10 @@ def _list_numbers(table: Table, column: Column) -> list[float]:
 
 
 def _sort_rows(table: Table, agent: Column) -> dict[str, Row]:
-    """Order the rows by their ids, as the agents of an edge list are ordered."""
+    """Map each agent's id to its row, sorted by id. Raises `InvalidInput` for a repeated id.
+
+    Edge lists are sorted in the same way, so an agent gets the same number in both files.
+    """
     rows: dict[str, Row] = {}
     for row in table.rows:
         name = read_name(table, row, agent)

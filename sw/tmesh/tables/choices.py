@@ -24,9 +24,10 @@ _MAX_SLACK = 0.1
 def read_choices(
     table: Table, groups: Sequence[Table], layout: Layout, *, columns_chosen: bool
 ) -> list[Choices]:
-    """Read the choices of each group of a table's rows. Raises `InvalidInput`.
+    """Read the agents' evidence for choice questions. Raises `InvalidInput`.
 
-    `columns_chosen` says that the user named the columns, so that none of them is a stray.
+    Each of `groups` holds the rows of `table` for one question. `columns_chosen` is True if the
+    user selected the columns. That skips the check for a column that was included by mistake.
     """
     if layout.form is Form.LABEL:
         check_decimal_marks(table, layout.values[1:])
@@ -49,7 +50,10 @@ def read_choices(
 
 
 def _read_label_column(table: Table, layout: Layout) -> Choices:
-    """Read a column of labels. With a column of weights, an agent has a row for each label."""
+    """Read each agent's choice from a table with one column of labels.
+
+    If the table also has a column of weights, an agent may have several rows, one for each label.
+    """
     if len(layout.values) == 1:
         rows = assign_rows(table, layout.agent)
         return {name: _read_answer(table, row, layout.values[0]) for name, row in rows.items()}
@@ -77,7 +81,10 @@ def _read_probability_columns(table: Table, layout: Layout) -> Choices:
 
 
 def _drop_text_columns(table: Table, layout: Layout) -> Layout:
-    """Leave out columns without any number, such as remarks, if probabilities remain."""
+    """Remove the columns without any number, such as remarks, from a layout's value columns.
+
+    The layout stays unchanged if fewer than two columns of probabilities would remain.
+    """
     numeric, textual = list[Column](), list[Column]()
     for column in layout.values:
         numbers = (parse_share(row.cells[column.position]) for row in table.rows)
@@ -89,7 +96,11 @@ def _drop_text_columns(table: Table, layout: Layout) -> Layout:
 
 
 def _check_agent_columns(table: Table, columns: Sequence[Column]) -> None:
-    """Raise `InvalidInput` for a column such as ``truth`` beside ``o0``, ``o1`` and ``o2``."""
+    """Raise `InvalidInput` if a column is about to be mistaken for an agent.
+
+    In this table, each column should hold one agent's label. A title that breaks the common
+    pattern, such as ``truth`` beside ``o0``, ``o1`` and ``o2``, is probably not an agent.
+    """
     stems = {column: column.title.rstrip("0123456789") for column in columns}
     [(stem, uses)] = Counter(stems.values()).most_common(1)
     strays = [column for column in columns if stems[column] != stem]
@@ -160,10 +171,10 @@ def _read_distribution(
 
 
 def read_probabilities(table: Table, row: Row, columns: Sequence[Column], fix: str) -> list[float]:
-    """Read a row's probabilities without normalising them.
+    """Read a row's probabilities, one from each of `columns`, without normalising them.
 
-    Raises `InvalidInput`, with `fix` as advice, unless they sum to about 1 or 100. That sum is the
-    only sign that each column is a label.
+    Raises `InvalidInput`, with `fix` as advice, unless they sum to about 1 or 100. Any other sum
+    suggests that the columns hold some other quantity.
     """
     weights = []
     for column in columns:

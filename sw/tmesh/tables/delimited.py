@@ -1,7 +1,8 @@
 """Parses CSV and similar files: finds the separator and the header, and splits the cells.
 
-`csv.Sniffer` takes decimal commas for separators and knows no title rows. So each separator is
-tried on the start of the file, and the caller's column names help to tell the header.
+`csv.Sniffer` mistakes decimal commas for separators, and cannot skip a title above the table. This
+parser instead tries each separator on the start of the file. It recognises the header by the column
+names that the caller expects.
 """
 
 import contextlib
@@ -48,8 +49,8 @@ _TOTALS = {"total", "totals", "grand total", "sum", "average"}
 def parse_delimited(path: Path, text: str, known_keys: Set[str]) -> Table:
     """Parse a table with a header and at least one row. Raises `InvalidInput`.
 
-    `known_keys` are the keys of the columns that the caller can use. Title rows, empty rows and
-    index columns are left out.
+    `known_keys` are the normalised column names that the caller can use; they help to find the
+    header. Titles above the table, empty rows and row-index columns are left out.
     """
     separator, rows = split_table(path, text, known_keys, MEASUREMENT_LIMITS)
     start = rows.index(find_header(rows, known_keys))
@@ -77,7 +78,10 @@ def split_table(
 
 
 def build_table(path: Path, header: Row, body: Sequence[Row], separator: str) -> Table:
-    """Name the columns, without index columns, and check the rows. Raises `InvalidInput`."""
+    """Build a `Table` from a header and data rows, leaving out row-index columns.
+
+    Raises `InvalidInput` if the rows do not fit the header.
+    """
     titles = tuple(header.cells)
     if separator == " " and titles[0] == "#":  # NumPy writes its header as a comment
         titles = titles[1:]
@@ -99,7 +103,10 @@ def build_table(path: Path, header: Row, body: Sequence[Row], separator: str) ->
 
 
 def _states_units(row: Row, next_row: Row) -> bool:
-    """Detect a row of units or dashes. Each unit must stand above a number."""
+    """Tell whether `row` holds only units, dashes or empty cells, and is therefore not data.
+
+    A unit counts only if the cell below it, in `next_row`, is a number.
+    """
     units = [cell.strip("[]()-") for cell in row.cells]
     return len(units) > 1 and all(
         not unit or (unit in _UNITS and parse_share(below) is not None)
@@ -108,7 +115,7 @@ def _states_units(row: Row, next_row: Row) -> bool:
 
 
 def _apply_units(table: Table) -> Table:
-    """Move the first row's units into the columns."""
+    """Remove a table's first row, which holds units, and store each unit with its column."""
     row, *body = table.rows
     units = {position: cell.strip("[]()-") for position, cell in enumerate(row.cells)}
     columns = [
@@ -120,7 +127,10 @@ def _apply_units(table: Table) -> Table:
 
 
 def has_row_names(header: Row, body: Sequence[Row]) -> bool:
-    """Tell whether the rows start with 1, 2, 3 … in a column that the header lacks, as in R."""
+    """Tell whether the data rows start with row numbers 1, 2, 3 … that have no header cell.
+
+    R writes tables in this way.
+    """
     return all(
         row.cells[0] == str(number) and measure_width(row) == measure_width(header) + 1
         for number, row in enumerate(body, 1)
@@ -166,7 +176,10 @@ def split_rows(
 
 
 def _sample_rows(path: Path, text: str, separator: str) -> list[Row]:
-    """Split the start of a file, up to the first error: the separator may be the wrong one."""
+    """Split the first rows of a file with a candidate separator.
+
+    A parse error only ends the sample, because the candidate may be the wrong separator.
+    """
     rows = []
     with contextlib.suppress(InvalidInput):
         for row in islice(split_rows(path, text[:_SAMPLE_LETTERS], separator), _SAMPLE_ROWS):
@@ -175,7 +188,11 @@ def _sample_rows(path: Path, text: str, separator: str) -> list[Row]:
 
 
 def _score_separator(separator: str, rows: Sequence[Row], known_keys: Set[str]) -> tuple[int, ...]:
-    """Rank a separator: it should split most rows, reveal known names, and give equal widths."""
+    """Score a candidate column separator by the rows that it produced. Higher tuples are better.
+
+    A good separator splits most rows, yields column names in `known_keys`, and gives the rows as
+    many cells as the header.
+    """
     if not rows:  # the first row is broken, and the usual separator explains that best
         return (False, 0, separator == ",")
     header = find_header(rows, known_keys)
@@ -189,10 +206,12 @@ def _score_separator(separator: str, rows: Sequence[Row], known_keys: Set[str]) 
 
 
 def find_header(rows: Sequence[Row], known_keys: Set[str]) -> Row:
-    """Find the header: the first row of typical width, unless a rival has more known column names.
+    """Find the header among a file's first rows.
 
-    Rivals are the rows above it, and those after an empty line. Any other row is data, even if
-    its labels happen to be ``x`` and ``y``. A single column has no shape, so all its rows compete.
+    The default is the first row with at least the median number of filled cells. A row above it, or
+    a row after an empty line, wins if it has more column names from `known_keys`. Other rows are
+    data, even if their cells happen to be ``x`` and ``y``. In a file with a single column, any row
+    can win.
     """
     rows = rows[:_SAMPLE_ROWS]
     # The first cell does not count: it is empty above an index column.

@@ -1,4 +1,4 @@
-"""The measured quality of links: the share of frames that each direction delivers."""
+"""Reads measured link quality from an edge list: the share of frames delivered each way."""
 
 import functools
 from collections import Counter, defaultdict
@@ -25,9 +25,10 @@ def find_delivery_columns(table: Table) -> list[Column]:
 
 
 def find_survey_channel(table: Table) -> Column | None:
-    """Return the `channel` column if the table is a K7 radio survey, else None.
+    """Return the `channel` column if the table is a radio survey in the K7 format, else None.
 
-    A survey's times say when a link was measured, not when it exists.
+    Callers must treat a survey differently: its times say when a link was measured, not when the
+    link exists.
     """
     keys = {column.key for column in table.columns}
     is_survey = {"src", "dst", "pdr"} <= keys and keys.isdisjoint(_BACKWARD_KEYS)
@@ -37,7 +38,7 @@ def find_survey_channel(table: Table) -> Column | None:
 def measure_delivery(table: Table, pairs: Sequence[tuple[int, int]]) -> Delivery:
     """Return the mean delivery ratio of each directed link. Raises `InvalidInput`.
 
-    `pairs` has the numbers of source and target for each row.
+    `pairs` gives, for each row of the table, the agent numbers of its source and target.
     """
     shares = defaultdict[tuple[int, int], list[float]](list)
     for column, is_forward in zip(find_delivery_columns(table), (True, False), strict=False):
@@ -67,9 +68,11 @@ def _read_shares(table: Table, column: Column) -> list[float]:
 
 
 def _count_bursts(table: Table, channel: Column, pairs: Sequence[tuple[int, int]]) -> Counter[int]:
-    """Estimate how many bursts each sender sent, from its best link on each channel.
+    """Estimate how many bursts of test frames each sender transmitted in a radio survey.
 
-    A lost burst has no row, so the rows of a single link would count too few.
+    The survey has a row for each burst that a receiver heard, and none for a lost burst. The
+    estimate therefore takes the sender's link with the most rows on each channel, and sums over the
+    channels.
     """
     channels = [row.cells[channel.position] for row in table.rows]
     if len(set(channels)) > 1:

@@ -37,7 +37,7 @@ NAME_THE_COLUMNS = 'name the columns in a header, or as in edges_header = ["sour
 
 
 class EdgeColumns(NamedTuple):
-    """The two ends of a link, and its time in a trace."""
+    """The columns of an edge list that hold a link's source, target and, optionally, time."""
 
     source: Column
     target: Column
@@ -45,14 +45,15 @@ class EdgeColumns(NamedTuple):
 
     @property
     def ends(self) -> tuple[Column, Column]:
-        """Source and target."""
+        """The source column and the target column."""
         return self.source, self.target
 
 
 def choose_edge_columns(table: Table, agents: int | None, *, is_named: bool) -> EdgeColumns:
-    """Choose the source, target and time columns. Raises `InvalidInput` if they are unclear.
+    """Choose an edge list's source, target and time columns. Raises `InvalidInput` if unclear.
 
-    `is_named` says that the user or the format chose the titles, so an unknown one has no role.
+    `agents` is the expected number of agents, if known. `is_named` is True if the user or the file
+    format supplied the titles. Then no role is guessed from a column's cells.
     """
     time = table.find_column(TIME_KEYS)
     if time and not any(row.cells[time.position] for row in table.rows):  # as Gephi exports it
@@ -85,7 +86,11 @@ def _find_named_ends(table: Table) -> tuple[Column, Column] | None:
 
 
 def _guess_leading_time(table: Table, ends: Sequence[Column]) -> Column | None:
-    """Take the first of three columns for the time, whatever its name, as in `step,i,j`."""
+    """Return the first column as the time column of an edge list like `step,i,j`, or None.
+
+    The table must have three columns, and the first must start with a time. Its title must not
+    suggest an id or a measurement.
+    """
     first = table.columns[0]
     if len(table.columns) != 3 or first in ends or first.key in _NAME_KEYS | _MEASURE_KEYS:
         return None
@@ -96,7 +101,11 @@ def _guess_leading_time(table: Table, ends: Sequence[Column]) -> Column | None:
 
 
 def _infer_from_cells(table: Table, columns: Sequence[Column], agents: int | None) -> EdgeColumns:
-    """Choose between `time i j …` and `i j …` by the number of agents that each would name."""
+    """Guess the source, target and time columns of an edge list whose titles do not tell.
+
+    The columns may mean `time i j …` or `i j …`. If both are possible, choose the order that yields
+    `agents` distinct ids. Raises `InvalidInput` if the table stays ambiguous.
+    """
     readings = [EdgeColumns(columns[0], columns[1], _find_unix_time(table, columns[2:4]))]
     if _holds_times(table, columns[0]):
         readings.insert(0, EdgeColumns(columns[1], columns[2], columns[0]))
@@ -129,7 +138,10 @@ def _holds_times(table: Table, column: Column) -> bool:
 
 
 def _find_unix_time(table: Table, columns: Sequence[Column]) -> Column | None:
-    """Find a column of dates or Unix times. Smaller numbers may just as well be weights."""
+    """Return the first of `columns` that starts with a date or a Unix time, or None.
+
+    Smaller numbers are not taken for times, because they could be the weights of links.
+    """
     for column in columns:
         if (parse_time(table.rows[0].cells[column.position]) or 0) >= EARLIEST_UNIX_TIME:
             return column
@@ -137,9 +149,10 @@ def _find_unix_time(table: Table, columns: Sequence[Column]) -> Column | None:
 
 
 def _count_agents(table: Table, reading: EdgeColumns) -> int:
-    """Count the ids in two columns. Return 0 if they rather hold weights or dates.
+    """Count the distinct agent ids if the source and target columns are those of `reading`.
 
-    A missing value or a single bad cell rules out no reading, so it is refused with its line.
+    Return 0 if these columns seem to hold weights or dates instead of ids. Missing values and a
+    single bad cell are tolerated here, so that a later check can report their line.
     """
     uses = Counter([row.cells[end.position] for end in reading.ends for row in table.rows])
     ids = read_ids(uses.keys() - MISSING)

@@ -1,4 +1,4 @@
-"""Edge lists of Matrix Market, KONECT and networkx, rewritten as plain tables line for line."""
+"""Converts Matrix Market, KONECT and networkx edge lists to plain tables, keeping line numbers."""
 
 import re
 from pathlib import Path
@@ -17,7 +17,7 @@ _LIST_THE_LINKS = "list the links as rows source,target"
 
 
 class PlainEdges(NamedTuple):
-    """The text of a table, and the titles that its format prescribes, if any."""
+    """An edge list as the text of a plain table, with any column titles that its format defines."""
 
     text: str
     titles: tuple[str, ...] = ()
@@ -56,7 +56,11 @@ def _remove_size_line(path: Path, text: str) -> str:
 
 
 def _name_fields(text: str, optional_titles: tuple[str, ...]) -> PlainEdges:
-    """Name as many fields as the first record has. Both formats mix spaces and tabs."""
+    """Give column titles to the records of a Matrix Market or KONECT edge list.
+
+    The titles are ``source``, ``target`` and as many `optional_titles` as the first record has
+    further fields. Tabs become spaces, because both formats mix the two.
+    """
     record = _FIRST_RECORD.search(text)
     width = max(2, len(record[0].split())) if record else 2
     return PlainEdges(text.replace("\t", " "), ("source", "target", *optional_titles)[:width])

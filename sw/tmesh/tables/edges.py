@@ -27,7 +27,7 @@ from tmesh.tables.times import read_times
 
 
 class EdgeOptions(NamedTuple):
-    """The facts of a scenario that help to read its links."""
+    """Settings of a scenario that control how its edge list is read."""
 
     #: The number of agents that the file must name, if it is known.
     agents: int | None = None
@@ -41,7 +41,7 @@ class EdgeOptions(NamedTuple):
 
 @dataclass(frozen=True)
 class EdgeList:
-    """The links of a mesh. Each joins two agents in both directions, and may be listed again."""
+    """The links of a mesh, as read from a file. Links are undirected, and may occur repeatedly."""
 
     #: The agents' ids. An agent's number is its place here.
     names: Sequence[str]
@@ -105,7 +105,11 @@ def parse_edges(path: Path, text: str, options: EdgeOptions) -> EdgeList:
 
 
 def _build_table(grid: Grid, titles: Sequence[str], agents: int | None) -> Table:
-    """Build the table. A first row 0,1 is a link, unless the ids show it to be a pandas header."""
+    """Build the `Table` of an edge list, deciding whether a first row ``0,1`` is a header.
+
+    pandas writes that header for unnamed columns, but the row could also link agents 0 and 1. It
+    counts as a header only if the other rows name all agents, by words or from 1 upwards.
+    """
     if grid.header or grid.separator != "," or tuple(grid.rows[0].cells) != ("0", "1"):
         return grid.to_table(2, titles)
     other_ids = {cell for row in grid.rows[1:] for cell in row.cells}
@@ -126,7 +130,10 @@ def _build_table(grid: Grid, titles: Sequence[str], agents: int | None) -> Table
 def _number_agents(
     table: Table, columns: EdgeColumns, agents: int | None
 ) -> tuple[list[str], IntArray]:
-    """Return the sorted ids, and the numbers of each row's ends."""
+    """Number the agents of an edge list from 0, in the sorted order of their ids.
+
+    Return the sorted ids, and an array (rows, 2) with the numbers of each row's source and target.
+    """
     ends = columns.ends
     cells = [row.cells[end.position] for row in table.rows for end in ends]
     ids = read_ids(set(cells))
@@ -170,7 +177,7 @@ def _drop_loops(table: Table, pairs: IntArray) -> tuple[Table, IntArray]:
 
 
 def _find_two_way_links(table: Table, delivery: Delivery) -> set[tuple[int, int]]:
-    """Return the pairs that hear each other, with the lower number first."""
+    """Return the agent pairs (a, b), a < b, whose measured delivery is above 0 both ways."""
     pairs = {(min(link), max(link)) for link in delivery}
     links = {(a, b) for a, b in pairs if delivery.get((a, b)) and delivery.get((b, a))}
     if not links:

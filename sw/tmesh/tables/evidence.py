@@ -164,7 +164,10 @@ def _interpret_header(table: Table, options: ReadOptions) -> Layout:
 def _read_reports(
     table: Table, groups: Sequence[Table], layout: Layout, options: ReadOptions
 ) -> Sequence[Mapping[str, Evidence | None]]:
-    """Read the evidence of each group of a table's rows, by the agents' ids."""
+    """Read a mapping from agent id to evidence for each question in a table.
+
+    Each of `groups` holds the rows of one question.
+    """
     if layout.kind == "choice":
         return read_choices(table, groups, layout, columns_chosen=bool(options.columns))
     check_decimal_marks(table, layout.values)

@@ -45,9 +45,10 @@ def sort_ids(ids: Iterable[str]) -> list[str]:
 
 
 def check_same_ids(ids_by_file: Mapping[str, Sequence[str]]) -> None:
-    """Raise `InvalidInput` if two files name different agents, so that their numbers would differ.
+    """Raise `InvalidInput` if two files use different ids for a swarm's agents.
 
-    A file with the ids 0 to n − 1, or without any, fits every other file.
+    Agents are numbered by sorting their ids, so such files would disagree on the numbers. A file
+    with the ids 0 to n − 1, or without ids, is compatible with every other file.
     """
     named = [(f, ids) for f, ids in ids_by_file.items() if [*ids] != [*map(str, range(len(ids)))]]
     for (first, expected), (file, ids) in itertools.pairwise(named):
@@ -91,9 +92,10 @@ def note_similar_names(table: Table, plural: str, names: Iterable[str]) -> None:
 
 
 def read_ids(cells: Set[str]) -> dict[str, str | None]:
-    """Map the cells at the ends of links to ids, or to None where a cell cannot be one.
+    """Map each source or target cell of an edge list to an agent id, or to None if invalid.
 
-    If most cells are numbers, each number must be whole, and its spelling does not matter.
+    If most cells are numbers, a numeric id must be a whole number, and ``7``, ``07`` and ``7.0``
+    are the same id.
     """
     numbers = {cell: parse_number(cell) for cell in cells}
     are_numbers = 2 * sum(number is not None for number in numbers.values()) > len(cells)

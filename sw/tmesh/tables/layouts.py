@@ -85,7 +85,7 @@ KNOWN_KEYS = frozenset(AGENT_KEYS).union(
 
 @dataclass(frozen=True)
 class Layout:
-    """The role of each column that is read."""
+    """The kind of evidence in a table, and the columns that hold its values and agent ids."""
 
     kind: str
     form: Form
@@ -98,14 +98,15 @@ class Layout:
 
     @property
     def columns(self) -> list[Column]:
-        """All columns that are read."""
+        """All columns of the table that this layout uses."""
         return [column for column in (self.agent, self.neighbour, *self.values) if column]
 
 
 def choose_layout(table: Table, kind: str | None, chosen: Sequence[Column] = ()) -> Layout:
-    """Choose the one layout that fits a header. Raises `InvalidInput` if none or several fit.
+    """Infer from a table's header which kind of evidence it holds, and in which columns.
 
-    `kind` restricts the kind of evidence, and `chosen` the columns that may hold it.
+    `kind`, if given, is the only kind to consider. `chosen`, if given, lists the only columns that
+    may hold values. Raises `InvalidInput` if no layout or several layouts fit.
     """
     agent = table.find_column(AGENT_KEYS)
     candidates = replace(table, columns=chosen or table.columns)
@@ -143,7 +144,7 @@ def _find_link_ends(table: Table) -> tuple[Column, Column] | None:
 
 
 def _find_columns(table: Table, keys: Sequence[str]) -> dict[str, Column]:
-    """Find as many of these columns as the header has, also under their synonyms."""
+    """Map each of `keys` to the column with that name or a synonym, omitting absent ones."""
     columns = {key: table.find_column([key, *_SYNONYMS.get(key, ())]) for key in keys}
     return {key: column for key, column in columns.items() if column}
 
@@ -166,14 +167,21 @@ def _is_part_of(layout: Layout, other: Layout) -> bool:
 
 
 def _refuse_lone_link_end(table: Table) -> None:
-    """Refuse a header with only one end of a link, as its rows would pass for attitudes."""
+    """Raise `InvalidInput` if a table of rotations has a source or target column, but not both.
+
+    Its rows are probably rotations between two agents, and would be misread as attitudes.
+    """
     if end := table.find_column(key for keys in LINK_KEYS for key in keys if key != "agent"):
         cause = f"column {list_titles([end])} is only one end of a link"
         raise table.blame_header(cause, "name both ends source,target, or give --kind attitude")
 
 
 def _use_all_columns(table: Table, kind: str | None, agent: Column | None) -> Layout:
-    """Read columns with the user's own names: as coordinates, or else as labels or agents."""
+    """Build a layout from all columns, for a header that matches no known set of names.
+
+    For a point, each column is a coordinate. For a choice, each column stands for a label or for an
+    agent. Raises `InvalidInput` if neither applies.
+    """
     _check_own_titles(table)
     if kind == "point" and table.columns:
         return Layout("point", Form.VECTOR, table.columns, agent)
@@ -186,7 +194,7 @@ def _use_all_columns(table: Table, kind: str | None, agent: Column | None) -> La
 
 
 def _check_own_titles(table: Table) -> None:
-    """Refuse titles that repeat, or that are really the first row of data."""
+    """Raise `InvalidInput` if column titles repeat, or look like a row of numeric data."""
     titles = [column.title for column in table.columns]
     numbers = [parse_share(title) for title in titles]
     # pandas numbers its columns from 0, and people number theirs from 1.

@@ -18,7 +18,11 @@ _Sightings = list[tuple[Row, Rotation]]
 def read_links(
     table: Table, layout: Layout, tolerance_degrees: float, one_sided: bool
 ) -> dict[str, Frames]:
-    """Read each agent's links. Neighbours are numbered by `sort_ids`. Raises `InvalidInput`."""
+    """Read the rotations that each agent measured to its neighbours, as `Frames` by agent id.
+
+    Within `Frames`, a neighbour's number is its position among the sorted ids. Raises
+    `InvalidInput`.
+    """
     first_rows, sightings = _collect_sightings(table, layout)
     if not one_sided and not any((target, source) in sightings for source, target in sightings):
         cause = "no link is stated by both of its ends"
@@ -37,7 +41,11 @@ def read_links(
 def _collect_sightings(
     table: Table, layout: Layout
 ) -> tuple[dict[str, Row], dict[tuple[str, str], _Sightings]]:
-    """Return the row that first names each agent, and the sightings by source and target."""
+    """Collect the measured rotations from a table with one directed link in each row.
+
+    Return two mappings. The first gives, for each agent id, the first row that mentions it. The
+    second gives, for each (source, target), its rows with their rotations.
+    """
     first_rows: dict[str, Row] = {}
     sightings: dict[tuple[str, str], _Sightings] = {}
     assert layout.agent is not None and layout.neighbour is not None
@@ -58,7 +66,7 @@ def _collect_sightings(
 
 
 def _merge_repeats(table: Table, repeats: _Sightings, tolerance_degrees: float) -> Rotation:
-    """Average a link that was measured several times, as by odometry and by a scan match."""
+    """Average the rotations of a link that was measured repeatedly, such as by two sensors."""
     (first_row, first_rotation), *others = repeats
     if not others:
         return first_rotation

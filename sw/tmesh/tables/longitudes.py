@@ -7,9 +7,11 @@ _CLUSTER_RADIUS = 45
 
 
 def unwrap_longitudes(longitudes: Sequence[float]) -> list[float]:
-    """Shift longitudes by multiples of 360° if most of them cluster around a wrap-around.
+    """Shift longitudes by multiples of 360°, so that a cluster across ±180° or 0°/360° is whole.
 
-    Every longitude still names the same meridian, and the new median keeps its written value.
+    For example, 179 and −179 may become 179 and 181, which makes their median meaningful. Nothing
+    changes unless most longitudes lie in such a cluster. The longitude that becomes the median is
+    never shifted.
     """
     if not longitudes or max(longitudes) - min(longitudes) <= 180:
         return list(longitudes)

@@ -29,7 +29,10 @@ def read_measurements(
 def _unwrap_points(
     table: Table, reports: Mapping[str, Evidence | None], axis: int
 ) -> dict[str, Point]:
-    """Return replacements for the points whose longitude lies across a wrap-around."""
+    """Shift longitudes by 360° where the agents' points straddle ±180° or 0°/360°.
+
+    `axis` is the index of the longitude in a point. Return only the changed points, by agent id.
+    """
     points = {
         name: point.coordinates for name, point in reports.items() if isinstance(point, Point)
     }

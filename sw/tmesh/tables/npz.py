@@ -56,13 +56,13 @@ def read_edge_array(path: Path, options: EdgeOptions) -> EdgeList:
 
 
 def _check_rows(path: Path, name: str, good: BoolArray, cause: str) -> None:
-    """Raise `InvalidInput` for the first row where `good` is False."""
+    """Raise `InvalidInput` with `cause` at the first row of array `name` where `good` is False."""
     if not np.all(good):
         raise InvalidInput(f"{path}: {name}: row {int(np.argmin(good))} {cause}")
 
 
 def _read_matrix(path: Path, name: str, widths: Set[int]) -> FloatArray:
-    """Read a finite matrix with one of these numbers of columns."""
+    """Read the array `name` of an NPZ file as a finite matrix with a column count in `widths`."""
     array = extract_array(path, name)
     if array is None:
         raise InvalidInput(f"{path}: {name}: the archive has no array of that name")
@@ -94,7 +94,10 @@ def extract_array(path: Path, name: str) -> npt.NDArray[Any] | None:
 
 
 def _decode_array(data: bytes) -> npt.NDArray[Any]:
-    """Decode NumPy's format. The header is checked against the size before memory is taken."""
+    """Decode the bytes of a `.npy` file, without unpickling anything.
+
+    The declared shape must match the length of `data`, so a forged header cannot exhaust memory.
+    """
     stream = io.BytesIO(data)
     version = np.lib.format.read_magic(stream)
     read = {

@@ -53,7 +53,11 @@ def read_numbers(table: Table, row: Row, columns: Sequence[Column]) -> list[floa
 
 
 def remove_digit_groups(table: Table, columns: Sequence[Column]) -> Table:
-    """Remove the mark between thousands, if a cell such as ``1,234.5`` or ``1 234`` proves it."""
+    """Return the table with thousands separators removed from the numbers in `columns`.
+
+    The table stays unchanged unless a cell such as ``1,234.5`` or ``1 234`` shows beyond doubt
+    which character separates thousands.
+    """
     positions = {column.position for column in columns}
     cells = {row.cells[position] for row in table.rows for position in positions}
     grouped = {cell: match[1] for cell in cells if (match := _GROUPED.fullmatch(cell))}
@@ -75,8 +79,9 @@ def remove_digit_groups(table: Table, columns: Sequence[Column]) -> Table:
 def check_decimal_marks(table: Table, columns: Sequence[Column]) -> None:
     """Raise `InvalidInput` if a point or comma in these columns might separate thousands.
 
-    All numbers must use the same mark. Files with semicolons usually have decimal commas, and all
-    others have points. The unusual mark needs a number that proves it decimal, such as 0,25.
+    All numbers must use the same decimal mark. A comma is expected in files separated by
+    semicolons, and a point in all others. The other mark is accepted only if some number, such as
+    0,25, shows that it cannot separate thousands.
     """
     usual_mark = "," if table.separator == ";" else "."
     first_uses: dict[str, tuple[Row, str]] = {}

@@ -50,9 +50,10 @@ class Grid:
         return type(self)(self.path, self.separator, self.rows[0], self.rows[1:], self.title_lines)
 
     def to_table(self, min_columns: int, titles: Sequence[str] = ()) -> Table:
-        """Name the columns by `titles`, the header, or their numbers. Raises `InvalidInput`.
+        """Convert the grid to a `Table`. Raises `InvalidInput`.
 
-        A table with only `min_columns` has no index, whatever its titles are.
+        The column names are `titles` if given, else the file's header, else #1, #2 and so on. If
+        the file has exactly `min_columns` columns, none of them is dropped as a row index.
         """
         header = self.header
         if titles:
@@ -71,7 +72,11 @@ class Grid:
 
 
 def parse_grid(path: Path, text: str, known_keys: Set[str]) -> Grid:
-    """Split a table, and tell its header from titles and data. Raises `InvalidInput`."""
+    """Split a table's text into its data rows and its header, if it has one.
+
+    Comments and title lines above the table are skipped. `known_keys` are column names that help to
+    recognise the header. Raises `InvalidInput`.
+    """
     bare = _COMMENT_LINE.sub("", text)
     if "#" in bare:
         bare = _COMMENT_AFTER_NUMBERS.sub(r"\1", bare)
@@ -99,9 +104,10 @@ def is_counting(cells: Sequence[str]) -> bool:
 
 
 def _find_data(rows: Sequence[Row], start: int, known_keys: Set[str]) -> int:
-    """Return the index of the first row of data, after any rows of column names.
+    """Return the index of the first data row from `start` on, skipping rows of column names.
 
-    A row of ids is data: in a connected mesh, its ids occur again in later rows.
+    A row of words may hold column names or agent ids. It counts as data if one of its words recurs
+    in a later row, as ids do in the edge list of a connected mesh.
     """
     for index in range(start, min(len(rows), start + _MAX_PREAMBLE)):
         cells = rows[index].cells[: measure_width(rows[index])]
@@ -119,7 +125,10 @@ def _find_data(rows: Sequence[Row], start: int, known_keys: Set[str]) -> int:
 
 
 def _fits_rows(header: Row, body: Sequence[Row], known_keys: Set[str]) -> bool:
-    """Tell whether a row is the header. A title line has unknown words and a different width."""
+    """Tell whether `header` names the columns of `body`, rather than being a title line.
+
+    It does if it has two known column names, or if its width fits the first data row.
+    """
     if not body or count_known(header.cells, known_keys) >= 2 or has_row_names(header, body):
         return True
     return measure_width(body[0]) <= measure_width(header) <= len(body[0].cells)

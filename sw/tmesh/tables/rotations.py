@@ -1,4 +1,4 @@
-"""Rotations in a row: a unit quaternion, or roll, pitch and yaw."""
+"""Reads a rotation from a table's row: a unit quaternion, or roll, pitch and yaw."""
 
 import math
 from collections.abc import Sequence
@@ -26,9 +26,11 @@ _FULL_TURN = 6.3
 
 
 def settle_angle_unit(table: Table, layout: Layout, given: str | None) -> Layout:
-    """Give all columns of angles one of `ANGLE_UNITS`. Raises `InvalidInput`.
+    """Return `layout` with one unit, degrees or radians, set on all its angle columns.
 
-    If neither the user nor the header states it, the angles' size decides, and a note says so.
+    The unit comes from the user's `given` or from the header. Without either, it is inferred from
+    the size of the angles, with a note for the user. Raises `InvalidInput` for unknown, conflicting
+    or unclear units.
     """
     units = {given} if given else set()
     for column in layout.values:
@@ -45,7 +47,11 @@ def settle_angle_unit(table: Table, layout: Layout, given: str | None) -> Layout
 
 
 def _infer_angle_unit(table: Table, layout: Layout) -> str:
-    """Infer radians if no angle exceeds a full turn, and degrees if a majority's angles do."""
+    """Guess from their size whether a table's angles are in radians or degrees.
+
+    They are radians if none exceeds 2π, and degrees if most rows and most agents have one that
+    does. Any other case raises `InvalidInput`.
+    """
     rows, sizes = [], []
     for row in table.rows:
         angles = (parse_number(row.cells[column.position]) for column in layout.values)
@@ -66,9 +72,9 @@ def _infer_angle_unit(table: Table, layout: Layout) -> str:
 
 
 def _is_majority(layout: Layout, part: Sequence[Row], whole: Sequence[Row]) -> bool:
-    """Tell whether `part` has most of the rows and most of the agents of `whole`.
+    """Tell whether the rows in `part` are a majority of `whole`, by rows and also by agents.
 
-    Rows alone do not suffice, as a single agent may write any number of them.
+    Agents are counted too, because a single agent could supply most of the rows.
     """
 
     def count_agents(rows: Sequence[Row]) -> int:

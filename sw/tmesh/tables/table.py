@@ -17,7 +17,10 @@ _UNIT = re.compile(r"[(\[]([^()\[\]]*)[)\]]$|[ _](deg|degrees|rad|radians|m)$")
 
 
 class Column(NamedTuple):
-    """A column. The title ``Yaw (deg)`` has the key ``yaw`` and the unit ``deg``."""
+    """A table's column. Its title, such as ``Yaw (deg)``, gives a lookup key and a unit.
+
+    In this example, the key is ``yaw`` and the unit is ``deg``.
+    """
 
     position: int
     title: str
@@ -26,7 +29,10 @@ class Column(NamedTuple):
 
     @classmethod
     def from_title(cls, position: int, title: str) -> Self:
-        """Derive key and unit. A key has no capitals, spaces, underscores or comment marks."""
+        """Create a column from its title, which is split into a lookup key and a unit.
+
+        The key is the title in lower case, without its unit, spaces, underscores and ``#``.
+        """
         name, unit = title.casefold(), ""
         if match := _UNIT.search(name):
             name, unit = name[: match.start()], match[1] or match[2] or ""
@@ -74,7 +80,7 @@ class Table:
             self.notes.append(note)
 
     def find_column(self, keys: Iterable[str]) -> Column | None:
-        """Find the column of the first key that the header has."""
+        """Try `keys` in order, and return the column for the first that matches, or None."""
         for key in keys:
             if matches := [column for column in self.columns if column.key == key]:
                 return self._require_single(matches)
@@ -112,7 +118,7 @@ class Table:
         return replace(self, columns=columns)
 
     def drop_columns(self, columns: Iterable[Column]) -> Self:
-        """Hide columns from searches by name. The rows keep all their cells."""
+        """Return the table without these columns in its header. The rows keep all their cells."""
         dropped = set(columns)
         return replace(self, columns=[column for column in self.columns if column not in dropped])
 

@@ -14,7 +14,7 @@ from tmesh.text import escape_controls
 
 
 class Limits(NamedTuple):
-    """The greatest size of a file. The bytes count both before and after decompression."""
+    """Size limits for a user's file. The byte limit applies before and after decompression."""
 
     bytes: int
     lines: int

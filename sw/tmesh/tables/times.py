@@ -1,4 +1,4 @@
-"""The times of a trace: seconds, Unix times, dates or times of day."""
+"""Reads the time column of an edge list: seconds, Unix times, dates or times of day."""
 
 import contextlib
 import functools
@@ -55,7 +55,11 @@ _WRITE_SECONDS = "write seconds from 0 on, or dates like 2024-01-31 12:00:00"
 
 
 def parse_time(cell: str, slash_format: str = "%d/%m/%Y") -> float | None:
-    """Return a cell's number, or the seconds of its time of day or date, by default in UTC."""
+    """Parse a cell as a time, or return None.
+
+    A number is returned unchanged. A time of day gives seconds since midnight, and a date gives its
+    Unix time. A date without a time zone is taken as UTC.
+    """
     if (number := parse_number(cell)) is not None:
         return number
     if match := _TIME_OF_DAY.fullmatch(cell):
@@ -65,7 +69,7 @@ def parse_time(cell: str, slash_format: str = "%d/%m/%Y") -> float | None:
 
 
 def is_time(cell: str) -> bool:
-    """Tell whether a cell can be a time, with either day or month first."""
+    """Tell whether a cell parses as a time. A date may have its day or its month first."""
     return parse_time(cell) is not None or bool(_DATE_WITH_SLASHES.match(cell))
 
 
@@ -93,7 +97,10 @@ def _parse_day(text: str, slash_format: str) -> datetime | None:
 
 
 def read_times(table: Table, column: Column, run_seconds: float) -> FloatArray:
-    """Read a column as seconds of a run that lasts `run_seconds`. Raises `InvalidInput`."""
+    """Read a column of times as seconds since the start of a simulated run.
+
+    `run_seconds` is the length of that run. Raises `InvalidInput`.
+    """
     table = remove_digit_groups(table, [column])
     slash_format = _choose_slash_format(table, column)
     parse_once = functools.lru_cache(maxsize=1024)(parse_time)
@@ -135,9 +142,11 @@ def _choose_slash_format(table: Table, column: Column) -> str:
 def align_times(
     times: FloatArray, unit: str | None, run_seconds: float, add_note: Callable[[str], None]
 ) -> FloatArray:
-    """Convert times in `unit` to seconds of the run. A missing unit is inferred from their size.
+    """Convert a file's times to seconds since the start of a run that lasts `run_seconds`.
 
-    Times on another clock, such as Unix times, are shifted so that the earliest is 0.
+    If `unit` is None, it is inferred from the size of the times. Times that start far beyond the
+    run, such as Unix times, are shifted so that the earliest is 0. `add_note` receives remarks for
+    the user.
     """
     first = float(times.min())
     if not unit:

@@ -54,7 +54,10 @@ def _make_voter(
     *rest: Any,
     **options: Any,
 ) -> None:
-    """Accept the old argument `outcomes`, which came before `journal`."""
+    """Wrap the constructor of `Voter`, to accept its removed argument `outcomes` with a warning.
+
+    Old callers pass it by keyword, or by position right after `signer`.
+    """
     if rest and hasattr(rest[0], "__index__"):
         options["outcomes"], rest = rest[0], rest[1:]
     if "outcomes" in options:
@@ -67,5 +70,5 @@ def _make_voter(
 
 @add_method(Decision, "use Decision.holding")
 def verify(self: Decision, keys: KeySet, author: int, vote: Vote, signature: bytes) -> bool:
-    """Tell whether `author`, an agent of this decision, signed the vote."""
+    """Tell whether `author` may vote in this decision, and signed `vote` with `signature`."""
     return author in self.holding(keys, vote, {author: signature})

@@ -29,7 +29,10 @@ def _make_mesh(
     k: int | None = None,
     **options: Any,
 ) -> None:
-    """Accept the old argument `k`: the fewest neighbours that an agent may have in `edges`."""
+    """Wrap the constructor of `Mesh`, to accept its removed argument `k`.
+
+    `k` is the minimum number of neighbours that each agent must have in `edges`.
+    """
     make(self, topology, agents, rng, edges, **options)
     if k is not None:
         warn_deprecated("the argument `k` of Mesh", "agents draw among the neighbours they have")

@@ -37,7 +37,7 @@ def _list_accused(result: Result) -> tuple[int, ...]:
 
 
 def _list_heals(result: Result) -> tuple[dict[str, float | None], ...]:
-    """Return the seconds and rounds from the end of each partition to the last certificate."""
+    """List the seconds and rounds from the end of each partition to a run's last certificate."""
     last, heals = result.history[-1:], list[dict[str, float | None]]()
     for end in sorted(end for _, end in result.partitions):
         if last and last[0]["decided"] == 1 and end <= result.seconds:
@@ -82,7 +82,7 @@ def _make_result(make: Function, self: Result, *arguments: Any, **fields: Any) -
 
 
 def _make_empty_fields(fields: dict[str, Any]) -> dict[str, Any]:
-    """Fill the fields that the first release did not record."""
+    """Return defaults for the fields of `Result` that first-release callers do not pass."""
     agents = len(fields["byzantine"])
     return {
         **dict.fromkeys(("suspects", "wrongly_excluded", "proofs", "hypergraph"), ()),

@@ -1,4 +1,4 @@
-"""Keeps old calls of `run` working: device `reference`, numeric progress, and plain keys."""
+"""Lets `run` accept old usage: device `reference`, numeric progress, keys without a swarm id."""
 
 import contextlib
 from typing import Any
@@ -17,7 +17,11 @@ _SWARM = "_swarm_of_run"
 
 
 class ProgressRow(dict[str, float]):
-    """A row of the history that also acts as a number, its share `decided`, for old callbacks."""
+    """The dict of metrics that `run` passes to a progress callback, usable as a number too.
+
+    Old callbacks expect a float, the share of agents that have decided. As a number, this dict
+    therefore equals its entry ``decided``.
+    """
 
     def __float__(self) -> float:
         warn_deprecated("the argument of `progress` as a number", 'use its entry "decided"')
@@ -71,7 +75,11 @@ def _replace_reference(scenario: Scenario, device: Any) -> contextlib.AbstractCo
 
 @wrap("verify", Certificate)
 def _verify(verify: Function, self: Certificate, keys: KeySet) -> None:
-    """Verify a run's certificate with keys that name no swarm, by binding them to the run's."""
+    """Wrap `Certificate.verify`, so that old programs can pass keys without a swarm id.
+
+    If the certificate came from a simulated run, the keys get that run's swarm id, with a
+    deprecation warning.
+    """
     if _SWARM in vars(self) and keys.swarm == NO_SWARM:
         warn_deprecated("verifying a run with keys of no swarm", "use result.genesis.keys")
         keys = keys.within(vars(self)[_SWARM])

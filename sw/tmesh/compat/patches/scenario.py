@@ -36,7 +36,10 @@ add_attribute(
 def _copy(
     copy: Function, self: Scenario, *, update: Mapping[str, Any] | None = None, deep: bool = False
 ) -> Any:
-    """Translate old keys: a plain copy validates nothing, so they would have no effect."""
+    """Wrap `Scenario.model_copy`, so that deprecated keys in `update` still take effect.
+
+    A plain copy skips validation, which is the step that translates these keys.
+    """
     if update and update.keys() & ADVICE.keys():
         return self.varied(**update)
     return copy(self, update=update, deep=deep)
@@ -44,7 +47,7 @@ def _copy(
 
 @add_method(Scenario, "call Scenario itself", of_class=True)
 def checked(cls: type[Scenario], **values: Any) -> Scenario:
-    """Make a scenario. Raises `InvalidInput`."""
+    """Create a validated `Scenario` from keyword arguments. Raises `InvalidInput`."""
     return cls(**values)
 
 
@@ -52,7 +55,10 @@ def checked(cls: type[Scenario], **values: Any) -> Scenario:
 def initial_evidence(
     self: Scenario, rng: np.random.Generator, lying: BoolArray, there: BoolArray
 ) -> FloatArray:
-    """Return the probabilities (m, outcomes) of the m agents that the mask `there` selects."""
+    """Return the agents' initial probabilities for each outcome, (selected agents, outcomes).
+
+    `lying` is a mask of the Byzantine agents, and `there` a mask of the agents to return.
+    """
     return self.beliefs(rng, lying, there)[there]
 
 
@@ -60,11 +66,14 @@ def initial_evidence(
 def initial_states(
     self: Scenario, rng: np.random.Generator, lying: BoolArray, there: BoolArray
 ) -> FloatArray:
-    """Return the Bloch vectors (m, 3) of the m agents that the mask `there` selects."""
+    """Return the agents' initial opinions as Bloch vectors, (selected agents, 3).
+
+    `lying` is a mask of the Byzantine agents, and `there` a mask of the agents to return.
+    """
     return np.outer(2 * self.beliefs(rng, lying, there)[there, 0] - 1, [0.0, 0.0, 1.0])
 
 
 @add_method(Scenario, "use Scenario.edges_given")
 def initial_edges(self: Scenario) -> Any:
-    """Return the edges of the file, or None."""
+    """Return the links from the scenario's `edges` file, or None if it names no such file."""
     return self.edges_given()

@@ -10,7 +10,10 @@ Function = Callable[..., Any]
 
 
 class _OldAttribute:
-    """A computed attribute that warns. Unlike a property, it yields to an instance's own value."""
+    """A descriptor for a deprecated attribute: each read warns, and computes the value.
+
+    Unlike with a property, an instance can override it by setting the attribute.
+    """
 
     def __init__(self, title: str, advice: str, compute: Function) -> None:
         self._title, self._advice, self._compute = title, advice, compute
