@@ -110,7 +110,7 @@ class Decision:
         return quorum(self.agents.bit_count(), self.faults)
 
     def is_of_all(self, agents: int, faults: int) -> bool:
-        """Tell whether agents 0 to `agents` − 1 decide, with exactly this fault bound."""
+        """Return whether the deciders are agents 0 to `agents` − 1, with the bound `faults`."""
         return (self.agents, self.faults) == ((1 << agents) - 1, faults)
 
     def body(self, vote: Vote) -> bytes:
@@ -145,15 +145,19 @@ class Decision:
         }
 
     def _fits_first_release(self) -> bool:
-        """Tell whether the first release could state this decision, so that its votes count."""
+        """Return whether votes signed in the first release's format count for this decision.
+
+        That release had only decision number 0 and the default labels.
+        """
         return self.number == 0 and self.labels == Decision.labels
 
 
 @dataclasses.dataclass(frozen=True, eq=False)
 class FirstDecision(Decision):
-    """A decision as the first release signed it: with its old id, and any number as an outcome.
+    """A decision in the first release's format, for verifying votes and certificates from it.
 
-    It equals the `Decision` that the same three arguments make today.
+    It has that release's id, and allows any number as an outcome. It compares equal to the
+    `Decision` with the same resource, agents and faults.
     """
 
     labels: tuple[str, ...] = ()
@@ -203,10 +207,11 @@ class Certificate:
 
     @classmethod
     def of(cls, decision: Decision, vote: Vote, signed: Mapping[int, bytes]) -> "Certificate":
-        """Build a certificate from signatures by author, keeping the lowest-numbered quorum.
+        """Build a certificate from `signed`, the signatures of `vote` by author.
 
+        It keeps only a quorum of them, from the lowest-numbered authors, and does not verify them.
         Raises `InvalidInput` for too few signatures, a signer outside the decision, or an enter
-        vote. The signatures are not verified.
+        vote.
         """
         authors = sorted(integer("author", author, below=AGENTS) for author in signed)
         authors = authors[: decision.quorum]
@@ -405,7 +410,11 @@ def _read_first_certificate(parts: list[Any], data: bytes) -> Certificate:
 
 
 def _place_winner(slot: Slot, verdict: Value, labels: Iterable[str]) -> tuple[tuple[str, ...], int]:
-    """Add a choice's winner to `labels`, unless it is there; return them sorted, and its index."""
+    """Return a certificate's sorted labels, including the winner, and the winner's index.
+
+    The winner is the label that `verdict` chose. For kinds other than choice there are no labels. A
+    slot that changes the members always gives ("no", "yes") and 1.
+    """
     if verdict.kind != "choice":
         return (), 0
     if slot.is_reserved:  # the value names the successor; callers of `amend` read "yes"

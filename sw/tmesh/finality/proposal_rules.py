@@ -1,9 +1,10 @@
-"""The voting rules of *sections*: `Rules`, with Tendermint's locking rule instead of *Keep*.
+"""The voting rules of the protocol *sections*: `Rules`, with Tendermint's locking rule.
 
-Under *Keep*, an agent that has committed attests its highest lock as soon as an epoch begins. A
-Byzantine agent can complete locks in private and show them late, so honest agents never attest one
-value together. Here an agent attests only on `Collapsed`: its own value in epoch 1, and the
-proposal afterwards. An honest proposer therefore reunites them.
+In `Rules`, an agent that has committed attests its highest lock as soon as an epoch begins (the
+rule *Keep*). A Byzantine agent can exploit that: it completes locks in private and shows them late,
+so honest agents never attest one value together. Here an agent attests only when its caller passes
+`Collapsed`: its own value in epoch 1, and the epoch's proposal afterwards. An honest proposer
+therefore brings all honest agents to one value.
 
 The safety argument of `Rules` stands. An agent that committed v attests w ≠ v only with a lock of w
 after its commit, so it cannot help to make the first such lock.
@@ -23,8 +24,8 @@ class ProposalRules(Rules):
     def _is_free_for(self, state: State, outcome: int) -> bool:
         """Return whether Tendermint's locking rule lets the agent attest `outcome`.
 
-        It does if the agent has not committed, last committed to it, or has seen a later lock of
-        it.
+        It does if the agent has never committed, or if its last commit was to `outcome`. It also
+        does if the agent has seen a lock of `outcome` from an epoch after that commit.
         """
         bound = state.bound
         if bound is None or bound.outcome == outcome:
@@ -32,7 +33,7 @@ class ProposalRules(Rules):
         return any(lock.outcome == outcome and lock.epoch > bound.epoch for lock in state.locks)
 
     def _keep(self, state: State, replies: list[Reply]) -> State:
-        """Disable the rule *Keep*: an agent attests only in answer to `Collapsed`."""
+        """Do nothing: unlike in `Rules`, a past commit does not make the agent attest by itself."""
         return state
 
     def _advance(self, state: State, replies: list[Reply]) -> State:

@@ -122,7 +122,7 @@ class Begin:
 
 @dataclasses.dataclass(frozen=True)
 class Final:
-    """Notice that a quorum committed to `vote`, so its outcome can never change."""
+    """Notice that a quorum signed the commit `vote`, so its outcome can never change."""
 
     vote: Vote
 
@@ -135,14 +135,14 @@ Reply = Sign | Start | Begin | Final
 class State:
     """One agent's voting state in one decision.
 
-    - bound: the agent's last commit.
+    - bound: the epoch and outcome of the agent's last commit.
     - locks: the last lock of each outcome that the agent has seen, in the order of arrival.
-    - tallies: the known signers of each vote.
-    - timed: whether the clock of the epoch runs.
+    - tallies: each known vote, with the bitmask of its signers.
+    - timed: whether the current epoch's timer has started.
 
-    The tallies have at most 5 (2 `HORIZON` + 1) + 2 votes of one author. An epoch has two commits
-    and two attestations, or three if one of them has a quorum. To these come the author's last
-    entry and its attestation of the highest lock.
+    The tallies hold at most 5 (2 `HORIZON` + 1) + 2 votes of one author. For each epoch, they keep
+    two commits and two attestations, or three if one has a quorum. They also keep the author's last
+    enter vote, and its attestation of the highest lock.
     """
 
     epoch: int = 1
@@ -194,7 +194,10 @@ class Rules:
         return quorum(self.agents.bit_count(), self.faults)
 
     def step(self, state: State, message: Message) -> tuple[State, tuple[Reply, ...]]:
-        """Apply one message. Return the new state, and the replies for the caller to act on."""
+        """Apply one input to the voting state: received votes, the agent's outcome, or a timeout.
+
+        Returns the new state, and the actions and notices for the caller, such as `Sign`.
+        """
         replies: list[Reply] = []
         if state.final is not None:
             return state, ()
@@ -215,11 +218,14 @@ class Rules:
         return self._trimmed(self._follow(state, replies)), tuple(replies)
 
     def begin(self) -> tuple[State, tuple[Reply, ...]]:
-        """Return the state and the replies with which a new agent enters epoch 1."""
+        """Return a new agent's voting state in epoch 1, and the caller's first actions."""
         return self.resume(())
 
     def resume(self, own: Iterable[Vote]) -> tuple[State, tuple[Reply, ...]]:
-        """Rebuild the state and replies after a restart, from the agent's `own` signed votes."""
+        """Rebuild the voting state after a restart, from the votes that the agent had signed.
+
+        Returns that state, and the actions and notices for the caller, as `step` does.
+        """
         votes = list(own)
         commits = [Lock(epoch, outcome) for act, epoch, outcome in votes if act == Act.COMMIT]
         state = State(
@@ -236,7 +242,10 @@ class Rules:
     # Rules that follow from a state
 
     def _follow(self, state: State, replies: list[Reply]) -> State:
-        """Apply the rules, in order of priority, until none changes the state."""
+        """Apply the voting rules in order of priority, until none of them changes the state.
+
+        The rules append their requests and notices for the caller to `replies`.
+        """
         while state.final is None:
             before = state
             for rule in (self._finish, self._advance, self._commit, self._keep, self._clock):
@@ -256,7 +265,10 @@ class Rules:
         return state
 
     def _advance(self, state: State, replies: list[Reply]) -> State:
-        """Record new locks, and enter a later epoch if it has a lock or f + 1 agents reached it."""
+        """Record new locks, and catch up to a later epoch if there is proof that it has begun.
+
+        The proof is a lock of that epoch, or more agents in or beyond it than can be Byzantine.
+        """
         seen = {lock.outcome: lock.epoch for lock in state.locks}
         known = [Lock(vote.epoch, vote.outcome) for vote in self._locked(state)]
         new = [lock for lock in known if lock.epoch > seen.get(lock.outcome, 0)]
@@ -275,7 +287,11 @@ class Rules:
         return state
 
     def _keep(self, state: State, replies: list[Reply]) -> State:
-        """Apply the rule *Keep*: an agent that has committed attests the outcome it is bound to."""
+        """Make an agent that has committed attest the same outcome again in each new epoch.
+
+        If it has seen locks from after its commit, it attests the highest one's outcome instead.
+        This is the rule *Keep*.
+        """
         held = self._held(state)
         if held is None or self._signed(state, Act.ATTEST, state.epoch):
             return state
@@ -373,9 +389,10 @@ class Rules:
         return dataclasses.replace(state, tallies=tuple(sorted(known)))
 
     def _trimmed(self, state: State) -> State:
-        """Drop the tallies more than `HORIZON` epochs away, except enter votes and the final vote.
+        """Bound the state's memory by dropping votes over `HORIZON` epochs from the current one.
 
-        The proof of the highest lock stays too: agents that are bound to a lower lock must see it.
+        Enter votes and the commits that made the decision final stay. So do the attestations of the
+        highest lock, because agents that committed to an older lock need to see them.
         """
         last = max(state.locks, default=None)
         tallies = tuple(

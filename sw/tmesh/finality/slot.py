@@ -44,7 +44,7 @@ class Slot:
         return hashlib.sha256(cbor2.dumps(["tmesh slot 1", self.resource, self.number])).digest()
 
     def build_signed_bytes(self, form: int, epoch: int, body_hash: bytes) -> bytes:
-        """Return the bytes that the author of an item signs, after the id of its swarm."""
+        """Return the bytes to sign for an item in this slot. The signer prepends the swarm id."""
         return b"tmesh item 1" + self.id + bytes([form]) + epoch.to_bytes(4) + body_hash
 
     def normalise(self) -> "Slot":
@@ -56,7 +56,7 @@ class Slot:
 
     @property
     def is_reserved(self) -> bool:
-        """Whether the slot decides about the next members."""
+        """Whether the slot's resource is reserved for deciding on a change of members."""
         return self.resource.startswith(SUCCESSION.encode())
 
     @property

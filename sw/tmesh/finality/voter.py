@@ -52,7 +52,7 @@ NO_VOTES = cbor2.dumps([], canonical=True)
 
 
 class VoteJournal(Protocol):
-    """The calls that a voter needs of a `tmesh.storage.Journal`, or of an agent's records."""
+    """The storage interface that a `Voter` writes its votes to, as `tmesh.storage.Journal` has."""
 
     path: Path
     records: list[bytes]
@@ -121,7 +121,10 @@ class Summary:
         object.__setattr__(self, "known", tuple(known))
 
     def has(self, vote: Vote) -> int:
-        """Return the bitmask of a vote's known signers. A later enter vote implies earlier ones."""
+        """Return the bitmask of the agents known to have signed `vote`.
+
+        For an enter vote, agents that entered a later epoch count too.
+        """
         if vote.act == Act.ENTER:
             return self.reached([vote.epoch], acts=(Act.ENTER,))[vote.epoch]
         return self._signers.get(vote, 0)
@@ -232,10 +235,11 @@ class Voter:
 
     @property
     def divided(self) -> bool:
-        """Whether n − f agents attested in epoch 1 without agreeing; False in later epochs.
+        """Whether epoch 1 is split: n − f agents have attested, but not all the same outcome.
 
-        The caller may then end the epoch early. Later epochs must run their time: otherwise one
-        contrary vote would end each of them before a slow honest agent completes the quorum.
+        Here n agents decide, and up to f are Byzantine. The caller may then end the epoch early. In
+        later epochs this is always False, as one contrary vote could otherwise end each of them
+        before a slow honest agent completes the quorum.
         """
         if self.epoch > 1:
             return False
@@ -321,14 +325,15 @@ class Voter:
         return summary
 
     def lacking(self, summary: Summary, limit: int | None = None) -> Signed:
-        """Return signatures that the sender of `summary` lacks, at most `limit` of them.
+        """Select the signatures to send to a neighbour, given the `summary` of those that it has.
 
-        Signatures that show an agent in a later epoch than the summary knows come first. Then
-        nearer epochs precede farther ones, and this agent's signatures precede the others'.
+        At most `limit` are returned. Signatures that show an agent in a later epoch than the
+        neighbour knows come first. Then nearer epochs precede farther ones, and this agent's
+        signatures precede the others'.
 
-        Two proofs are exempt from `limit`. An old lock goes whole, because an agent far from its
-        epoch counts no part of it. After the decision, only the certificate's missing signatures
-        go.
+        Two cases ignore `limit`. An old lock is sent whole, because an agent far from its epoch
+        counts no part of it. Once the decision is final, only the certificate's missing signatures
+        are sent.
         """
         if self.certificate is not None:
             return self._select_final_proof(self.certificate, summary)
@@ -357,7 +362,10 @@ class Voter:
         return missing
 
     def _select_final_proof(self, certificate: Certificate, summary: Summary) -> Signed:
-        """Return the certificate's signatures that `summary` lacks; none if it is final itself."""
+        """Return the signatures of a final certificate that a neighbour's `summary` lacks.
+
+        The result is empty if the summary shows that the neighbour already has a quorum of commits.
+        """
         agents, quorum = self.decision.agents, self.decision.quorum
         for known, signers in summary.known:
             if known.act == Act.COMMIT and (signers & agents).bit_count() >= quorum:
@@ -371,7 +379,11 @@ class Voter:
         return {certificate.vote: missing} if missing else {}
 
     def _select_old_proof(self, summary: Summary) -> dict[Vote, dict[int, bytes]]:
-        """Return the highest lock's signatures, if it is old and `summary` has no lock as high."""
+        """Return all signatures of this agent's highest lock, if a neighbour needs them together.
+
+        It does if the lock is at least `HORIZON` / 2 epochs old, and the neighbour's `summary`
+        shows no lock as high. Otherwise the result is empty.
+        """
         last = max(self.state.locks, default=None)
         if last is None or last.epoch > self.epoch - HORIZON // 2:
             return {}
@@ -398,7 +410,7 @@ class Voter:
         self._adopt(draft)
 
     def _adopt(self, draft: "_Draft") -> None:
-        """Write a draft's record to the journal, and then make the draft the voter's state."""
+        """Write the pending changes in `draft` to the journal, and only then apply them."""
         record = draft.record()
         if record is not None and self._journal is not None:
             self._journal.append(record)
@@ -443,7 +455,10 @@ class Voter:
 
 
 def read_record(record: bytes) -> tuple[list[Any], Any]:
-    """Return the own votes in a voter's record, and the bytes of its certificate, if any."""
+    """Parse a voter's journal record into the votes that it signed and an encoded certificate.
+
+    The certificate is empty if the record has none.
+    """
     content = loaded(record, LARGEST_RECORD)
     # The first release wrote a certificate alone, or one vote: act, epoch, outcome, signature.
     if isinstance(content, bytes) and content:
@@ -455,10 +470,10 @@ def read_record(record: bytes) -> tuple[list[Any], Any]:
 
 
 class _Draft:
-    """A voter's next state and new signatures, until the journal has them.
+    """Pending changes to a `Voter`, which take effect only once they are in its journal.
 
-    The record has the new signatures, and the proof of the last commit or of the final vote. A
-    killed agent can still show that proof to agents that are bound to another lock.
+    The journal record holds the agent's new votes, and the lock behind its last commit or the final
+    certificate. After a crash, the agent can thus still show that lock to other agents.
     """
 
     def __init__(self, voter: Voter) -> None:
@@ -470,12 +485,12 @@ class _Draft:
         self._proof: Certificate | None = None
 
     def hear(self, vote: Vote, signed: dict[int, bytes]) -> None:
-        """Store verified signatures of a vote, and apply the rules to them."""
+        """Add verified signatures of a vote to this draft, and run the voting rules on them."""
         self.store(vote, signed)
         self.step(Heard(vote, bitmap(signed)))
 
     def store(self, vote: Vote, signed: dict[int, bytes]) -> None:
-        """Store verified signatures of a vote, without applying the rules."""
+        """Add verified signatures of a vote to this draft, without running the voting rules."""
         self.signatures.setdefault(vote, {}).update(signed)
 
     def end(self, final: Certificate) -> None:
@@ -488,12 +503,16 @@ class _Draft:
         self.store(final.vote, final.signed)
 
     def step(self, message: Message) -> None:
-        """Apply the rules to a message, and act on their replies."""
+        """Run the voting rules on one input, and carry out the actions that they request."""
         self.state, replies = self._rules.step(self.state, message)
         self.act(replies)
 
     def act(self, replies: Iterable[Reply]) -> None:
-        """Carry out the rules' replies: sign votes, build proofs, and pass the rest on."""
+        """Carry out the actions that the voting rules returned in `replies`.
+
+        `Sign` signs a vote, and for a commit also builds the lock behind it. `Final` builds the
+        certificate. All replies but `Sign` are queued for the voter's caller.
+        """
         for reply in replies:
             match reply:
                 case Sign(vote):
@@ -509,7 +528,10 @@ class _Draft:
                     self.replies.append(reply)
 
     def record(self) -> bytes | None:
-        """Return the journal record of the new votes and proof, or None if there are none."""
+        """Encode the newly signed votes and any new lock or certificate as one journal record.
+
+        Returns None if there is nothing to write.
+        """
         if not self._votes and self._proof is None:
             return None
         proof = b"" if self._proof is None else self._proof.encoded

@@ -39,7 +39,11 @@ class Alignment:
 def align_frames(
     testimony: Testimony[RotationTable], one_sided: bool, core: CountingCore
 ) -> tuple[Alignment, Diagnostics]:
-    """Compute each agent's frame from the witnesses' links, by the five steps of this module."""
+    """Compute each agent's rotation against a common frame, from rotations between neighbours.
+
+    Links that contradict each other are pruned, and gossip averages the noise of the others. With
+    `one_sided`, a link counts even if only one of its ends reports it.
+    """
     tolerance = testimony.tolerance
     cocycle, unmatched = _restrict_links(testimony, one_sided, core)
     if cocycle is None:
@@ -68,9 +72,10 @@ def align_frames(
 def _restrict_links(
     testimony: Testimony[RotationTable], one_sided: bool, core: CountingCore
 ) -> tuple[Cocycle | None, tuple[Link, ...]]:
-    """Keep the links whose two ends agree, and return their largest connected part, or None.
+    """Drop the links whose two ends do not report the same rotation, within the tolerance.
 
-    The second result lists the unmatched links.
+    Returns the largest connected component of the remaining links, or None if none remain, and the
+    links that did not match. With `one_sided`, a link that only one end reports is kept.
     """
     statements = {
         (author, neighbour): ray
@@ -93,9 +98,11 @@ def _restrict_links(
 def _grant_frames(
     cocycle: Cocycle, frames: IntArray, tolerance: int, core: CountingCore
 ) -> tuple[RotationTable, float]:
-    """Return the frames of agents with an entropy below ε, and the mean entropy in nat.
+    """Select the agents whose neighbours agree about their frame, and return their frames.
 
-    This step prunes no link. Pruning by entropy would cascade from agent to agent.
+    Agreement means that the entropy of the neighbours' estimates is below the limit that
+    `tolerance` sets. The second result is the mean entropy in nat. No link is pruned here, since
+    that would cascade from agent to agent.
     """
     if not len(cocycle.pairs):
         return {}, 0.0

@@ -142,7 +142,10 @@ class ChoiceKind(Kind[Choice, Preference, str]):
 
 
 def _measure_entropy(sums: Counter[str]) -> float:
-    """Return the entropy of the mixture in nat. It decides nothing, so floats may compute it."""
+    """Return the entropy in nat of the labels' summed weights, once they are normalised.
+
+    The entropy is only a diagnostic and agents do not vote on it, so floating point is safe.
+    """
     total = sums.total()
     return sum(weight / total * math.log(total / weight) for weight in sums.values())
 

@@ -53,16 +53,17 @@ class CountingCore:
         return reply.y.reshape(operands.shape)
 
     def carry_rotations(self, a: IntArray, b: IntArray) -> IntArray:
-        """Return the pure states (m, 4, 4, 2) of the products a b of rotations (m, 4).
+        """Multiply quaternions `a` and `b` (m, 4), and return the products as density matrices.
 
-        The MAC computes them as U ρ U†, with U = L(a) and ρ = b bᵀ.
+        The result is (m, 4, 4, 2). The core's multiply-accumulate block computes U ρ U†, where U is
+        the matrix of left multiplication by a, and ρ = b bᵀ.
         """
         left = quaternions.to_left_matrix(round_shift(a, quaternions.BITS - self.f))
         u, rho = states.to_complex(left), states.to_projectors(b, self.f)
         return self._run_command(Opcode.CONJUGATE, u, rho).y
 
     def compose_rotations(self, a: IntArray, b: IntArray) -> IntArray:
-        """Return the products ±a b of rotations (m, 4), computed on the MAC."""
+        """Multiply the unit quaternions `a` and `b` (m, 4) on the core, up to a sign."""
         projectors = self.carry_rotations(a, b)[..., 0]
         # Every row of q qᵀ is a multiple of q. The longest has the largest diagonal entry.
         longest = np.argmax(np.diagonal(projectors, axis1=1, axis2=2), axis=1)

@@ -65,7 +65,7 @@ class Frames:
 class FramesKind(Kind[Frames, RotationTable, Alignment]):
     """Fuses rotations between neighbours into each agent's rotation against a common frame.
 
-    Agents that are joined by kept links between honest agents get frames that agree.
+    Two agents get consistent frames if a path of unpruned links between honest agents joins them.
     """
 
     name = "frames"

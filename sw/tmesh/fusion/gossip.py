@@ -23,7 +23,11 @@ _UNIT_AXES = np.eye(AXES, dtype=np.int64) * quaternions.ONE
 
 
 class Gossip:
-    """Refines frames by gossip on a core. If `traced`, `trace` has the mean entropy by sweep."""
+    """Refines the agents' frames by simulating, on a core, how neighbours average them.
+
+    If `traced`, `trace` collects pairs of a sweep's number and the mean entropy after that sweep. A
+    sweep averages once along every link.
+    """
 
     def __init__(self, core: CountingCore, traced: bool) -> None:
         self._core = core
@@ -32,7 +36,7 @@ class Gossip:
         self.trace: list[tuple[int, float]] = []
 
     def refine_frames(self, cocycle: Cocycle, frames: IntArray) -> IntArray:
-        """Run one pass of sweeps from `frames` (n, 4), and return the new frames."""
+        """Average the agents' `frames` (n, 4) along the links, and return the refined frames."""
         if not len(cocycle.pairs):
             return frames
         f = self._core.f
@@ -47,7 +51,10 @@ class Gossip:
     def _trace_sweeps(
         self, cocycle: Cocycle, axes: IntArray, links: ColouredLinks, couplings: IntArray
     ) -> None:
-        """Replay the sweeps on a software core, and append the mean entropies to `trace`."""
+        """Record in `trace` how the agents' disagreement falls during gossip, if tracing is on.
+
+        The gossip is repeated on a software core, so that tracing adds no work to the device.
+        """
         if (observer := self._observer) is None:
             return
 
@@ -90,16 +97,20 @@ def _order_links(cocycle: Cocycle, f: int) -> ColouredLinks:
 
 
 def _prepare_axes(frames: IntArray, f: int) -> IntArray:
-    """Return the common axes in each agent's frame, as qubits (n, 3, 2, 2, 2)."""
+    """Encode the common frame's x, y and z axes, as each of n agents sees them, as qubits.
+
+    `frames` is (n, 4). The result is (n, 3, 2, 2, 2), with `f` fraction bits.
+    """
     # The length is ½: pure qubits would precess about each other instead of converging.
     return states.to_qubits(quaternions.rotate_vectors(frames[:, None], _UNIT_AXES // 2), f)
 
 
 def _project_axes(axes: IntArray, core: CountingCore) -> IntArray:
-    """Return the rotations (n, 4) that take the unit vectors eₖ closest to each agent's axes aₖ.
+    """Fit a rotation to each agent's three averaged axes, and return the quaternions (n, 4).
 
-    Read a rotation's 2×2 unitary as a vector v. For M = Σ ρ(±aₖ) ⊗ ρ(±eₖ)*, the form v† M v grows
-    with Σ aₖ · R eₖ. So the dominant eigenvector of M is the best rotation (Wahba's problem).
+    The best rotation R takes the unit vectors eₖ closest to the axes aₖ (Wahba's problem). Read R's
+    2×2 unitary as a vector v, and let ρ(a) be the qubit with Bloch vector a. For M = Σ ρ(±aₖ) ⊗
+    ρ(±eₖ)*, the form v† M v grows with Σ aₖ · R eₖ. So the dominant eigenvector of M gives R.
     """
     identity = states.to_complex(np.eye(2, dtype=np.int64) << core.f)
     signed_axes = np.concatenate([axes, identity - axes], axis=1)

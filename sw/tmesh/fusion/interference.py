@@ -23,7 +23,10 @@ from tmesh.numeric import BoolArray, IntArray
 
 @runtime_checkable
 class FramesValue(Protocol):
-    """The part of `tmesh.fusion.Value` that evidence uses. The protocol avoids an import cycle."""
+    """The members of `tmesh.fusion.Value` that evidence needs to refer to a common frame.
+
+    This structural type stands in for `Value`, whose import here would be circular.
+    """
 
     @property
     def kind(self) -> str: ...
@@ -48,14 +51,14 @@ def check_frames(frames: object) -> FramesValue:
 
 @dataclasses.dataclass(frozen=True)
 class Mean:
-    """The answer for a direction or an attitude."""
+    """The fused mean of directions or attitudes, in integers, and the frame that it refers to."""
 
     ray: Ray | None  #: None if inconclusive
     frames_digest: bytes  #: of the value that defines the common frame; empty if the users do
 
 
 class PureStateKind(Kind[EvidenceT, Ray, Mean]):
-    """A kind whose readings are unit vectors that stand for pure states.
+    """Base class of the kinds direction and attitude, which fuse unit vectors as pure states.
 
     Subclasses supply the geometry, on unit vectors (m, k) in `tmesh.golden.quaternions`' format.
     """
@@ -64,23 +67,26 @@ class PureStateKind(Kind[EvidenceT, Ray, Mean]):
 
     @abc.abstractmethod
     def to_states(self, units: IntArray) -> IntArray:
-        """Return the density matrices of unit vectors (m, k), with the same fraction bits."""
+        """Convert unit vectors (m, k) to the density matrices of their pure states.
+
+        The matrices have as many fraction bits as the vectors.
+        """
 
     @abc.abstractmethod
     def to_units(self, kets: IntArray) -> IntArray:
-        """Return the unit vectors that the core's eigenvectors stand for."""
+        """Convert eigenvectors from the core to unit vectors: directions or quaternions."""
 
     @abc.abstractmethod
     def measure_closeness(self, units: IntArray, centre: IntArray) -> IntArray:
-        """Return numbers (m,) that fall as the angle from `centre` (k,) grows."""
+        """Score how close each of m unit vectors is to `centre`; a smaller angle scores higher."""
 
     @abc.abstractmethod
     def to_closeness(self, angle: int) -> int:
-        """Return the closeness at an angle in hundredths of a degree."""
+        """Convert an angle in hundredths of a degree to the score of `measure_closeness`."""
 
     @abc.abstractmethod
     def turn_units(self, rotation: IntArray, units: IntArray) -> IntArray:
-        """Express unit vectors in the frame that `rotation` (4,) leads into."""
+        """Rotate directions or attitudes into another frame, by the quaternion `rotation` (4,)."""
 
     def collapse(self, testimony: Testimony[Ray], core: CountingCore) -> tuple[Mean, Diagnostics]:
         authors = np.array(list(testimony.readings))
@@ -111,9 +117,9 @@ class PureStateKind(Kind[EvidenceT, Ray, Mean]):
         )
 
     def _select_cluster(self, units: IntArray, majority: int, tolerance: int) -> BoolArray:
-        """Return a mask (m,) of the reports within `tolerance` of the most central report.
+        """Return a mask (m,) of the unit vectors within `tolerance` of the most central one.
 
-        That report is the one with the smallest angle that encloses `majority` reports.
+        The most central vector is the one that has `majority` vectors within the smallest angle.
         """
         tightness = [
             np.partition(self.measure_closeness(units, unit), -majority)[-majority]
@@ -123,7 +129,10 @@ class PureStateKind(Kind[EvidenceT, Ray, Mean]):
         return self.measure_closeness(units, centre) >= self.to_closeness(tolerance)
 
     def _mix_states(self, pure_states: IntArray, core: CountingCore) -> tuple[IntArray, int]:
-        """Return the mean (k,) of the states, and the entropy of their mixture in Q(2, f)."""
+        """Average density matrices, and return the mixture's dominant direction and its entropy.
+
+        The direction is the dominant eigenvector as a unit vector (k,). The entropy is in Q(2, f).
+        """
         total = pure_states.sum(axis=0, keepdims=True)
         mixture = quaternions.divide_nearest(total, len(pure_states) << (quaternions.BITS - core.f))
         kets, entropies = core.find_dominant(mixture)
@@ -132,7 +141,10 @@ class PureStateKind(Kind[EvidenceT, Ray, Mean]):
     def _encode_reading(
         self, ray: Ray, tolerance_degrees: float, frames: FramesValue | None, author: int
     ) -> bytes:
-        """Encode a report. With `frames`, first rotate `ray` into the common frame."""
+        """Encode a quantised direction or attitude, `ray`, and its tolerance as a report's bytes.
+
+        If `frames` is given, `ray` is first rotated from the author's frame into the common frame.
+        """
         digest = b""
         if frames is not None:
             ray = self._turn_ray(quaternions.invert(frames.get_frame(author)), ray)

@@ -39,7 +39,10 @@ class Report(Generic[ReadingT]):
 
 @dataclasses.dataclass(frozen=True)
 class Testimony(Generic[ReadingT]):
-    """The input of a collapse: the readings of all witnesses of the winning question."""
+    """The input of a collapse: the decoded evidence of all witnesses that answer one question.
+
+    A question is a kind with its options. The one with the most witnesses is collapsed.
+    """
 
     readings: Mapping[int, ReadingT]  #: by author, in ascending order; never empty
     options: bytes
@@ -69,7 +72,7 @@ class Kind(abc.ABC, Generic[EvidenceT, ReadingT, AnswerT]):
 
     @abc.abstractmethod
     def encode_report(self, evidence: EvidenceT, author: int) -> bytes:
-        """Quantise the evidence, and return the bytes of its report after the code."""
+        """Quantise the evidence, and encode it as a report, without the leading kind byte."""
 
     @abc.abstractmethod
     def read_report(self, reader: Reader) -> Report[ReadingT]:
@@ -82,14 +85,20 @@ class Kind(abc.ABC, Generic[EvidenceT, ReadingT, AnswerT]):
     def collapse(
         self, testimony: Testimony[ReadingT], core: CountingCore
     ) -> tuple[AnswerT, Diagnostics]:
-        """Fuse the readings into an answer, in integers. No valid reading may make it raise."""
+        """Fuse the witnesses' decoded evidence into an answer, using only integer arithmetic.
+
+        An implementation must not raise for any evidence that passed validation.
+        """
 
     def is_backed(self, answer: AnswerT, testimony: Testimony[ReadingT]) -> bool:
-        """Tell whether the answer has enough witnesses for the promise of this kind."""
+        """Return whether enough witnesses took part for this kind's accuracy guarantee to hold.
+
+        By default, that takes more than twice as many witnesses as tolerated Byzantine agents.
+        """
         return len(testimony.readings) > 2 * testimony.faults
 
     def is_contested(self, answer: AnswerT) -> bool:
-        """Tell whether the answer rests on a pick between links that contradict each other."""
+        """Return whether contradictory links were pruned to reach the answer; False by default."""
         return False
 
     @abc.abstractmethod

@@ -1,4 +1,4 @@
-"""The table of all kinds."""
+"""The registry of the kinds of question: choice, point, direction, attitude and frames."""
 
 from collections.abc import Mapping
 from typing import TYPE_CHECKING, Any, TypeAlias
@@ -38,12 +38,13 @@ def read_kind(reader: Reader) -> AnyKind:
 
 
 def check_device(kind: str, device: "Device") -> None:
-    """Check that `device` can collapse the kind with this name.
+    """Check that `device` can run the collapse of the kind named `kind`.
 
     Raises
     ------
     NotSupported
-        If the kind needs a block that the device lacks, or exact bits from `reference`.
+        If the device lacks a block that the kind needs. Also if the kind needs bit-exact results,
+        and the device is the floating-point `reference`.
     InvalidInput
         If no kind has this name.
     """

@@ -59,7 +59,10 @@ def describe_evidence(evidence: Evidence | None) -> dict[str, Any]:
 
 
 def read_weights(choice: Choice | Mapping[str, float] | str) -> dict[str, float]:
-    """Return the checked weights of a choice, under the caller's spelling of each label."""
+    """Validate a choice, and return its weights by label.
+
+    If `choice` is a mapping, its labels are returned as given, without Unicode normalisation.
+    """
     weights = (choice if isinstance(choice, Choice) else Choice(choice)).weights
     labels = choice if isinstance(choice, Mapping) else weights
     return dict(zip(labels, weights.values(), strict=True))

@@ -1,7 +1,7 @@
 """The kind *point*: the lower median of each coordinate.
 
-A median only compares numbers. Each coordinate therefore travels as its rank among all float64
-values, and the result keeps every bit of a latitude or a timestamp.
+A median only compares numbers, so it needs no rounding. Each float64 coordinate is encoded as an
+integer that sorts in the same order. The result thus keeps every bit of a latitude or a timestamp.
 """
 
 import dataclasses

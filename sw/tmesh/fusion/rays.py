@@ -41,29 +41,32 @@ def quantise_rotation(rotation: "Rotation") -> Ray:
 
 
 def to_rays(units: IntArray) -> list[Ray]:
-    """Round integer unit vectors (m, 3) or unit quaternions (m, 4) to rays."""
+    """Quantise fixed-point unit vectors (m, 3) or quaternions (m, 4) to 16-bit wire vectors."""
     return [_fix_sign(tuple(row)) for row in quaternions.scale_largest(units, FULL_SCALE).tolist()]
 
 
 def to_units(rays: Sequence[Ray]) -> IntArray:
-    """Return the integer unit vectors (m, k) along one or more rays."""
+    """Normalise m rays, the 16-bit vectors of the wire format, to fixed-point unit vectors."""
     return quaternions.normalise(np.array(rays, dtype=np.int64))
 
 
 def to_rotation(ray: Ray) -> "Rotation":
-    """Convert the ray of a quaternion to SciPy's type."""
+    """Convert a quaternion in its 16-bit wire form, a ray, to a SciPy `Rotation`."""
     from scipy.spatial.transform import Rotation
 
     return Rotation.from_quat(np.array(ray, dtype=np.float64), scalar_first=True)
 
 
 def encode_ray(ray: Ray) -> bytes:
-    """Encode a ray as big-endian 16-bit integers."""
+    """Encode a ray, a quantised direction or quaternion, as big-endian 16-bit integers."""
     return struct.pack(f">{len(ray)}h", *ray)
 
 
 def read_ray(reader: Reader, components: int) -> Ray:
-    """Read a ray. Raise `InvalidInput` unless it has the canonical scale and sign."""
+    """Read a ray: a direction or quaternion, quantised to `components` 16-bit integers.
+
+    Raises `InvalidInput` unless its scale and sign are canonical.
+    """
     ray = struct.unpack(f">{components}h", reader.read_bytes("a ray", 2 * components))
     if max(map(abs, ray)) != FULL_SCALE or ray != _fix_sign(ray):
         raise InvalidInput(f"the ray {ray} lacks the canonical scale or sign")
@@ -103,7 +106,10 @@ def read_tolerance(reader: Reader) -> int:
 
 
 def _fix_sign(ray: Ray) -> Ray:
-    """Pick one of the quaternions q and −q. A direction keeps its sign."""
+    """Give a quaternion its canonical sign, since q and −q are the same rotation.
+
+    A direction, which has three components, is returned unchanged.
+    """
     if len(ray) == 4 and max(ray, key=abs) < 0:
         return tuple(-component for component in ray)
     return ray

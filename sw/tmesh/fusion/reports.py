@@ -41,7 +41,10 @@ def encode_evidence(evidence: Evidence | None, author: int) -> bytes:
 
 
 def check_report(report: bytes, author: int, agents: int) -> None:
-    """Raise `InvalidInput` unless `report` abstains, or is well formed for `author` of `agents`."""
+    """Raise `InvalidInput` unless `report` is empty (an abstention) or well formed.
+
+    Its content must also be possible for agent `author` in a swarm of `agents` members.
+    """
     if report != b"":
         decode_report(report, author, agents)
 

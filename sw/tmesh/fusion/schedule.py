@@ -1,4 +1,7 @@
-"""The schedule of the gossip: how many sweeps a mesh gets, and how strongly each one couples."""
+"""The schedule of the gossip that averages frames: its number of sweeps, and their strengths.
+
+A sweep averages once along every link. Its coupling sets how far the two ends move together.
+"""
 
 import math
 
@@ -26,11 +29,14 @@ FINAL_COUPLING = series.ONE // 64
 
 
 def plan_couplings(graph: Graph, f: int) -> IntArray:
-    """Return cos η and sin η of each sweep, (sweeps, 2) in Q(2, f), for a graph with links.
+    """Plan how strongly neighbours average their states in each gossip sweep over the links.
 
-    A step moves each end by the share sin² η towards the other. Early sweeps almost exchange the
-    states, which carries an error across the mesh in linear time. Late sweeps couple weakly, so
-    that an agent weighs all its links equally. In between, tan² η falls geometrically.
+    Returns cos η and sin η of each sweep's coupling angle η, (sweeps, 2) in Q(2, f). Each end of a
+    link moves by the fraction sin² η towards the other. `graph` must have a link.
+
+    Early sweeps almost exchange the states, which carries an error across the mesh in linear time.
+    Late sweeps couple weakly, so that an agent weighs all its links equally. In between, tan² η
+    falls geometrically.
     """
     sweeps = _count_sweeps(graph)
     tan_squared = sweeps * INITIAL_COUPLING_PER_SWEEP

@@ -27,7 +27,10 @@ ARITHMETIC = 1
 
 @dataclasses.dataclass(frozen=True)
 class Fused(Diagnostics):
-    """The value of a collapse, with `pruned`, `entropy`, `links`, `unmatched` and `trace`."""
+    """The result of fusing reports: the value that agents vote on, and diagnostics about it.
+
+    The diagnostics are `pruned`, `entropy`, `links`, `unmatched` and `trace`; see `Diagnostics`.
+    """
 
     verdict: Value  #: the value that agents vote on
     witnesses: int  #: the number of authors with evidence for the winning question
@@ -40,17 +43,17 @@ class Fused(Diagnostics):
 
     @property
     def kind(self) -> str:
-        """The name of the winning kind; empty without witnesses."""
+        """The name of the kind that was fused, such as "choice"; empty if nobody had evidence."""
         return self.verdict.kind
 
     @property
     def backed(self) -> bool:
-        """Whether the result has enough witnesses for the promise of its kind."""
+        """Whether enough witnesses took part for the kind's accuracy guarantee to hold."""
         return self.verdict.backed
 
     @property
     def contested(self) -> bool:
-        """Whether a link of frames was pruned."""
+        """Whether the result is a set of frames for which a contradictory link was pruned."""
         return self.verdict.contested
 
 
@@ -103,10 +106,11 @@ def collapse(
 
 
 def early_value(reports: Mapping[int, bytes], agents: int, faults: int) -> Value | None:
-    """Return the value of a choice once n − f witnesses have one favourite, or else None.
+    """Return a choice's value before all reports are in, if it is already certain; else None.
 
-    At most f authors can then dissent, so `collapse` gives this value for any superset of
-    `reports`. Raises `InvalidInput` if `agents` or `faults` is out of range.
+    It is certain once `agents` − `faults` witnesses favour the same label. At most `faults` authors
+    can then dissent, so `collapse` gives this value for any superset of `reports`. Raises
+    `InvalidInput` if `agents` or `faults` is out of range.
     """
     agents, faults = _check_swarm(agents, faults)
     needed = max(agents - faults, faults + 1)

@@ -54,10 +54,11 @@ def to_rotations(kets: IntArray) -> IntArray:
 
 @functools.lru_cache(maxsize=256)
 def compute_entropy_limit(tolerance: int, size: int, f: int) -> int:
-    """Return ε in Q(2, f): the entropy of `size`×`size` states that scatter by half the tolerance.
+    """Return the entropy, in Q(2, f), below which mixed states count as being in agreement.
 
-    A state at the angle τ/2 from the mean has the weight sin²(τ/4) outside the dominant
-    eigenvector. Even scatter shares that weight among the other eigenvectors.
+    It is the entropy of `size`×`size` pure states that scatter evenly around their mean, at half
+    the tolerance τ. Each has the weight sin²(τ/4) outside the dominant eigenvector, shared equally
+    among the other eigenvectors.
     """
     outside = (series.ONE - series.cos(series.to_radians(tolerance) // 2)) // 2
     inside = series.ONE - outside

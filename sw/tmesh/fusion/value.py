@@ -77,7 +77,7 @@ class Value:
         return kind.to_result(kind.turn_answer(self.answer, common.digest, frame))
 
     def get_frame(self, agent: int) -> IntArray:
-        """Return ``result[agent]`` of frames as an integer unit quaternion (4,).
+        """Return an agent's rotation in this frames value, as an integer unit quaternion (4,).
 
         Raises `InvalidInput` for another kind, or an agent without a frame.
         """

@@ -111,7 +111,10 @@ class Genesis:
         return signer
 
     def find_prefix(self, resource: bytes) -> str:
-        """Return the longest prefix of a resource that a team owns; empty for the whole swarm."""
+        """Return the prefix of the team that decides `resource`, or "" if the whole swarm does.
+
+        If several teams' prefixes match, the longest wins.
+        """
         if len(self.deciders) == 1 or resource.startswith(SUCCESSION.encode()):
             return ""
         return max((text for text in self.deciders if resource.startswith(text.encode())), key=len)
@@ -122,7 +125,7 @@ class Genesis:
 
     @cached_property
     def deciders(self) -> dict[str, Deciders]:
-        """The deciders by prefix: the whole swarm under the empty one, and each team."""
+        """The agents that decide resources, by resource prefix; "" maps to the whole swarm."""
         teams = self.sections.teams if self.sections else ()
         everyone = Deciders((1 << len(self.keys)) - 1, self.faults)
         return {"": everyone, **{team.prefix: team.deciders for team in teams}}
@@ -153,7 +156,10 @@ class Genesis:
 
 
 def _split_keys(entries: Sequence[object]) -> tuple[list[bytes], VoteKeys]:
-    """Return the Ed25519 keys and the checked BLS keys of a genesis with aggregate votes."""
+    """Split a genesis's key entries into Ed25519 keys and BLS keys, for aggregate votes.
+
+    Each entry joins a member's two keys and its BLS proof of possession, which is verified here.
+    """
     proof_start = KEY_BYTES + BLS_KEY_BYTES
     joined = [octets("keys", entry, proof_start + BLS_SIGNATURE_BYTES) for entry in entries]
     members = [VoteKey(entry[KEY_BYTES:proof_start], entry[proof_start:]) for entry in joined]

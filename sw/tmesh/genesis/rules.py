@@ -73,11 +73,11 @@ class SwarmRules(Settings):
 
     @cached_property
     def most(self) -> int:
-        """`cap`, the largest belief in an opening statement, in units of 2⁻ᶠ."""
+        """The rule `cap`, the strongest belief that an agent may start with, in fixed point."""
         return int(self.cap * self.one)
 
     def limit(self, epoch: int) -> int:
-        """Return the number of rounds of averaging in an epoch."""
+        """Return the round of `epoch` from which an agent amplifies without the frontier test."""
         return self.averaging * min(epoch, LONGEST_EPOCH)
 
     def last(self, epoch: int) -> int:
@@ -86,7 +86,11 @@ class SwarmRules(Settings):
 
     @cached_property
     def certain(self) -> int:
-        """The threshold of |z|, in units of 2⁻ᶠ, from which an opinion's entropy is below ε."""
+        """The threshold at which an opinion counts as certain, in fixed point.
+
+        If the magnitude of the opinion's Bloch component z reaches it, the entropy is below the
+        rule `epsilon`.
+        """
         return _find_certainty_threshold(self.f, self.epsilon)
 
 

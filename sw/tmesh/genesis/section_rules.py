@@ -91,7 +91,10 @@ class SectionRules(Settings):
 
     @model_serializer(mode="wrap")
     def _omit_unused(self, serialise: SerializerFunctionWrapHandler) -> dict[str, Any]:
-        """Omit `aggregate` if it is off, so that an older genesis keeps its bytes and its id."""
+        """Serialise the rules without `aggregate` if it is off.
+
+        A genesis from before that option existed thus keeps its bytes, and so its swarm id.
+        """
         fields: dict[str, Any] = serialise(self)
         if not self.aggregate:
             fields.pop("aggregate", None)
@@ -112,7 +115,10 @@ class SectionRules(Settings):
         return self.model_copy(update={"teams": tuple(teams)})
 
     def check_successor(self, successor: "SectionRules | None") -> None:
-        """Raise `InvalidInput` unless the next genesis runs *sections* with the same prefixes."""
+        """Raise `InvalidInput` unless the rules `successor` may follow a change of members.
+
+        The swarm must still run *sections*, and its teams must keep their resource prefixes.
+        """
         if successor is None:
             raise InvalidInput("protocol: a swarm of sections cannot go back to rounds")
         if {team.prefix for team in self.teams} != {team.prefix for team in successor.teams}:

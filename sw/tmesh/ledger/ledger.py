@@ -29,7 +29,10 @@ Get = Callable[[bytes], Event | None]
 
 
 class Admission(enum.Enum):
-    """The result of appending an event: `ADMITTED`, already `KNOWN`, or `WAITING` for others."""
+    """The result of appending an event to a ledger.
+
+    The event is `ADMITTED`, is already `KNOWN`, or is `WAITING` for other events to arrive.
+    """
 
     ADMITTED = enum.auto()
     KNOWN = enum.auto()
@@ -228,7 +231,10 @@ class Ledger:
             seen[event.id] = event
 
     def head(self, author: int) -> Event | None:
-        """Return an author's latest event, or None. After a fork, the smallest id wins."""
+        """Return an author's event with the highest sequence number, or None.
+
+        If the author signed several with that number, the one with the smallest id is returned.
+        """
         if author not in self._last:
             return None
         return self._events[min(self._places[author, self._last[author]])]
@@ -241,15 +247,15 @@ class Ledger:
     def prune(self, floors: Mapping[int, int], keep: Iterable[bytes] = ()) -> int:
         """Drop each author's events numbered below `floors[author]`; return how many were dropped.
 
-        Equivocations stay, and so do the events whose ids are in `keep`; an event that an earlier
-        call kept needs to be in `keep` again. The journal is rewritten with the rest.
+        Equivocations stay, and so do the events whose ids are in `keep`; pass these again in each
+        later call. The journal is rewritten with the remaining events.
 
-        Floors only rise, and the event at a new one must be here. The ledger knows nothing of an
-        author's events below its floor but that they exist. Later events may cite them, they are
-        not taken in again, and an equivocation among them is no longer found.
+        An author's floor can only rise, and the ledger must hold the event at the new floor. Events
+        below the floor then count as known. New events may cite them, they are not admitted again,
+        and an equivocation among them goes undetected.
 
-        Raises `InvalidInput` for a floor that is not here and `FileError` if the journal cannot be
-        rewritten; nothing is forgotten then.
+        Raises `InvalidInput` if the event at a new floor is missing, and `FileError` if the journal
+        cannot be rewritten. In both cases, nothing is dropped.
         """
         floors = {number("floors", agent): number("floors", floors[agent]) for agent in floors}
         for author, floor in floors.items():
@@ -284,9 +290,10 @@ class Ledger:
 
     @property
     def surplus(self) -> list[Event]:
-        """The waiting forks: third and later events with one author and number.
+        """The events held back because their author already has two with that sequence number.
 
-        No other author has cited them. They are not admitted, but need not be fetched again.
+        Two suffice to prove equivocation, so a further one is admitted only if another author cites
+        it. Until then it is kept, and need not be fetched again.
         """
         return [event for event in self._waiting if self._waiting.complete(event.id)]
 
@@ -306,7 +313,7 @@ class Ledger:
         return iter(list(self._events.values()))
 
     def copy(self) -> Self:
-        """Return a ledger with the same admitted events and floors, but without a journal."""
+        """Return a copy with the same admitted events and pruning limits, but no journal."""
         other = type(self)(self.keys, self._check)
         other._floors = self.floors
         for event in self:
@@ -336,9 +343,10 @@ class Ledger:
             raise InvalidEvent(reason)
 
     def _consider(self, event: Event, draft: "_Draft") -> None:
-        """Add an event to the draft, with the waiting events that it unblocks, or let it wait.
+        """Stage an event in `draft` for admission, along with the waiting events that it unblocks.
 
-        Raises `InvalidEvent` if it cites an event under the wrong author or number.
+        An event that cannot be admitted yet goes to the waiting buffer instead. Raises
+        `InvalidEvent` if it cites an event under the wrong author or sequence number.
         """
         todo = self._draft_event(event, draft)
         while todo:
@@ -346,7 +354,10 @@ class Ledger:
                 todo += self._draft_event(todo.pop(), draft)
 
     def _draft_event(self, event: Event, draft: "_Draft") -> list[Event]:
-        """Add one event to the draft or let it wait. Return the waiting events to retry next."""
+        """Stage one event in `draft` for admission, or buffer it if it cannot be admitted yet.
+
+        Returns the buffered events that were waiting for it, and should now be tried again.
+        """
         if event.id in draft.events:
             return []
         ready = self._collect_ready(event, draft)
@@ -360,10 +371,11 @@ class Ledger:
         return [citing for citing in wanting if citing.author != event.author]
 
     def _collect_ready(self, event: Event, draft: "_Draft") -> list[Event]:
-        """List an event's waiting ancestors and the event itself, or return [] and let it wait.
+        """List the events to admit with `event`: its buffered ancestors, then the event itself.
 
-        Only surplus forks can be complete and still wait. An author's own events admit none of its
-        forks: otherwise a chain could grow from every fork.
+        If an ancestor is missing, or the author already has two events with this sequence number,
+        buffer `event` and return []. Such a surplus event is admitted only as an ancestor of
+        another author's event. Otherwise a Byzantine author could grow a chain from each one.
         """
         ready: dict[bytes, Event] = {}
         stack = [(event, iter(event.cited))]
@@ -392,10 +404,11 @@ class Ledger:
         return list(ready.values())
 
     def _has_valid_citations(self, current: Event, event: Event, get: Get) -> bool:
-        """Return whether `current`, which is `event` or an ancestor, has correct citations.
+        """Return whether `current` cites each known event by its true author and number.
 
-        If not, `current` can never be admitted and is dropped. Raises `InvalidEvent` if it is
-        `event`.
+        `current` is `event`, which is being admitted, or one of its ancestors. If the check fails,
+        `current` is dropped from the waiting buffer. If it is `event` itself, this raises
+        `InvalidEvent`.
         """
         try:
             _check_citations(current, get)
@@ -408,7 +421,7 @@ class Ledger:
         return True
 
     def _admit(self, events: list[Event]) -> None:
-        """Journal the events, one record's worth at a time, and add each batch to the ledger."""
+        """Admit events in batches: write each batch to the journal, then add it to the ledger."""
         self._unblocked = [event for event in events if event.id in self._waiting]
         for batch in _split_batches(events):
             if self._journal is not None:
@@ -428,7 +441,10 @@ class Ledger:
 
 
 class _Draft:
-    """The events of a ledger, and the events that a call is about to admit, causes first."""
+    """The events that one call is about to add to a ledger, each after the events it cites.
+
+    Look-ups also see the events that the ledger already holds.
+    """
 
     def __init__(self, present: Mapping[bytes, Event]) -> None:
         self.events: dict[bytes, Event] = {}
@@ -436,7 +452,7 @@ class _Draft:
         self._present = present
 
     def add(self, event: Event) -> None:
-        """Add an event to those that the call will admit."""
+        """Stage an event, to be added to the ledger at the end of the current call."""
         self.events[event.id] = event
         self.places[event.author, event.seq] += 1
 
@@ -462,7 +478,7 @@ def _merge_floors(floors: Mapping[int, int], others: Mapping[int, int]) -> dict[
 
 
 def _encode_floors(floors: Mapping[int, int]) -> bytes:
-    """Encode the floors as the first record of a ledger's journal."""
+    """Encode a journal's first record: the number below which each author's events are pruned."""
     return cbor2.dumps(floors, canonical=True)
 
 

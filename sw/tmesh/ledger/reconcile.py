@@ -32,8 +32,8 @@ class Exchange:
 def reconcile(a: Ledger, b: Ledger) -> Exchange:
     """Give each ledger the other's events, as over a network, and return the traffic.
 
-    Events that a ledger refuses are reported, not raised. Events below either ledger's floors are
-    not exchanged.
+    Events that a ledger refuses are reported, not raised. Events in a range that either ledger has
+    pruned are not exchanged.
     """
     rounds = messages = events = event_bytes = 0
     size = len(cbor2.dumps(a.floors)) + len(cbor2.dumps(b.floors))
@@ -68,7 +68,7 @@ def reconcile(a: Ledger, b: Ledger) -> Exchange:
 
 
 def _select_ids(one: Ledger, other: Ledger) -> set[bytes]:
-    """Return the ids of the events in `one` that are not below the floors of either ledger."""
+    """Return the ids of the events in ledger `one`, except in ranges that either has pruned."""
     floors = other.floors, one.floors
     return {
         event.id

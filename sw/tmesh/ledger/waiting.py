@@ -10,12 +10,12 @@ EVENTS, BYTES = 256, 1 << 18
 
 
 class Waiting:
-    """A bounded buffer of the events that a ledger cannot admit yet, with the event each lacks.
+    """A bounded buffer for events that a ledger cannot admit yet, usually for lack of a parent.
 
-    If an author has too many, its highest numbers are evicted first, because a ledger admits events
-    in order. Reconciliation brings them again. Events that another author's waiting event depends
-    on are evicted last, oldest first. They may be forks that are admitted only with that event, so
-    a flood of other forks must not displace them.
+    If an author exceeds its limit, its events with the highest sequence numbers are evicted first.
+    They would be admitted last, and reconciliation fetches them again. Events that another author's
+    waiting event depends on are evicted last, oldest first. A Byzantine author thus cannot block
+    that event by flooding the buffer.
     """
 
     def __init__(self) -> None:
@@ -40,7 +40,10 @@ class Waiting:
         return self._events.get(name)
 
     def complete(self, name: bytes) -> bool:
-        """Return whether the event `name` has all its causes, and waits only to be cited."""
+        """Return whether the event with the id `name` waits although it lacks no parent.
+
+        Such an event is a surplus equivocation, admitted only once another author cites it.
+        """
         return name in self._events and name not in self._lacks
 
     def wanting(self, name: bytes) -> list[Event]:
@@ -48,7 +51,11 @@ class Waiting:
         return [self._events[waiter] for waiter in sorted(self._wanted.get(name, ()))]
 
     def put(self, event: Event, lacks: Reference | None) -> None:
-        """Hold an event until the event `lacks` arrives or, with None, until another cites it."""
+        """Buffer an event until the event that `lacks` refers to arrives.
+
+        If `lacks` is None, it waits until another author's event cites it. If its author has too
+        many waiting events, some are evicted.
+        """
         self.drop(event.id)
         self._events[event.id] = event
         if lacks is not None:

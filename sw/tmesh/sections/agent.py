@@ -158,7 +158,7 @@ class SectionAgent:
         return self._take_effects()
 
     def connect(self, neighbours: int) -> list[SectionEffect]:
-        """Set the bitmask of the agents in range. Until then, the links of the genesis count."""
+        """Set the bitmask of the agents in range, which by default are the genesis's links."""
         self._scope.neighbours = neighbours
         for instance in self.instances.values():
             instance.relay.update_peers()
@@ -175,9 +175,10 @@ class SectionAgent:
         return [Asked(slot, s.reports) for slot, s in sections.items() if not s.has_opened]
 
     def abandon(self, slot: Slot) -> list[SectionEffect]:
-        """Stop working on a slot whose certificate the host got in another way.
+        """Stop working on a slot, because the host obtained its certificate elsewhere.
 
-        From now on, the archive must have the slot, or the mandate refuse it.
+        The host must then put that certificate into `archive`, or make its `mandate` refuse the
+        slot. Otherwise a neighbour's message could reopen the slot.
         """
         if self._beliefs.get(slot):
             self._scope.effects.append(Late(slot))
@@ -185,7 +186,7 @@ class SectionAgent:
         return self._take_effects()
 
     def forget(self, slot: Slot) -> None:
-        """Drop a certificate from memory, if the archive has it."""
+        """Free the memory of a slot's certificate, provided the host's `archive` has a copy."""
         if slot.id in self._archive:
             self.certificates.pop(slot.id, None)
 
@@ -260,7 +261,7 @@ class SectionAgent:
                 self._advance(instance)
 
     def _overhear(self, source: int, gossip: Gossip) -> None:
-        """Handle a broadcast frame, which may concern a slot of another team."""
+        """Handle a message that was heard on the radio; ignore it if it is for another team."""
         slot = gossip.slot
         instance = self.instances.get(slot.id) or self._lingering.get(slot.id)
         if instance is None:
@@ -328,7 +329,11 @@ class SectionAgent:
     # Holding slots
 
     def _admit(self, instance: Instance) -> bool:
-        """Charge a slot to the quotas of the members that offer it; return whether it is kept."""
+        """Decide whether to keep a slot in memory, and return True if it is kept.
+
+        Each member can make this agent hold only a limited number of slots. The slot counts against
+        the quota of each member that offered it, which may evict another slot.
+        """
         slot = instance.scope.slot
         for (form, number), members in instance.scope.pool.authors.items():
             if form == Form.OFFER:
@@ -417,7 +422,11 @@ class SectionAgent:
         self._queue.remove(slot)
 
     def _take_effects(self) -> list[SectionEffect]:
-        """Offer waiting slots while there is room, and return the effects of this call."""
+        """End an input: return the effects queued for the host, and clear that queue.
+
+        First, the agent offers its queued slots to the swarm, up to the limit on simultaneous
+        offers. It also starts the timer that rotates these offers.
+        """
         scope = self._scope
         while (slot := self._queue.offer_next()) is not None:
             self._offer_slot(slot, signed=bool(self._queue.withdrawn))

@@ -1,8 +1,9 @@
-"""Adding up the votes of epoch 1 along trees, so that no agent relays them one by one.
+"""Summing the BLS votes of epoch 1 along a spanning tree, so that no agent relays them singly.
 
-Each agent sends its parent the sum of its subtree's votes, and the parent's own tally is the
-receipt. An agent whose votes never show up there takes another parent. The first agent with a
-quorum sends it back along the tree. Trees only save bytes: after `TREES` roots, the relay floods.
+Each agent sends its parent a tally: the sum of its subtree's votes. The parent's tally serves as
+the acknowledgement, and an agent whose votes never appear in it picks another parent. The first
+agent whose sum reaches a quorum sends it back along the tree. Trees are only an optimisation: after
+`TREES` trees have failed, the votes are relayed singly.
 """
 
 from collections import defaultdict
@@ -51,7 +52,7 @@ class Aggregator:
 
     @property
     def is_running(self) -> bool:
-        """Whether the trees still carry the votes."""
+        """Whether votes are still summed along a tree, rather than relayed one by one."""
         return bool(self._scope.pool.withheld)
 
     @property
@@ -59,7 +60,10 @@ class Aggregator:
         return Form.COMMIT if Form.ATTEST in self._quorums else Form.ATTEST
 
     def advance(self) -> None:
-        """Forward the ballot's new lock and the agent's own vote, or flood votes after epoch 1."""
+        """Pass the agent's new vote, lock or certificate to the tree that sums votes.
+
+        Once the agent has left epoch 1, stop summing and let all votes be relayed singly.
+        """
         if not self.is_running:
             return
         scope, best = self._scope, self._ballot.best
@@ -76,7 +80,7 @@ class Aggregator:
             self._start_tree_timer()
 
     def hear_notes(self, source: int, notes: Iterable[bytes]) -> None:
-        """Handle a neighbour's notes. Raises `InvalidInput`."""
+        """Handle a neighbour's notes: tallies and quorums of votes. Raises `InvalidInput`."""
         for data in notes:
             if not self.is_running or source in self._forgers:
                 return
@@ -148,9 +152,11 @@ class Aggregator:
         self._send_tally()
 
     def _send_tally(self, *, insists: bool = False) -> None:
-        """Send the subtree's tally to the neighbours that await it or need its changes.
+        """Sum the votes of this agent's subtree, and send the tally to the neighbours that need it.
 
-        With `insists`, send it to the parent even if it is unchanged, and ask for an answer.
+        These are the parent if the tally changed, neighbours that asked, and all if the route
+        changed. With `insists`, the parent gets even an unchanged tally and must answer. A sum that
+        reaches a quorum is announced as a quorum instead.
         """
         tree, old, form = self._tree, self._sent, self._form
         tree.choose_parent()
@@ -192,12 +198,20 @@ class Aggregator:
             self._scope.call_later(self._measure_beats(1), repeat)
 
     def _has_receipt(self) -> bool:
-        """Return whether the parent's tally includes the votes that this agent last sent it."""
+        """Return whether the agent's parent in the vote tree has acknowledged its last tally.
+
+        It has if the parent's tally includes all votes that the agent sent. If these are for two
+        values, only the first is compared.
+        """
         sent, relayed = self._trace_votes()
         return sent == relayed
 
     def _trace_votes(self) -> tuple[int, int]:
-        """Return two bitmasks: the voters last sent to the parent, and the subset it passes on."""
+        """Check which of the votes sent to the parent in the vote tree have arrived there.
+
+        Returns two bitmasks: the voters in this agent's last tally, and those of them that the
+        parent's tally includes.
+        """
         sent = self._sent
         if sent.parent is None or not sent.aggregates:
             return 0, 0
@@ -238,7 +252,10 @@ class Aggregator:
     # Sums
 
     def _add_votes(self) -> tuple[Aggregate, ...]:
-        """Sum and verify the subtree's votes for two values at most, the agent's own first."""
+        """Sum and verify the votes of this agent's subtree, giving one aggregate for each value.
+
+        At most two values are kept: first the one that the agent voted for, then the most popular.
+        """
         parts = defaultdict[bytes, Parts](list)
         if self._own_vote is not None:
             parts[self._own_vote.digest].append((self._scope.me, self._own_vote))
@@ -257,10 +274,11 @@ class Aggregator:
         return tuple(aggregate for _, aggregate in self._sums.values())
 
     def _add_parts(self, digest: bytes, offered: Parts) -> tuple[Parts, Aggregate] | None:
-        """Add partial sums with disjoint signers, largest first; return them and their total.
+        """Combine partial sums of votes for one value into a single verified BLS aggregate.
 
-        One signature check covers them all, unless a child lied. Returns None without a valid
-        total.
+        `offered` pairs each partial sum with its sender. Larger sums are taken first, and
+        overlapping ones are skipped. The sender of a forged sum is banned and left out. Returns the
+        pairs used and their total, or None if there is no valid total.
         """
         offered = sorted(offered, key=lambda entry: -entry[1].signers.bit_count())
         while True:
@@ -290,7 +308,11 @@ class Aggregator:
         return total if self._verify_aggregate(self._form, total) else None
 
     def _expose_forger(self, parts: Parts) -> bool:
-        """Bisect the parts of an invalid sum, and ban the forger. Return whether one was found."""
+        """Find and ban the neighbour whose forged signature makes a sum of votes invalid.
+
+        `parts` pairs each summand with its sender, and is searched by bisection. Returns whether a
+        forger was found.
+        """
         while len(parts) > 1:
             first, second = parts[: len(parts) // 2], parts[len(parts) // 2 :]
             parts = second if self._verify_sum(first) else first
@@ -304,7 +326,11 @@ class Aggregator:
         return self._keys.verify(aggregate.signers, message, aggregate.signature)
 
     def _ban_forger(self, agent: int) -> None:
-        """Ignore a neighbour's notes for the rest of the slot: honest agents verify all sums."""
+        """Ignore, for the rest of the slot, the notes of a neighbour that sent an invalid sum.
+
+        An honest agent verifies each sum of votes before sending it, so this neighbour is
+        Byzantine.
+        """
         self._forgers.add(agent)
         self._tree.heard.pop(agent, None)
         self._schedule_tally()

@@ -124,7 +124,11 @@ class Ballot:
             self._store_votes(lock.votes)
 
     def _recount_outcome(self, outcome: int) -> None:
-        """Recount the votes for an outcome whose value is now known, commits first."""
+        """Count the stored votes for an outcome again, now that the value behind it is known.
+
+        Votes name a value only by its digest, `outcome`, and a quorum is not counted until the
+        value itself arrives. Commits are counted before attestations.
+        """
         votes = [vote for vote in self._signers if vote.outcome == outcome]
         self._tally(sorted(votes, reverse=True))
 
@@ -143,9 +147,10 @@ class Ballot:
             self._step(Heard(vote, signers))
 
     def _can_wait(self, vote: Vote) -> bool:
-        """Return whether counting a vote can be put off, because it would trigger no rule.
+        """Return whether a vote can be counted later, as it cannot change the agent's state yet.
 
-        That holds in epoch 1 while all votes agree and are short of a quorum.
+        That holds in epoch 1, while all votes are for one value and too few to form a quorum or to
+        start the epoch's timer.
         """
         if vote.epoch > 1 or self.state.epoch > 1:
             return False

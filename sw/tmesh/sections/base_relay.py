@@ -16,7 +16,7 @@ YOUNG_BEATS = 4
 
 
 class BaseRelay(abc.ABC):
-    """Exchanges the items of a slot's pool, and its best lock, with the neighbours."""
+    """Base class of relays, which exchange one slot's items and highest lock with neighbours."""
 
     def __init__(self, scope: SlotScope, ballot: Ballot) -> None:
         self._scope, self._pool, self._ballot = scope, scope.pool, ballot
@@ -28,9 +28,10 @@ class BaseRelay(abc.ABC):
         return 0 if best is None else FINAL if best.final else best.epoch
 
     def post_note(self, key: Hashable, data: bytes, to: int | None = None) -> None:
-        """Send a note once, to one neighbour or all. It replaces an unsent note with this key.
+        """Queue a note about summed votes for the neighbour `to`, or with None for all.
 
-        A note may be lost, and on a radio every neighbour hears it.
+        It replaces an unsent note with the same `key`. A note is sent only once and may be lost. On
+        a radio, every neighbour hears it.
         """
         self._notes[key] = data, to
 
@@ -40,17 +41,17 @@ class BaseRelay(abc.ABC):
 
     @abc.abstractmethod
     def hear(self, source: int, gossip: Gossip) -> None:
-        """Record a neighbour's inventory and requests. Raises `InvalidInput`."""
+        """Record which items the neighbour `source` holds and requests. Raises `InvalidInput`."""
 
     @abc.abstractmethod
     def spread(self) -> None:
-        """Send or schedule the messages that are due after an input."""
+        """Send or schedule the messages that neighbours need; the agent calls it after inputs."""
 
     @abc.abstractmethod
     def finish(self) -> None:
         """Send the last messages of a slot that has become final."""
 
     def _index_openings(self) -> dict[bytes, Item]:
-        """Return the pool's openings, keyed by the ids that set reconciliation uses for them."""
+        """Return the slot's openings by hash of author and report, for set reconciliation."""
         openings = self._pool.select(OPENINGS)
         return {hash_body(item.author.to_bytes(4) + item.body): item for item in openings}

@@ -66,13 +66,16 @@ class BroadcastRelay(BaseRelay):
         self._needed_at = 0
 
     def update_peers(self) -> None:
-        """Forget the neighbours that left the range, and repeat the status soon for new ones."""
+        """Forget the neighbours that left radio range, and announce the agent's status soon."""
         for agent in [a for a in self._neighbours if not self._scope.agent.neighbours >> a & 1]:
             del self._neighbours[agent]
         self._has_news, self._pause = True, PATIENCE
 
     def hear(self, source: int, gossip: Gossip) -> None:
-        """Record a neighbour's status and orders. Raises `InvalidInput` for bad ranges."""
+        """Record a neighbour's status, orders and requests from a broadcast message.
+
+        Raises `InvalidInput` if the message has malformed data for set reconciliation.
+        """
         neighbour = self._neighbours.get(source) or self._neighbours.setdefault(source, Neighbour())
         if gossip.span:
             self._hear_status(neighbour, gossip)
@@ -86,7 +89,11 @@ class BroadcastRelay(BaseRelay):
             self._hear_request(source, gossip)
 
     def spread(self) -> None:
-        """Schedule a prompt frame for the agent's own new items and notes, and a turn for news."""
+        """Schedule the broadcasts that are due after the agent has handled an input.
+
+        Newly signed items, notes and a new lock go out after a short random delay. Any other
+        change, such as a new status or a neighbour's order, waits for the agent's next turn.
+        """
         scope = self._scope
         if self._timer < 0 and self._final_at is None:
             scope.agent.young.add(scope.slot.id)
@@ -104,7 +111,7 @@ class BroadcastRelay(BaseRelay):
             self._schedule_turn(0.25 + 0.75 * self._station.draw_share())
 
     def finish(self) -> None:
-        """Cancel the slot's timers, but keep serving neighbours that lack the certificate."""
+        """Cancel a final slot's timers, but keep answering neighbours without its certificate."""
         self._scope.timers.clear()
         self._final_at = self._needed_at = self._turn
         self._is_awake = self._is_hurrying = False
@@ -165,9 +172,10 @@ class BroadcastRelay(BaseRelay):
             self._send(**fields)
 
     def _take_unasked(self) -> dict[str, Any]:
-        """Return the message fields that go out without a request, and mark them as sent.
+        """Collect the data to broadcast without being asked, and mark it as sent.
 
-        These are the agent's own new items and notes, and a new aggregate lock if it is small.
+        Returns fields of a `Gossip` message: the items that this agent newly signed, its queued
+        notes, and a new aggregate lock or certificate if that is small.
         """
         scope, best, lock = self._scope, self._ballot.best, b""
         own = {topic for topic, mask in self._pool.listed.items() if mask >> scope.me & 1}
@@ -211,7 +219,11 @@ class BroadcastRelay(BaseRelay):
         self._send(inventory=self._announced[0], rank=self._rank, span=-1, **fields)
 
     def _repeat_status(self) -> None:
-        """Resend the status and double the pause, or use the longest one if no neighbour lags."""
+        """Broadcast the agent's unchanged status again, and back off before the next repeat.
+
+        The interval doubles up to `LONGEST_PAUSE`, and jumps there if all neighbours are up to
+        date.
+        """
         self._pause = LONGEST_PAUSE if self._do_all_agree() else min(2 * self._pause, LONGEST_PAUSE)
         self._send_status(self._compare_openings() if self._final_at is None else {})
 
@@ -262,9 +274,10 @@ class BroadcastRelay(BaseRelay):
         return [agent for agent, neighbour in self._neighbours.items() if neighbour.rank > rank]
 
     def _ask_for_lock(self) -> dict[str, Any]:
-        """Return message fields that request a lock from a neighbour that is ahead, if it is time.
+        """Request a lock from a neighbour that has a higher one; return the message fields.
 
-        The request is put off while single votes keep arriving.
+        The result is empty if no request is due. Repeated requests back off, and none is made while
+        single votes keep arriving, since they may complete the lock anyway.
         """
         ahead, listed = self._list_ahead(), self._pool.listed
         grew = any(
@@ -288,10 +301,10 @@ class BroadcastRelay(BaseRelay):
         return {"to": self._draw_neighbour(ahead), "asks": True}
 
     def _compare_openings(self) -> dict[str, Any]:
-        """Return message fields that compare the agent's openings with its neighbours'.
+        """Return message fields that help detect an author who signed two different openings.
 
-        They hold the fingerprint. If a neighbour lists the same authors under another fingerprint,
-        they also start a set reconciliation with it.
+        The fields hold a hash of this agent's openings. If a neighbour has openings of the same
+        authors but another hash, they also start a set reconciliation with that neighbour.
         """
         authors = self._pool.authors.get(OPENINGS, 0)
         if self._fingerprint[0] != authors:
@@ -310,7 +323,10 @@ class BroadcastRelay(BaseRelay):
         return {"fingerprint": fingerprint, "to": self._draw_neighbour(differing), "ranges": ranges}
 
     def _draw_neighbour(self, agents: list[int]) -> int:
-        """Pick the neighbour that was picked least often, so that no liar gets every request."""
+        """Pick, among `agents`, the neighbour that has been asked least often so far.
+
+        Rotating the requests keeps a Byzantine neighbour from receiving and ignoring them all.
+        """
         agent = min(agents, key=lambda agent: self._neighbours[agent].draws)
         self._neighbours[agent].draws += 1
         return agent

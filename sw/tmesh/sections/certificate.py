@@ -86,7 +86,7 @@ class SlotCertificate:
 
     @property
     def votes(self) -> list[Item]:
-        """The votes as single items; none for an aggregate."""
+        """The certificate's votes as separate signed items; empty if it holds a BLS aggregate."""
         if self.is_aggregate:
             return []
         signed, digest = split(self.signers, self.signatures), self.verdict.digest
@@ -122,13 +122,19 @@ class SlotCertificate:
         return certificate
 
     def verify(self, genesis: Genesis) -> None:
-        """Raise `InvalidCertificate` unless a quorum of the slot's deciders committed to it."""
+        """Check that the certificate is final, and signed by a quorum of the slot's deciders.
+
+        Raises `InvalidCertificate` otherwise, so a mere lock fails.
+        """
         if not self.final:
             raise InvalidCertificate("certificate: it is a lock, which makes nothing final")
         self.verify_quorum(genesis)
 
     def verify_quorum(self, genesis: Genesis) -> None:
-        """Raise `InvalidCertificate` unless a quorum of the slot's deciders signed the votes."""
+        """Check that a quorum of the agents that decide the slot signed this lock or certificate.
+
+        Raises `InvalidCertificate` otherwise.
+        """
         deciders, count = genesis.find_deciders(self.slot.resource), self.signers.bit_count()
         if self.signers & ~deciders.members:
             raise InvalidCertificate("certificate: a signer is none of the slot's deciders")

@@ -1,4 +1,7 @@
-"""The effects of a `SectionAgent`, beside those of `tmesh.seam`."""
+"""The effects that a `SectionAgent` returns to its host: requests to compute, and notices.
+
+The effects for sending, timers and storage are in `tmesh.seam`.
+"""
 
 import dataclasses
 from collections.abc import Mapping
@@ -13,10 +16,10 @@ from tmesh.sections.items import Item
 
 @dataclasses.dataclass(frozen=True)
 class Collapse:
-    """Effect that asks the host to run `tmesh.fusion.collapse` on an exact device.
+    """Effect that asks the host to fuse `reports` with `tmesh.fusion.collapse`.
 
-    The host then calls the agent's `computed` with `token` and the resulting `verdict`. Equal
-    tokens have equal results.
+    The host must use a bit-exact device. It then passes `token` and the result's `verdict` to the
+    agent's `computed`. Equal tokens have equal results.
     """
 
     token: bytes
@@ -39,7 +42,10 @@ class Asked:
 
 @dataclasses.dataclass(frozen=True)
 class Late:
-    """Notice that evidence came too late: the slot is final, or the agent's opening is signed."""
+    """Notice that the host's evidence for a slot came too late to be used.
+
+    The slot is already final, or the agent has already signed other evidence or an abstention.
+    """
 
     slot: Slot
 
@@ -73,7 +79,10 @@ class Finalised:
 
 @dataclasses.dataclass(frozen=True)
 class Excluded:
-    """Notice that the author of `proof` signed two openings of a slot, so it abstains there."""
+    """Notice that an agent signed two different openings in a slot, as `proof` shows.
+
+    That agent counts as abstaining in this slot.
+    """
 
     slot: Slot
     proof: Item

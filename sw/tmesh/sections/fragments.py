@@ -22,7 +22,10 @@ _Name = tuple[bytes, int]
 
 
 def split_frame(frame: bytes, frame_bytes: int) -> list[bytes]:
-    """Return the frame if it fits, or else its fragments; none if it needs too many."""
+    """Split a radio frame into fragments of at most `frame_bytes`, unless it already fits.
+
+    Returns an empty list if that would take more than `MAX_FRAGMENTS` fragments.
+    """
     if len(frame) <= frame_bytes:
         return [frame]
     room, digest = frame_bytes - _HEAD.size, _hash_frame(frame)
@@ -36,9 +39,10 @@ def split_frame(frame: bytes, frame_bytes: int) -> list[bytes]:
 
 
 class Reassembly:
-    """Reassembles frames from fragments.
+    """Reassembles long radio frames from their fragments.
 
-    It stores each neighbour's fragments apart, so that a liar cannot spoil or displace the others'.
+    Fragments are stored separately for each sender, so that a Byzantine neighbour cannot corrupt or
+    evict the fragments of others.
     """
 
     def __init__(self) -> None:
@@ -69,9 +73,11 @@ class Reassembly:
         return frame
 
     def _join(self, name: _Name, own: dict[int, bytes]) -> bytes | None:
-        """Return the whole frame if the stored fragments complete it and match its hash, or None.
+        """Try to reassemble the frame that `name`, its hash and fragment count, identifies.
 
-        Other neighbours' fragments fill the gaps in `own`, unless that once gave a wrong hash.
+        Returns None if fragments are missing or the hash does not match. `own` holds the fragments
+        of the latest sender. Other senders' fragments fill its gaps, unless an earlier attempt at
+        this frame gave a wrong hash.
         """
         digest, count = name
         sources = [own] if name in self._spoiled else list(self._pieces[name].values())

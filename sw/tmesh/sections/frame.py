@@ -44,7 +44,10 @@ class _Part(enum.IntEnum):
 
 
 class _Coding(enum.IntEnum):
-    """The ways to write a set of authors. The sender takes the shortest."""
+    """The encodings of a set of agents in a radio frame; the sender picks the shortest.
+
+    They are a bitmask, a list of the set's members, and a list of the agents outside it.
+    """
 
     BITMASK = 0
     MEMBERS = 1
@@ -52,9 +55,10 @@ class _Coding(enum.IntEnum):
 
 
 def encode_frames(gossip: Gossip, agents: int, frame_bytes: int) -> list[bytes]:
-    """Pack a message into frames. A part that exceeds `frame_bytes` gets a long frame to itself.
+    """Encode a `Gossip` message as radio frames of at most `frame_bytes`, where possible.
 
-    The status comes last: a neighbour that hears it knows that the sender's turn is over.
+    A single item or certificate that is too large gets an oversized frame, which the caller
+    fragments. The sender's status comes last, so that it tells neighbours that the turn is over.
     """
     head = FRAME_TAG + _encode_field(gossip.slot.resource) + encode_varint(gossip.slot.number)
     room, frames = frame_bytes - len(head), [bytearray()]
@@ -74,9 +78,9 @@ def encode_frames(gossip: Gossip, agents: int, frame_bytes: int) -> list[bytes]:
 
 
 def decode_frame(frame: bytes, agents: int) -> Gossip:
-    """Read a frame in a swarm of this size. Raises `InvalidInput` for other bytes.
+    """Decode a radio frame for a swarm of `agents` members. Raises `InvalidInput` if malformed.
 
-    Receivers share the result, so they must not change it.
+    Results are cached and shared between callers, so do not modify them.
     """
     if len(frame) <= _SHARED_BYTES:
         return _decode_shared(frame, agents)
@@ -98,7 +102,10 @@ def _encode_numbers(*numbers: int) -> bytes:
 
 
 def _encode_item(item: Item, previous: Item | None) -> bytes:
-    """Write an item, without the topic and body that it shares with the one before."""
+    """Encode an item for a radio frame, omitting what it repeats from the `previous` item.
+
+    The topic is omitted if it is the same, and then so is an equal body.
+    """
     topic, body = b"", _encode_number(len(item.body) + 1) + item.body
     if previous is None or previous.topic != item.topic:
         topic = _encode_numbers(_Part.TOPIC, *item.topic, len(item.signature))
@@ -124,7 +131,11 @@ def _encode_hints(gossip: Gossip, agents: int, room: int) -> Iterator[bytes]:
 
 
 def _encode_status(gossip: Gossip, first: int, width: int, room: int) -> Iterator[bytes]:
-    """Yield status parts (rank and inventory), halving the authors' range until each fits."""
+    """Encode the sender's status, its lock's epoch and its items, as parts of radio frames.
+
+    The status covers `width` authors, starting at `first`. If it exceeds `room` bytes, that range
+    is halved recursively, and each half gives a separate part.
+    """
     part = _encode_numbers(_Part.STATUS, (gossip.rank + 1) % (FINAL + 1), first, width)
     part += _encode_inventory(gossip.inventory, first, width)
     if len(part) <= room or width < 2 * _LEAST_SPAN:
@@ -159,7 +170,7 @@ def _encode_authors(authors: int, everyone: int) -> bytes:
 
 
 class _FrameReader(Reader):
-    """Reads numbers of up to five bytes, as epochs and slots need them."""
+    """Reads the fields of an untrusted radio frame, with varints of up to five bytes."""
 
     #: The sets of authors that may still follow. A set of three bytes can fill a whole bitmask.
     sets_left = 0

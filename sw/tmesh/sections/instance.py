@@ -25,7 +25,10 @@ EPOCH_DELTAS = 3
 
 
 class Instance:
-    """The section, ballot and relay of one slot. It resumes from the agent's journal."""
+    """One agent's state in one open slot: its openings, its votes, and the relay of both.
+
+    After a restart, the constructor restores that state from the agent's journal.
+    """
 
     #: The class of the ballot. A baseline may replace it.
     ballot_class = Ballot
@@ -50,16 +53,20 @@ class Instance:
 
     @property
     def is_established(self) -> bool:
-        """Whether an honest agent must have joined the slot, so it is kept without offers."""
+        """Whether the openings or a lock prove that an honest agent takes part in this slot.
+
+        The agent then keeps the slot in memory, even if no member offers it any more.
+        """
         section, faults = self.section, self.scope.deciders.faults
         authors = section.covered if section.has_enough_witnesses else section.witnesses
         return authors.bit_count() > faults or self.ballot.best is not None
 
     def take_openings(self, gossip: Gossip) -> Gossip | None:
-        """Handle a frame on the fast path, if it has at most a few openings that trigger no step.
+        """Try a fast path for a radio message that brings nothing new but a few openings.
 
-        Returns None if that sufficed. Otherwise returns the frame, without known items and outdated
-        locks, for full processing. Raises `InvalidInput`.
+        If these cannot advance the protocol, store them and return None. Otherwise return the
+        message for full processing, without known items and outdated locks. Raises `InvalidInput`
+        for an invalid opening or lock.
         """
         items = self.scope.pool.drop_known(gossip.items) if gossip.items else []
         best, lock = self.ballot.best, gossip.certificate
@@ -118,13 +125,13 @@ class Instance:
         self._collapse(collapse, report)
 
     def take_value(self, token: bytes, value: Value) -> None:
-        """Handle the result of a `Collapse`."""
+        """Pass the `value` that the host computed to the callbacks that await this `Collapse`."""
         self._last_collapse = {token: value}
         for callback in self._collapsing.pop(token, ()):
             callback(value)
 
     def advance(self) -> None:
-        """Take every step that the present section and votes allow."""
+        """Advance the slot as far as its openings and votes allow: close, collapse and attest."""
         section, ballot = self.section, self.ballot
         is_voting = ballot.state.epoch > 1 or ballot.best or self._find_inherited()
         if not section.window_started and (section.has_enough_witnesses or is_voting):
@@ -156,9 +163,10 @@ class Instance:
         self._collapsing.setdefault(collapse.token, []).append(callback)
 
     def _attest_early(self) -> None:
-        """Attest before the section closes, if further openings cannot change the value.
+        """Attest a value without waiting for more openings, if they could not change it.
 
-        That holds for a value inherited from an earlier genesis, and for a label that n − f favour.
+        That holds for a value locked under an earlier genesis, and for a choice in which all but
+        the tolerated number of Byzantine agents already favour one label.
         """
         if value := self._find_inherited() or self.section.find_early_value():
             self.ballot.attest(1, value)
@@ -194,7 +202,11 @@ class Instance:
             self.gather(proposal)
 
     def _judge_proposal(self, epoch: int) -> None:
-        """Attest the epoch's proposal if it is a lock, or covers the agent's closed section."""
+        """Check the proposal of an epoch, and attest its value if it is acceptable.
+
+        A proposed lock is acceptable. A proposed section must include every author that this agent
+        had when it stopped waiting for openings. The voting rules may still forbid the attestation.
+        """
         items = self.scope.pool.select(Topic(Form.PROPOSAL, epoch))
         if not items or self._judged_epoch == epoch:
             return

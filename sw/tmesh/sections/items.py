@@ -20,7 +20,7 @@ DIGEST_BYTES = 32
 
 
 class Form(enum.IntEnum):
-    """The type of an item, with the content of its body."""
+    """The type of a signed item: a vote, an opening, a fraud proof, a proposal or an offer."""
 
     ENTER = Act.ENTER.value  # nothing
     ATTEST = Act.ATTEST.value  # the digest of a value
@@ -45,10 +45,10 @@ BODY_BYTES = {
 
 
 class Topic(NamedTuple):
-    """A form and an epoch: the key of a group of items with at most one item for each author.
+    """The key of a group of items: their type, `form`, and their `epoch`.
 
-    A bitmask of authors therefore describes the group. `epoch` is 0 for openings and proofs; for an
-    offer it is the author's sequence number.
+    Each author has at most one item in a topic, so a bitmask of authors describes the group.
+    `epoch` is 0 for openings and fraud proofs. For an offer it is the author's sequence number.
     """
 
     form: Form
@@ -81,7 +81,10 @@ class Item(NamedTuple):
 
 
 def hash_body(body: bytes) -> bytes:
-    """Return the SHA-256 of a body. Signatures cover it, so a proof needs no whole report."""
+    """Return the SHA-256 of an item's body.
+
+    Authors sign this hash instead of the body, so a fraud proof need not carry whole reports.
+    """
     return hashlib.sha256(body).digest()
 
 
@@ -91,7 +94,7 @@ def build_vote_bytes(slot: Slot, topic: Topic, digest: bytes) -> bytes:
 
 
 def sign_item(signer: Signer, slot: Slot, topic: Topic, body: bytes = b"") -> Item:
-    """Sign a body as the signer's item in a topic."""
+    """Create an item with this `topic` and `body` in a slot, signed by `signer`."""
     key = signer.votes if signer.votes is not None and topic.form in SUMMED else signer
     signature = key.sign(slot.build_signed_bytes(*topic, hash_body(body)))
     return Item(topic, signer.author, body, signature)
@@ -104,7 +107,10 @@ def prove_fraud(first: Item, second: Item) -> Item:
 
 
 def verify_item(keys: KeySet, slot: Slot, item: Item) -> None:
-    """Raise `InvalidInput` unless the author signed the item, or both openings of a proof."""
+    """Check an item's signature, and raise `InvalidInput` if it is not its author's.
+
+    A fraud proof must hold the author's valid signatures of two different openings.
+    """
     if item.topic == PROOFS:
         first, second = item.body[:DIGEST_BYTES], item.body[DIGEST_BYTES:-SIGNATURE_BYTES]
         if first == second:

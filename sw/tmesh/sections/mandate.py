@@ -5,9 +5,10 @@ from tmesh.fusion import Value
 
 
 class Mandate:
-    """The slots and values that an agent may vote on. This base class allows all.
+    """The host's policy on which slots and values its agent may vote on; this base allows all.
 
-    A subclass may admit later what it refuses now, because neighbours resend refused messages.
+    A subclass may refuse a slot or report now and admit it later. Nothing is lost, because
+    neighbours resend what the agent lacks.
     """
 
     def admits_slot(self, slot: Slot) -> bool:
@@ -19,9 +20,10 @@ class Mandate:
         return True
 
     def find_inherited(self, slot: Slot) -> Value | None:
-        """Return the value of an admitted slot's highest lock in earlier geneses, or None.
+        """Return the value that a slot had locked before a change of members, or None.
 
-        It stands in for the collapse of every section. The agent then attests only that value, or
-        one with a lock in its own genesis, just as if it had committed to it.
+        That is the value of the slot's highest lock under any earlier genesis. The agent uses it
+        instead of fusing evidence. It attests only that value, or one that is locked under the
+        current genesis.
         """
         return None

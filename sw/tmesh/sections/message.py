@@ -1,4 +1,7 @@
-"""The one message of *sections*: the sender's inventory of a slot, and items for the receiver."""
+"""`Gossip`, the only message type of the protocol *sections*.
+
+It lists the items that the sender holds in one slot, and carries items for the receiver.
+"""
 
 import functools
 from collections.abc import Mapping
@@ -31,7 +34,10 @@ Inventory = dict[Topic, int]
 
 
 class Gossip(NamedTuple):
-    """A message to neighbours. Only items and certificates are signed; the rest are hints."""
+    """A message about one slot: the items that the sender holds, requests and passes on.
+
+    Only the items and the certificate carry signatures. The other fields are not trusted.
+    """
 
     slot: Slot
     #: The authors whose items the sender holds, as a bitmask for each topic.
@@ -75,7 +81,7 @@ class Gossip(NamedTuple):
 
     @classmethod
     def decode(cls, data: bytes, agents: int) -> "Gossip":
-        """Read a message in a swarm of this size. Raises `InvalidInput` for other bytes."""
+        """Decode a unicast message in a swarm of `agents`. Raises `InvalidInput` if malformed."""
         fields = array("message", loaded(data, MAX_MESSAGE_BYTES))
         if len(fields) < 12:
             raise InvalidInput("message: no array of 12")
@@ -105,6 +111,6 @@ class Gossip(NamedTuple):
 
 
 def merge_inventory(inventory: Inventory, more: Mapping[Topic, int]) -> None:
-    """Add the items of `more` to `inventory`, in place."""
+    """Merge `more` into `inventory`, in place. Both map topics to bitmasks of authors."""
     for topic, authors in more.items():
         inventory[topic] = inventory.get(topic, 0) | authors

@@ -30,7 +30,10 @@ class Aggregate(NamedTuple):
 
 
 class Tally(NamedTuple):
-    """An agent's place in a tree, and the votes of its subtree. It replaces the previous tally."""
+    """A note with the summed votes of an agent's subtree, and the agent's parent and depth.
+
+    Each new tally from an agent replaces its previous one.
+    """
 
     #: The number of the tree.
     tree: int
@@ -87,7 +90,10 @@ def _read_form(form: object) -> Form:
 
 
 def _pack_aggregate(aggregate: Aggregate) -> list[Any]:
-    """Convert an aggregate to CBOR fields. Few signers go as a list of gaps, not as a bitmask."""
+    """Convert a sum of BLS votes to CBOR fields: value digest, signers and signature.
+
+    A sparse set of signers is written as the differences between their numbers, not as a bitmask.
+    """
     signers: bytes | list[int] = packed(aggregate.signers)
     if aggregate.signers.bit_count() <= min(len(signers) // 2, MAX_LISTED):
         signers = [b - a for a, b in itertools.pairwise([0, *bits(aggregate.signers)])]

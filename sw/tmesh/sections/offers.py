@@ -1,7 +1,8 @@
 """Offers and quotas, which limit the slots that one member can make the others keep in memory.
 
-A fixed quota alone would fill up with slots that wait for witnesses. So a member rotates its
-waiting slots, and signs numbered offers that displace its older ones.
+With a fixed quota alone, slots that still wait for evidence would block all newer ones. So a member
+takes turns among its undecided slots. It numbers its offers, and a newer offer evicts its oldest
+one from a full quota.
 """
 
 import itertools
@@ -17,7 +18,10 @@ QUOTA = 2 * OFFERED_SLOTS
 
 
 class Quotas:
-    """The slots that an agent holds for other members, each with the number of its offer."""
+    """Limits the slots that this agent keeps in memory on behalf of each other member.
+
+    When a member exceeds `QUOTA`, the slot with its lowest-numbered offer is evicted.
+    """
 
     def __init__(self) -> None:
         self._numbers = defaultdict[int, dict[Slot, int]](dict)
@@ -28,9 +32,10 @@ class Quotas:
         return bool(self._members.get(slot))
 
     def charge(self, member: int, slot: Slot, number: int) -> Slot | None:
-        """Charge a slot to a member's quota, for its offer `number`; an opening counts as 0.
+        """Count a slot against the quota of a member that asked this agent to hold it.
 
-        Returns the slot that a full quota evicts, which may be `slot` itself, or None.
+        `number` is the sequence number of the member's offer, or 0 if it only sent an opening. If
+        the quota overflows, returns the evicted slot, which may be `slot` itself; otherwise None.
         """
         numbers = self._numbers[member]
         numbers[slot] = max(number, numbers.get(slot, 0))
@@ -44,7 +49,7 @@ class Quotas:
         return displaced
 
     def pin_slot(self, slot: Slot) -> None:
-        """Protect a slot that is sure to finish from eviction, which would free no memory."""
+        """Exempt a slot from eviction, because the agent will keep it until it is final anyway."""
         self._pinned.add(slot)
 
     def release(self, slot: Slot) -> None:
@@ -55,7 +60,10 @@ class Quotas:
 
 
 class OfferQueue:
-    """The slots that this agent asked to decide: up to `OFFERED_SLOTS` offered, the rest queued."""
+    """The slots that this agent wants decided, of which it offers only a few at a time.
+
+    Up to `OFFERED_SLOTS` are offered to the other members. Further slots wait in a queue.
+    """
 
     def __init__(self) -> None:
         #: The offered slots, each with the rotations that it has seen.
@@ -76,7 +84,10 @@ class OfferQueue:
         self.withdrawn.discard(slot)
 
     def offer_next(self) -> Slot | None:
-        """Mark the first queued slot as offered and return it; None if there is no slot or room."""
+        """Move the first queued slot to the offered ones, and return it.
+
+        Returns None if the queue is empty, or if `OFFERED_SLOTS` are already offered.
+        """
         if not self._line or len(self.offered) >= OFFERED_SLOTS:
             return None
         slot = next(iter(self._line))
@@ -85,7 +96,11 @@ class OfferQueue:
         return slot
 
     def rotate(self) -> list[Slot]:
-        """Requeue slots that were offered for a whole turn, one per queued slot; return them."""
+        """Withdraw old offers to make room for queued slots, and return the withdrawn slots.
+
+        An offer is old if it was already there at the previous call. At most one is withdrawn for
+        each queued slot, and it goes to the back of the queue.
+        """
         aged = (slot for slot, rotations in self.offered.items() if rotations)
         leaving = list(itertools.islice(aged, len(self._line)))
         self.offered = {slot: n + 1 for slot, n in self.offered.items() if slot not in leaving}

@@ -1,7 +1,8 @@
-"""The receiving half of the broadcast relay: which neighbour shall send which missing items.
+"""The receiving half of the broadcast relay: which neighbour to ask for which missing items.
 
 An agent orders each missing item from one neighbour. All in range overhear the answer, so most
-items arrive without an order. Only the agent's own pool ends its orders, never a neighbour's word.
+items arrive without an order. An item counts as delivered only once the agent has verified and
+stored it, whatever a neighbour claims.
 """
 
 import dataclasses
@@ -66,7 +67,11 @@ class Orders:
                         provider.deadline = turn + PATIENCE
 
     def place(self, turn: int, rank: int) -> dict[int, Inventory]:
-        """Check which earlier orders failed, and return this turn's new orders by provider."""
+        """Decide which missing items to request in this turn; return them by neighbour to ask.
+
+        Items from overdue orders are requested again. `rank` is the epoch of the agent's highest
+        lock: attestations up to that epoch are no longer needed.
+        """
         self._find_missing(rank)
         unordered = dict(self.missing)
         for neighbour in self._neighbours.values():
@@ -115,7 +120,11 @@ class Orders:
     def _reorder_failed(
         self, free: Mapping[int, Neighbour], unordered: Inventory
     ) -> dict[int, Inventory]:
-        """Order undelivered items again, rotating among their holders so that no liar gets all."""
+        """Request again the items whose earlier orders failed; return the orders by neighbour.
+
+        Of the available neighbours `free`, those asked least often come first, so that a Byzantine
+        one cannot withhold an item for ever. The failed items are removed from `unordered`.
+        """
         orders, failed = dict[int, Inventory](), _intersect(self._failed, unordered)
         for agent in sorted(free, key=lambda agent: free[agent].draws) if failed else ():
             if offered := _intersect(failed, free[agent].holds):
@@ -128,7 +137,11 @@ class Orders:
     def _order_greedily(
         self, free: Mapping[int, Neighbour], unordered: Inventory, orders: dict[int, Inventory]
     ) -> None:
-        """Add the remaining items to `orders`, using few providers so that frames are full."""
+        """Assign the missing items in `unordered` to neighbours in `free`, adding to `orders`.
+
+        Reliable neighbours come first, and then those with the most items, so that answers fill
+        whole radio frames.
+        """
         offers: dict[int, Mapping[Topic, int]] = {agent: n.holds for agent, n in free.items()}
         while offers := {a: o for a, held in offers.items() if (o := _intersect(unordered, held))}:
             agent = max(offers, key=lambda agent: (-free[agent].strikes, _count(offers[agent])))
@@ -139,7 +152,10 @@ class Orders:
 
 
 def cut_inventory(inventory: Inventory, limit: int) -> Inventory:
-    """Truncate an inventory to `limit` items. Offers are cut first, as a liar can sign many."""
+    """Truncate a set of items, given as author bitmasks by topic, to at most `limit` items.
+
+    Offers are dropped first, because a Byzantine agent can sign any number of them.
+    """
     if _count(inventory) <= limit:
         return inventory
     entries = ((topic, author) for topic in sorted(inventory) for author in bits(inventory[topic]))

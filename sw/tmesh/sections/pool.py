@@ -30,7 +30,10 @@ class Pool:
 
     @property
     def listed(self) -> dict[Topic, int]:
-        """The bitmask of authors for each topic that relays announce: all but the `withheld`."""
+        """The items that the agent announces to its neighbours, as author bitmasks by topic.
+
+        Topics in `withheld` are left out, because their votes travel as sums.
+        """
         if not self.withheld:
             return self.authors
         return {topic: mask for topic, mask in self.authors.items() if topic not in self.withheld}
@@ -64,7 +67,10 @@ class Pool:
         return ~held
 
     def add(self, item: Item) -> None:
-        """Keep an item, and drop the items that it replaces."""
+        """Store a verified item, and drop any item of the same author that it supersedes.
+
+        A fraud proof supersedes an opening. An enter vote or offer supersedes the previous one.
+        """
         topic, author_bit = item.topic, 1 << item.author
         if topic == PROOFS:
             self._remove(OPENINGS, author_bit)
@@ -75,7 +81,7 @@ class Pool:
         self.authors[topic] = self.authors.get(topic, 0) | author_bit
 
     def enter_epoch(self, epoch: int) -> None:
-        """Drop the votes and proposals that are far from the agent's new epoch."""
+        """Move to `epoch`, and drop attestations, commits and proposals over `NEAR_EPOCHS` away."""
         self._epoch = epoch
         for topic in [topic for topic in self.authors if self._is_far(topic)]:
             self._remove(topic, -1)

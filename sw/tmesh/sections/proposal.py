@@ -1,4 +1,8 @@
-"""Proposals, which reunite the agents after epoch 1: the order of proposers, and the encoding."""
+"""Proposals: the order in which agents propose, and the encoding of a proposal.
+
+If epoch 1 ends without a certificate, each later epoch has one proposer. It sends a lock or its
+section, so that all agents can attest the same value.
+"""
 
 import functools
 import hashlib
@@ -31,7 +35,7 @@ def draw_order(slot_id: bytes, members: int) -> list[int]:
 
 
 def encode_proposal(proposal: Proposal) -> bytes:
-    """Return the body of a proposal's item."""
+    """Encode a proposal, which is a lock or a section's items, as the body of a signed item."""
     if isinstance(proposal, SlotCertificate):
         return cbor2.dumps(proposal.encoded)
     return cbor2.dumps(pack_items(proposal))

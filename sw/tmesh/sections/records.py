@@ -13,7 +13,7 @@ from tmesh.wire.encoding import array, loaded, octets
 
 
 class Content(enum.IntEnum):
-    """The content of an entry. The numbers leave room for the records of *rounds*."""
+    """The type code of a journal entry. Lower codes belong to the protocol *rounds*."""
 
     BELIEF = 16  # a report, to sign once another agent opens the slot
     CALL = 17  # a report, to sign once the agent has room to offer the slot
@@ -24,7 +24,10 @@ class Content(enum.IntEnum):
 
 
 class JournalEntry(NamedTuple):
-    """One record of a journal. Like those of *rounds*, it begins with its type and an id."""
+    """One record in an agent's crash-recovery journal: a type code, a slot and a body.
+
+    Encoded, it begins with the type and an id, like a record of the protocol *rounds*.
+    """
 
     content: Content
     slot: Slot
@@ -32,12 +35,15 @@ class JournalEntry(NamedTuple):
 
     @classmethod
     def of_item(cls, slot: Slot, item: Item) -> "JournalEntry":
-        """Make the entry of an item that the agent signed."""
+        """Make the journal entry that records an item which this agent signed."""
         return cls(Content.ITEM, slot, cbor2.dumps(pack_items([item])))
 
     @property
     def is_replaceable(self) -> bool:
-        """Whether this is a belief, call or offer, which the slot's next such entry replaces."""
+        """Whether a later entry of the same type and slot makes this entry obsolete.
+
+        That holds for offers, and for evidence that is not signed yet (`BELIEF` and `CALL`).
+        """
         is_offer = any(item.topic.form == Form.OFFER for item in self.read_items())
         return is_offer or self.content in (Content.BELIEF, Content.CALL)
 

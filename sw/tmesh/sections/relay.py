@@ -1,9 +1,10 @@
-"""Relaying the items of one slot, so that each crosses about one link into each agent.
+"""Relaying the items of one slot by unicast, so that each agent receives each item about once.
 
-Flooding sends every item over every link. Here an agent subscribes to an author at the first
-neighbour that lists an item of it. The openings thus grow a tree for each author, and its votes
-follow that tree without a request. An item that a neighbour lists, but that is still missing after
-a beat, is ordered from one more neighbour. This repairs losses and gets round silent relays.
+Flooding would send every item over every link. Here an agent subscribes to an author's items at the
+first neighbour that announces one of them. The openings thus build a tree for each author, and its
+votes follow that tree without a request. If an announced item is still missing at the next periodic
+check, the agent requests it from one more neighbour. This repairs losses and bypasses silent
+neighbours.
 """
 
 import dataclasses
@@ -67,7 +68,10 @@ class Relay(BaseRelay):
         self._beats, self._pause, self._beat_timer = 0, 1.0, -1
 
     def update_peers(self) -> None:
-        """Update the set of peers. Authors that a lost peer forwarded then need a new route."""
+        """Update the relay's neighbours after the set of agents in range has changed.
+
+        Authors whose items came through a lost neighbour are marked as needing a new subscription.
+        """
         scope = self._scope
         others = scope.deciders.members & ~(1 << scope.me)
         near = scope.agent.neighbours & others
@@ -78,7 +82,7 @@ class Relay(BaseRelay):
         self._has_news = True
 
     def hear(self, source: int, gossip: Gossip) -> None:
-        """Record a neighbour's inventory, and answer its requests. Raises `InvalidInput`."""
+        """Record which items a neighbour holds, and answer its requests. Raises `InvalidInput`."""
         peer = self._peers.get(source) or self._peers.setdefault(source, _Peer(Gossip(gossip.slot)))
         self._has_news |= (gossip.inventory, gossip.rank) != (peer.last.inventory, peer.last.rank)
         peer.last = gossip._replace(items=(), certificate=b"", ranges=b"")
@@ -101,7 +105,7 @@ class Relay(BaseRelay):
                 self._send(source, [openings[key] for key in sorted(lacking)], ranges=ranges or b"")
 
     def spread(self) -> None:
-        """Send the agent's new items at once, and anything else after a short wait."""
+        """Send newly signed items at once; batch forwarded items and notes for a short time."""
         if self._scope.has_signed:
             self._flush()
         elif not self._is_batching and (self._notes or self._has_work()):
@@ -114,9 +118,10 @@ class Relay(BaseRelay):
             self._schedule_beat(1.0)
 
     def finish(self) -> None:
-        """Send the last items, and announce the certificate where this agent is a relay.
+        """Send the last items of a slot that is now final, and tell dependent neighbours so.
 
-        A neighbour without subscriptions gets the same commits by other ways, or asks after a beat.
+        These are the neighbours that rely on this agent for forwarding, or have announced no items.
+        Any other neighbour gets the commits elsewhere, or asks for the certificate later.
         """
         for peer in self._peers.values():
             peer.due = bool(peer.last.subscribed or peer.last.unrouted) or not peer.last.inventory
@@ -135,7 +140,11 @@ class Relay(BaseRelay):
         return peer.last.rank != FINAL and (peer.due or bool(news))
 
     def _find_owed(self, peer: _Peer) -> Inventory:
-        """Return the items that a neighbour lacks, by this agent or by authors it subscribed to."""
+        """Return the items to send to a neighbour, as author bitmasks by topic.
+
+        These are the items that it lacks, if this agent signed them or it subscribed to their
+        author.
+        """
         wanted = 0 if peer.last.rank == FINAL else peer.last.subscribed | 1 << self._scope.me
         return {
             topic: owed
@@ -206,7 +215,11 @@ class Relay(BaseRelay):
         )
 
     def _beat(self) -> None:
-        """Repair losses, and send the inventory to the neighbours that got nothing lately."""
+        """Run the relay's periodic check for lost messages, and schedule the next check.
+
+        It requests overdue items and locks, and sends the list of this agent's items to each
+        neighbour that got no message since the last check. Without news, the interval grows.
+        """
         self._beats += 1
         if self._beats == YOUNG_BEATS:
             self._scope.agent.young.discard(self._scope.slot.id)
@@ -224,7 +237,10 @@ class Relay(BaseRelay):
         self._has_news = False
 
     def _reorder_overdue(self) -> None:
-        """Order each item that was already missing at the last beat from one more neighbour."""
+        """Request overdue items from one more neighbour that has announced them.
+
+        An item is overdue if it was already missing at the previous periodic check.
+        """
         overdue, self._missing = self._missing, {}
         unordered = dict(overdue)
         for peer in self._peers.values():
@@ -237,7 +253,10 @@ class Relay(BaseRelay):
                         unordered[topic] &= ~order
 
     def _ask_for_lock(self) -> None:
-        """Request the lock of a neighbour that is ahead, once this agent has lagged for a beat."""
+        """Request the lock of a neighbour that has a higher one than this agent.
+
+        The request is sent only if the agent was already behind at the previous periodic check.
+        """
         rank = self._rank
         ahead = [agent for agent, peer in self._peers.items() if peer.last.rank > rank]
         self._has_asked = bool(ahead) and self._behind_at == rank
@@ -246,9 +265,10 @@ class Relay(BaseRelay):
             self._send(self._draw_peer(ahead), asks=True)
 
     def _compare_openings(self) -> bytes:
-        """Return the fingerprint of the openings, and reconcile with a neighbour that has another.
+        """Return a hash of this agent's openings, and reconcile them with a neighbour's if needed.
 
-        Bitmasks of authors cannot show that an author signed two openings, but fingerprints can.
+        A neighbour with the same authors but another hash shows that an author signed two different
+        openings. Set reconciliation with that neighbour then finds both.
         """
         openings = self._index_openings()
         fingerprint = hash_body(b"".join(openings))[:FINGERPRINT_BYTES]
@@ -263,7 +283,10 @@ class Relay(BaseRelay):
         return fingerprint
 
     def _draw_peer(self, agents: Sequence[int]) -> int:
-        """Pick the neighbour that was picked least often, so that no liar gets every request."""
+        """Pick, among `agents`, the neighbour that has been asked least often so far.
+
+        Rotating the requests keeps a Byzantine neighbour from receiving and ignoring them all.
+        """
         agent = min(agents, key=lambda agent: self._peers[agent].draws)
         self._peers[agent].draws += 1
         return agent

@@ -1,4 +1,4 @@
-"""The state that the parts of an agent share: across its slots, and within one."""
+"""Shared state inside one agent: `AgentScope` for all its slots, and `SlotScope` for one slot."""
 
 import dataclasses
 import itertools
@@ -62,9 +62,10 @@ class AgentScope:
 
     @property
     def slowdown(self) -> float:
-        """The factor, at least 1, that stretches timers under many new slots or on a slow host.
+        """The factor, at least 1, by which the agent lengthens its timeouts under load.
 
-        Messages queue up then, and taking them for lost would add to the load.
+        It grows with the number of newly opened slots, and with the host's processing delay.
+        Without it, queued messages would be taken for lost and resent, adding to the load.
         """
         return max(1, len(self.young), LAGS_PER_BEAT * self.lag / self.rules.beat)
 
@@ -79,7 +80,11 @@ class AgentScope:
         self.effects.append(Persist(entry.encode()))
 
     def remember_entry(self, entry: JournalEntry) -> None:
-        """Keep a journal entry in memory. A belief, call or offer replaces its predecessor."""
+        """Add an entry to the in-memory copy of the journal.
+
+        An offer, or evidence that is not signed yet, replaces the slot's earlier entry of that
+        type.
+        """
         entries = self.journal.setdefault(entry.slot.id, [])
         if entry.is_replaceable:
             entries[:] = [e for e in entries if e.content != entry.content or not e.is_replaceable]
@@ -87,7 +92,7 @@ class AgentScope:
 
 
 class SlotScope:
-    """The state that section, ballot and relay of one slot share."""
+    """The state shared by all code that works on one slot: its deciders, items and timers."""
 
     def __init__(self, agent: AgentScope, slot: Slot) -> None:
         self.agent, self.slot, self.me = agent, slot, agent.signer.author
@@ -106,7 +111,10 @@ class SlotScope:
         return number
 
     def sign_item(self, topic: Topic, body: bytes = b"", *, durable: bool = True) -> Item:
-        """Sign an item and add it to the pool. If `durable`, it is journalled before it is sent."""
+        """Sign an item as this agent, store it with the slot's items, and return it.
+
+        If `durable`, the item is written to the journal before it can be sent.
+        """
         item = sign_item(self.agent.signer, self.slot, topic, body)
         if durable:
             self.agent.persist(JournalEntry.of_item(self.slot, item))
@@ -115,13 +123,14 @@ class SlotScope:
         return item
 
     def lacks_item(self, item: Item) -> bool:
-        """Return whether the pool still accepts an item of this author in this topic."""
+        """Return whether the agent still needs an item with this item's author and topic."""
         return bool(self.pool.find_lacking(item.topic) >> item.author & 1)
 
     def precheck_votes(self, items: Iterable[Item]) -> set[Item]:
-        """Verify new BLS votes in batches, and return the valid ones, which need no `check_item`.
+        """Verify the new BLS votes among `items` in batches, and return the ones that passed.
 
-        One pairing check serves many votes for a value. The first false batch ends the search.
+        One pairing check covers many votes for a value. Checking stops at the first batch that
+        fails. The caller must verify any vote that is not returned with `check_item`.
         """
         keys, passed = self.agent.genesis.keys.votes, set[Item]()
         if keys is None:
@@ -144,9 +153,11 @@ class SlotScope:
         return passed
 
     def check_item(self, item: Item) -> None:
-        """Raise `InvalidInput` unless a decider signed the item, and an opening is well formed.
+        """Validate a received item, and raise `InvalidInput` if it must be refused.
 
-        The author of a valid item no longer counts as absent.
+        The item must be signed by an agent that decides this slot. An opening must also be well
+        formed, and admitted by the host. A valid item shows that its author is active, so the
+        author is taken off the list of absent members.
         """
         keys = self.agent.genesis.keys
         if not self.deciders.members >> item.author & 1:

@@ -1,4 +1,4 @@
-"""An agent's section of one slot: it collects openings, runs the window, and then closes."""
+"""An agent's section of one slot: it collects openings, and decides when to stop waiting."""
 
 import hashlib
 from collections.abc import Iterable, Sequence
@@ -14,7 +14,10 @@ from tmesh.sections.scope import SlotScope
 
 
 def build_collapse(scope: SlotScope, items: Iterable[Item]) -> Collapse:
-    """Build the `Collapse` effect for a section's items. Abstentions and proofs add no report."""
+    """Build the `Collapse` effect that asks the host to fuse the evidence in a section's items.
+
+    Abstentions and fraud proofs carry no evidence, and are left out.
+    """
     reports = {item.author: item.body for item in items if item.topic == OPENINGS and item.body}
     digest = hashlib.sha256(cbor2.dumps(sorted(reports.items()))).digest()
     agents = len(scope.agent.genesis.keys)
@@ -41,7 +44,7 @@ class Section:
 
     @property
     def items(self) -> list[Item]:
-        """All openings and proofs."""
+        """The section's items: all openings, followed by all fraud proofs."""
         return self._pool.select(OPENINGS) + self._pool.select(PROOFS)
 
     @property
@@ -56,7 +59,11 @@ class Section:
 
     @property
     def has_enough_witnesses(self) -> bool:
-        """Whether the witnesses suffice to start the window. A small team needs at most n − f."""
+        """Whether enough authors have evidence for the agent to start its window.
+
+        The swarm's rule `witnesses` sets the number. It is capped at the number of deciders minus
+        the tolerated Byzantine ones, so that a small team can reach it.
+        """
         needed, deciders = self._scope.agent.rules.witnesses, self._scope.deciders
         return self.witnesses.bit_count() >= min(needed, deciders.size - deciders.faults)
 
@@ -84,7 +91,10 @@ class Section:
             self._scope.agent.effects.append(Excluded(self._scope.slot, entry))
 
     def is_unmoved_by(self, items: Sequence[Item]) -> bool:
-        """Return whether `items` are all openings, and too few to trigger any protocol step."""
+        """Return whether `items` are only openings, and too few to advance the protocol.
+
+        If so, they can neither close the section nor settle a choice early.
+        """
         deciders, witnesses = self._scope.deciders, self.witnesses.bit_count()
         is_established = witnesses > deciders.faults
         if not (self.window_started and is_established):
@@ -95,7 +105,10 @@ class Section:
         return is_few and all(item.topic == OPENINGS for item in items)
 
     def find_early_value(self) -> Value | None:
-        """Return the value of a choice once n − f witnesses favour one label, or else None."""
+        """Return a choice's value if further openings can no longer change it, or else None.
+
+        That is so once n − f witnesses favour one label, of n deciders with up to f Byzantine.
+        """
         deciders, witnesses = self._scope.deciders, self.witnesses.bit_count()
         if witnesses < self._early_witnesses:
             return None
@@ -108,7 +121,11 @@ class Section:
         return early_value(dict(enumerate(self.reports.values())), deciders.size, deciders.faults)
 
     def start_window(self) -> None:
-        """Start the timers that end the wait for the agent's own evidence, and for the others'."""
+        """Start the timeouts for evidence in this slot.
+
+        When the window ends, the agent abstains unless it has signed evidence. Somewhat later, it
+        stops waiting for other agents' openings; sooner for members that missed an earlier slot.
+        """
         scope, rules = self._scope, self._scope.agent.rules
         self.window_started = True
         scope.call_later(rules.window, partial(self.sign_opening, b""))
@@ -118,7 +135,11 @@ class Section:
             scope.call_later(2 * rules.delta, self._give_up_on_absent)
 
     def try_closing(self) -> bool:
-        """Close the section if it has n − f authors and awaits no other; return whether it did."""
+        """Close the section if the wait for openings is over; return whether this call closed it.
+
+        Every decider must have been heard or have timed out. At least n − f must have been heard,
+        of n deciders with up to f Byzantine.
+        """
         deciders, covered = self._scope.deciders, self.covered
         if self.closed_with or self._awaited & ~covered:
             return False

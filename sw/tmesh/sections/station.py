@@ -20,10 +20,10 @@ MAX_REPLIES = 64
 
 
 class Station:
-    """Turns messages into frames of at most `frame_bytes`, and back.
+    """An agent's radio interface: it turns messages into frames of at most `frame_bytes`, and back.
 
-    `replies` has the answers about slots that the agent does not hold, by slot id. They wait for a
-    random time, as all neighbours would otherwise answer at once and collide.
+    `replies` queues, by slot id, the agent's answers about slots that it does not have open. They
+    are sent after a random delay, as all neighbours would otherwise answer at once and collide.
     """
 
     def __init__(self, signer: Signer, agents: int, frame_bytes: int) -> None:
@@ -40,7 +40,10 @@ class Station:
         return int.from_bytes(digest[:4]) / (1 << 32)
 
     def queue_reply(self, reply: Gossip) -> None:
-        """Queue a reply, keeping one per slot. A certificate wins, or else a coin toss decides."""
+        """Queue a reply for broadcast, keeping at most one for each slot.
+
+        Of two replies for one slot, the one with a certificate is kept, or else a random one.
+        """
         earlier = self.replies.get(reply.slot.id)
         if earlier is None:
             is_kept = len(self.replies) < MAX_REPLIES
@@ -52,7 +55,7 @@ class Station:
             self.replies[reply.slot.id] = reply
 
     def pack(self, gossip: Gossip) -> Sequence[Broadcast | Send]:
-        """Return the effects that send a message. A Byzantine agent overrides it."""
+        """Return the effects that broadcast a message. Simulated Byzantine agents override this."""
         return self.encode(gossip)
 
     def encode(self, gossip: Gossip) -> list[Broadcast]:
@@ -67,7 +70,10 @@ class Station:
         ]
 
     def unpack(self, frame: bytes, source: int) -> Gossip | None:
-        """Read a neighbour's frame; None if it awaits more fragments. Raises `InvalidInput`."""
+        """Decode a neighbour's radio frame into a message. Raises `InvalidInput` if malformed.
+
+        Returns None if it is a fragment of a longer frame that is still incomplete.
+        """
         if type(frame) is not bytes:
             frame = octets("frame", frame)
         if frame[:1] == FRAGMENT_TAG:

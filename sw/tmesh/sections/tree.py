@@ -1,7 +1,7 @@
-"""An agent's place in a tree towards a root, from the tallies of its neighbours.
+"""Routing in the tree that sums votes: each agent picks a parent from its neighbours' tallies.
 
 Depths grow along each branch, as in distance-vector routing. An agent keeps its parent while it
-can: after a move, the old parent may hold the same votes, and overlapping aggregates do not add.
+can. After a change, both parents may hold its votes, and sums with common signers cannot be added.
 """
 
 from tmesh.sections.notes import Tally
@@ -31,7 +31,7 @@ class Tree:
         self.begin_next(root)
 
     def begin_next(self, root: int) -> None:
-        """Drop the current route, and start the next tree, which has this `root`."""
+        """Switch to a new vote tree with this `root`, forgetting the agent's parent and depth."""
         self.number += 1
         self._root, self._detours, self._last_depth = root, 0, 0
         self.depth: int | None = 0 if root == self._me else None
@@ -47,7 +47,11 @@ class Tree:
         }
 
     def needs_route(self) -> bool:
-        """Return whether the agent lacks a usable parent that is nearer to the root."""
+        """Return whether the agent should look for a new parent in the vote tree.
+
+        It should if it has no usable parent that is nearer to the root than itself. The root never
+        does, nor does an agent that has given up on this tree.
+        """
         if self._root == self._me or self._detours > MAX_DETOURS:
             return False
         if self.parent is None or self.depth is None:
@@ -56,7 +60,7 @@ class Tree:
         return depth is None or depth >= self.depth
 
     def find_depth(self, agent: int) -> int | None:
-        """Return a neighbour's depth, or None if it cannot be the parent."""
+        """Return a neighbour's hops to the root, or None if it cannot be this agent's parent."""
         tally = self.heard.get(agent)
         if tally is None or tally.tree != self.number or tally.parent == self._me:
             return None

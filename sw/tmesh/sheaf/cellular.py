@@ -214,10 +214,10 @@ class CellularSheaf:
         return float(np.max(residuals, initial=0.0))
 
     def filtration(self, x: npt.ArrayLike) -> FloatArray:
-        """Return the ascending thresholds at which connected components merge.
+        """Return the ascending thresholds at which groups of nodes merge, as tolerance grows.
 
-        An edge joins its ends once the threshold reaches its residual under `x`. A connected graph
-        has nodes − 1 such thresholds.
+        An edge connects its two nodes once the threshold reaches their disagreement under the node
+        vectors `x`. A connected graph has nodes − 1 such thresholds.
         """
         nodes, residuals = len(self.stalks[0]), self.residuals(x)
         # Of edges between the same two nodes, the one that agrees best; a 0 would be no edge.
@@ -247,10 +247,11 @@ class CellularSheaf:
         return float(norms[-1]), norms[:-1]
 
     def explain(self, b: npt.ArrayLike) -> FloatArray:
-        """Return each edge's unexplained norm (edges,), under a fit to `b` that blames few edges.
+        """Locate false edges: fit node vectors to the edge claims `b`, and return the residuals.
 
-        It minimises Σ_e ‖(b − δx)_e‖ by reweighted least squares. A false edge cannot be told from
-        its neighbours where its ends have only one other edge each.
+        The result is one norm for each edge. The fit minimises Σ_e ‖(b − δx)_e‖ by reweighted least
+        squares, which concentrates the error on few edges. It cannot single out a false edge whose
+        ends have only one other edge each.
         """
         claims, exponent = scaled(self._check_cochain("b", b, 1))
         if not np.any(claims):

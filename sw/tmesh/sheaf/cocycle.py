@@ -49,12 +49,19 @@ class Cocycle:
         return Cocycle(self.agents[indices], pairs, self.rotations[inside])
 
     def measure_fit(self, frames: IntArray, compose: Compose) -> IntArray:
-        """Return the overlap |Rᵢ · qᵢⱼ Rⱼ| of each link, (m,), under `frames` (n, 4)."""
+        """Measure how well the agents' `frames` (n, 4) match each link's rotation; returns (m,).
+
+        For the link qᵢⱼ between frames Rᵢ and Rⱼ, the fit is the quaternion dot product |Rᵢ · qᵢⱼ
+        Rⱼ|. It is 1, in fixed point, for an exact match.
+        """
         low, high = self.pairs.T
         return np.abs(quaternions.dot(frames[low], compose(self.rotations, frames[high])))
 
     def mark_explained(self, frames: IntArray, tolerance: int, compose: Compose) -> BoolArray:
-        """Mark the links (m,) that `frames` (n, 4) explain within the tolerance."""
+        """Return a mask (m,) of the links whose rotation matches the `frames` of their two ends.
+
+        `frames` is (n, 4), and `tolerance` is the allowed angle in hundredths of a degree.
+        """
         return self.measure_fit(frames, compose) >= quaternions.to_overlap(tolerance)
 
 

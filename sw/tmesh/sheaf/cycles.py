@@ -27,10 +27,12 @@ _TRIANGLES_PER_BATCH = 4096
 
 
 def check_cycles(cocycle: Cocycle, tolerance: int, compose: Compose) -> tuple[IntArray, BoolArray]:
-    """Return rough frames (n, 4) of a connected cocycle, and a mask (m,) of the links to keep.
+    """Find the links whose rotations are consistent around the cycles of a connected mesh.
 
-    The tolerance τ counts hundredths of a degree. Honest noise adds up along a loop, so a link
-    may be off by τ √(L/2). L is the length of its shortest cycle through explained links.
+    Returns a rough frame for each agent, (n, 4), and a mask (m,) of the links to keep. A link is
+    kept if it matches the frames within the tolerance τ, in hundredths of a degree. Honest noise
+    adds up along a cycle, so any other link may be off by τ √(L/2). L is the length of its shortest
+    cycle through matching links.
     """
     frames = _find_best_frames(cocycle, tolerance, compose)
     fit = cocycle.measure_fit(frames, compose)
@@ -41,7 +43,11 @@ def check_cycles(cocycle: Cocycle, tolerance: int, compose: Compose) -> tuple[In
 
 
 def _find_best_frames(cocycle: Cocycle, tolerance: int, compose: Compose) -> IntArray:
-    """Try several searches, and return the frames (n, 4) that suspect the fewest agents."""
+    """Search several times for frames (n, 4) that match the links, and return the best.
+
+    The best frames are those whose mismatched links involve the fewest agents, as scored by
+    `_score_suspicion`.
+    """
     by_suspicion: dict[int, IntArray] = {}
     for frames in _attempt_frames(cocycle, tolerance, compose):
         explained = cocycle.mark_explained(frames, tolerance, quaternions.multiply)
@@ -52,10 +58,11 @@ def _find_best_frames(cocycle: Cocycle, tolerance: int, compose: Compose) -> Int
 
 
 def _score_suspicion(unexplained: IntArray) -> int:
-    """Score unexplained links (u, 2) by the agents at their ends; culprits count twice.
+    """Score how many agents a set of inconsistent links (u, 2) puts under suspicion.
 
-    Culprits are few agents whose lies would account for all these links: a greedy vertex cover.
-    Counting ends alone would weigh an agent that deceives ten neighbours like eleven liars.
+    The score is the number of agents on these links, plus the size of a greedy vertex cover. The
+    cover estimates how few liars could account for all the links. Without it, one agent that
+    deceives ten neighbours would score like eleven liars.
     """
     score = len(np.unique(unexplained))
     while len(unexplained):
@@ -82,7 +89,11 @@ def _attempt_frames(cocycle: Cocycle, tolerance: int, compose: Compose) -> Itera
 
 
 def _draw_numbers(cocycle: Cocycle) -> IntArray:
-    """Derive pseudo-random numbers (`ATTEMPTS`, 1 + m) from the rotations, equal for all agents."""
+    """Derive pseudo-random numbers for the frame searches by hashing the links' rotations.
+
+    Every agent thus draws the same numbers. Each of the `ATTEMPTS` rows has one number to pick a
+    starting agent, and one for each link.
+    """
     count = ATTEMPTS * (1 + len(cocycle.pairs))
     stream = hashlib.shake_128(cocycle.rotations.astype(">i4").tobytes())
     numbers = np.frombuffer(stream.digest(count * _DRAW_BITS // 8), dtype=">u4")
@@ -92,7 +103,11 @@ def _draw_numbers(cocycle: Cocycle) -> IntArray:
 def _count_triangles(
     cocycle: Cocycle, tolerance: int, compose: Compose
 ) -> tuple[IntArray, IntArray]:
-    """Count each link's triangles, (m,) twice: those that close within the tolerance, and all."""
+    """Count, for each link, the consistent triangles and all triangles that contain it.
+
+    Returns two arrays (m,). A triangle is consistent if its three rotations compose to the identity
+    within the tolerance.
+    """
     closed, total = np.zeros((2, len(cocycle.pairs)), dtype=np.int64)
     triangles = cocycle.graph.walk_triangles()
     while batch := list(itertools.islice(triangles, _TRIANGLES_PER_BATCH)):
@@ -105,7 +120,11 @@ def _count_triangles(
 
 
 def _measure_cycles(cocycle: Cocycle, explained: BoolArray) -> dict[int, int]:
-    """Return the length of each unexplained link's shortest cycle through explained links."""
+    """Return, by link, the length of the shortest cycle through each link not in `explained`.
+
+    All other links of the cycle must be in the mask `explained`. A link without such a cycle is
+    left out.
+    """
     graph = cocycle.select_links(explained).graph
     far_ends = defaultdict(set)
     for low, high in cocycle.pairs[~explained].tolist():

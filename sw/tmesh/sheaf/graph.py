@@ -58,7 +58,7 @@ class Graph:
         return len(list(self.walk_layers(min(farthest)))) - 1
 
     def colour_links(self) -> IntArray:
-        """Colour the links greedily so that no two at one agent match; return the colours (m,)."""
+        """Return a greedy edge colouring (m,), in which links that share an agent differ."""
         bitmasks = [0] * len(self.neighbours)
         colours = []
         for low, high in self._pairs:

@@ -1,8 +1,8 @@
-"""Two greedy searches for frames that explain most links of a connected cocycle.
+"""Two greedy searches for agents' frames that match most rotations on the links of a mesh.
 
-The searches fail in different ways. Growing trusts the majority of an agent's neighbours, which
-colluders can outvote with invented links. Joining trusts links whose triangles close, which a
-sparse mesh lacks. Each step depends on the one before, so the host computes them, on plain tuples.
+The searches fail in different ways. `grow_frames` trusts the majority of an agent's neighbours,
+which colluders can outvote with invented links. `join_frames` trusts links in consistent triangles,
+which a sparse mesh lacks. Both are sequential, so they run in Python and not on the core.
 """
 
 import heapq
@@ -24,7 +24,7 @@ _Quaternion = Sequence[int]
 
 
 class FrameSearch:
-    """Greedy searches for frames (n, 4) that explain a cocycle's links within a tolerance."""
+    """Greedy searches for one frame per agent, (n, 4), that matches the rotations on the links."""
 
     def __init__(self, cocycle: Cocycle, tolerance: int) -> None:
         self._min_overlap = quaternions.to_overlap(tolerance)
@@ -59,7 +59,10 @@ class FrameSearch:
         groups = [[agent] for agent in range(len(frames))]
 
         def find_turn(moving: int, fixed: int) -> _Quaternion:
-            """Return the change of `moving`'s common frame that explains its link to `fixed`."""
+            """Return the rotation to apply to agent `moving`'s frame so that a link matches.
+
+            The link is the one to agent `fixed`, whose frame stays as it is.
+            """
             wanted = _multiply(self._outward[fixed][moving], frames[fixed])
             return _multiply(_invert(frames[moving]), wanted)
 
@@ -83,7 +86,7 @@ class FrameSearch:
 
 
 class _Proposals:
-    """The frames that the placed neighbours of one agent propose for it."""
+    """Candidates for one agent's frame, one from each neighbour that already has a frame."""
 
     def __init__(self, min_overlap: int) -> None:
         self._min_overlap = min_overlap
@@ -92,11 +95,11 @@ class _Proposals:
 
     @property
     def lead(self) -> int:
-        """The number of proposals that agree with the best one, minus the number that disagree."""
+        """The margin of the best candidate frame: the candidates that agree, minus all others."""
         return 2 * max(self._support) - len(self._frames)
 
     def add_frame(self, frame: _Quaternion) -> None:
-        """Record a proposal, unless the list is full."""
+        """Add a candidate for the agent's frame, unless there are `MAX_PROPOSALS` already."""
         if len(self._frames) == MAX_PROPOSALS:
             return
         support = 1
@@ -108,7 +111,7 @@ class _Proposals:
         self._support.append(support)
 
     def pick_frame(self) -> _Quaternion:
-        """Return the mean of the proposals that agree with the best-supported one."""
+        """Return the mean of the candidate frames that agree with the best-supported one."""
         best = self._frames[self._support.index(max(self._support))]
         return _average_near(best, self._frames, self._min_overlap)
 
@@ -116,7 +119,10 @@ class _Proposals:
 def _average_near(
     centre: _Quaternion, rotations: list[_Quaternion], min_overlap: int
 ) -> _Quaternion:
-    """Average the rotations within the tolerance of `centre`, which is one of them."""
+    """Average the quaternions in `rotations` that are close to `centre`, which is among them.
+
+    Close means that the absolute dot product with `centre` is at least `min_overlap`.
+    """
     near = []
     for rotation in rotations:
         overlap = _dot(centre, rotation)

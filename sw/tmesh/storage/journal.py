@@ -113,10 +113,10 @@ class Journal:
             raise FileError(f"{self.path}: the journal is closed")
 
     def _open(self) -> None:
-        """Load an existing file, drop a torn last record, and write the file again.
+        """Load an existing journal, drop an incomplete last record, and write the file again.
 
-        A killed process may have left a record only in the page cache. The caller acts on that
-        record, so it must survive a power failure.
+        A killed process may have left its last record only in the page cache. Rewriting forces that
+        record to disk before the caller acts on it.
         """
         data = self.path.read_bytes()
         self._salt, self.records, end = _read(self.path, data)
@@ -134,14 +134,17 @@ class Journal:
         self._intact = True
 
     def _cut(self) -> None:
-        """Truncate a failed record, whose tail would otherwise outlast a shorter one over it."""
+        """Truncate the file to its last complete record, after a failed write.
+
+        Otherwise a shorter next record would leave the end of the failed one behind it.
+        """
         try:
             os.ftruncate(self._file, self._end)
         except OSError:
             self._intact = False
 
     def _renew(self) -> None:
-        """Copy all records into a new file, after a failure that left the old file in doubt."""
+        """Copy all records into a new file, because an I/O error made the old one unreliable."""
         data = b""
         while len(data) < self._end:
             chunk = os.pread(self._file, self._end - len(data), len(data))
@@ -198,7 +201,7 @@ def _digest(salt: bytes, data: bytes) -> bytes:
 
 
 def _derive_mask(salt: bytes) -> int:
-    """Derive from the salt the 32-bit mask that is XORed with each record's length."""
+    """Derive from a journal's salt the 32-bit mask that is XORed with each record's length."""
     return int.from_bytes(_digest(salt, b"length")[:4], "little")
 
 

@@ -57,7 +57,7 @@ def add_elements(elements: Iterable[Element]) -> Element:
 
 
 class Scheme(abc.ABC):
-    """The rules of signing and verifying. A subclass supplies the two groups and their pairing."""
+    """The BLS signature scheme, for any curve. A subclass supplies the groups and the pairing."""
 
     def sign(self, secret: int, message: bytes, tag: bytes = SIGNING) -> bytes:
         """Return the signature of a message. Raises `InvalidInput` for a secret out of range."""
@@ -88,9 +88,10 @@ class Scheme(abc.ABC):
             return False
 
     def verify_batch(self, claims: Sequence[Claim], tag: bytes = SIGNING) -> bool:
-        """Return whether each of one or more claims holds, with one pairing for each message.
+        """Return whether all signatures in `claims` are valid, with one pairing for each message.
 
-        Errors could cancel in a plain sum, so each claim gets a weight from the hash of all.
+        Invalid signatures could cancel each other in a plain sum. Each is therefore multiplied by a
+        pseudo-random weight, derived from a hash of all claims.
         """
         try:
             keys = [self.read_key(claim.key) for claim in claims]
@@ -120,11 +121,11 @@ class Scheme(abc.ABC):
 
     @abc.abstractmethod
     def decode_key(self, data: bytes) -> Element:
-        """Decode an element of the keys' group. Raises `InvalidInput` unless it is canonical."""
+        """Decode a public key into its group element. Raises `InvalidInput` unless canonical."""
 
     @abc.abstractmethod
     def decode_signature(self, data: bytes) -> Element:
-        """Decode an element of the signatures' group, like `decode_key`."""
+        """Decode a signature into its group element. Raises `InvalidInput` unless canonical."""
 
     @abc.abstractmethod
     def encode_signature(self, signature: Element) -> bytes:

@@ -64,10 +64,10 @@ def loaded(data: Any, most: int) -> Any:
 
 
 def check_version(fields: Any, *known: str) -> None:
-    """Raise `UnknownVersion` if an array begins with another version of a `known` domain tag.
+    """Raise `UnknownVersion` if a decoded message has a known format but an unknown version.
 
-    A tag ends in its version, as "tmesh event 1" does. Call this before counting the fields, since
-    another version may have more.
+    The first field of a message is a tag that names both, such as "tmesh event 1". `known` lists
+    the supported tags. Call this before counting the fields, since another version may have more.
     """
     tag = fields[0] if isinstance(fields, list) and fields else None
     if isinstance(tag, str) and tag not in known:

@@ -111,7 +111,10 @@ class KeySet:
 
     @classmethod
     def skip_curve_check(cls, keys: Sequence[bytes]) -> Self:
-        """Make a key set without the slow check of each key, to hash it before trusting it."""
+        """Make a key set without the slow check that each key is a safe curve point.
+
+        Use it only to hash keys that are not trusted yet, not to verify signatures.
+        """
         unchecked = cls(())
         unchecked._keys = _check_distinct(keys)
         return unchecked
@@ -137,9 +140,9 @@ class KeySet:
     def verify(self, author: int, message: bytes, signature: bytes) -> bool:
         """Return whether agent `author` signed the message in this swarm.
 
-        As RFC 8032, 5.1.7 without the factor 8, on OpenSSL: S < L, and [S]B − [k]A, encoded, is R
-        byte for byte. So R has one encoding, and for a key of order L it has order L too. R is the
-        neutral point only if the key's owner chose it.
+        OpenSSL does the cofactorless Ed25519 check of RFC 8032, 5.1.7. In the RFC's notation, it
+        requires S < L, and that [S]B − [k]A encodes to exactly the bytes of R. A non-canonical R is
+        therefore refused, and so is one outside the base point's group.
         """
         return author in self.holding(message, {author: signature})
 
@@ -152,15 +155,18 @@ class KeySet:
         return valid
 
     def recall_check(self, author: int, signature: bytes, subject: object) -> bool:
-        """Return whether `record_check` has already seen this signature with an equal subject.
+        """Return whether this signature of `subject` is cached as verified by `record_check`.
 
-        This class always returns False. A simulation's key set caches checks, because its many
-        agents verify the same items.
+        This class has no cache and always returns False. A simulation's key set overrides it,
+        because its many agents verify the same items.
         """
         return False
 
     def record_check(self, signature: bytes, subject: object) -> None:
-        """Cache that a signed subject passed its checks. Only a simulation's key set does so."""
+        """Remember that a signature of `subject` was verified, so that it is not checked again.
+
+        This class does nothing. A simulation's key set overrides it with a cache.
+        """
 
     def _select_valid(self, message: bytes, signed: Mapping[int, bytes]) -> dict[int, bytes]:
         digest = hashlib.sha256(message).digest()

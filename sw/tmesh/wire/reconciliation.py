@@ -1,8 +1,9 @@
-"""Set reconciliation: find the difference of two sets of ids, in traffic that grows with it.
+"""Set reconciliation: two agents find the ids that only one of them has, with little traffic.
 
-Range-based set reconciliation (Meyer, SRDS 2023) cuts the sorted ids into ranges. A range whose
-fingerprints agree is left alone, another is cut again, and a small one is listed. An answer needs
-nothing from before, so an agent keeps no state of an exchange.
+Range-based set reconciliation (Meyer, SRDS 2023) splits the sorted ids into ranges, and compares
+their hashes. A range whose hashes differ is split again, or listed in full once it is small. The
+traffic thus grows with the difference between the sets. Each message can be answered alone, so an
+agent keeps no state of an exchange.
 """
 
 import bisect

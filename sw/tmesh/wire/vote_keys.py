@@ -43,7 +43,7 @@ class VoteKey(NamedTuple):
 
 
 class VoteSigner:
-    """The BLS key that belongs to a member's 32 secret bytes. It signs for one `swarm` id."""
+    """Signs one member's votes in one `swarm`, with a BLS key derived from its 32-byte secret."""
 
     def __init__(self, secret: bytes, swarm: bytes = b"", scheme: Scheme | None = None) -> None:
         self._scheme, self._swarm = scheme or load_bls(), swarm
@@ -89,7 +89,7 @@ class VoteKeys:
 
     @property
     def scheme(self) -> Scheme:
-        """The BLS implementation, loaded on first use so that a swarm file alone needs no extra."""
+        """The BLS implementation, loaded on first use because it is an optional dependency."""
         return self._scheme or load_bls()
 
     def check_proofs(self) -> Self:
@@ -110,14 +110,20 @@ class VoteKeys:
         return keys
 
     def make_signer(self, author: int, secret: bytes) -> VoteSigner:
-        """Return a member's signer. Raises `InvalidInput` if the secret has another key."""
+        """Return the BLS signer of member `author`, derived from its `secret`.
+
+        Raises `InvalidInput` if the secret does not match that member's public key.
+        """
         signer = VoteSigner(secret, self.swarm, self.scheme)
         if signer.public != self.members[author].key:
             raise InvalidInput(f"secret: it does not give the vote key of agent {author}")
         return signer
 
     def verify(self, signers: int, message: bytes, signature: bytes) -> bool:
-        """Return whether a signature is the sum of one by each agent in the bitmask `signers`."""
+        """Return whether `signature` is a valid BLS aggregate of `message` by exactly `signers`.
+
+        `signers` is a bitmask of agents.
+        """
         if signers <= 0 or signers >> len(self.members) or len(signature) != BLS_SIGNATURE_BYTES:
             return False
         self.checks += 1
