@@ -30,12 +30,14 @@ class Medium(Protocol):
 
 
 class Channel(Settings, abc.ABC):
-    """The base of channel models.
+    """The base class of channel models, which decide how messages are delayed and lost.
 
-    A model is a subclass with a `name`, or a class in a file beside a scenario, whose table
-    `[channel]` then has `model = "file:Class"`. The other keys of the table are its fields. No
-    message takes less than `minimum` seconds: the simulation computes all that happens within this
-    time together.
+    A scenario selects a model with the key `model` of its table `[channel]`: a subclass's `name`,
+    or `file:Class` for a class in a file beside the scenario. The table's other keys set the
+    model's fields.
+
+    No message may take less than `minimum` seconds. The simulator relies on that to process all
+    events within this time as one batch.
     """
 
     models: ClassVar[dict[str, type["Channel"]]] = {}
@@ -84,7 +86,7 @@ class Channel(Settings, abc.ABC):
     @property
     @abc.abstractmethod
     def mean(self) -> float:
-        """Mean delay in seconds. Agents wait in multiples of it."""
+        """The mean delay of a message, in seconds. The agents' default timeouts scale with it."""
 
     @abc.abstractmethod
     def open(self, rng: np.random.Generator) -> Medium:
@@ -205,14 +207,18 @@ class RadioChannel(Channel):
         return self.minimum + self.profile.compute_airtime(self.profile.payload_bytes) / 1e6
 
     def compute_beat(self, neighbours: float) -> float:
-        """Return a beat, in seconds, in which a full frame from each agent in range fits.
+        """Return the period in seconds at which agents can broadcast without crowding the channel.
 
-        The frames of an agent and its `neighbours` then fill the share `RADIO_LOAD` of the beat.
+        If an agent and its `neighbours` each send one full frame in this period, they use the share
+        `RADIO_LOAD` of the airtime.
         """
         return (neighbours + 1) * (self.mean - self.minimum) / RADIO_LOAD + self.minimum
 
     def open(self, rng: np.random.Generator) -> Medium:
-        """Return a collision-free medium for unicasts: Byzantine agents' directional antennas."""
+        """Return the medium for messages to a single receiver, which never collide.
+
+        It models a Byzantine agent's directional antenna. Broadcasts use `RadioMedium` instead.
+        """
         return GilbertElliott(delay="fixed", minimum=self.mean, spread=0.0, loss=self.loss).open(
             rng
         )

@@ -1,7 +1,8 @@
 """An emulated network for real programs on this machine. It needs Linux and root.
 
-Each host is a network namespace with one address. A single process passes all packets on (TUN), and
-a channel model delays, loses and copies them. So programs meet the networks of a simulation.
+Each host is a network namespace with one address. One process forwards all packets between their
+TUN devices, and a channel model delays, loses and copies them. Real programs thus run under the
+same network conditions as simulated agents.
 """
 
 import asyncio
@@ -42,7 +43,7 @@ _SET_FLAGS, _SET_ADDRESS, _SET_MASK, _UP = 0x8914, 0x8916, 0x891C, 0x1
 
 
 def missing() -> str:
-    """Return why this machine cannot run an `Ether`, or an empty string if it can."""
+    """Return why this machine cannot emulate a network with `Ether`; empty if it can."""
     if sys.platform != "linux" or not TUN.exists():
         return f"{TUN} is missing"
     if os.geteuid() != 0:

@@ -87,14 +87,18 @@ class Network:
             self._push(start + delay, target, message)
 
     def wake(self, agent: int, seconds: float, token: Any) -> None:
-        """Set a timer that delivers `token` to `agent` in `seconds`, after the present window."""
+        """Set a timer that delivers `token` to `agent` after `seconds` of simulated time.
+
+        It never fires before the end of the batch of events that is being processed.
+        """
         self._push(max(self.now + seconds, self._end), agent, token)
 
     def window(self, until: float) -> list[tuple[float, int, Any]]:
-        """Pop the next window of arrivals, as (time, agent, message); empty if after `until`.
+        """Remove and return the next batch of arrivals, as (time, agent, message).
 
-        A window spans `lookahead` from its first arrival, so no reply can fall into it. Time
-        advances to its end. Set `now` to the time of a message before you answer it.
+        The batch is empty if nothing arrives before `until`. It spans the channel's minimum delay,
+        so a reply to one of its messages always lands in a later batch. The clock `now` moves to
+        the batch's end; set it back to a message's time before sending a reply.
         """
         if not self._queue or self._queue[0][0] >= until:
             return []

@@ -23,7 +23,7 @@ _MICROSECONDS = 1e6
 
 
 class Transmission(NamedTuple):
-    """A frame that has left its station's queue, at `time` in seconds."""
+    """A frame that a radio has finished sending, or has given up on, at `time` in seconds."""
 
     time: float
     source: int
@@ -59,7 +59,7 @@ class _Station:
 
 
 class RadioMedium:
-    """The stations of one channel in simulated time; deterministic in `rng`.
+    """Simulates radios (*stations*) that share one channel; deterministic for a given `rng`.
 
     Parameters
     ----------
@@ -118,7 +118,10 @@ class RadioMedium:
             self._schedule(start, station, self._start_backoff)
 
     def advance(self, until: float) -> Iterator[Transmission]:
-        """Yield each transmission that ends by `until` seconds. More may be queued meanwhile."""
+        """Simulate the channel up to `until` seconds, and yield each transmission as it ends.
+
+        The caller may queue more frames while it iterates.
+        """
         while self._agenda and self._agenda[0][0] / _MICROSECONDS <= until:
             self._now, event, station, handle = heapq.heappop(self._agenda)
             if event == station.event and (transmission := handle(station)):
@@ -163,7 +166,10 @@ class RadioMedium:
         return None
 
     def _turn_round(self, station: _Station) -> None:
-        """Switch from listening to sending. Others may still find the channel idle meanwhile."""
+        """Switch a radio from listening to sending, and start its frame after the turnaround time.
+
+        Until then, other radios still sense an idle channel, which can cause a collision.
+        """
         station.is_sending, station.backoff, station.locked_on = True, None, None
         self._schedule(self._now + self.profile.turnaround, station, self._start_frame)
 

@@ -13,13 +13,13 @@ from tmesh.network.topology import Mesh
 
 
 class RadioNetwork(Network):
-    """A network whose broadcasts share one `RadioMedium`, which is its attribute `radio`.
+    """A simulated network whose broadcasts share one radio channel, the attribute `radio`.
 
-    A frame reaches the radio `lookahead` seconds after its agent sent it. Agents on different sides
-    of a partition neither hear nor disturb each other.
+    A frame enters the sender's queue `channel.minimum` seconds after its agent sent it. Agents on
+    different sides of a partition neither hear nor disturb each other.
 
-    `delivery` has the measured share of frames that arrive, by (sender, receiver). A pair that is
-    no link of the mesh is heard in this direction alone.
+    `delivery` has the measured share of frames that arrive, by (sender, receiver). If such a pair
+    is not a link of the mesh, it becomes a one-way link.
     """
 
     def __init__(
@@ -64,7 +64,10 @@ class RadioNetwork(Network):
         return arrived
 
     def _describe_links(self) -> tuple[float, list[dict[int, int]]]:
-        """Return the state that determines the links: the last move, and active partitions."""
+        """Return a value that changes whenever the links between radios must be rebuilt.
+
+        It holds the time at which the mesh last changed, and the sides of each active partition.
+        """
         now = self.now
         return self.moved, [
             sides for part, sides in self._partitions if part.start <= now < part.end

@@ -49,12 +49,13 @@ class Topology(Settings):
 class Mesh:
     """The neighbours of each agent, which change over time if agents move or `edges` have times.
 
-    edges: pairs of agents (m, 2), or with a time before each pair (m, 3). Pairs of one time then
-    hold until the next time, and the first ones from the start.
+    `edges` has rows (agent, agent), or (time, agent, agent). The links of one time hold until the
+    next time, and the earliest ones hold from the start. Raises `InvalidInput` if the mesh is not
+    connected, or if an edge joins an agent to itself.
 
-    positions: (agents, 2) on the unit square for a geometric mesh, else None. ever: neighbours at
-    any time, of a mesh whose agents do not move. Raises `InvalidInput` if these do not connect all
-    agents, or if `edges` join an agent to itself.
+    The attribute `positions` has the agents' places on the unit square for a geometric mesh, and is
+    None otherwise. `ever` has each agent's neighbours over all times; for moving agents, only the
+    initial ones.
     """
 
     def __init__(

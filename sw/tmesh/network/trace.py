@@ -23,7 +23,7 @@ class Trace:
         self._moment = 0
 
     def advance(self, now: float) -> bool:
-        """Move to the last moment that has begun. Return whether that is a new one."""
+        """Move to the last recorded set of links at or before `now`. Return whether it moved."""
         following = self._moment + 1
         if following == len(self._times) or not self._times[following] <= now:
             return False

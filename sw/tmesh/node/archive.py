@@ -21,14 +21,15 @@ OPENING_PATIENCE = 30.0
 
 
 class Archive(Mapping[bytes, Certificate]):
-    """Certificates by key, oldest first. A key is the id of a slot, or of a decision of *rounds*.
+    """A node's final certificates, as a mapping that is stored in an SQLite file, oldest first.
 
-    Memory holds the keys alone. New certificates are on disk after the next `write`; until then the
-    journal has the agent's votes. All calls raise `FileError` if the file cannot be used.
+    A key is the id of a slot, or of a decision of *rounds*. Certificates are read from disk on
+    demand. A new one reaches the disk with the next `write`; until then, the agent's votes in the
+    journal protect its value. All calls raise `FileError` if the file cannot be used.
 
-    With a `swarm`, each certificate is verified when it is read. A damaged one raises
-    `InvalidCertificate`, but its key stays, so that the agent signs nothing in its slot again.
-    Another node's copy then replaces it.
+    With a `swarm`, each certificate is verified when it is read, and a damaged one raises
+    `InvalidCertificate`. Its key stays, so that the agent never votes in that slot again. Another
+    node's copy then replaces it.
     """
 
     def __init__(self, path: Path, swarm: Swarm | None = None) -> None:
@@ -55,7 +56,10 @@ class Archive(Mapping[bytes, Certificate]):
             stack.pop_all()
 
     def import_archives(self, paths: Iterable[Path]) -> None:
-        """Add the certificates in the archives of earlier geneses, which stay unchanged."""
+        """Copy in the valid certificates from the archive files of earlier geneses.
+
+        The files at `paths` stay unchanged, and missing ones are skipped.
+        """
         for path in paths:
             if path != self._path and path.exists():
                 with self._translate_errors(), contextlib.closing(sqlite3.connect(path)) as earlier:
@@ -63,7 +67,10 @@ class Archive(Mapping[bytes, Certificate]):
                         self._add_if_valid(data)
 
     def add(self, certificate: Certificate) -> bool:
-        """Keep a verified certificate. Return whether it was missing or damaged."""
+        """Queue a verified certificate for the next `write`, unless an intact copy is here.
+
+        Returns whether the certificate was added.
+        """
         key = self._make_key(certificate)
         if not self.lacks(key):
             return False
@@ -73,7 +80,10 @@ class Archive(Mapping[bytes, Certificate]):
         return True
 
     def write(self) -> list[bytes]:
-        """Write the new certificates and return their keys; postpone that if the file is locked."""
+        """Write the newly added certificates to disk, and return their keys.
+
+        If another program has locked the file, return no keys; a later call tries again.
+        """
         rows = [(key, certificate.encoded) for key, certificate in self._new.items()]
         if not rows:
             return []
@@ -100,12 +110,16 @@ class Archive(Mapping[bytes, Certificate]):
         return slot.id in self._keys or slot.id in self._rounds_keys
 
     def find(self, slot: Slot) -> list[Certificate]:
-        """Return a slot's intact certificates: one of *sections*, or else any of *rounds*."""
+        """Return the undamaged certificates of a slot.
+
+        A slot has at most one certificate of the protocol *sections*. Without that one, return the
+        slot's certificates of *rounds*, of which there can be several.
+        """
         keys = [slot.id] if slot.id in self._keys else self._rounds_keys.get(slot.id, ())
         return list(filter(None, map(self.read_intact, keys)))
 
     def find_frames(self, digest: bytes) -> ValueCertificate | None:
-        """Return the last certificate of the frames with this digest, or None."""
+        """Return the newest certificate of the kind frames whose value has `digest`, or None."""
         certificate = self.read_intact(self._frames_keys.get(digest, b""))
         return certificate if isinstance(certificate, ValueCertificate) else None
 
@@ -128,7 +142,7 @@ class Archive(Mapping[bytes, Certificate]):
 
     @property
     def reconciler(self) -> Reconciler:
-        """A reconciler over the `stored` keys, which compares them with another node's keys."""
+        """The `Reconciler` that finds which certificates on disk differ from another node's."""
         if self._reconciler is None:
             self._reconciler = Reconciler(self.stored)
         return self._reconciler
@@ -189,7 +203,10 @@ class Archive(Mapping[bytes, Certificate]):
             self._frames_keys[certificate.verdict.digest] = key
 
     def _index_row(self, key: bytes, data: bytes) -> None:
-        """Index a stored row. Signatures wait for the first read, to keep a start quick."""
+        """Add a row of the database to the in-memory index, or mark it as damaged.
+
+        To keep the start quick, signatures are normally verified later, when a certificate is read.
+        """
         try:
             certificate = Certificate.decode(data)
         except InvalidCertificate as error:
@@ -203,7 +220,10 @@ class Archive(Mapping[bytes, Certificate]):
             self._index(key, certificate)
 
     def _has_true_deciders(self, certificate: Certificate) -> bool:
-        """Return whether a certificate names its slot's deciders. Old nodes did not check that."""
+        """Return whether a certificate names the right voters and fault bound for its slot.
+
+        Any genesis of the swarm may match. Earlier releases did not check this before archiving.
+        """
         geneses = self._swarm.geneses if self._swarm else ()
         return not geneses or any(names_deciders_of(certificate, genesis) for genesis in geneses)
 

@@ -16,10 +16,11 @@ WASTE = 1024
 
 
 class Beliefs:
-    """Evidence by resource, in a journal. Each change is on disk when its call returns.
+    """The evidence that a node states by default for each resource, stored in a journal.
 
-    Evidence that refers to frames names agents by number. It counts only in the genesis with the
-    id `genesis_id`, as a change of members can give a number to another robot.
+    Each change is on disk when its call returns. Evidence that involves frames names agents by
+    number, and a change of members can give a number to another robot. Such evidence is therefore
+    dropped unless it was stored under the present genesis, `genesis_id`.
     """
 
     def __init__(self, journal: Journal, genesis_id: bytes) -> None:
@@ -39,11 +40,11 @@ class Beliefs:
         return slot.resource in self._records
 
     def find(self, slot: Slot) -> Evidence | None:
-        """Return the evidence for a slot's resource; None if it abstains or has no belief."""
+        """Return the evidence stored for a slot's resource; None for an abstention or no entry."""
         return parse_evidence(self._records[slot.resource]) if slot in self else None
 
     def store(self, resource: str, evidence: Evidence | None) -> None:
-        """Keep evidence for a resource; None abstains. Raises `FileError`."""
+        """Store evidence for a resource; None stores an abstention. Raises `FileError`."""
         self._write({"resource": resource, "genesis": self._genesis, **describe_evidence(evidence)})
 
     def forget(self, resource: str) -> None:

@@ -1,4 +1,4 @@
-"""Broadcasting an agent's frames: one multicast, and unicast copies where that does not arrive."""
+"""Broadcasting a radio frame by multicast, with unicast copies for neighbours that miss it."""
 
 from tmesh.node.directory import Directory
 from tmesh.node.envelope import HEAD_BYTES, Envelope, Subject
@@ -22,12 +22,12 @@ class Broadcaster:
 
     @property
     def audience(self) -> set[int]:
-        """The stations that answer, and confirm that they get this node's multicast."""
+        """The stations of the live neighbours that confirm receiving this node's multicast."""
         return self._group.keys.audience & self._messenger.answering
 
     @property
     def _members(self) -> set[int]:
-        """The stations of the present members that answer; leavers are left out."""
+        """The stations of the neighbours that were heard recently and are still members."""
         return self._directory.agents.keys() & self._messenger.answering
 
     def send_frame(self, frame: bytes) -> None:
@@ -41,7 +41,7 @@ class Broadcaster:
     def introduce_keys(self, stations: set[int], now: float) -> None:
         """Send this node's multicast keys to `stations`, and multicast a keep-alive.
 
-        Each station also learns whether its own multicast arrives here.
+        The message with the keys also tells each station whether this node receives its multicast.
         """
         for station in self._members & stations:
             introduction = self._group.keys.build_introduction(station, now)
@@ -49,7 +49,7 @@ class Broadcaster:
         self._messenger.sent += self._group.send(b"")
 
     def accept_keys(self, station: int, introduction: bytes) -> None:
-        """Store a neighbour's keys. Raises `InvalidInput`."""
+        """Store the multicast keys that a neighbour sent. Raises `InvalidInput` if malformed."""
         self._group.keys.accept_introduction(station, introduction)
 
     def _wrap(self, subject: Subject, body: bytes) -> bytes:

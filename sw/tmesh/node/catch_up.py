@@ -20,7 +20,7 @@ WANTED, BYTES = 512, 1 << 18
 
 
 class Kind(enum.IntEnum):
-    """The types of catch-up messages. Their numbers follow those of the agent's messages."""
+    """The types of catch-up messages, numbered so as not to clash with the agent's messages."""
 
     RANGES = 4  # a message of a `Reconciler`
     WANTED = 5  # ids of decisions
@@ -36,9 +36,9 @@ def concerns(message: bytes) -> bool:
 
 
 class CatchUp:
-    """One node's side of the catch-up protocol.
+    """One node's side of the protocol that fetches missed certificates from other nodes.
 
-    `adopt` is called with each certificate that arrives, and must verify it.
+    The callback `adopt` gets each certificate that arrives, and must verify it.
     """
 
     def __init__(self, archive: Archive, adopt: Callable[[Certificate], None]) -> None:
@@ -72,7 +72,7 @@ class CatchUp:
                 raise InvalidInput(f"message: there is no kind {shown(kind)}")
 
     def _read_requested(self, body: object) -> Iterator[bytes]:
-        """Yield the requested certificates, encoded, until a message is full."""
+        """Yield the encoded certificates that a peer's request lists, as many as fit one reply."""
         size = 0
         for decision in array("wanted", body)[:WANTED]:
             if certificate := self._archive.read_intact(octets("decision", decision, 32)):

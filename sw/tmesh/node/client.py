@@ -63,11 +63,11 @@ class Client:
         return self._call("status")
 
     def believe(self, resource: str, evidence: Evidence | None) -> None:
-        """Keep evidence for all decisions about a resource that other members open."""
+        """Store default evidence, stated whenever another member opens a slot of `resource`."""
         self._call("believe", resource=resource, **describe_evidence(evidence))
 
     def forget(self, resource: str) -> None:
-        """Drop the belief about a resource."""
+        """Delete the default evidence that `believe` stored for a resource."""
         self._call("forget", resource=resource)
 
     def decide(self, resource: str, evidence: Evidence | None, number: int = 0) -> Certificate:
@@ -80,7 +80,10 @@ class Client:
         return parse_certificate(self._call("final", **_name_slot(resource, number)))
 
     def provisional(self, resource: str, number: int = 0) -> Provisional | Certificate:
-        """Fuse the evidence that has reached the node. A final slot gives its certificate."""
+        """Return a slot's provisional value: the fusion of the evidence that the node has so far.
+
+        If the slot is already final, return its certificate instead.
+        """
         reply = self._call("provisional", **_name_slot(resource, number))
         return parse_certificate(reply) if reply["final"] else parse_provisional(reply)
 
@@ -90,26 +93,29 @@ class Client:
             yield Inquiry(reply["resource"], reply["number"], reply["kind"], tuple(reply["labels"]))
 
     def answer(self, resource: str, evidence: Evidence | None, number: int = 0) -> bool:
-        """State evidence for one slot without waiting; None abstains.
+        """Submit this robot's evidence for one slot, without waiting for the result.
 
-        Returns whether the evidence came in time.
+        None abstains. Returns False if it is too late for the evidence to count.
         """
         reply = self._call("answer", **_name_slot(resource, number), **describe_evidence(evidence))
         return not reply["late"]
 
     def amend(self, swarm: str) -> None:
-        """Approve the members of a swarm file, given by its text, and wait for the change."""
+        """Approve a change of members, and wait for it. `swarm` is the new swarm file's text."""
         swarm = swarm.removeprefix("\N{BYTE ORDER MARK}")
         reply = self._call("amend", swarm=swarm)
         if json.loads(swarm).get("sections") and reply["value"] != "no":
             self._await_swarm(reply["successor"])
 
     def watch(self) -> Iterator[Certificate]:
-        """Yield all certificates from now on."""
+        """Yield each certificate that the node obtains from now on."""
         yield from map(parse_certificate, self._stream("watch"))
 
     def _await_swarm(self, swarm_id: str) -> None:
-        """Give the node time to restart in the next genesis, where the next call expects it."""
+        """Wait until the node has restarted as part of the new swarm `swarm_id`.
+
+        Gives up silently after `RESTART_SECONDS`.
+        """
         deadline = time.monotonic() + RESTART_SECONDS
         while time.monotonic() < deadline:
             with contextlib.suppress(LinkError):
@@ -122,7 +128,11 @@ class Client:
             return next(replies)
 
     def _stream(self, command: str, **arguments: object) -> Generator[dict[str, Any], None, None]:
-        """Yield the replies to a command, and repeat it if the node restarts with other members."""
+        """Send a command to the node, and yield its replies.
+
+        If the node restarts for a change of members, send the command again. Evidence that involves
+        frames is not sent again, as it uses the old members' numbers.
+        """
         request, restart_deadline = json.dumps({command: arguments}).encode() + b"\n", 0.0
         # Evidence that refers to frames has the old members' numbers.
         may_repeat = arguments.get("kind") != "frames" and "frames" not in arguments

@@ -46,7 +46,7 @@ _ARGUMENTS: dict[str, tuple[tuple[str, ...], tuple[str, ...]]] = {
 
 
 class Control:
-    """Answers commands to a node, as an asynchronous context manager."""
+    """The server of a node's control socket, as an asynchronous context manager."""
 
     def __init__(self, node: Node, folder: Path) -> None:
         self._node, self._path = node, folder / CONTROL
@@ -142,9 +142,10 @@ class Control:
 
 
 def _check_arguments(command: object) -> None:
-    """Raise `InvalidInput` for a missing or misspelt argument, which could spend the wrong slot.
+    """Raise `InvalidInput` for an unknown control command, or a missing or misspelt argument.
 
-    Other keys pass, as programs may attach their own.
+    A misspelt `number`, for example, would decide slot 0 irrevocably. Keys that resemble no
+    argument are allowed, so that clients can attach extra data.
     """
     if not isinstance(command, dict) or not command.keys() & _ARGUMENTS.keys():
         raise InvalidInput(f"control: this command is unknown; use {', '.join(_ARGUMENTS)}")

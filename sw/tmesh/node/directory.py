@@ -5,11 +5,14 @@ from tmesh.node.members import Swarm
 
 
 class Directory:
-    """The nodes that the owner of the key `public` talks to: members, and leavers with seals.
+    """The cards and station numbers of the nodes that one node exchanges messages with.
 
-    A node's *station* is its place in the order in which keys joined. Stations and link keys stay
-    the same across geneses of *sections*, so a node that missed a change can still be told of it.
-    Raises `InvalidInput` if the key is neither a member's nor a leaver's.
+    These are the present members, and former members whose seals may still be needed. `public` is
+    this node's public key; `InvalidInput` is raised if it belongs to neither group.
+
+    Stations number the nodes in the order in which they joined. In the protocol *sections*,
+    stations and link keys survive a change of members. So a node that missed a change can still be
+    told of it.
     """
 
     def __init__(self, swarm: Swarm, public: bytes) -> None:

@@ -23,11 +23,14 @@ def draft_swarm(
     protocol: str | None,
     arithmetic: int | None = None,
 ) -> Swarm:
-    """Make a new swarm, or a successor of `present`. Rules that the file omits keep their values.
+    """Build a swarm file: a new swarm, or a proposed successor of the swarm `present`.
 
-    `leavers` are addresses. Without a `protocol`, a successor keeps its own, and a new swarm runs
-    *sections* unless the file has a rule that only *rounds* knows. `arithmetic` replaces that rule.
-    Raises `InvalidInput`.
+    `newcomers` are the cards to add, and `leavers` the addresses of the members to remove.
+    `rules_file` overrides single rules, and the argument `arithmetic` overrides the rule of that
+    name. Raises `InvalidInput`.
+
+    Without a `protocol`, a successor runs that of `present`. A new swarm then runs *sections*,
+    unless `rules_file` sets a rule that exists only in *rounds*.
     """
     old = present.members if present else ()
     for address in set(leavers) - {member.address for member in old}:
@@ -85,7 +88,10 @@ def _change_section_rules(
 
 
 def _number_agent(agent: object, addresses: list[str]) -> object:
-    """Replace an address by its member's number, which users do not know beforehand."""
+    """Convert a team member given by address into its agent number; return others unchanged.
+
+    Rules files may use addresses, since users do not know the numbers before the swarm is made.
+    """
     if not isinstance(agent, str):
         return agent
     if agent not in addresses:

@@ -1,4 +1,4 @@
-"""The header of each message between nodes of *sections*: its subject and generation."""
+"""The header of messages between nodes of *sections*: a type, and the sender's genesis number."""
 
 import enum
 import struct
@@ -9,7 +9,10 @@ HEAD_BYTES = _HEAD.size
 
 
 class Subject(enum.IntEnum):
-    """The type of a message. One of *rounds* starts with a byte above all these values."""
+    """The type of a message between nodes of the protocol *sections*, sent as its first byte.
+
+    Messages of *rounds* start with a higher byte, so the two protocols cannot be confused.
+    """
 
     GOSSIP = 1  # of the agent
     CATCH_UP = 2  # of `tmesh.node.catch_up`
@@ -25,7 +28,7 @@ class Subject(enum.IntEnum):
 
 
 class Envelope(NamedTuple):
-    """A message between nodes, split into subject, generation and body."""
+    """A message between nodes: its type (`subject`), the sender's genesis number, and its body."""
 
     subject: int
     generation: int
@@ -37,7 +40,10 @@ class Envelope(NamedTuple):
 
     @classmethod
     def decode(cls, message: bytes) -> "Envelope":
-        """Invert `encode`. A message of *rounds* gets the subject 0 and the generation −1."""
+        """Split a received message into header fields and body.
+
+        A message without this header, as in *rounds*, gets the subject 0 and the generation −1.
+        """
         if len(message) < _HEAD.size or not Subject.GOSSIP <= message[0] <= Subject.SENDER_KEY:
             return cls(0, -1, message)
         subject, generation = _HEAD.unpack_from(message)

@@ -47,7 +47,10 @@ class Datagram(NamedTuple):
 
 @dataclasses.dataclass
 class Peer:
-    """The link to another agent. Times are in seconds."""
+    """The state of the link to one other agent: session, address, timers and queues.
+
+    Times are in seconds.
+    """
 
     number: int
     session: Session
@@ -85,7 +88,7 @@ class Peer:
         return self.measure_silence(now) <= SILENCE
 
     def needs_hello(self, now: float) -> bool:
-        """Tell whether a keep-alive, or another try to find the peer, is due."""
+        """Tell whether to send the peer a hello now, as a keep-alive or to find it again."""
         if self.measure_silence(now) < QUIET:
             return False
         if self.is_answering(now):
@@ -116,10 +119,13 @@ class Peer:
 
 
 class Exchange:
-    """One agent's links to all its peers: sessions, keep-alives and retransmission of parts.
+    """One agent's encrypted links to all its peers, as a state machine without clock or socket.
 
-    secret: the agent's key for links. keys: the public keys of its peers, by agent. Each call
-    returns the datagrams to send, and `arrived` collects messages with their senders.
+    It runs handshakes and keep-alives, and retransmits lost parts of long messages. `send`,
+    `receive` and `tick` return the datagrams to transmit. Received messages collect in `arrived`,
+    as (sender, message).
+
+    secret: this agent's X25519 key. keys: the peers' public keys, by number. swarm: the swarm id.
     """
 
     def __init__(
@@ -161,9 +167,9 @@ class Exchange:
         return self._handle_content(peer, content, source, now)
 
     def tick(self, now: float) -> list[Datagram]:
-        """Return the hellos and the requests for missing parts that are due.
+        """Return the datagrams now due: keep-alive hellos, and requests for lost message parts.
 
-        Call it ten times a second, and more often while `is_urgent`.
+        Call it ten times a second, and more often while `is_urgent` returns true.
         """
         datagrams = list[Datagram]()
         peers = [self.peers[number] for number in sorted(self.answering)]
@@ -177,7 +183,7 @@ class Exchange:
         return datagrams
 
     def is_urgent(self) -> bool:
-        """Tell whether a part of a message is missing, or a peer is about to be lost."""
+        """Tell whether to call `tick` more often: a message is incomplete or a hello unanswered."""
         peers = (self.peers[number] for number in self.answering)
         return any(peer.receiver.is_waiting or peer.unanswered for peer in peers)
 
@@ -187,7 +193,11 @@ class Exchange:
         self.answering.add(peer.number)
 
     def _send_due_hellos(self, peer: Peer, now: float) -> list[Datagram]:
-        """Greet a quiet peer at its address, and a lost one at every address that it may have."""
+        """Return the hello datagrams to send to a quiet peer now, if any are due.
+
+        One goes to its last address. After `SILENCE` seconds, its other known addresses get one
+        too.
+        """
         if peer.address is None or not peer.needs_hello(now):
             return []
         peer.greeted = now
@@ -219,7 +229,10 @@ class Exchange:
         return replies
 
     def _accept_address(self, peer: Peer, source: Address, now: float) -> list[Datagram]:
-        """Use the address that a peer has proven, and send the messages that waited for it."""
+        """Switch to the address from which a peer answered a challenge.
+
+        Returns the datagrams of the messages that were queued until the peer answered.
+        """
         # After several hellos, the answer may belong to any of them (Karn's algorithm).
         if peer.greeted is not None and (peer.unanswered == 1 or peer.delay is None):
             peer.delay = (now - peer.greeted) / 2

@@ -57,7 +57,7 @@ class Feed(Generic[EventT]):
 
     @contextlib.contextmanager
     def subscribe(self, key: Hashable = None) -> Iterator[Subscription[EventT]]:
-        """Collect the events of a key while the block runs."""
+        """Subscribe to the events published under `key`, for the duration of a `with` block."""
         subscription = Subscription[EventT]()
         self._subscriptions.setdefault(key, set()).add(subscription)
         if self._stopped.done():
@@ -70,7 +70,10 @@ class Feed(Generic[EventT]):
                 del self._subscriptions[key]
 
     async def stream(self, first: Iterable[EventT] = ()) -> AsyncGenerator[EventT, None]:
-        """Yield `first`, then each event without a key. Raises `LinkError` when the node stops."""
+        """Yield the events in `first`, then each event that is published without a key.
+
+        Raises `LinkError` when the node stops.
+        """
         with self.subscribe() as subscription:
             for event in list(first):
                 yield event

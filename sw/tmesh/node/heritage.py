@@ -1,8 +1,9 @@
 """The seals and locks of earlier geneses, which keep a slot's value across changes of members.
 
-A value is final once q members have committed to it, even if no honest node holds the certificate.
-Any q seals include one of an honest member among them. Its lock, and every later lock, is of that
-value. So a new member stores q seals before it votes, and then proposes the highest lock's value.
+A value is final once a quorum has committed to it, even if no honest node holds the certificate.
+Two quorums share an honest member, so any quorum of seals includes one from an honest committer.
+That member's lock, and every later lock, is for the final value. A new member therefore stores a
+quorum of seals before it votes, and then proposes the value of the highest lock.
 """
 
 import hashlib
@@ -33,18 +34,21 @@ class Inherited(NamedTuple):
 
 
 def find_seal_folder(home: Home, generation: int) -> Path:
-    """Return the folder of the seals of a generation."""
+    """Return the folder in which a node stores the seals of the genesis number `generation`."""
     return home.folder / SEALS / home.swarm.geneses[generation].id.hex()[:16]
 
 
 def check_not_sealed(home: Home) -> None:
-    """Raise `InvalidInput` if the folder's swarm file is older than the seals stored there."""
+    """Raise `InvalidInput` if a node's swarm file is outdated.
+
+    Stored seals of the file's own genesis show that its members have already been replaced.
+    """
     if find_seal_folder(home, home.swarm.generation).exists():
         raise InvalidInput(f"{home.folder / SWARM}: its members were replaced: copy the newest one")
 
 
 class Heritage:
-    """The stored seals of a node, and the highest inherited lock of each open slot."""
+    """A node's record of earlier geneses: their seals, and the highest lock of each open slot."""
 
     def __init__(self, home: Home, archive: Archive) -> None:
         self._home, self._swarm, self._archive = home, home.swarm, archive
@@ -71,7 +75,8 @@ class Heritage:
     def wanted(self) -> list[Estate]:
         """The estates for which this node still needs a quorum of seals.
 
-        These are estates of the last genesis, and older ones that its own seals depend on.
+        They belong to the previous genesis. Older estates are included while this node needs their
+        seals before it can sign a seal itself.
         """
         wanted, unsealed = set[Estate](), self._list_unsealed()
         for prefix in self._swarm.genesis.deciders:
@@ -86,7 +91,10 @@ class Heritage:
         return self._has_quorum(self._find_source((self._swarm.generation, prefix)))
 
     def sign_seals(self) -> None:
-        """Sign this node's seal for each of its estates whose inherited seals are complete."""
+        """Sign and store this node's missing seals, one for each earlier estate that it voted in.
+
+        A seal passes on older locks, so it waits for a quorum of seals of the preceding estate.
+        """
         for estate in self._list_unsealed():
             generation, signer = estate[0], self._signers[estate[0]]
             if signer is None or not self._has_quorum(self._find_source(estate)):
@@ -102,7 +110,10 @@ class Heritage:
                 self.store_seal(Seal.sign(signer, estate, self._archive.stored, locks))
 
     def store_seal(self, seal: Seal) -> bool:
-        """Store a verified seal if all its certificates are on disk; return whether it is kept."""
+        """Store a verified seal, provided the archive has all the certificates that it lists.
+
+        Returns whether the seal is now stored.
+        """
         if self.authors[seal.estate] >> seal.author & 1:
             return True
         if not seal.keys <= self._archive.stored:
@@ -112,13 +123,13 @@ class Heritage:
         return True
 
     def find_seal(self, estate: Estate, author: int) -> Path:
-        """Return the path of a seal."""
+        """Return the file path for `author`'s seal of an estate, whether or not it exists."""
         generation, prefix = estate
         team = hashlib.sha256(prefix.encode()).hexdigest()[:16] if prefix else "all"
         return find_seal_folder(self._home, generation) / f"{team}-{author}.seal"
 
     def add_lock(self, lock: Certificate) -> None:
-        """Keep a verified lock of an earlier genesis, unless a higher one is known."""
+        """Keep a verified lock of an earlier genesis, unless its decision has a more recent one."""
         if lock.slot.is_reserved:
             return
         rank = self._swarm.find_generation(lock), lock.vote.epoch
@@ -129,13 +140,14 @@ class Heritage:
             locks[key] = Inherited(rank, lock)
 
     def list_locks(self) -> list[Inherited]:
-        """Return the inherited locks whose decisions have no certificate yet."""
+        """Return the locks from earlier geneses whose decisions have no certificate yet."""
         return [lock for slot in list(self._locks) for lock in self._prune_locks(slot)]
 
     def find_values(self, slot: Slot) -> list[Value]:
         """Return the values that earlier geneses certified or locked in a slot.
 
-        A free slot has none. Only *rounds* can leave several, under different lists of outcomes.
+        There is usually at most one. The protocol *rounds* can leave several, because it treats
+        each list of outcomes for a slot as a separate decision.
         """
         quorums = self._archive.find(slot) + [lock for _, lock in self._prune_locks(slot)]
         for quorum in quorums:
@@ -145,7 +157,10 @@ class Heritage:
         return [Value.from_answer(KINDS["choice"], label, backed=False) for label in labels]
 
     def find_conflict(self, slot: Slot) -> str | None:
-        """Return why the results of *rounds* keep *sections* from deciding a slot, or None."""
+        """Return why a slot cannot be decided after a move from *rounds* to *sections*, or None.
+
+        *Rounds* may have left two different labels in it, or locked one that *sections* refuses.
+        """
         labels = [value.result for value in self.find_values(slot) if value.kind == "choice"]
         if len(labels) > 1:
             return f"conflict: rounds decided or locked it as {' and as '.join(map(repr, labels))}"
@@ -181,7 +196,10 @@ class Heritage:
         ]
 
     def _find_source(self, estate: Estate) -> Estate | None:
-        """Return the estate that `estate` inherits from, or None if it has no predecessor."""
+        """Return the estate of the previous genesis whose slots `estate` takes over, or None.
+
+        That is the same team's estate, or the whole swarm's if the team is new.
+        """
         generation, prefix = estate
         if generation - 1 not in self._generations:
             return None

@@ -121,7 +121,7 @@ class Home:
         return home
 
     def add_vote_key(self) -> None:
-        """Put the key for aggregate votes on the node's card. Raises `TMeshError`."""
+        """Add a BLS key for aggregate votes to the node's card file. Raises `TMeshError`."""
         path, secret = self.folder / CARD, self.secret
         card = Member.load(path)
         with within(path):
@@ -198,12 +198,12 @@ class Home:
 
     @cached_property
     def directory(self) -> Directory:
-        """The nodes that this one exchanges datagrams with."""
+        """The cards and station numbers of the nodes that this node exchanges datagrams with."""
         return Directory(self.swarm, Signer(0, self.secret).public)
 
     @cached_property
     def addresses(self) -> dict[int, str]:
-        """The address of each other node of the directory, by its station."""
+        """The `HOST:PORT` of every other node that this node talks to, by station number."""
         moved, cards = self.settings.addresses, self.directory.cards
         # An entry for a member that has left must not keep a node from following its swarm.
         if not self.swarm.earlier:

@@ -1,4 +1,4 @@
-"""The host of one agent of either protocol: its clock, journal, archive, device and transport."""
+"""The base class that connects an agent to its clock, journal, archive, device and network."""
 
 import abc
 import asyncio
@@ -39,10 +39,11 @@ BUSY_PERIODS = 5
 
 
 class Host(abc.ABC):
-    """Runs the agent of a folder in the present event loop. `stack` closes its files.
+    """Runs the agent of the node folder `home` in the asyncio event loop.
 
-    `stopped` is done when the agent may not continue. Its exception is the reason: the disk did
-    not take a record, or the device failed. `succeeded` says that the folder has a new swarm file.
+    The host's files are closed with `stack`. The future `stopped` completes when the agent stops.
+    It holds the exception if a failure, such as of the disk or the device, was the cause.
+    `succeeded` is true if the agent stopped because the swarm changed its members.
     """
 
     agent: Machine
@@ -80,7 +81,7 @@ class Host(abc.ABC):
         stack.push_async_callback(self._close)
 
     def start(self, messenger: Messenger) -> None:
-        """Resume the decisions in the journal, and start the periodic upkeep."""
+        """Start the agent, which resumes its journalled decisions, and the periodic maintenance."""
         self.messenger = messenger
         self._run(self._resume)
         self._run(self._keep_up)
@@ -97,7 +98,7 @@ class Host(abc.ABC):
         self._run(dispatch)
 
     def act(self, effects: Iterable[object]) -> None:
-        """Carry out the effects of a call to the agent."""
+        """Carry out the effects that the agent returned, such as sending or setting a timer."""
         self._run(lambda: effects)
 
     def stop(self, error: Exception | None) -> None:
@@ -119,7 +120,10 @@ class Host(abc.ABC):
         return certificate
 
     def describe_health(self) -> dict[str, Any]:
-        """Return the keys `quorum`, `reachable` and `has_quorum` of a node's status."""
+        """Return the status entries that say whether the node reaches enough members to decide.
+
+        `quorum` is the number needed, `reachable` the number heard, and `has_quorum` compares them.
+        """
         everyone, reachable = self.swarm.genesis.deciders[""], self._count_reachable()
         needed = max(everyone.quorum, everyone.size - everyone.faults)
         return {"quorum": needed, "reachable": reachable, "has_quorum": reachable >= needed}
@@ -156,11 +160,14 @@ class Host(abc.ABC):
 
     @abc.abstractmethod
     def _send_catch_up(self, station: int, message: bytes) -> None:
-        """Send a catch-up message to a station."""
+        """Send another node a message of the protocol that fetches missed certificates."""
 
     @abc.abstractmethod
     def _evaluate(self, effects: Sequence[Any]) -> Sequence[object]:
-        """Return the device's result for each effect. It runs in another thread."""
+        """Run the computations that the agent requested, and return one result for each.
+
+        The host may call this in a worker thread.
+        """
 
     @abc.abstractmethod
     def _settle(self, certificate: Certificate) -> None:
@@ -168,11 +175,11 @@ class Host(abc.ABC):
 
     @abc.abstractmethod
     def _find_final(self, decision: Decision) -> Certificate | None:
-        """Return the certificate that answers a caller's decision, or None."""
+        """Return the archived certificate for a decision, or None if it is not final yet."""
 
     @abc.abstractmethod
     def _release(self, archived: list[bytes]) -> None:
-        """Forget the decisions with these keys, whose certificates are on disk now."""
+        """Free the working state of the decisions in `archived`, whose certificates are on disk."""
 
     @abc.abstractmethod
     def _count_reachable(self) -> int:
@@ -181,10 +188,10 @@ class Host(abc.ABC):
     # Effects
 
     def _run(self, call: Callable[[], Iterable[object] | None]) -> None:
-        """Call `call`, and carry out the effects that it returns, in order.
+        """Call `call`, and carry out the agent's effects that it returns, in order.
 
-        Any error stops the agent, which would otherwise rely on unwritten records and unsent
-        messages.
+        Any exception stops the agent. If it continued, it would wrongly assume that its records
+        were written and its messages sent.
         """
         if self.stopped.done():
             return
@@ -219,7 +226,10 @@ class Host(abc.ABC):
             self._device_task = self._loop.create_task(self._use_device())
 
     async def _use_device(self) -> None:
-        """Compute in batches, in a thread, so that the node keeps relaying meanwhile."""
+        """Run the agent's queued computations on the device, and hand it the results.
+
+        They run in batches in a worker thread, so that the node keeps relaying messages meanwhile.
+        """
         with ThreadPoolExecutor(1, "device") as thread:
             while self._computing and not self.stopped.done():
                 batch, self._computing = self._computing, []
@@ -232,7 +242,7 @@ class Host(abc.ABC):
                     self._run(partial(self.agent.computed, effect.token, result))
 
     def _open_device(self, stack: contextlib.AsyncExitStack) -> Device | None:
-        """Open the device of the settings; None stands for the integer model."""
+        """Open the compute device that node.toml names. Return None for the software `model`."""
         settings, bits = self.home.settings, (self.swarm.sections or self.swarm.rules).f
         if settings.device == "model":
             return None
@@ -271,20 +281,30 @@ class Host(abc.ABC):
             self._send_catch_up(station, answer)
 
     def _follow_swarm(self, text: bytes) -> None:
-        """Adopt a swarm file that continues the present one. Raises `InvalidInput` for others."""
+        """Switch to a newer swarm file that a peer sent, which stops the agent for a restart.
+
+        Raises `InvalidInput` unless the file is the present one or a certified successor of it.
+        """
         swarm, generation = self.swarm.parse_later(text), self.swarm.generation
         if swarm.generation > generation:
             self._announce(Certificate.decode(bytes.fromhex(swarm.earlier[generation].certificate)))
             self._succeed(swarm)
 
     def _succeed(self, successor: Swarm) -> None:
-        """Save the successor's swarm file and stop. The next start runs with the new members."""
+        """Replace the node's swarm file by `successor`, and stop the agent.
+
+        The node's next start runs with the new members.
+        """
         successor.save(self.home.folder / SWARM)
         self.succeeded = True
         self.stop(None)
 
     def _keep_up(self) -> None:
-        """Run the periodic upkeep: write the archive, catch up with a peer, log the quorum."""
+        """Run the node's periodic maintenance, and schedule the next run.
+
+        It writes journal and archive, and may ask one peer for missed certificates. It also logs
+        when the node gains or loses a quorum of reachable members.
+        """
         self._loop.call_later(PERIOD, self._run, self._keep_up)
         self._records.write()
         archived = self.archive.write()

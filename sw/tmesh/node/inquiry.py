@@ -10,7 +10,10 @@ from tmesh.fusion.reports import decode_report
 
 @dataclasses.dataclass(frozen=True)
 class Inquiry:
-    """A slot that waits for this node's evidence. Pass `resource` and `number` to `answer`."""
+    """A slot that another member opened, and that waits for this node's evidence.
+
+    Reply by passing `resource`, `number` and the evidence to `Node.answer`.
+    """
 
     resource: str
     number: int

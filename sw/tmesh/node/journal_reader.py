@@ -18,7 +18,7 @@ from tmesh.wire.encoding import loaded
 
 
 def read_quorums(path: Path, genesis: Genesis) -> Iterator[Certificate]:
-    """Yield the locks that the agent committed to, and the certificates in its journal."""
+    """Yield the locks and certificates that an agent recorded in its journal file at `path`."""
     for data in stored(path) if path.exists() else ():
         if genesis.sections is not None:
             entry = JournalEntry.decode(data)

@@ -61,7 +61,7 @@ class VoteCard(Settings):
 
 
 class Member(Settings):
-    """A member's card: its public keys and address, signed so that no other can register them."""
+    """A member's card: its public keys and address, signed by the member against forgery."""
 
     key: Key
     """Ed25519 public key, for statements and votes."""
@@ -76,7 +76,7 @@ class Member(Settings):
 
     @model_serializer(mode="wrap")
     def _omit_unused(self, serialise: SerializerFunctionWrapHandler) -> dict[str, Any]:
-        """Keep cards without a vote key readable for nodes that were not updated."""
+        """Serialise the card without its unset fields, so that older releases can still read it."""
         return {key: value for key, value in serialise(self).items() if value is not None}
 
     def with_vote_key(self, secret: bytes) -> Self:
@@ -125,7 +125,7 @@ class _Charter(Settings):
 
     @model_serializer(mode="wrap")
     def _omit_unused(self, serialise: SerializerFunctionWrapHandler) -> dict[str, Any]:
-        """Keep the files of *rounds* readable for nodes that were not updated."""
+        """Serialise without an empty `sections` or `members`, which older releases cannot read."""
         fields = serialise(self)
         for key in ("sections", "members"):
             if not fields.get(key):
@@ -164,10 +164,10 @@ class Swarm(_Charter):
         rules: SwarmRules | SectionRules | None = None,
         earlier: Sequence[Earlier] = (),
     ) -> Self:
-        """Make a swarm from cards in any order. Raises `InvalidInput`.
+        """Make a swarm from the members' cards, numbered by public key. Raises `InvalidInput`.
 
-        faults: by default the most below a third. The type of `rules` chooses the protocol, by
-        default *sections*.
+        `faults` is the number of Byzantine members to tolerate, by default the largest below a
+        third. The type of `rules` selects the protocol; the default is *sections*.
         """
         ordered = sorted(members, key=lambda member: member.key)
         return cls.in_order(ordered, faults, rules, earlier)
@@ -180,7 +180,7 @@ class Swarm(_Charter):
         rules: SwarmRules | SectionRules | None = None,
         earlier: Sequence[Earlier] = (),
     ) -> Self:
-        """Make a swarm like `of`, but number the members in the given order."""
+        """Make a swarm from the members' cards, numbered in the order given. See `Swarm.of`."""
         sections = None
         if not isinstance(rules, SwarmRules):
             sections = rules or SectionRules()
@@ -220,10 +220,14 @@ class Swarm(_Charter):
         return swarm
 
     def parse_later(self, text: bytes, is_approved: Callable[[bytes], bool] | None = None) -> Self:
-        """Read another node's swarm file, which must continue this one. Raises `InvalidInput`.
+        """Parse a swarm file from another node, and check that it descends from this swarm.
 
-        With `is_approved`, which judges the id of a genesis, the file is a proposal. Signatures
-        are verified first, since the check of a liar's thousands of keys would block the node.
+        Each later genesis needs its predecessor's certificate. With the callback `is_approved`, the
+        file must instead be a proposal for the next genesis, whose id the callback accepts. Raises
+        `InvalidInput`.
+
+        These checks precede the validation of the members' keys. Otherwise a forged file with
+        thousands of keys could block the node.
         """
         swarm = self.model_validate_json(text)
         chain = swarm._chain_geneses(checks_keys=False)
@@ -249,10 +253,10 @@ class Swarm(_Charter):
         faults: int | None = None,
         rules: SwarmRules | SectionRules | None = None,
     ) -> Self:
-        """Propose the next members. The proposal counts once the present ones have certified it.
+        """Return a proposal: the swarm that replaces this one once its members certify it.
 
-        Rules of *sections* move a swarm of *rounds* to that protocol; no way leads back. On
-        *sections*, a newcomer takes a leaver's number and its places in teams.
+        Passing `rules` of the protocol *sections* moves a swarm of *rounds* to it, irreversibly. In
+        *sections*, a new member takes over a departing member's number and team memberships.
         """
         keys = tuple(member.key for member in self.members)
         present = Earlier(keys=keys, faults=self.faults, rules=self.rules, sections=self.sections)
@@ -269,7 +273,7 @@ class Swarm(_Charter):
         return self.in_order(seated, faults, rules, (*self.earlier, present))
 
     def certified(self, certificate: Certificate) -> Self:
-        """Return this proposal with the certificate by which the previous members chose it."""
+        """Return a copy of this proposed swarm, with the old members' certificate that chose it."""
         *earlier, last = self.earlier
         last = last.model_copy(update={"certificate": certificate.encoded.hex()})
         swarm = self.model_copy(update={"earlier": (*earlier, last)})
@@ -331,20 +335,26 @@ class Swarm(_Charter):
 
     @property
     def root_generation(self) -> int:
-        """The first generation whose members write seals: the last one of *rounds*, or 0."""
+        """The number of the first genesis whose members write seals when they are replaced.
+
+        It is 0, unless the swarm has run *rounds*: then it is the last genesis of that protocol.
+        """
         return max(0, sum(genesis.sections is None for genesis in self.geneses) - 1)
 
     def verify(self, certificate: Certificate) -> None:
-        """Check that a certificate is final and signed by a quorum of its slot's deciders.
+        """Check that a certificate is final, and signed by a quorum of its slot's voters.
 
-        The deciders may be of the present genesis or an earlier one. Raises `InvalidCertificate`.
+        The voters may belong to the present genesis or an earlier one. Raises `InvalidCertificate`.
         """
         if not certificate.final:
             raise InvalidCertificate("it is a lock, which is not final")
         self.find_generation(certificate)
 
     def find_generation(self, certificate: Certificate) -> int:
-        """Return the generation that signed a lock or certificate. Raises `InvalidCertificate`."""
+        """Return the number of the genesis whose members signed a lock or certificate.
+
+        Raises `InvalidCertificate` if it is valid in none of this swarm's geneses.
+        """
         errors = list[InvalidCertificate]()
         for generation, genesis in reversed(list(enumerate(self.geneses))):
             try:
@@ -366,10 +376,11 @@ class Swarm(_Charter):
 def seat_members(
     old: Sequence[Member], new: Sequence[Member]
 ) -> tuple[list[Member], dict[int, int]]:
-    """Number the next members so that few numbers change, since evidence of frames uses them.
+    """Assign agent numbers to the `new` members, keeping as many `old` numbers as possible.
 
-    Newcomers take the seats of leavers, and the last members move into seats that stay empty.
-    Returns the members in order, and the new number of each old seat that is still taken.
+    Evidence of frames names agents by number, so numbers should be stable. Newcomers take the
+    numbers of departing members, and the highest-numbered members fill any remaining gaps. Returns
+    the members in their new order, and a map from each old number still in use to its new number.
     """
     cards, old_keys = {member.key: member for member in new}, [member.key for member in old]
     for member in new:
@@ -396,7 +407,7 @@ def name_reserved_slot(genesis: Genesis) -> Slot:
 
 
 def names_deciders_of(certificate: Certificate, genesis: Genesis) -> bool:
-    """Return whether a certificate states the deciders and fault bound of its slot in `genesis`."""
+    """Return whether a certificate names the voters and fault bound that `genesis` sets for it."""
     decision = certificate.decision
     return (decision.agents, decision.faults) == genesis.find_deciders(decision.resource)
 

@@ -28,7 +28,10 @@ Letter = tuple[Subject, bytes]
 
 
 class Membership(Mandate):
-    """Tells the agent on which slots it may vote, and exchanges approvals, locks and seals."""
+    """A node's part in a change of members: it exchanges approvals, locks and seals.
+
+    It also tells the node's agent in which slots it may vote, and which values it inherits.
+    """
 
     def __init__(self, home: Home, archive: Archive) -> None:
         self._swarm, self._archive = home.swarm, archive
@@ -67,7 +70,11 @@ class Membership(Mandate):
     # Progress
 
     def advance(self) -> None:
-        """Advance a change of members: store and sign seals, sign the receipt, and nominate."""
+        """Take all steps of a change of members that are possible now.
+
+        Store downloaded seals, sign this node's seals, and sign a receipt once it has enough seals.
+        Also sign the proposals of new members that the user approved.
+        """
         self.transfer.store_complete()
         self.heritage.sign_seals()
         if self.signer is not None:
@@ -78,9 +85,10 @@ class Membership(Mandate):
             self.successors.nominate(self.signer)
 
     def list_duties(self) -> Iterator[tuple[Slot, Evidence | None]]:
-        """Yield the slots that the node opens without a caller, each with its evidence.
+        """Yield (slot, evidence) for each slot that the node must open on its own initiative.
 
-        These are the slots with an inherited lock, and the slot that chooses the successor.
+        It abstains in each slot that an earlier genesis locked but did not finish. Once a quorum
+        has approved a proposal of new members, it also opens the slot that chooses among proposals.
         """
         for _, lock in self.heritage.list_locks():
             yield lock.slot, None
@@ -88,7 +96,10 @@ class Membership(Mandate):
             yield self.reserved_slot, min(self.successors.candidates).hex()
 
     def find_successor(self) -> Swarm | None:
-        """Return the certified next swarm file, once the node has certificate and proposal."""
+        """Return the swarm file that the members chose as the next one, with its certificate.
+
+        Returns None until this node has both the certificate and the proposal that it names.
+        """
         for certificate in self._archive.find(self.reserved_slot):
             # An id covers no addresses, so the user's own copy goes before a relayed one.
             known = self.successors.candidates | self.successors.approved
@@ -98,9 +109,10 @@ class Membership(Mandate):
 
     @property
     def may_leave(self) -> bool:
-        """Whether this node is a leaver that may stop, as enough members have their seals.
+        """Whether this node is a former member that is no longer needed, and may shut down.
 
-        That takes the receipts of n − f members of the swarm and of each team.
+        Enough present members must have confirmed that they stored the seals: n − f in the whole
+        swarm and in each team, for n members and the fault bound f.
         """
         receipts = self.successors.endorsements.find_signers(RECEIPT)
         return self.signer is None and all(
@@ -117,15 +129,21 @@ class Membership(Mandate):
     # Messages
 
     def take_fingerprints(self) -> list[bytes]:
-        """Return three hashes: of the endorsements, the candidates and the inherited locks."""
+        """Return three hashes by which neighbours compare their state in a change of members.
+
+        They cover the members' signed approvals and receipts, the proposals that a quorum approved,
+        and the locks from earlier geneses.
+        """
         locks = sorted((lock.slot.id, rank) for rank, lock in self.heritage.list_locks())
         parts = self.successors.endorsements.encode(), sorted(self.successors.candidates), locks
         return [hashlib.sha256(cbor2.dumps(part)).digest()[:16] for part in parts]
 
     def answer_fingerprints(self, theirs: object) -> Iterator[Letter]:
-        """Yield the endorsements, candidates or locks for which a neighbour's hash differs.
+        """Yield the messages that update a neighbour whose state in a change of members differs.
 
-        `theirs` is the neighbour's `take_fingerprints`. Raises `InvalidInput` if it is malformed.
+        `theirs` has the three hashes from the neighbour's `take_fingerprints`. Each mismatch sends
+        the data behind that hash: signed approvals, approved proposals or locks. Raises
+        `InvalidInput` if `theirs` is malformed.
         """
         pairs = zip(self.take_fingerprints(), array("fingerprints", theirs, 3), strict=True)
         endorsements_differ, candidates_differ, locks_differ = (
@@ -140,7 +158,10 @@ class Membership(Mandate):
             yield Subject.LOCKS, cbor2.dumps(_draw_sample(locks))
 
     def receive(self, station: int, subject: int, body: bytes) -> list[Letter]:
-        """Handle a message, and return the answers. Raises `InvalidInput`."""
+        """Handle a neighbour's message about a change of members, and return the replies.
+
+        Each reply is (subject, body). Raises `InvalidInput` for an invalid message.
+        """
         match subject:
             case Subject.ENDORSEMENTS:
                 self.successors.endorsements.merge(body)

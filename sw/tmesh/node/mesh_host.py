@@ -37,7 +37,11 @@ _FOR_AGENT = (Subject.GOSSIP, Subject.FRAME, Subject.SENDER_KEY)
 
 
 class MeshHost(Host):
-    """Exchanges pulses, certificates, seals and swarm files with the neighbours."""
+    """The part of a node of *sections* that keeps its neighbours up to date, without voting.
+
+    It exchanges heartbeats (*pulses*), certificates, seals and swarm files. A former member runs
+    only this part.
+    """
 
     def __init__(self, home: Home, stack: contextlib.AsyncExitStack) -> None:
         super().__init__(home, stack)
@@ -73,7 +77,7 @@ class MeshHost(Host):
         self._meet_neighbours()
 
     def _meet_neighbours(self) -> None:
-        """Greet the nodes that have come into range."""
+        """Send a heartbeat to each node that has come into range since the last call."""
         newcomers, self._met = self.messenger.answering - self._met, self.messenger.answering
         self._send_pulses(newcomers)
 
@@ -182,7 +186,10 @@ class MeshHost(Host):
             self._advance_membership()
 
     def _find_final(self, decision: Decision) -> Certificate | None:
-        """Return a slot's certificate or None. Raises `InvalidInput` for an inherited conflict."""
+        """Return the certificate of a decision's slot, or None if it is not final yet.
+
+        Raises `InvalidInput` if results from the protocol *rounds* make the slot undecidable.
+        """
         certificate = next(iter(self.archive.find(decision.slot)), None)
         if not isinstance(certificate, ValueCertificate):
             if conflict := self._membership.heritage.find_conflict(decision.slot):
@@ -209,5 +216,5 @@ class MeshHost(Host):
 
 
 def refuse_leaver() -> NoReturn:
-    """Raise `InvalidInput` for a call that only a member can make."""
+    """Raise `InvalidInput` to refuse a call because this node has left its swarm."""
     raise InvalidInput("this node has left its swarm, and only hands over its seal")

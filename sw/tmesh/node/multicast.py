@@ -41,14 +41,14 @@ class Multicast:
         self._loop.add_reader(self._socket, lambda: deliver(self._read_messages()))
 
     def send(self, message: bytes) -> int:
-        """Multicast a message, or an empty one as a keep-alive. Return the number of bytes sent."""
+        """Multicast a message, and return the bytes sent. An empty message is a keep-alive."""
         try:
             return self._socket.sendto(self.keys.seal_frame(message), self._address)
         except OSError:  # the neighbours notice the silence, and then get their own copies
             return 0
 
     def close(self) -> None:
-        """Leave the group."""
+        """Close the socket, which leaves the multicast group."""
         self._loop.remove_reader(self._socket)
         self._socket.close()
 

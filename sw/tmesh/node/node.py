@@ -94,7 +94,7 @@ class Node:
 
     @property
     def agent(self) -> int | None:
-        """This node's number in the swarm, by which frames name it; None for a leaver."""
+        """This node's agent number, as used in evidence of frames; None if it left the swarm."""
         return self._home.directory.agents.get(self._home.directory.me)
 
     @property
@@ -113,10 +113,11 @@ class Node:
         return Decision(name, *genesis.find_deciders(name), tuple(sorted(outcomes)), number)
 
     def believe(self, resource: str, evidence: Evidence | None) -> None:
-        """Keep evidence for all decisions about a resource that other members open.
+        """Store default evidence, stated whenever another member opens a slot of `resource`.
 
-        None abstains at once, so that nobody waits for this node. A belief is on disk, and stays
-        until the next one or `forget`. Raises `InvalidInput` for bad evidence.
+        With None, the node abstains at once, so that the swarm does not wait for it. The evidence
+        is stored on disk until the next `believe` or `forget` for the resource. Raises
+        `InvalidInput` for bad evidence.
         """
         self.decision(resource, _list_labels(evidence))
         if self._is_running:
@@ -125,7 +126,7 @@ class Node:
             self._early_beliefs[resource] = evidence
 
     def forget(self, resource: str) -> None:
-        """Drop the belief about a resource."""
+        """Delete the default evidence that `believe` stored for a resource."""
         self._host.beliefs.forget(resource)
 
     async def decide(
@@ -165,26 +166,28 @@ class Node:
         return host.inquiries.stream(host.list_inquiries())
 
     def answer(self, resource: str, evidence: Evidence | None, number: int = 0) -> bool:
-        """State evidence for one slot without waiting; None abstains.
+        """Submit this robot's evidence for one slot, without waiting for the result.
 
-        Returns whether the evidence came in time. Raises `NotSupported` in a swarm of *rounds*.
+        None abstains. Returns False if it is too late for the evidence to count. Raises
+        `NotSupported` in a swarm of *rounds*.
         """
         slot = self.decision(resource, (), number).slot
         return self._get_sections_host("answer").answer(slot, evidence)
 
     async def provisional(self, resource: str, number: int = 0) -> Provisional | Certificate:
-        """Fuse the evidence that has reached this node, without waiting for a quorum.
+        """Fuse the evidence that this node has for a slot so far, without waiting for a quorum.
 
-        A slot that is final gives its certificate. Raises `InvalidInput` if it is not open here.
+        If the slot is already final, return its certificate instead. Raises `InvalidInput` if the
+        slot is not open at this node.
         """
         decision = self.decision(resource, (), number)
         return await self._get_sections_host("provisional").find_provisional(decision)
 
     async def amend(self, proposal: Swarm) -> Certificate:
-        """Approve a proposal of new members, and wait until the present ones choose a successor.
+        """Approve a proposed change of members, and wait until the swarm chooses its successor.
 
-        The node then writes the new swarm file and ends, with `succeeded`. Raises `InvalidInput`
-        if they chose another proposal.
+        The node then writes the new swarm file and stops, and its attribute `succeeded` is true.
+        Raises `InvalidInput` if the swarm chose another proposal.
         """
         swarm = self._home.swarm
         if proposal.genesis == swarm.genesis and swarm.earlier:  # the others were quicker
@@ -198,7 +201,7 @@ class Node:
         return await self._host.wait_final(decision)
 
     def watch(self) -> AsyncGenerator[Certificate, None]:
-        """Yield all certificates from now on."""
+        """Yield each certificate that this node obtains from now on."""
         return self._host.certificates.stream()
 
     async def wait(self) -> None:

@@ -12,13 +12,19 @@ from tmesh.node.members import Swarm
 
 
 class OwnFrame:
-    """Relates evidence and results to the frame of the member with the number `agent`."""
+    """Converts results from the swarm's common frame into the frame of the robot `agent`.
+
+    It also refuses evidence whose frames date from when that agent number was another robot's.
+    """
 
     def __init__(self, swarm: Swarm, archive: Archive, agent: int) -> None:
         self._swarm, self._archive, self._agent = swarm, archive, agent
 
     def check_evidence(self, evidence: Evidence | None) -> None:
-        """Raise `InvalidInput` if evidence uses frames in which this number was another robot's."""
+        """Raise `InvalidInput` if evidence refers to frames that are outdated for this robot.
+
+        They are outdated if the robot got its agent number only after they were decided.
+        """
         frames = getattr(evidence, "frames", None)
         if frames is not None and self._is_of_another_robot(frames):
             raise InvalidInput("frames: they are of the members before; decide frames again")
@@ -26,9 +32,9 @@ class OwnFrame:
     def localise(
         self, certificate: ValueCertificate, evidence: Evidence | None = None
     ) -> ValueCertificate:
-        """Return the certificate with `own_value`, its result in this robot's frame.
+        """Return a copy of a certificate whose `own_value` is the result in this robot's frame.
 
-        It stays unchanged unless the result is in a common frame that includes this robot.
+        If the result is not in a common frame that includes this robot, return it unchanged.
         """
         certified = self._archive.find_frames(get_frames_digest(certificate.verdict))
         frames = certified.verdict if certified else getattr(evidence, "frames", None)
@@ -66,5 +72,5 @@ def find_mismatch(verdict: Value, evidence: Evidence | None) -> tuple[str, ...]:
 
 
 def get_frames_digest(verdict: Value) -> bytes:
-    """Return the digest of the frames that a value refers to, or empty bytes."""
+    """Return the digest of the agreed frames that a value is expressed in, or empty bytes."""
     return getattr(verdict.answer, "frames_digest", b"")

@@ -1,9 +1,11 @@
 """Splitting long messages into numbered parts, and reassembling them with retransmission.
 
-The sender sends the first `WINDOW` parts. Once the receiver has these, it asks for the next ones.
-It asks again for parts that are late. So a long message never fills a queue in the network, and a
-lost part costs one more round trip. A short message is one datagram. If it is lost, the agent's own
-requests bring its content.
+The sender sends the first `WINDOW` parts. Once the receiver has these, it asks for the next ones,
+and it asks again for parts that are late. So a long message never floods the network, and a lost
+part costs one more round trip.
+
+A short message is a single datagram, and is not retransmitted here. If it is lost, the agents'
+protocol requests its content again.
 """
 
 import dataclasses
@@ -47,7 +49,10 @@ class Sender:
         self._number = secrets.randbits(32)
 
     def contents(self, message: bytes) -> list[bytes]:
-        """Return the datagram contents to send first: the whole message, or its first parts."""
+        """Return the first datagram payloads for a message: all of it, or its first parts.
+
+        A message that needs several parts is kept, so that the peer can request the others.
+        """
         if len(message) < CONTENT_BYTES:
             return [WHOLE + message]
         self._number = (self._number + 1) & 0xFFFFFFFF
@@ -61,7 +66,10 @@ class Sender:
         return self._kept[self._number][:WINDOW]
 
     def answer(self, content: bytes) -> list[bytes]:
-        """Return the parts that a peer's request names; none if the message is no longer kept."""
+        """Return the parts of a long message that a peer requests in `content`.
+
+        The list is empty if the request is malformed, or the message is no longer kept.
+        """
         if not len(content) >= 1 + _NUMBER.size:
             return []
         (number,) = _NUMBER.unpack_from(content, 1)
@@ -93,11 +101,14 @@ class Receiver:
 
     @property
     def is_waiting(self) -> bool:
-        """Whether a message lacks parts."""
+        """Whether a partly received message still lacks some of its parts."""
         return bool(self._partial)
 
     def take(self, content: bytes, now: float) -> bytes | None:
-        """Accept a whole message or a part. Return the message once it is complete, else None."""
+        """Accept a datagram's payload, which is a whole message or one part of a long one.
+
+        Returns the message once it is complete, else None.
+        """
         if content[:1] == WHOLE:
             return content[1:]
         if content[:1] != PART or len(content) <= 1 + _PART.size:
@@ -125,7 +136,10 @@ class Receiver:
         return b"".join(part for part in partial.parts if part is not None)
 
     def questions(self, now: float) -> Iterator[bytes]:
-        """Yield the requests for missing parts that are due, and drop hopeless messages."""
+        """Yield the requests for missing parts of long messages that are due at `now`.
+
+        An incomplete message is dropped after `TRIES` unanswered requests.
+        """
         for number, partial in list(self._partial.items()):
             if partial.asked and now - partial.since < min(
                 PATIENCE * (partial.tries + 1), LONGEST_WAIT

@@ -1,4 +1,4 @@
-"""Tracking which members a node hears, directly or through relays. Only the status uses this."""
+"""Tracking which members a node hears, directly or through relays, for its status report."""
 
 from tmesh.wire.encoding import array, number
 
@@ -11,9 +11,9 @@ MIN_GAIN = 0.5
 
 
 class Reach:
-    """The time at which each of `agents` members was last heard, and over how many relays.
+    """Tracks when each of a swarm's `agents` members was last heard, and over how many relays.
 
-    Relayed news is not signed, so a Byzantine neighbour can make an absent member look reachable.
+    Neighbours' reports are not signed, so a Byzantine one can make an absent member look reachable.
     """
 
     def __init__(self, agents: int) -> None:
@@ -34,9 +34,10 @@ class Reach:
         ]
 
     def merge(self, entries: object, now: float, neighbours: int) -> None:
-        """Merge a neighbour's `list_reachable`. Raises `InvalidInput` if it is malformed.
+        """Merge a neighbour's report of the members that it can reach into this node's table.
 
-        `neighbours` is the number of members that this node hears directly.
+        `entries` comes from the neighbour's `list_reachable`; `InvalidInput` is raised if it is
+        malformed. `neighbours` is the number of members that this node hears directly.
         """
         for entry in array("reachable", entries):
             agent, tenths, relays = array("reachable", entry, 3)

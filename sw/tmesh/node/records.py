@@ -1,4 +1,4 @@
-"""Batching an agent's records into its journal, with one write before the next message leaves."""
+"""Batching an agent's journal records, so that one write before each send stores them all."""
 
 from collections.abc import Container, Iterable, Iterator
 from pathlib import Path
@@ -18,12 +18,13 @@ WASTE = 1 << 22
 
 
 class Records:
-    """The journal records of one agent's open decisions.
+    """The journal records of one agent's open decisions, written to disk in batches.
 
-    Records of the decisions in `final` are dropped, since the archive has their certificates.
+    On opening, records of the decisions in `final` are dropped, since their certificates are
+    archived.
 
-    `add` keeps a record, and `write` returns once all are on disk. A kill during a `write` leaves
-    a prefix of its records. That is safe, since no message leaves before `write` returns.
+    `add` buffers a record, and `write` returns once all are on disk. A crash during `write` may
+    store only the first of them. That is safe, since no message is sent before `write` returns.
     """
 
     def __init__(self, journal: Journal, final: Container[bytes]) -> None:
@@ -56,7 +57,7 @@ class Records:
             self._new = []
 
     def forget(self, decision: bytes) -> None:
-        """Drop the records of a final decision, and compact the journal if that is due."""
+        """Drop the records of a finished decision; compact the journal once enough is obsolete."""
         self._waste += sum(map(len, self._kept.pop(decision, [])))
         if self._waste > WASTE:
             self._rewrite()
@@ -72,12 +73,15 @@ def stored(path: Path) -> list[bytes]:
 
 
 def _read_decision_id(record: bytes) -> bytes:
-    """Return the id of a record's decision or slot; empty for a fraud proof of *rounds*."""
+    """Return the id of the decision or slot that a journal record belongs to.
+
+    For a fraud proof of *rounds*, which outlasts its decision, return empty bytes.
+    """
     return b"" if record[:1] == bytes([RecordKind.PROOF]) else record[1:33]
 
 
 def _pack_batches(records: Iterable[bytes]) -> Iterator[bytes]:
-    """Pack records into as few journal entries as fit."""
+    """Pack records into as few journal entries as the size limit of an entry allows."""
     batch, size = list[bytes](), _HEAD
     for record in records:
         if batch and size + _HEAD + len(record) > LARGEST:

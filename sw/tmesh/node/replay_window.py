@@ -7,14 +7,17 @@ _FULL = (1 << WINDOW) - 1
 
 
 class ReplayWindow:
-    """A sliding window of one sender's used counters. All up to `highest` start as used."""
+    """Detects replayed datagrams, by a sliding window over one sender's message counters.
+
+    At the start, all counters up to `highest` count as used.
+    """
 
     def __init__(self, highest: int = 0) -> None:
         # Bit b of `_seen` stands for the counter b places before the highest.
         self._highest, self._seen = highest, _FULL
 
     def is_fresh(self, counter: int) -> bool:
-        """Return whether a counter is unused, and recent enough to be sure of that."""
+        """Return whether a datagram's counter is unused. One too old to track counts as used."""
         behind = self._highest - counter
         return behind < 0 or (behind < WINDOW and not self._seen >> behind & 1)
 

@@ -34,7 +34,7 @@ def describe_result(result: Certificate | Provisional) -> dict[str, Any]:
 
 
 def parse_certificate(fields: Mapping[str, Any]) -> Certificate:
-    """Invert `describe_result` for a certificate."""
+    """Rebuild a certificate from its JSON object in a reply of the control socket."""
     certificate = Certificate.decode(bytes.fromhex(fields["certificate"]))
     if not isinstance(certificate, ValueCertificate):
         return certificate
@@ -48,6 +48,6 @@ def parse_certificate(fields: Mapping[str, Any]) -> Certificate:
 
 
 def parse_provisional(fields: Mapping[str, Any]) -> Provisional:
-    """Invert `describe_result` for a provisional value."""
+    """Rebuild a provisional value from its JSON object in a reply of the control socket."""
     verdict = Value.decode(bytes.fromhex(fields["verdict"]))
     return Provisional(Slot(fields["resource"], fields["number"]), verdict, fields["witnesses"])

@@ -1,4 +1,4 @@
-"""The host of an agent of *rounds*."""
+"""Running an agent of the protocol *rounds* on a real node."""
 
 import contextlib
 import logging
@@ -30,7 +30,10 @@ MOVE_HINT = "this swarm runs rounds; `tmesh genesis --replaces FILE --protocol s
 
 
 class RoundsHost(Host):
-    """Runs an agent of *rounds*: it chooses labels, and all members must hear each other."""
+    """Runs an agent of the protocol *rounds* on a real node.
+
+    This protocol decides only choices between labels, and all members must hear each other.
+    """
 
     agent: Agent
 
@@ -91,7 +94,10 @@ class RoundsHost(Host):
         return build_rounds_adversary(self.home.settings.byzantine, *given, self._find_evidence)
 
     def _find_evidence(self, decision: Decision) -> Sequence[float]:
-        """Return probabilities for a decision that a peer opened. `InvalidInput` declines it."""
+        """Return this node's probability for each outcome of a decision that a peer opened.
+
+        Raises `InvalidInput` to stay out of a final slot, or of an unapproved change of members.
+        """
         slot, proposal = decision.slot, self._proposal
         if slot.is_reserved:
             if proposal is None or decision != succession(self.swarm.genesis, proposal.genesis):
@@ -180,14 +186,17 @@ class RoundsHost(Host):
         return 1 + len(self.messenger.answering)
 
     def _plan_succession(self) -> bool:
-        """Schedule the change of members if the proposal is certified. Return whether it is."""
+        """Schedule the switch to the new members, if the swarm has certified the user's proposal.
+
+        Returns whether the switch was scheduled.
+        """
         if successor := self._find_successor():
             succeed = partial(self._succeed, successor)
             self._loop.call_later(FAREWELL * self.swarm.rules.beat, self._run, succeed)
         return successor is not None
 
     def _find_successor(self) -> Swarm | None:
-        """Return the approved proposal with its certificate, if it has one."""
+        """Return the swarm file that the user approved, once it is certified; else None."""
         if self._proposal is None:
             return None
         certificate = self._find_final(succession(self.swarm.genesis, self._proposal.genesis))
@@ -204,7 +213,10 @@ def _check_choice(evidence: Evidence | None) -> Mapping[str, float]:
 
 
 def _to_probabilities(weights: Mapping[str, float], decision: Decision) -> list[float]:
-    """Turn weights into probabilities of a decision's outcomes, leaving other labels out."""
+    """Normalise weights by label into one probability for each outcome of a decision.
+
+    Labels that are not among the decision's outcomes are ignored.
+    """
     labels = [unicodedata.normalize("NFC", label) for label in decision.labels]
     warn_of_case(decision.slot, [*weights, *labels])
     greatest = max(weights.values())

@@ -24,9 +24,10 @@ Estate = tuple[int, str]
 
 @dataclasses.dataclass(frozen=True)
 class Seal:
-    """The certificates and locks that `author` held when it stopped voting in an estate.
+    """A member's signed record of its certificates and locks when it stopped voting in an estate.
 
-    It names certificates by their keys in the archive; nodes fetch them by catching up.
+    The seal lists only the archive keys of the certificates. Nodes fetch the certificates
+    separately.
     """
 
     estate: Estate
@@ -39,7 +40,10 @@ class Seal:
     def sign(
         cls, signer: Signer, estate: Estate, keys: Iterable[bytes], locks: Iterable[Certificate]
     ) -> Self:
-        """Sign a seal with the author's key in the estate's genesis."""
+        """Build and sign the seal of an estate from certificates' archive `keys`, and `locks`.
+
+        `signer` must be the author's signer in the genesis that the estate belongs to.
+        """
         keys, locks = frozenset(keys), tuple(locks)
         content = sorted(keys), [lock.encoded for lock in locks]
         body = cbor2.dumps([DOMAIN, *estate, signer.author, *content])
@@ -70,7 +74,7 @@ def read_estate(generation: object, prefix: object, swarm: Swarm) -> Estate:
 
 
 def read_lock(data: object, swarm: Swarm) -> Certificate:
-    """Decode and verify a lock of a sealed generation. Raises `InvalidInput`."""
+    """Decode and verify a lock from an earlier genesis of `swarm`. Raises `InvalidInput`."""
     lock = Certificate.decode(octets("lock", data))
     if not swarm.root_generation <= swarm.find_generation(lock) < swarm.generation:
         raise InvalidInput("lock: it is of no sealed generation")

@@ -32,14 +32,20 @@ class _Download:
 
 
 class SealTransfer:
-    """Serves and downloads seals, apart for each neighbour, so a liar stalls only its own."""
+    """Downloads the seals that this node lacks from its neighbours, and serves its stored ones.
+
+    Each neighbour has separate downloads, so a Byzantine neighbour cannot stall the others'.
+    """
 
     def __init__(self, swarm: Swarm, heritage: Heritage, archive: Archive) -> None:
         self._swarm, self._heritage, self._archive = swarm, heritage, archive
         self._downloads: dict[tuple[int, Estate], _Download] = {}
 
     def store_complete(self) -> None:
-        """Store the seals whose certificates have arrived, and drop needless downloads."""
+        """Store each downloaded seal once the archive has all the certificates that it lists.
+
+        Also cancel the downloads for estates that already have enough seals.
+        """
         wanted = self._heritage.wanted
         for key, download in list(self._downloads.items()):
             if key[1] not in wanted or (download.seal and self._heritage.store_seal(download.seal)):
@@ -55,7 +61,10 @@ class SealTransfer:
             yield from self._build_request(station, estate)
 
     def serve_request(self, request: bytes) -> Iterator[bytes]:
-        """Yield the part that a request asks for, if it is stored. Raises `InvalidInput`."""
+        """Yield the chunk of a seal that a neighbour requests, if this node has such a seal.
+
+        Raises `InvalidInput` for a malformed request.
+        """
         generation, prefix, authors, offset = array("request", loaded(request, PART_BYTES), 4)
         estate = read_estate(generation, prefix, self._swarm)
         if held := list(bits(unpacked("authors", authors) & self._heritage.authors[estate])):
@@ -67,7 +76,11 @@ class SealTransfer:
             yield cbor2.dumps([*estate, author, offset, data])
 
     def take_part(self, station: int, part: bytes) -> list[bytes]:
-        """Add a part to its download, and return the next request. Raises `InvalidInput`."""
+        """Append a chunk from a neighbour to the seal being downloaded from it.
+
+        Returns a list with the next request to send, if any. Raises `InvalidInput` for a malformed
+        chunk or an invalid seal.
+        """
         generation, prefix, author, offset, data = array("part", loaded(part, 2 * PART_BYTES), 5)
         estate = read_estate(generation, prefix, self._swarm)
         number("author", author, below=len(self._swarm.geneses[generation].keys))

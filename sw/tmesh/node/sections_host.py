@@ -1,4 +1,4 @@
-"""The host of an agent of *sections*."""
+"""Running an agent of the protocol *sections* on a real node."""
 
 import contextlib
 import dataclasses
@@ -58,7 +58,7 @@ _EVERYONE = -1
 
 
 class SectionsHost(MeshHost):
-    """Runs the agent of a present member of a swarm of *sections*, for all kinds of evidence."""
+    """Runs an agent of the protocol *sections* on a node that is a present member of its swarm."""
 
     agent: SectionAgent
 
@@ -91,7 +91,7 @@ class SectionsHost(MeshHost):
                 self.act([asked])
 
     def answer(self, slot: Slot, evidence: Evidence | None) -> bool:
-        """State evidence for one slot, and return whether it came in time."""
+        """Submit this node's evidence for a slot. Return False if it is too late to count."""
         self._encode_evidence(evidence)
         if self.archive.is_final(slot):
             return False
@@ -318,7 +318,7 @@ def _remember(recent: dict[Slot, Any], slot: Slot, fact: object) -> None:
 
 
 class _SlotView(Mapping[bytes, SlotCertificate]):
-    """The archive as the agent reads it: certificates of *sections* by slot id."""
+    """A read-only view of the archive for the agent: a `SlotCertificate` for each final slot id."""
 
     def __init__(self, archive: Archive) -> None:
         self._archive = archive

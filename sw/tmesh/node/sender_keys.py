@@ -1,7 +1,7 @@
-"""The keys of multicast datagrams, without clock or socket.
+"""Encrypting and signing multicast datagrams, without clock or socket.
 
-Each run of a node draws a key to encrypt with, and tells it to each neighbour over their private
-session. Any of these neighbours could use that key too, so the node also signs each datagram.
+At each start, a node generates a random encryption key, and sends it to each neighbour over their
+private session. A neighbour could forge datagrams with that key, so the node also signs each one.
 """
 
 import dataclasses
@@ -39,7 +39,7 @@ class _Neighbour:
 
 
 class SenderKeys:
-    """The keys of the station `me`, and those that its neighbours have introduced."""
+    """The multicast keys of this node, whose station is `me`, and those of its neighbours."""
 
     def __init__(self, me: int) -> None:
         self._me, self._counter = me, 0
@@ -48,7 +48,7 @@ class SenderKeys:
 
     @property
     def audience(self) -> set[int]:
-        """The stations whose last introduction said that this node's multicast reaches them."""
+        """The stations that last reported that they receive this node's multicast."""
         return {station for station, neighbour in self._neighbours.items() if neighbour.hears_me}
 
     def build_introduction(self, station: int, now: float) -> bytes:
@@ -59,7 +59,7 @@ class SenderKeys:
         return _INTRODUCTION.pack(self._key, public, self._counter, is_heard)
 
     def accept_introduction(self, station: int, message: bytes) -> None:
-        """Store a station's keys. Raises `InvalidInput` for a message of another length."""
+        """Store the multicast keys that a neighbour sent. Raises `InvalidInput` if malformed."""
         octets("introduction", message, _INTRODUCTION.size)
         key, public, counter, hears_me = _INTRODUCTION.unpack(message)
         if station not in self._neighbours or self._neighbours[station].key != key:

@@ -37,10 +37,10 @@ _NOTHING = bytes(QUESTION_BYTES)
 
 
 class Greeting(NamedTuple):
-    """The result of handling a hello.
+    """The result of handling a hello, the handshake datagram of a session.
 
-    proven: whether the peer answered a challenge, so it runs now and receives at the hello's
-    source. reply: a hello of the same length to send back, or None.
+    proven: whether the hello answered our challenge, which shows that the peer is alive and
+    receives at the hello's source address. reply: a hello to send back, or None.
     """
 
     proven: bool
@@ -50,8 +50,8 @@ class Greeting(NamedTuple):
 class Session:
     """One agent's end of an encrypted session with a peer.
 
-    me, peer: agent numbers. secret: 32 bytes that the two share. swarm: the swarm id. run: the id
-    of the agent's own run.
+    me, peer: the two agents' numbers. secret: 32 bytes that they share. swarm: the swarm id. run: a
+    random id that this agent generates each time it starts.
     """
 
     def __init__(self, me: int, peer: int, secret: bytes, swarm: bytes, run: bytes) -> None:
@@ -68,17 +68,17 @@ class Session:
 
     @property
     def peer_run(self) -> bytes:
-        """The id of the peer's run, which changes when it restarts. Empty until `ready`."""
+        """The random id that the peer generated at its last start; empty before the handshake."""
         return self._theirs
 
     def hello(self, address: object) -> bytes:
-        """Return a hello that challenges the peer to prove that it receives at `address`."""
+        """Return a handshake datagram that asks the peer to prove that it receives at `address`."""
         return self._encode_hello(self._make_challenge(address), _NOTHING)
 
     def greet(self, data: bytes, source: object, *, known: bool) -> Greeting | None:
-        """Handle a hello from the address `source`. Return None if it is not authentic.
+        """Handle a handshake datagram from the address `source`. Return None if it is forged.
 
-        `known` says whether the peer has already proven this address.
+        `known` says whether the peer has already proven that it receives at this address.
         """
         nonce, sealed = _split_body(data, NONCE_BYTES)
         opened = _decrypt(self._hellos, nonce, sealed, data[: HEAD.size])
@@ -117,9 +117,10 @@ class Session:
         return content
 
     def _derive_keys(self, run: bytes) -> None:
-        """Derive the keys for a new run of the peer.
+        """Derive new session keys after the peer has started with the random id `run`.
 
-        The counter continues, since the same keys may come back if two copies of a peer run.
+        The send counter, which is the nonce, is not reset. If two copies of the peer are running,
+        earlier keys can come back, and a nonce must never repeat under one key.
         """
         self._theirs = run
         self._sending = self._derive_cipher(self._run + run)
@@ -127,7 +128,7 @@ class Session:
         self._window = ReplayWindow()
 
     def _make_challenge(self, address: object) -> bytes:
-        """Return the challenge for an address. Its answer counts only from that address."""
+        """Return the handshake challenge that a peer must echo from `address` to prove it."""
         text = repr(address).encode()
         return hashlib.blake2b(text, digest_size=QUESTION_BYTES, key=self._asking).digest()
 

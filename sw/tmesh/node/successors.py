@@ -1,4 +1,4 @@
-"""Choosing the next members: signed approvals of proposals, and candidates with a quorum."""
+"""Choosing a swarm's next members: collecting signed approvals until a proposal has a quorum."""
 
 import logging
 from collections import Counter
@@ -32,9 +32,10 @@ _CERTIFICATE_BYTES, _SIGNER_BYTES = 1024, 130
 
 
 def check_runnable(proposal: Swarm) -> None:
-    """Refuse a proposal that the nodes could not run, as a change of members cannot be undone.
+    """Refuse a proposed swarm that the nodes could not run; a change of members is irreversible.
 
-    Raises `NotSupported` for unknown arithmetic, and `InvalidInput` if nodes could not send it.
+    Raises `NotSupported` if this release lacks its version of the arithmetic, and `InvalidInput` if
+    its swarm file is too large for a message between nodes.
     """
     if proposal.sections is None:
         return
@@ -46,7 +47,11 @@ def check_runnable(proposal: Swarm) -> None:
 
 
 class Endorsements:
-    """The members' signatures of approved successors and of `RECEIPT`, by subject and author."""
+    """The signatures that members exchange in a change of members, by subject and author.
+
+    A subject is either the id of a proposed swarm that the author approves, or `RECEIPT`. Signing
+    `RECEIPT` confirms that the author has stored the old members' seals.
+    """
 
     def __init__(self, genesis: Genesis) -> None:
         self._genesis = genesis
@@ -54,20 +59,20 @@ class Endorsements:
         self._counts = Counter[int]()
 
     def find_signers(self, subject: bytes) -> int:
-        """Return the bitmask of the members that endorsed a subject."""
+        """Return the bitmask of the members that signed `subject`: a proposal's id or `RECEIPT`."""
         return bitmap(self.signatures.get(subject, ()))
 
     def sign(self, signer: Signer, subject: bytes) -> None:
-        """Add this node's endorsement."""
+        """Sign `subject`, a proposed swarm's id or `RECEIPT`, and keep the signature."""
         if signer.author not in self.signatures.get(subject, ()):
             self._add(subject, signer.author, signer.sign(_DOMAIN + subject))
 
     def encode(self) -> bytes:
-        """Encode all endorsements canonically, so that equal sets give equal bytes."""
+        """Encode all collected signatures for a neighbour. Equal collections give equal bytes."""
         return cbor2.dumps(sorted((s, sorted(by.items())) for s, by in self.signatures.items()))
 
     def merge(self, message: bytes) -> None:
-        """Add the endorsements of another node's `encode`. Raises `InvalidInput`."""
+        """Verify and add the signatures that a neighbour's `encode` made. Raises `InvalidInput`."""
         entries = array("endorsements", loaded(message, LARGEST))
         number("subjects", len(entries), below=(MAX_APPROVALS + 1) * len(self._genesis.keys) + 1)
         for entry in entries:
@@ -76,7 +81,10 @@ class Endorsements:
                 self._add(subject, author, signature)
 
     def verify(self, subject: bytes, pairs: object) -> dict[int, bytes]:
-        """Verify (author, signature) pairs and return them as a dict. Raises `InvalidInput`."""
+        """Verify (author, signature) pairs for `subject`, and return the signatures by author.
+
+        Raises `InvalidInput` if any pair is malformed or forged.
+        """
         signed = {}
         for pair in array("signatures", pairs):
             author, signature = array("signature", pair, 2)
@@ -92,7 +100,11 @@ class Endorsements:
 
 
 class Successors:
-    """Stores the proposals that the user approved, and the candidates that a quorum approved."""
+    """Stores the proposals for a swarm's next members.
+
+    `approved` has those that this node's user approved, and `candidates` those that a quorum of
+    members approved.
+    """
 
     def __init__(self, home: Home) -> None:
         self._swarm, self._genesis = home.swarm, home.swarm.genesis
@@ -112,9 +124,9 @@ class Successors:
                 log.error("%s: it is damaged; another node will send it again", path)
 
     def approve(self, proposal: Swarm) -> None:
-        """Store the user's approval of a proposal.
+        """Store that this node's user approves a proposal for the swarm's next members.
 
-        Raises `InvalidInput` beyond `MAX_APPROVALS`, and `FileError` if the write fails.
+        Raises `InvalidInput` after `MAX_APPROVALS` proposals, and `FileError` if the write fails.
         """
         check_runnable(proposal)
         successor_id = proposal.genesis.id
@@ -126,7 +138,10 @@ class Successors:
         self.approved[successor_id] = proposal
 
     def nominate(self, signer: Signer) -> None:
-        """Sign the user's approvals, and make a candidate of each proposal with a quorum."""
+        """Sign each proposal of new members that the user approved.
+
+        A proposal that a quorum has signed is stored as a *candidate*, which the swarm can choose.
+        """
         for successor_id in self.approved.keys() - self.candidates.keys():
             self.endorsements.sign(signer, successor_id)
             signed = self.endorsements.signatures.get(successor_id, {})
@@ -134,7 +149,10 @@ class Successors:
                 self.add_candidate(_encode_candidate(self.approved[successor_id], signed))
 
     def add_candidate(self, proof: bytes) -> None:
-        """Verify and store a candidate. Raises `InvalidInput`."""
+        """Verify and store a proposal of new members that a quorum has approved.
+
+        `proof` holds its swarm file and the quorum's signatures. Raises `InvalidInput`.
+        """
         text, pairs = array("candidate", loaded(proof, LARGEST), 2)
         proposal = self._swarm.parse_later(
             octets("swarm", text),

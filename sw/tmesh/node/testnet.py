@@ -52,10 +52,11 @@ def folders(
     host: Callable[[int], str] = lambda node: "127.0.0.1",
     rules: SwarmRules | SectionRules | None = None,
 ) -> list[Path]:
-    """Return the folders of a testnet's nodes, creating them if `folder` has none.
+    """Return the folders of a testnet's nodes inside `folder`, creating them if it has none.
 
-    In a new swarm, folder i is agent i and listens at `host(i)` on `port` + i; `rules` replace the
-    default ones. Raises `InvalidInput` for too many nodes, or if `folder` has another number.
+    In a new swarm, agent i listens at `host(i)` on `port` + i, and `rules` replace the default
+    rules. Raises `InvalidInput` for too many nodes, or if `folder` already holds a testnet of
+    another size.
     """
     existing = sorted(path.parent for path in folder.glob(f"*/{SECRET}"))
     if len(existing) == nodes:
@@ -95,11 +96,11 @@ def running(
     command: Command = lambda node, command: command,
     in_range: InRange = lambda node, peer: True,
 ) -> Iterator[dict[Path, Process]]:
-    """Start the node of each folder, wait until all hear each other, and end them with the block.
+    """Run one node process for each folder, for the duration of a `with` block.
 
-    command: rewrites the command line of a node, given its index in `folders`.
-    The nodes also end if this process is killed. Raises `LinkError` if a folder is in use, or if a
-    node stops or is too slow.
+    The block starts once each node hears all peers that `in_range` accepts. `command` can rewrite a
+    node's command line, given its index in `folders`. The nodes also end if this process is killed.
+    Raises `LinkError` if a folder is in use, or if a node stops or is too slow to start.
     """
     started = dict[Path, Process]()
     try:
@@ -113,9 +114,10 @@ def running(
 
 
 def watch(started: Mapping[Path, Process], report: Callable[[str], object] | None = None) -> None:
-    """Wait until all nodes have ended. Raises `LinkError` with the cause if one fails.
+    """Wait until all node processes have ended. Raises `LinkError` with the cause if one fails.
 
-    With `report`, the others outlive a node that a signal kills, and `report` gets a line about it.
+    With the callback `report`, a node that a signal kills is no failure: `report` gets a message,
+    and the wait continues.
     """
     while started:
         time.sleep(0.1)  # macOS has no call that waits for a child without reaping it
@@ -176,7 +178,7 @@ def _await_links(started: Mapping[Path, Process], in_range: InRange) -> None:
 
 
 def _find_problem(folder: Path, is_near: Callable[[int], bool]) -> str | None:
-    """Return why a node is not ready, or None once it hears all others."""
+    """Return why a testnet's node is not ready, or None once it hears all peers in its range."""
     peers = _fetch_peers(folder)
     if peers is None:
         return "it does not answer commands"

@@ -1,4 +1,4 @@
-"""Messaging between nodes: an `Exchange` driven by a clock and a wire, with a receive queue."""
+"""Messaging between nodes: the encrypted links with a clock, a socket and a receive queue."""
 
 import asyncio
 import logging
@@ -57,7 +57,10 @@ class Wire(Protocol):
     """Carries datagrams of up to 1,200 bytes, which may be lost, delayed or duplicated."""
 
     async def open(self, exchange: Exchange, receive: Receiver) -> None:
-        """Begin to receive, and tell the exchange where its peers are. Raises `LinkError`."""
+        """Start passing incoming datagrams to `receive`, and give `exchange` the peers' addresses.
+
+        Raises `LinkError` if the wire cannot be opened.
+        """
 
     def put(self, datagram: Datagram) -> None:
         """Send a datagram without blocking."""
@@ -96,7 +99,7 @@ class Unread:
         return bool(self._messages)
 
     def add(self, sender: int, message: bytes) -> None:
-        """Queue a message, and drop the sender's oldest ones beyond `UNREAD` bytes."""
+        """Queue a message. If its sender's queue exceeds `UNREAD` bytes, drop the oldest ones."""
         if sender not in self._messages:
             # An agent that was quiet has no claim to the time that it did not use.
             least_spent = min((self._spent[peer] for peer in self._messages), default=0.0)
@@ -109,7 +112,10 @@ class Unread:
             self._bytes[sender] -= len(waiting.popleft())
 
     def read(self, read: Reader) -> None:
-        """Pass `read` the next message of the neighbour that has used the least time so far."""
+        """Remove one queued message, and pass it with its sender to the callback `read`.
+
+        For fairness, it comes from the neighbour whose messages took the least time to process.
+        """
         sender = min(self._messages, key=self._spent.__getitem__)
         message = self._messages[sender].popleft()
         self._bytes[sender] -= len(message)
@@ -121,10 +127,11 @@ class Unread:
 
 
 class Messenger:
-    """Sends and receives messages over a wire, as an asynchronous context manager.
+    """Sends and receives a node's encrypted messages, as an asynchronous context manager.
 
-    exchange: has the keys. channel: for experiments, a model that delays, loses and copies the
-    datagrams that leave. `sent` counts bytes.
+    `exchange` holds the sessions with the peers, and `wire` carries their datagrams. The callback
+    `read` gets each incoming message. For experiments, the model `channel` delays, loses and copies
+    outgoing datagrams. The attribute `sent` counts the bytes sent.
     """
 
     def __init__(
@@ -158,7 +165,7 @@ class Messenger:
         self._unread = Unread()  # the reader's files are about to close
 
     def send(self, to: int, message: bytes) -> None:
-        """Send a message to an agent. Until it has answered a hello, the newest ones are queued."""
+        """Send a message to the agent `to`. Until the handshake is done, it waits in a queue."""
         self._transmit(self.exchange.send(to, message, self._loop.time()))
 
     def _transmit(self, datagrams: Iterable[Datagram]) -> None:
@@ -179,7 +186,7 @@ class Messenger:
         self.deliver(arrived)
 
     def deliver(self, messages: Iterable[tuple[int, bytes]]) -> None:
-        """Queue authentic messages for the reader, each with its sender."""
+        """Queue authenticated (sender, message) pairs, and start passing them to the node."""
         for sender, message in messages:
             self._unread.add(sender, message)
         if self._unread and not self._reading:

@@ -32,10 +32,11 @@ _COUNTERPARTS = {"0.0.0.0": "::", "::": "0.0.0.0", "127.0.0.1": "::1", "::1": "1
 
 
 class UdpWire:
-    """A wire over UDP. `listen` is its own `HOST:PORT`, and `addresses` has each peer's.
+    """Carries a node's datagrams over UDP.
 
-    The socket of the other IP version opens when a peer needs it. If a peer's name does not
-    resolve, or the kernel refuses its datagrams, `Peer.problem` gets the reason.
+    `listen` is the local `HOST:PORT`, and `addresses` has each peer's. If a peer needs the other IP
+    version (4 or 6), a second socket opens. If a peer's name does not resolve, or the kernel
+    refuses to send to it, the reason is stored in `Peer.problem`.
     """
 
     def __init__(self, listen: str, addresses: Mapping[int, str]) -> None:
@@ -45,7 +46,10 @@ class UdpWire:
         self._problems = defaultdict[int, dict[str | Address, str]](dict)
 
     async def open(self, exchange: Exchange, receive: Receiver) -> None:
-        """Listen, and look for the peers. Raises `LinkError` if the address cannot be used."""
+        """Bind the socket, and start resolving the peers' names.
+
+        Raises `LinkError` if the local address cannot be used.
+        """
         self._loop = asyncio.get_running_loop()
         self._peers, self._receive = exchange.peers, receive
         try:
@@ -104,7 +108,10 @@ class UdpWire:
         return listener
 
     def _bind_counterpart(self) -> socket.socket:
-        """Bind the same port and interfaces in the other IP version, or raise `LinkError`."""
+        """Open a second socket on the same port, for IPv6 if the first is IPv4 or vice versa.
+
+        Raises `LinkError` unless the node listens on a wildcard or loopback address.
+        """
         host, port = self._local
         if host not in _COUNTERPARTS:
             advice = f'the IP versions differ: set listen = "[::]:{port}" in node.toml'
@@ -130,7 +137,11 @@ class UdpWire:
             self._note_problem(peer.number, name, None)
 
     def _note_problem(self, number: int, target: str | Address, problem: str | None) -> None:
-        """Record or clear why a peer's name or address fails, and forget addresses out of use."""
+        """Record why a peer's host name or address `target` fails; a `problem` of None clears it.
+
+        Then update `Peer.problem` with the reasons for the name and addresses that are still in
+        use.
+        """
         peer = self._peers[number]
         known = {**self._problems[number], target: problem}
         in_use = (self._addresses.get(number), peer.address, *peer.candidates)

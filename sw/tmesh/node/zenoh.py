@@ -1,7 +1,7 @@
 """Datagrams over Zenoh, which finds the other machines and routes between networks.
 
-Each node subscribes to `tmesh/SWARM/AGENT/*`, and others publish there under their numbers. The
-datagrams are the same as over UDP, so a router reads and forges none of them.
+Each node subscribes to `tmesh/SWARM/AGENT/*`. A sender publishes to that key, with its number in
+place of `*`. Datagrams are encrypted as over UDP, so a Zenoh router cannot read or forge them.
 """
 
 import asyncio
@@ -31,7 +31,7 @@ RECHECK = 1.0
 
 
 class ZenohWire:
-    """A wire over a Zenoh session.
+    """Carries a node's datagrams over a Zenoh session.
 
     swarm: the swarm id. settings: Zenoh's configuration by key, such as `{"connect/endpoints":
     ["tcp/192.168.1.11:7447"]}`.
@@ -51,9 +51,9 @@ class ZenohWire:
         self._publishers: dict[int, zenoh.Publisher] = {}
 
     async def open(self, exchange: Exchange, receive: Receiver) -> None:
-        """Begin to connect. Raises `LinkError` if Zenoh refuses at once, as for a port in use.
+        """Start connecting to Zenoh. Raises `LinkError` if that fails at once, as for a busy port.
 
-        A client keeps trying instead, because its router may start later.
+        In Zenoh's client mode, keep retrying instead, because the router may start later.
         """
         self._loop = asyncio.get_running_loop()
         self._exchange, self._receive = exchange, receive
@@ -74,7 +74,7 @@ class ZenohWire:
             self._publishers[datagram.agent].put(datagram.data)
 
     def close(self) -> None:
-        """Close the session, or stop waiting for it."""
+        """Close the Zenoh session, or cancel the attempts to open it."""
         self._supervisor.cancel()
         session, self._session = self._session, None
         if session is not None:
@@ -93,7 +93,7 @@ class ZenohWire:
             await asyncio.sleep(RECHECK)
 
     async def _try_connecting(self) -> str | None:
-        """Open the session and its topics. Return Zenoh's reason if it refuses."""
+        """Try once to open the Zenoh session and its topics. Return the error text, or None."""
         try:
             session = await run_detached(lambda: zenoh.open(self._config))
         except zenoh.ZError as error:

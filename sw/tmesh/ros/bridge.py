@@ -1,8 +1,8 @@
-"""The loop that carries evidence from ROS 2 to a running node, and results back.
+"""The bridge that carries evidence from ROS 2 to a running node, and results back.
 
 Sensors publish far more often than a swarm decides. The bridge therefore keeps the newest message
-in memory, and states it only when a slot needs evidence. Calls that wait for the swarm run in
-threads, which only queue their replies: the loop's thread owns all state.
+in memory, and submits it only when a slot needs evidence. Calls that wait for the swarm run in
+worker threads. These only queue their replies, so that the main thread alone changes any state.
 """
 
 import contextlib

@@ -18,7 +18,10 @@ MAX_NAME_LENGTH = 100
 
 @dataclasses.dataclass(frozen=True)
 class BridgeSettings:
-    """The resources of a bridge, and their names in ROS 2. Raises `InvalidInput`."""
+    """The settings of the ROS 2 bridge: its resources, topic names, TF frames and limits.
+
+    Raises `InvalidInput` for an invalid value.
+    """
 
     #: The kind of each resource.
     kinds: Mapping[str, str]
@@ -53,12 +56,15 @@ class BridgeSettings:
 
     @property
     def aligns_frames(self) -> bool:
-        """Whether directions and attitudes are in the robot's frame, instead of the world's."""
+        """Whether the bridge has a resource of the kind frames.
+
+        If so, directions and attitudes are in the robot's frame, instead of the world's.
+        """
         return "frames" in self.kinds.values()
 
 
 def parse_kinds(words: Iterable[str]) -> dict[str, str]:
-    """Read words of the form RESOURCE=KIND. Raises `InvalidInput`."""
+    """Parse arguments such as `meet=point` into a kind for each resource. Raises `InvalidInput`."""
     kinds: dict[str, str] = {}
     for word in words:
         resource, separator, kind = word.partition("=")

@@ -72,7 +72,10 @@ class Translator:
         return messages.TFMessage([self._stamp_transform(resource, header, transform)])
 
     def build_transform(self, resource: str, result: Any) -> messages.TransformStamped | None:
-        """Return the TF frame for a message of `build_result`; only points and frames have one."""
+        """Return the TF transform to publish for a result message from `build_result`.
+
+        Only results of the kinds point and frames have one; others give None.
+        """
         match result:
             case messages.TFMessage([stamped]):
                 return stamped

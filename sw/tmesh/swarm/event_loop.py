@@ -34,15 +34,16 @@ class _Kill(NamedTuple):
 
 
 class EventLoop(abc.ABC, Generic[AgentT]):
-    """Carries the messages, timers and journals of agents in simulated time.
+    """Runs a swarm's agents in simulated time: delivers messages, fires timers, keeps journals.
 
-    restore: rebuilds an agent from its journal, after a kill. keys: the key set of the agents'
-    genesis, to count signatures. Times are in simulated seconds.
+    The callback `restore` rebuilds a killed agent from its journal. `keys` is the key set of the
+    agents' genesis, which counts signature checks. These attributes record the run, in simulated
+    seconds:
 
-    - decided: the time of each certificate, by (agent, id of the decision or slot).
-    - exposed: the time at which an agent learned of a proof, by (agent, author).
-    - depths: messages on the longest causal chain up to an agent's last input.
-    - bytes: the bytes sent, by part of a message.
+    - decided: when each agent got each certificate, by (agent, id of the decision or slot).
+    - exposed: when each agent got a fraud proof, by (agent, accused agent).
+    - depths: each agent's causal depth, up to its last input.
+    - bytes: the total bytes sent, by category, such as `headers`.
     """
 
     def __init__(
@@ -86,7 +87,7 @@ class EventLoop(abc.ABC, Generic[AgentT]):
                     self._handle_effect(agent, effect)
 
     def take_decided(self) -> list[tuple[int, bytes]]:
-        """Return the (agent, id) keys that were added to `decided` since the last call."""
+        """Return (agent, decision or slot id) for each certificate obtained since the last call."""
         fresh, self._fresh = self._fresh, []
         return fresh
 
@@ -95,7 +96,10 @@ class EventLoop(abc.ABC, Generic[AgentT]):
         self.network.wake(agent, seconds, _Kill())
 
     def step(self, until: float) -> bool:
-        """Process the network's next window of events. Return False if none is before `until`."""
+        """Process the next batch of messages and timers, and advance the simulated time.
+
+        Returns False if no event is due before the time `until`.
+        """
         arrived = self.network.window(until)
         effects: list[Iterable[Any]] = [()] * len(arrived)
         # Agent by agent, as the state of each then stays in the processor's cache.
@@ -150,7 +154,10 @@ class EventLoop(abc.ABC, Generic[AgentT]):
         self._waiting.append((self.network.now, agent, self._lives[agent], effect))
 
     def _compute(self) -> None:
-        """Run the device's work of a window as one batch. It takes no simulated time."""
+        """Run all computations that agents have queued as one batch, and hand back the results.
+
+        The computations take no simulated time.
+        """
         waiting, self._waiting = self._waiting, []
         results = self._evaluate([effect for *_, effect in waiting])
         for (time, agent, life, effect), result in zip(waiting, results, strict=True):
@@ -167,8 +174,11 @@ class EventLoop(abc.ABC, Generic[AgentT]):
 
     @abc.abstractmethod
     def _handle_effect(self, agent: int, effect: Any) -> None:
-        """Carry out an effect of the agent's protocol, or count a journalled record."""
+        """Carry out a protocol-specific effect that an agent returned, such as a computation.
+
+        Records that the agent has written to its journal are passed here too, for statistics.
+        """
 
     @abc.abstractmethod
     def _evaluate(self, effects: Sequence[Any]) -> Sequence[object]:
-        """Return the device's result for each queued effect."""
+        """Run the agents' requested computations on the device, and return a result for each."""

@@ -28,7 +28,7 @@ _HOPELESS_ISOLATED, _LARGE_MESH = 20, 1000
 
 
 def check_limits(scenario: "Scenario") -> None:
-    """Raise `InvalidInput`, with the size and its limit, for a scenario that no model can run."""
+    """Raise `InvalidInput` if a scenario is too large to simulate, naming the exceeded limit."""
     agents = scenario.agents
     _check_size("agents", agents, MAX_AGENTS)
     _check_size("kills", scenario.kills, MAX_KILLS)
@@ -45,13 +45,16 @@ def check_limits(scenario: "Scenario") -> None:
 
 
 def check_message_limits(scenario: "Scenario") -> None:
-    """Raise `InvalidInput` for a complete mesh with too many links to simulate by messages."""
+    """Raise `InvalidInput` if a fully connected mesh is too large to simulate each message."""
     if scenario.edges is None and scenario.topology.kind == "complete":
         _check_mesh(scenario.topology, scenario.agents)
 
 
 def check_question_count(question: Any) -> None:
-    """Raise `InvalidInput` for too long a chain of questions, before validation recurses on it."""
+    """Raise `InvalidInput` if a scenario chains too many questions through `[question.then]`.
+
+    Call it before validation, which recurses once for each question.
+    """
     count = 0
     while question is not None:
         count += 1
@@ -61,7 +64,7 @@ def check_question_count(question: Any) -> None:
 
 
 def estimate_links(topology: Topology, agents: int) -> int:
-    """Estimate the links of a generated mesh. A grid has fewer, as its border lacks some."""
+    """Estimate the number of links in a generated mesh. For a grid, the estimate is too high."""
     degree: float = agents - 1
     if topology.kind == "geometric" and (radius := topology.radius) < 1:
         # The chance that two uniform points of the unit square are this close.

@@ -1,7 +1,8 @@
-"""The linear baseline: five random pure states and fifteen pairwise averages.
+"""A baseline that shows that linear averaging alone cannot decide.
 
-Linear mixing only raises entropy, so it never decides anything; the mean state is conserved, so
-the coherence Tr ρ̄² does not even change during the run. On average it is (1 + 1/N)/2 = 0.6.
+N = 5 agents start in random pure states, and 15 times a random pair averages its states. Averaging
+never lowers the entropy, and it conserves the swarm's mean state ρ̄. So the coherence Tr ρ̄² stays
+constant during a run. Its expected value is (1 + 1/N)/2 = 0.6.
 """
 
 import dataclasses
@@ -18,7 +19,7 @@ AGENTS, STEPS = 5, 15
 
 @dataclasses.dataclass(frozen=True)
 class Linear:
-    """Coherence and entropy of the linear baseline before and after a run, as means over seeds."""
+    """Coherence and entropy before and after plain pairwise averaging, as means over many runs."""
 
     seeds: int
     coherence_before: float
@@ -29,7 +30,10 @@ class Linear:
 
 
 def linear(seeds: int = 10_000, seed: int = 0) -> Linear:
-    """Run the linear baseline `seeds` times, and return its mean coherence and entropy."""
+    """Simulate `seeds` runs of a baseline in which random pairs of agents average their states.
+
+    Returns the mean coherence and entropy before and after.
+    """
     seeds, seed = checks.integer("seeds", seeds, least=1), checks.seed("seed", seed)
     rng = np.random.default_rng(seed)
     r = rng.normal(size=(seeds, AGENTS, 3))

@@ -32,9 +32,9 @@ def entropies(z: IntArray, f: int) -> FloatArray:
 
 
 def consistency_radius(z: FloatArray, links: list[tuple[int, int]]) -> float:
-    """Return the largest difference between two opinions z (agents,) that a link joins.
+    """Return the largest difference of opinion between two agents that share a link.
 
-    It measures how far the swarm is from a global section, and accuses no agent.
+    `z` has each agent's opinion. The result is 0 if all linked agents agree.
     """
     if not links:
         return 0.0
@@ -43,10 +43,11 @@ def consistency_radius(z: FloatArray, links: list[tuple[int, int]]) -> float:
 
 
 def obstruction(z: FloatArray, heard: FloatArray, links: list[tuple[int, int]]) -> float:
-    """Return the residual ‖b − δδ⁺b‖ of the differences b that agents see along their links.
+    """Measure how inconsistent the differences of opinion are that agents see along their links.
 
-    z: (agents,). heard: (links,), the opinion of the second end as the first heard it last. Then
-    b = heard − z[first end]. The residual is 0 if some assignment of opinions explains all links.
+    `z` has each agent's opinion. For each link (i, j), `heard` has the opinion of j as i last heard
+    it, so i sees the difference b = heard − z[i]. The result is the least-squares residual ‖b −
+    δδ⁺b‖, where δ is the incidence matrix. It is 0 if one set of opinions explains all links.
     """
     if not links:
         return 0.0

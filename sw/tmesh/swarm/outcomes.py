@@ -15,7 +15,10 @@ def preferred(belief: FloatArray, there: BoolArray) -> int:
 
 
 def rival(belief: FloatArray, there: BoolArray) -> int:
-    """Return the runner-up of `preferred`: the favourite of the second most agents."""
+    """Return the outcome that is the second most common favourite of the agents in mask `there`.
+
+    `belief` holds probabilities (agents, outcomes).
+    """
     counts = _count_favourites(belief, there)
     counts[np.argmax(counts)] = -1
     return int(np.argmax(counts))

@@ -12,7 +12,10 @@ Rename = Callable[[str], str]
 def map_paths(
     values: Mapping[str, Any], rename_table: Rename, rename_class: Rename
 ) -> dict[str, Any]:
-    """Copy a scenario's raw values, passing each table path and plug-in name through a function."""
+    """Copy a scenario's unvalidated settings, and rewrite the file names in them.
+
+    Paths of data files go through `rename_table`, and plug-in class names through `rename_class`.
+    """
     mapped = dict(values)
     for key in ("evidence", "edges"):
         if isinstance(mapped.get(key), str):
@@ -32,7 +35,7 @@ def map_paths(
 
 
 def resolve_paths(values: Mapping[str, Any], source: Path) -> dict[str, Any]:
-    """Copy a scenario's raw values, resolving their paths against the folder of `source`."""
+    """Copy a scenario's unvalidated settings, resolving paths from the folder of file `source`."""
     return map_paths(
         values, lambda name: str(source.parent / name), lambda name: plugins.beside(source, name)
     )

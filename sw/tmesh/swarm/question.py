@@ -65,5 +65,5 @@ class Question(Settings):
 
     @property
     def chain(self) -> list["Question"]:
-        """This question and all that follow it."""
+        """This question, followed by the later ones that its `then` tables ask, in order."""
         return [self] if self.then is None else [self, *self.then.chain]

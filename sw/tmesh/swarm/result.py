@@ -36,9 +36,10 @@ class Suspect:
     def list_all(
         cls, kinds: Mapping[int, str], exposed: Mapping[tuple[int, int], float]
     ) -> tuple["Suspect", ...]:
-        """Return a `Suspect` for each Byzantine agent in `kinds`.
+        """Return a `Suspect` for each Byzantine agent, with the times at which it was exposed.
 
-        `exposed` has the time at which each proof arrived, by (holder, author).
+        `kinds` maps each Byzantine agent to its kind. `exposed` has the time at which each fraud
+        proof arrived, by (receiving agent, accused agent).
         """
         times: dict[int, list[float]] = {agent: [] for agent in kinds}
         for (holder, author), seconds in exposed.items():
@@ -52,10 +53,11 @@ class Suspect:
 
 @dataclasses.dataclass(frozen=True)
 class Snapshot:
-    """The state of all agents in the first decision, at one simulated time.
+    """The state of all agents in a run's first decision, at one simulated time.
 
-    Each array is (agents,): the z of the first branching, whether the agent has a certificate, and
-    whether an honest agent has a proof against it.
+    Each array has one entry for each agent. `opinions`: its opinion on the outcome's first bit, as
+    a Bloch z component. `decided`: whether it has a certificate. `excluded`: whether an honest
+    agent holds a fraud proof against it.
     """
 
     time: float
@@ -149,34 +151,34 @@ class Result:
 
     @property
     def decided(self) -> float:
-        """The share of pairs of an honest agent and its decision that have a certificate."""
+        """The share of (honest member, decision) pairs in which the member has a certificate."""
         return float(np.mean(self.outcomes[self.members & ~self.byzantine] >= 0))
 
     @property
     def outcome(self) -> int | None:
-        """The outcome of most honest agents in the first decision; None when none has one."""
+        """The most common certified outcome of the first decision among honest agents, or None."""
         chosen = self._list_honest_outcomes(0)
         return int(np.bincount(chosen).argmax()) if len(chosen) else None
 
     @property
     def stalls(self) -> int | None:
-        """Core cycles in which no opinion entered an update or audit; None without a core."""
+        """The core's clock cycles in which it accepted no new opinion; None without a core."""
         return None if self.cycles is None else self.cycles - self.spent.opinions
 
     @property
     def disagreements(self) -> int:
-        """The number of honest agents' outcomes that differ from the majority, in all decisions."""
+        """The number of honest agents with a minority outcome, summed over all decisions."""
         chosen = [self._list_honest_outcomes(decision) for decision in range(len(self.outcomes))]
         return int(sum(len(outcomes) - np.bincount(outcomes).max(initial=0) for outcomes in chosen))
 
     @property
     def rounds(self) -> float:
-        """The median number of statements that the honest members of decisions made."""
+        """The median number of statements made, over honest agents in at least one decision."""
         return float(np.median(self.statements[self._deciding]))
 
     @property
     def delays(self) -> float:
-        """The median causal depth of the honest members of decisions, in messages."""
+        """The median causal depth, in messages, of the honest agents in at least one decision."""
         return float(np.median(self.depths[self._deciding]))
 
     @property
@@ -195,7 +197,7 @@ class Result:
     def to_dict(self) -> dict[str, Any]:
         """Return the result as a dict for JSON.
 
-        Metrics of opinions cover the honest agents in the first decision.
+        Its entropy, agreement, purity and coherence cover the honest agents in the first decision.
         """
         z = self.opinions[0, self.members[0] & ~self.byzantine]
         units = np.rint(z * 2.0**self.fraction_bits).astype(np.int64)

@@ -13,10 +13,10 @@ from tmesh.swarm.scenario import Scenario
 
 @dataclasses.dataclass(frozen=True)
 class Group:
-    """A group of agents that decide together.
+    """A group of agents that decide together: the whole swarm, or one of a scenario's subsets.
 
-    name: empty for the whole swarm. there: the mask of its members, (agents,). faults: how many of
-    them may lie. decisions: the run-wide numbers of its decisions.
+    name: empty for the whole swarm. there: the boolean mask of its members, (agents,). faults: how
+    many of them may lie. decisions: the indices of its decisions among all decisions of the run.
     """
 
     name: str
@@ -26,7 +26,7 @@ class Group:
     labels: tuple[str, ...]
 
     def decision(self, number: int) -> Decision:
-        """Return the `Decision` that agents sign for one of the numbers in `decisions`."""
+        """Build the `Decision` for one of this group's decisions, given its index in the run."""
         agents = sum(1 << agent for agent in np.nonzero(self.there)[0].tolist())
         place = number - self.decisions.start
         resource = f"subset {self.name}" if self.name else "swarm"
@@ -35,13 +35,13 @@ class Group:
 
 @dataclasses.dataclass(frozen=True)
 class Roster:
-    """The groups of a swarm, with all their decisions numbered in one sequence."""
+    """All groups of agents that take decisions in a run, with the decisions numbered throughout."""
 
     groups: tuple[Group, ...]
 
     @classmethod
     def of(cls, scenario: Scenario) -> Self:
-        """Build a scenario's roster: the whole swarm, if it has decisions, and then the subsets."""
+        """Build a scenario's groups: the whole swarm, then each subset, if they take decisions."""
         everyone = np.ones(scenario.agents, dtype=np.bool_)
         digits = len(str(scenario.outcomes - 1))
         labels = tuple(f"{outcome:0{digits}}" for outcome in range(scenario.outcomes))

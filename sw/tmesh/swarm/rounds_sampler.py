@@ -10,9 +10,10 @@ from tmesh.swarm.rounds_swarm import RoundsSwarm
 
 
 class Sampler:
-    """Collects the `history`, `snapshots` and `glued` of a `Result`.
+    """Records a simulated swarm of *rounds* over time, for the run's `Result`.
 
-    Figures of opinions are those of the honest agents in the first decision.
+    `history` has metrics of the honest agents in the first decision, and `snapshots` all agents'
+    states. `glued` says for each partition how far its sides agreed when it ended.
     """
 
     def __init__(self, swarm: RoundsSwarm) -> None:
@@ -23,7 +24,7 @@ class Sampler:
         self.glued: list[dict[str, int]] = []
 
     def take_sample(self) -> dict[str, float]:
-        """Record the present state, and return its row of the history."""
+        """Record the swarm's present state, and return its metrics, as appended to `history`."""
         swarm, simulation = self._swarm, self._swarm.simulation
         opinions, first = swarm.read_opinions(0), swarm.decisions[0].id
         decided = [agent for agent, decision in simulation.decided if decision == first]
@@ -34,7 +35,10 @@ class Sampler:
         return self.history[-1]
 
     def compare_sides(self, partition: Partition) -> None:
-        """Count the decisions whose settled opinions agree, conflict or are open across a cut."""
+        """Compare the outcomes on which honest agents settled on the sides of a partition.
+
+        Appends to `glued` the number of decisions that are agreed, conflicting and still open.
+        """
         swarm, counts = self._swarm, {"agreed": 0, "conflicting": 0, "open": 0}
         sides = [set(group) for group in partition.groups]
         sides.append(set(range(swarm.scenario.agents)).difference(*sides))
@@ -51,9 +55,10 @@ class Sampler:
         self.glued.append(counts)
 
     def read_links(self) -> dict[tuple[int, int], float]:
-        """Map each link that honest agents drew last to the second end's opinion, as heard.
+        """Return the opinion of j as i last heard it, for each link (i, j) in the first decision.
 
-        If the first end has finished or heard nothing yet, the present opinion stands in.
+        Only links in use between honest agents count, with i < j. If i has finished or has not
+        heard j yet, the present opinion of j is used.
         """
         swarm, heard = self._swarm, dict[tuple[int, int], float]()
         opinions, unit = swarm.read_opinions(0), swarm.genesis.rules.one

@@ -81,7 +81,10 @@ def _collect_statements(swarm: RoundsSwarm) -> tuple[Statement, ...]:
 
 
 def _average_openings(swarm: RoundsSwarm, place: int, excluded: Collection[int]) -> FloatArray:
-    """Return the mean probability of each outcome in the openings of agents without a proof."""
+    """Return each outcome's mean initial probability in the decision with the index `place`.
+
+    The mean is over the members that are not `excluded`, and includes Byzantine agents' lies.
+    """
     beliefs, wanted = swarm.beliefs[place].copy(), swarm.plot.wanted[swarm.decisions[place].id]
     for agent, name in swarm.kinds.items():
         beliefs[agent] = kind(name).believe(beliefs[agent].tolist(), wanted)

@@ -60,11 +60,14 @@ class RoundsSwarm:
             self.simulation.kill(agent, KILLING * rng.random())
 
     def find_deliberation(self, agent: int, place: int) -> Deliberation | None:
-        """Return an agent's state in the decision at `place`, or None if it has not opened it."""
+        """Return an agent's state in the run's decision number `place`; None if not yet opened."""
         return self.simulation.agents[agent].deliberations.get(self.decisions[place].id)
 
     def read_opinions(self, place: int) -> FloatArray:
-        """Return each agent's z in a decision's first branching, or NaN for an outsider."""
+        """Return each agent's opinion on the first bit of the run's decision number `place`.
+
+        An opinion is a Bloch z component in [−1, 1]. Agents outside the decision get NaN.
+        """
         opinions = np.full(self.scenario.agents, np.nan)
         for agent in np.flatnonzero(self.roster.members[place]).tolist():
             state = self.find_deliberation(agent, place)
@@ -72,7 +75,7 @@ class RoundsSwarm:
         return opinions / self.genesis.rules.one
 
     def measure_progress(self) -> float:
-        """Return the share of pairs of an honest agent and its decision with a certificate."""
+        """Return the share of (honest member, decision) pairs that have a certificate so far."""
         held = sum(not self.byzantine[agent] for agent, _ in self.simulation.decided)
         return held / int(np.count_nonzero(self.honest_members))
 

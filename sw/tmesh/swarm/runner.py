@@ -59,7 +59,7 @@ def run(
 
 @contextlib.contextmanager
 def collect_seldom() -> Iterator[None]:
-    """Raise the garbage collector's threshold to `COLLECT_AFTER` within the block."""
+    """Make Python's garbage collector run less often inside a `with` block, for speed."""
     before = gc.get_threshold()
     if before[0]:  # a user may have switched collections off
         gc.set_threshold(max(COLLECT_AFTER, before[0]), *before[1:])
@@ -70,10 +70,13 @@ def collect_seldom() -> Iterator[None]:
 
 
 class World(RoundsSwarm):
-    """Runs a swarm of *rounds* through its decisions."""
+    """Runs a simulated swarm of the protocol *rounds* through all decisions of its scenario."""
 
     def run(self, progress: Callable[[dict[str, float]], object] | None) -> Result:
-        """Run until all honest agents have all certificates, time is up, or `progress` says so."""
+        """Simulate until all honest agents hold all certificates, or the scenario's time is up.
+
+        The callback `progress` gets each new row of the history, and returns true to stop early.
+        """
         simulation, scenario, sampler = self.simulation, self.scenario, Sampler(self)
         cycles_before = self.device.cycles or 0
         unopened = [itertools.compress(self.decisions, mask) for mask in self.roster.members.T]

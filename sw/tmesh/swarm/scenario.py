@@ -45,7 +45,7 @@ SHIPPED = ("default", "frames", "thousand")
 
 
 def is_shipped(name: str | Path, folder: Path = Path()) -> bool:
-    """Tell whether a name means a shipped scenario. A file of that name in `folder` wins."""
+    """Tell whether `name` means a scenario bundled with T-MESH, and is not a file in `folder`."""
     return str(name) in SHIPPED and not (folder / name).is_file()
 
 
@@ -223,13 +223,14 @@ class Scenario(Settings):
 
     @property
     def arithmetic(self) -> int:
-        """The version of the arithmetic that the rules name."""
+        """The version of the core's fixed-point arithmetic that this scenario's rules require."""
         return 1 if self.question is None else self.section_rules(16, diameter=1).arithmetic
 
     def section_rules(self, f: int, diameter: int, degree: float = 1) -> SectionRules:
-        """Return the rules of *sections*, for `f` fraction bits and a mesh of `diameter` links.
+        """Return the rules of *sections*, for `f` fraction bits and a mesh of `diameter` hops.
 
-        On a radio, the mean number of neighbours, `degree`, sets the beat.
+        On a shared radio, the default `beat` (the protocol's unit of time) grows with `degree`, the
+        mean number of neighbours.
         """
         channel = self.channel
         beat = (
@@ -252,7 +253,10 @@ class Scenario(Settings):
         return type(self)(**{**fields, **changes})
 
     def kinds(self, rng: np.random.Generator) -> dict[int, str]:
-        """Return the kind of each Byzantine agent. `rng` picks those given only by a count."""
+        """Return the adversary's name for each Byzantine agent, by agent number.
+
+        Where the scenario gives only a count of agents, `rng` picks them.
+        """
         kinds = {
             agent: name
             for name, agents in self.byzantine.items()
@@ -296,8 +300,10 @@ class Scenario(Settings):
     ) -> FloatArray:
         """Return each agent's probabilities for the outcomes of a decision, (agents, outcomes).
 
-        They come from the file, or each of the `members` (agents,) prefers one outcome. The share
-        `majority` prefers outcome 0, both of the honest and of the `byzantine` (agents,).
+        They are read from the scenario's `evidence` file if it has one, and otherwise drawn with
+        `rng`. `members` and `byzantine` are masks of agents. Among both the honest and the
+        Byzantine members, the share `majority` favours outcome 0, and the others are spread over
+        the remaining outcomes.
         """
         if self.evidence is not None:
             stated = tables.load_beliefs(Path(self.evidence), self.agents, self.outcomes)
@@ -313,12 +319,18 @@ class Scenario(Settings):
         return np.asarray(weight / weight.sum(axis=1, keepdims=True))
 
     def edges_given(self) -> IntArray | FloatArray | None:
-        """Return the links in the file `edges`, (m, 2) or with times (m, 3); None without it."""
+        """Return the links in the scenario's `edges` file as an array, or None without that file.
+
+        Each row is a pair of agents, preceded by a time if the file has times.
+        """
         edge_list = self.read_edges()
         return None if edge_list is None else edge_list.to_array()
 
     def read_edges(self) -> EdgeList | None:
-        """Read the file `edges`, with the agents' ids and the links' measured delivery."""
+        """Read the mesh from the scenario's `edges` file, or return None without that file.
+
+        The result includes the agents' ids, and any measured delivery rates of the links.
+        """
         if self.edges is None:
             return None
         where = tuple((column, str(cell)) for column, cell in self.edges_where.items())
@@ -326,7 +338,10 @@ class Scenario(Settings):
         return tables.load_edges(Path(self.edges), options)
 
     def check_ids(self, ids_by_file: Mapping[str, Sequence[str]]) -> None:
-        """Raise `InvalidInput` unless these files of evidence and `edges` name the same agents."""
+        """Raise `InvalidInput` unless the evidence files and the `edges` file name the same agents.
+
+        `ids_by_file` has the agent ids found in each evidence file.
+        """
         edge_list = self.read_edges()
         mesh = {} if edge_list is None else {str(self.edges): edge_list.names}
         check_same_ids({**mesh, **ids_by_file})

@@ -68,12 +68,12 @@ class Answer:
 
     @property
     def stated(self) -> dict[int, Any]:
-        """The entries of `evidence` that do not abstain."""
+        """The evidence that each agent stated, by agent, leaving out the agents that abstained."""
         return {agent: entry for agent, entry in self.evidence.items() if entry is not None}
 
     @property
     def error(self) -> float | None:
-        """The root mean square of `errors`, or None."""
+        """The root mean square of the honest agents' errors from the truth; None if unknown."""
         return float(np.sqrt(np.mean(self.errors**2))) if len(self.errors) else None
 
     def __repr__(self) -> str:
@@ -187,13 +187,13 @@ class SectionResult:
 
     @property
     def rules(self) -> SectionRules:
-        """The rules of the genesis."""
+        """The protocol rules that the simulated swarm ran with."""
         assert self.genesis.sections is not None
         return self.genesis.sections
 
     @property
     def quorum_connected(self) -> bool:
-        """False if mute agents cut the mesh into parts that are all smaller than a quorum."""
+        """Whether a quorum of agents stays connected when the mute Byzantine ones are removed."""
         return not self.parts or self.parts[0] >= self.genesis.deciders[""].quorum
 
     @property
@@ -203,7 +203,7 @@ class SectionResult:
 
     @property
     def decided(self) -> float:
-        """The share of pairs of an honest agent and a question that have a certificate."""
+        """The share of (honest agent, question) pairs in which the agent got a certificate."""
         return self.history[-1]["decided"]
 
     @property
@@ -212,7 +212,10 @@ class SectionResult:
         return sum(answer.disagreements for answer in self.answers)
 
     def trace_entropy(self, answer: Answer) -> tuple[tuple[int, float], ...]:
-        """Recompute an answer on the device `model`, and return its entropy as (step, nats)."""
+        """Fuse an answer's reports again in software, to trace the entropy during the fusion.
+
+        Returns pairs of (step, entropy in nats).
+        """
         agents, faults = len(self.byzantine), self.genesis.faults
         with open_device(
             "model", CoreConfig(f=self.rules.f, arithmetic=self.rules.arithmetic)
@@ -220,7 +223,10 @@ class SectionResult:
             return collapse(answer.reports, agents, faults, model, trace=True).trace
 
     def compute_entropy_limit(self, answer: Answer) -> float:
-        """Return the entropy ε, in nats, that a direction, attitude or frame must stay below."""
+        """Return the entropy threshold, in nats, that corresponds to an answer's angular tolerance.
+
+        The state of a fused direction, attitude or frame must stay below it.
+        """
         size, f = 2 if answer.question.kind == "direction" else 4, self.rules.f
         hundredths = round(100 * answer.question.tolerance_degrees)
         return states.compute_entropy_limit(hundredths, size, f) / (1 << f)

@@ -1,4 +1,4 @@
-"""Agents of *sections* in simulated time, with one collapse for each distinct section."""
+"""Simulating agents of the protocol *sections*, with each distinct section fused only once."""
 
 from collections.abc import Callable, Sequence
 from typing import NamedTuple
@@ -19,14 +19,14 @@ class Computation(NamedTuple):
 
 
 class SectionSimulation(EventLoop[SectionAgent]):
-    """Agents of *sections* on a network, with one device for all.
+    """Simulates agents of the protocol *sections* on a network, with one shared compute device.
 
-    A real agent collapses its section on its own core. Equal sections give equal bits, so the
-    simulator computes each once.
+    A real agent collapses its section on its own core. Equal sections give identical results, so
+    the simulator computes each only once.
 
-    - computations: the collapses that ran, by token.
-    - requested: the collapses that agents asked for.
-    - provisional: the provisional values, each with its time and agent.
+    - computations: the collapses that were computed, by the token of their request.
+    - requested: the number of collapses that agents asked for.
+    - provisional: (time, agent, result) for each provisional value.
     """
 
     def __init__(

@@ -93,7 +93,10 @@ class SectionWorld:
         self._history: list[dict[str, float]] = []
 
     def run(self, progress: Callable[[dict[str, float]], object] | None = None) -> SectionResult:
-        """Run until all honest agents have all certificates, time is up, or `progress` says so."""
+        """Simulate until all honest agents hold all certificates, or the scenario's time is up.
+
+        The callback `progress` gets each new row of the history, and returns true to stop early.
+        """
         simulation, cycles = self.simulation, self.device.cycles
         for agent in range(self.scenario.agents):
             self._open_question(agent, 0)
@@ -121,7 +124,10 @@ class SectionWorld:
         return self._build_result(spent, parts)
 
     def _count_parts(self) -> tuple[int, ...]:
-        """Return the sizes of the parts into which mute agents cut a mesh that does not move."""
+        """Return the sizes of the mesh's connected components without its mute Byzantine agents.
+
+        The largest comes first. The result is empty if no agent is mute, or if the agents move.
+        """
         mute = {a for a, kind in self.scene.colluders.items() if issubclass(kind, MuteColluder)}
         if not mute or self.scenario.topology.speed:
             return ()
@@ -140,7 +146,10 @@ class SectionWorld:
         )
 
     def _schedule_provisional(self) -> list[tuple[float, int]]:
-        """Return (time, question) for each provisional value, and schedule an event at each."""
+        """Set a timer for each time at which the scenario asks for provisional values.
+
+        Returns these requests as (time, index of the question), earliest first.
+        """
         trials = enumerate(self.trials)
         requests = sorted((time, n) for n, trial in trials for time in trial.question.provisional)
         for time, _ in requests:
@@ -168,7 +177,7 @@ class SectionWorld:
             self.simulation.act(agent, machine.open(slot, evidence))
 
     def _get_frames(self, agent: int, number: int) -> Value | None:
-        """Return an agent's last final frames before a question, or None."""
+        """Return the last agreed frames that an agent holds before question `number`, or None."""
         certificates = self.simulation.agents[agent].certificates
         values = [certificates[s.id].verdict for s in self.slots[:number] if s.id in certificates]
         return next((value for value in reversed(values) if value.kind == "frames"), None)

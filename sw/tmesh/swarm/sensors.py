@@ -12,9 +12,9 @@ from tmesh.numeric import FloatArray, IntArray
 
 
 def draw_noise(count: int, noise_degrees: float, rng: np.random.Generator) -> Rotation:
-    """Draw `count` stacked rotations, Gaussian in each axis, with this root mean square angle.
+    """Draw `count` random rotations whose root mean square angle is `noise_degrees`.
 
-    Raises `InvalidInput` for a noise that is negative or not finite.
+    The rotation vectors are Gaussian. Raises `InvalidInput` for a negative or non-finite noise.
     """
     per_axis = checks.real("noise_degrees", noise_degrees, least=0) / math.sqrt(3)
     return Rotation.from_rotvec(rng.normal(0, per_axis, (count, 3)), degrees=True)
@@ -48,10 +48,11 @@ def measure_links(
 def frame_errors(
     frames: Mapping[int, Rotation], truth: Rotation, agents: Iterable[int]
 ) -> FloatArray:
-    """Return the errors in degrees of those `agents` that have a frame, in the given order.
+    """Return the error in degrees of each fused frame in `frames`, in the order of `agents`.
 
-    Any common frame is as good as another. So the errors are measured after the one rotation that
-    aligns these agents' frames best with `truth`, which stacks the rotations of all agents.
+    Agents without a frame are skipped. `truth` has the true rotations of all agents. The common
+    frame is arbitrary, so the fused frames are first aligned with the truth by the best single
+    rotation.
     """
     framed = [int(agent) for agent in agents if agent in frames]
     if not framed:
@@ -63,7 +64,10 @@ def frame_errors(
 def _choose_sightings(
     neighbours: Sequence[IntArray], rng: np.random.Generator
 ) -> list[tuple[int, int]]:
-    """List the measured pairs (author, neighbour) in ascending order, each in both directions."""
+    """Choose which agents measure each other, at most `MAX_NEIGHBOURS` for each agent.
+
+    Returns sorted (observer, observed) pairs. Each chosen link appears in both directions.
+    """
     pairs = [(i, int(j)) for i, in_range in enumerate(neighbours) for j in in_range if i < j]
     # Serving the agents with few neighbours first keeps them attached to a crowded region.
     scarcity = [min(len(neighbours[i]), len(neighbours[j]), MAX_NEIGHBOURS + 1) for i, j in pairs]

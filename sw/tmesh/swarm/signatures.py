@@ -20,19 +20,26 @@ class CountingKeys(KeySet):
         self._subjects: dict[bytes, object] = {}
 
     def recall_check(self, author: int, signature: bytes, subject: object) -> bool:
-        """Return whether a signature was verified for `subject`; if so, count it for `reader`."""
+        """Return whether a signature is already known to be valid for `subject`.
+
+        If so, count it as a check by the agent `reader`, which can skip the real verification. An
+        agent's own signature always gives False.
+        """
         if author == self.reader or self._subjects.get(signature) != subject:
             return False
         self._readers[signature] |= 1 << self.reader
         return True
 
     def record_check(self, signature: bytes, subject: object) -> None:
-        """Remember that a signature is valid for `subject`, for `recall_check`."""
+        """Remember that a signature is valid for `subject`, so other agents need not verify it."""
         if signature in self._readers:
             self._subjects[signature] = subject
 
     def holding(self, message: bytes, signed: Mapping[int, bytes]) -> dict[int, bytes]:
-        """Return the valid ones among signatures of `message`, and count the reader's checks."""
+        """Verify the signatures of `message` in `signed`, and return the valid ones by author.
+
+        The checks are counted for `reader`, the simulated agent that is acting.
+        """
         for author, signature in signed.items():
             if author != self.reader:
                 self._readers[signature] = self._readers.get(signature, 0) | 1 << self.reader

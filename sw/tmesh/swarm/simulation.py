@@ -15,10 +15,10 @@ __all__ = ["HEADER_BYTES", "Simulation"]
 
 
 class Simulation(EventLoop[Agent]):
-    """Agents of *rounds* on a network, with one device for all.
+    """Simulates agents of the protocol *rounds* on a network, with one shared compute device.
 
-    - statements: made by each agent.
-    - failed: agents whose device computed wrong bits, with the reason.
+    - statements: the number of statements that each agent made.
+    - failed: the agents that found the device's results wrong, each with the reason.
     """
 
     def __init__(
@@ -36,7 +36,7 @@ class Simulation(EventLoop[Agent]):
 
     @property
     def spent(self) -> Spent:
-        """The updates and audits that the device has computed, with their cycles."""
+        """The number of updates and audits that the device has computed, and their clock cycles."""
         return self._evaluator.spent
 
     def _handle_effect(self, agent: int, effect: Effect) -> None:

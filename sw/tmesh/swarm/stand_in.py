@@ -8,10 +8,11 @@ from tmesh.wire.bls import BLS_KEY_BYTES, BLS_SIGNATURE_BYTES, ORDER, Scheme
 
 
 class StandIn(Scheme):
-    """An insecure imitation of BLS on integers modulo its order, where a pairing is a product.
+    """A fast, insecure imitation of BLS signatures, for simulations.
 
-    The sizes and the algebra are those of the curve. So it accepts and rejects the same sums, as
-    long as no agent signs with another's public key.
+    Keys and signatures are integers modulo the order of the BLS12-381 group, and a pairing is their
+    product. Their encoded sizes are those of real BLS. It accepts the same aggregate signatures as
+    real BLS, provided no agent forges one: the public key reveals the secret.
     """
 
     def derive_key(self, secret: int) -> bytes:

@@ -20,14 +20,14 @@ def is_npz(path: Path) -> bool:
 
 
 def load_beliefs(path: Path, agents: int, outcomes: int) -> Beliefs:
-    """Read each agent's probabilities. Callers share the result, and must not change it."""
+    """Read each agent's probabilities from a file. Do not modify the result: it may be cached."""
     if is_npz(path):
         return read_belief_array(path, agents, outcomes)
     return _parse_beliefs_once(path, read_text(path, SCENARIO_LIMITS), agents, outcomes)
 
 
 def load_edges(path: Path, options: EdgeOptions) -> EdgeList:
-    """Read the links of a mesh. Callers share the result, and must not change it."""
+    """Read the links of a mesh from a file. Do not modify the result: it may be cached."""
     if is_npz(path):
         return read_edge_array(path, options)
     return _parse_edges_once(path, read_text(path, SCENARIO_LIMITS), options)
@@ -39,5 +39,5 @@ def evidence(path: Path, agents: int, outcomes: int) -> FloatArray:
 
 
 def edges(path: Path, agents: int) -> IntArray | FloatArray:
-    """Read links as pairs of agents (m, 2), or with the time in seconds before each (m, 3)."""
+    """Read a file of links as rows (agent, agent), or (seconds, agent, agent) if it has times."""
     return load_edges(path, EdgeOptions(agents)).to_array()

@@ -58,16 +58,23 @@ class Trial(abc.ABC):
         self.measured: list[Any] = list(self.table.evidence)
 
     def state_evidence(self, agent: int, frames: Value | None, *, false: bool) -> Evidence | None:
-        """Return an agent's true or falsified evidence, given the swarm's last `frames`, if any."""
+        """Return the evidence that an agent states: its measurement, or a lie if `false` is set.
+
+        `frames` is the swarm's latest agreed value of frames, or None. With frames, directions and
+        attitudes are stated in the agent's own frame.
+        """
         evidence = self.measured[agent]
         return self._falsify(evidence, agent) if false and evidence is not None else evidence
 
     @abc.abstractmethod
     def measure_errors(self, value: Value, frames: Value | None) -> FloatArray:
-        """Return the error of a conclusive value for each honest agent that can read it."""
+        """Return each honest agent's error: the distance of the swarm's `value` from the truth.
+
+        If the value must be converted with `frames`, agents without a frame are left out.
+        """
 
     def accepts(self, errors: FloatArray) -> bool:
-        """Return whether every honest agent got an answer within the tolerance."""
+        """Return whether `errors` has an entry for every honest agent, all within tolerance."""
         return len(errors) == len(self._scene.honest) and bool(errors.max() <= self._tolerance)
 
     @property
@@ -76,11 +83,11 @@ class Trial(abc.ABC):
 
     @abc.abstractmethod
     def _generate(self) -> list[Any]:
-        """Draw `truth`, and return each agent's measurement of it."""
+        """Draw a random ground truth into `truth`, and return each agent's measurement of it."""
 
     @abc.abstractmethod
     def _falsify(self, evidence: Any, agent: int) -> Evidence:
-        """Move a measurement towards the lie that all colluders share."""
+        """Return a Byzantine agent's false version of its measurement; all liars push one way."""
 
     def _generate_table(self) -> EvidenceTable:
         names = [str(agent) for agent in range(self._scene.scenario.agents)]
@@ -106,7 +113,11 @@ class Trial(abc.ABC):
 
 
 class ChoiceTrial(Trial):
-    """A trial of a choice. The honest majority's label is true, and any other has the error 1."""
+    """Simulated evidence for a choice between labels.
+
+    The correct answer is the label that most honest agents favour. Its error is 0, and any other
+    label's is 1.
+    """
 
     unit = ""
 
@@ -142,13 +153,17 @@ class ChoiceTrial(Trial):
 
 
 class PointTrial(Trial):
-    """A trial of a point, drawn uniformly in a cube with side 100."""
+    """Simulated measurements of a point, whose true position is uniform in a cube with side 100."""
 
     unit = "units"
 
     @property
     def _tolerance(self) -> float:
-        """The distance from the truth to the farthest corner of the box of honest reports."""
+        """The largest error that still counts as correct.
+
+        It is the distance from the truth to the farthest corner of the honest reports' bounding
+        box.
+        """
         reports = np.array([self.measured[agent].coordinates for agent in self._scene.honest])
         return float(np.linalg.norm(np.abs(reports - self.truth).max(axis=0)))
 
@@ -167,7 +182,10 @@ class PointTrial(Trial):
 
 
 class _FramedTrial(Trial):
-    """A trial that each agent measures and reads in its own frame, once the swarm has frames."""
+    """Simulated measurements that depend on the robot's orientation: directions and attitudes.
+
+    Once the swarm has agreed on frames, each agent measures and reads the result in its own frame.
+    """
 
     def state_evidence(self, agent: int, frames: Value | None, *, false: bool) -> Evidence | None:
         evidence: Any = super().state_evidence(agent, frames, false=false)
@@ -194,11 +212,14 @@ class _FramedTrial(Trial):
 
     @abc.abstractmethod
     def _measure_angle(self, reading: Any, body: Rotation) -> float:
-        """Return the degrees between a reading in a body's frame and the truth."""
+        """Return the angle in degrees between a result, as one robot reads it, and the truth.
+
+        `reading` is in the robot's frame, and `body` rotates the world's frame into that frame.
+        """
 
 
 class DirectionTrial(_FramedTrial):
-    """A trial of a direction: the horizontal bearing of a distant target."""
+    """Simulated measurements of a direction: the horizontal bearing of a distant target."""
 
     def _generate(self) -> list[Any]:
         self.truth = _turn_about_z(self._rng.uniform(0, 360)).apply([1, 0, 0])
@@ -215,7 +236,7 @@ class DirectionTrial(_FramedTrial):
 
 
 class AttitudeTrial(_FramedTrial):
-    """A trial of an attitude: a uniformly drawn rotation."""
+    """Simulated measurements of an attitude, whose true value is a uniformly random rotation."""
 
     def _generate(self) -> list[Any]:
         self.truth = Rotation.random(rng=self._rng)
@@ -230,7 +251,10 @@ class AttitudeTrial(_FramedTrial):
 
 
 class FramesTrial(Trial):
-    """A trial of frames. Agents measure rotations to their neighbours; the bodies are the truth."""
+    """Simulated evidence for frames: each agent measures its rotation relative to its neighbours.
+
+    The ground truth is the orientation of each robot's body.
+    """
 
     def measure_errors(self, value: Value, frames: Value | None) -> FloatArray:
         return frame_errors(value.result, self.truth, self._scene.honest)
@@ -270,7 +294,7 @@ def draw_trial(question: Question, scene: Scene, rng: np.random.Generator) -> Tr
 
 
 def get_weights(choice: Any) -> Mapping[str, float]:
-    """Return the weights by label of any form of a choice's evidence."""
+    """Return a choice's weights by label, given a `Choice`, a dict of weights or one label."""
     return (choice if isinstance(choice, Choice) else Choice(choice)).weights
 
 

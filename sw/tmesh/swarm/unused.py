@@ -22,14 +22,17 @@ UNUSED_IN_ROUND_MODEL = {
 
 
 def find_unused_keys(scenario: Scenario) -> dict[str, str]:
-    """Return the reason for each dotted key that has no effect, whether it is set or not."""
+    """Return the keys that would have no effect in a scenario, each with the reason.
+
+    Keys are dotted, as in `topology.radius`, and are listed even if the scenario does not set them.
+    """
     checks = (_check_beliefs, _check_mesh, _check_channel, _check_times, _check_protocol)
     findings = (finding for check in checks for finding in check(scenario))
     return {key: reason for keys, reason in findings for key in keys.split()}
 
 
 def find_unused_settings(scenario: Scenario) -> dict[str, str]:
-    """Return the keys of `find_unused_keys` that the user has set."""
+    """Return the keys that a scenario sets but that have no effect, each with the reason."""
     unused = find_unused_keys(scenario)
     return {key: reason for key, reason in unused.items() if _is_set(scenario, key)}
 

@@ -27,17 +27,17 @@ Watch = Callable[[PlaceRules, Averaging], None]
 
 @dataclasses.dataclass(frozen=True)
 class Ending:
-    """The summary of one decision in the round model.
+    """The summary of one decision in the round model, the fast simulation without messages.
 
-    - rounds, generations: over all epochs.
-    - decided: enough agents settled on one outcome for a certificate, in the last of `epochs`.
-    - outcome: of most honest agents, −1 for none.
-    - split: honest agents settled on two outcomes.
+    - rounds, epochs, generations: how many of each the decision took in total.
+    - decided: whether enough agents for a certificate settled on one outcome.
+    - outcome: the outcome on which most honest agents settled, or −1 for none.
+    - split: whether honest agents settled on different outcomes.
     - preferred: the outcome that most honest agents prefer at the start.
-    - stated: the outcome that the stated evidence favours, without proven agents.
-    - margin: the mean of that evidence, as a share of the cap.
-    - settled: share of the honest agents.
-    - joined: links connect the honest agents without the Byzantine ones.
+    - stated: the outcome favoured by the mean opening of all agents that are not excluded.
+    - margin: the size of that mean, as a share of the largest opening allowed.
+    - settled: the share of the honest agents that settled on an outcome.
+    - joined: whether the mesh connects the honest agents without the Byzantine ones.
     """
 
     rounds: int
@@ -55,11 +55,13 @@ class Ending:
 
 @dataclasses.dataclass(frozen=True)
 class Course:
-    """The state of a decision in the round model after its last generation.
+    """The final state of a decision in the round model, the fast simulation without messages.
 
-    place, last: the place and the rounds of that generation. rounds, generations: totals. legal:
-    the mask of agents without a proof against them. decided: whether a quorum of them settled on
-    one outcome.
+    - place: the last epoch and generation.
+    - last: the opinions and events of that generation, by round.
+    - rounds, generations: the totals over all epochs.
+    - legal: the mask of agents without a fraud proof against them.
+    - decided: whether a quorum of these agents settled on one outcome.
     """
 
     place: Place
@@ -83,9 +85,11 @@ def course(
     most: int,
     watch: Watch | None = None,
 ) -> Course:
-    """Run generations and epochs until a quorum settles on one outcome, or for `most` rounds.
+    """Simulate a decision until a quorum settles on one outcome, for at most `most` rounds.
 
-    An epoch ends without an outcome when every agent has settled, or made its last round.
+    A detected lie starts a new generation without the liar. A new epoch starts if no outcome has a
+    quorum when all agents have settled or reached the round limit. The callback `watch` gets each
+    finished generation.
     """
     place, total, generations = Place(decision.id, 1, 0), 0, 0
     while True:
@@ -109,7 +113,10 @@ def course(
 
 
 def falls(genesis: Genesis, coin: Coin, signers: Sequence[Signer]) -> int:
-    """Toss a coin that has a leader, and return its side for the first branching: 1 or −1."""
+    """Return the result, 1 or −1, of the shared coin that breaks a tie on an outcome's first bit.
+
+    The signature of the coin's leader determines the result, so the coin must have a leader.
+    """
     assert coin.leader is not None
     return side(coin.sign(signers[coin.leader].within(genesis.id)), 0)
 
@@ -127,10 +134,10 @@ def check_round_model(scenario: Scenario) -> None:
 def decide(
     scenario: Scenario, seed: int = 0, most: int = 100, f: int = 16, watch: Watch | None = None
 ) -> Ending:
-    """Simulate a scenario's one decision in the round model, for at most `most` rounds.
+    """Simulate a scenario's only decision in the round model, for at most `most` rounds.
 
-    Byzantine agents that lied sign nothing that helps a certificate. Raises `InvalidInput` for a
-    scenario that `check_round_model` refuses.
+    Opinions have `f` fraction bits. Agents that are caught lying do not count towards the quorum.
+    Raises `InvalidInput` for a scenario that `check_round_model` refuses.
     """
     seed = checks.seed("seed", seed)
     check_round_model(scenario)

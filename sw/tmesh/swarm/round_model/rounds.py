@@ -1,12 +1,13 @@
-"""The round model: all agents make each round at once, and nothing is late or lost.
+"""The round model: a fast simulation of *rounds* in which all agents update in lockstep.
 
-It has the drawn links, rounds, frontier test, proofs and generations of the agent, and no messages,
-signatures or time, so a swarm of a thousand agents takes seconds. A run of messages without silent
-agents has the same opinions, bit for bit (tests/sw/swarm/round_model/test_round_model.py).
+It models the drawn links, frontier test, fraud proofs and generations, but no messages, signatures
+or time. A thousand agents therefore take seconds. Unless agents fall silent, a simulation with
+messages gives the same opinions, bit for bit (tests/sw/swarm/round_model/test_round_model.py).
 
-Each listener finds a false statement, and its proof reaches everybody within the drawn graph's
-diameter. So a lie in round r ends the generation at round r + diameter. At level `off` nobody finds
-it. At level `sampled` agents that launder are left out by those whose walks meet a hidden one.
+The model assumes that neighbours detect a false statement at once, and that the proof travels one
+link in each round. So a lie in round r ends the generation at round r + the graph's diameter. The
+rule `level` changes this. With `off`, lies are never detected. With `sampled`, a liar can hide
+behind accomplices that cite it, and agents drop such an accomplice when a spot check catches it.
 """
 
 import dataclasses
@@ -49,20 +50,21 @@ class Averaging:
 
     @property
     def rounds(self) -> int:
-        """The number of the last round; the openings are round 0."""
+        """The number of rounds that were simulated, not counting the initial opinions (round 0)."""
         return len(self.z) - 1
 
 
 def withheld(coin: Coin) -> int:
-    """Return 0, which stands for a coin that its leader withholds."""
+    """Return 0, meaning that a tie-breaking coin is not published; the default `Adversary.fall`."""
     return 0
 
 
 @dataclasses.dataclass(frozen=True)
 class Adversary:
-    """The attack in a run: the Byzantine agents' classes, the outcome they want, and the coin.
+    """The attack that the round model simulates.
 
-    fall: the side on which a coin falls, 1 or −1, or 0 if its leader withholds it.
+    kinds: the class of each Byzantine agent. wanted: the outcome that they try to bring about.
+    fall: returns the result of a tie-breaking coin, 1 or −1, or 0 if its leader withholds it.
     """
 
     kinds: dict[int, type[Byzantine]] = dataclasses.field(default_factory=dict)
@@ -78,9 +80,10 @@ def average(
     place: Place | None = None,
     most: int = 1 << 16,
 ) -> Averaging:
-    """Simulate one generation from `openings` (agents,), for at most `most` rounds.
+    """Simulate the rounds of one generation, until all agents settle or a lie is detected.
 
-    `place` names the epoch and generation; by default the first.
+    `openings` has each agent's initial opinion, and `most` limits the number of rounds. `place`
+    names the epoch and generation, by default the first.
     """
     place = place or Place(decision.id, 1, 0)
     model = _Generation(genesis, decision, openings, adversary or Adversary(), place)
@@ -140,7 +143,7 @@ class _Generation:
 
     @property
     def over(self) -> bool:
-        """Whether a lie was told, or every member has settled."""
+        """Whether this generation has ended, because a lie was detected or all members settled."""
         watched = (
             self.members
             & ~self.launders
@@ -149,7 +152,7 @@ class _Generation:
         return bool(self.lied.any() or np.all(self.settled[watched] >= 0))
 
     def advance(self) -> None:
-        """Simulate one round of all agents that have not settled."""
+        """Simulate one round: each agent that has not settled on an outcome updates its opinion."""
         self.count += 1
         self._shrink_lists()
         self.lists.append(self.near)
@@ -193,16 +196,17 @@ class _Generation:
         self.lied = self._find_liars(self.count)
 
     def _merge_known_rounds(self, places: IntArray, there: BoolArray) -> IntArray:
-        """Return the last round of each agent that each agent knows, (agents, agents).
+        """Return how recent each agent's knowledge of the others is, after hearing its neighbours.
 
-        A settled agent's statement stands for all later rounds.
+        Entry (i, j) is the last round of agent j that agent i knows. `places` has each agent's
+        neighbours as a padded array, and `there` masks its valid entries.
         """
         seen: IntArray = _join_neighbours(np.maximum, self.known, places, there)
         seen[np.arange(len(seen)), np.arange(len(seen))] = self.known.diagonal()
         return seen
 
     def _apply_unchecked_lies(self, results: IntArray) -> None:
-        """Overwrite `results` with the lies that no agent can detect."""
+        """Replace this round's new opinions, `results`, where a Byzantine agent lies undetected."""
         for agent, liar in self.kinds.items():
             amplified = bool(self.amplified[agent] >= 0)
             lies = liar.lies(self.count, amplified, self.ranks[agent], self.gone)
@@ -210,14 +214,18 @@ class _Generation:
                 results[agent] = liar.claims(int(results[agent]), self.claim)
 
     def ending(self) -> Averaging:
-        """Return the record of all rounds so far."""
+        """Return the opinions and events of this generation's rounds so far, as an `Averaging`."""
         z, lists = np.array(self.z), tuple(self.lists)
         return Averaging(
             z, self.amplified, self.settled, self.lied, self.diameter, lists, self.silent
         )
 
     def _find_tossing(self, begun: BoolArray, known: IntArray) -> BoolArray:
-        """Return the mask of agents that adopt the coin, among those that `begun` marks."""
+        """Return the mask of agents that let the shared coin break a tie in this round.
+
+        `begun` marks the agents that reached the round limit without passing the frontier test;
+        only they can qualify. `known[i, j]` is the last round of agent j that agent i knows.
+        """
         leader = self.coin.leader
         if not self.side or leader is None or self.count != self.coin.tossed or not begun.any():
             return np.zeros_like(begun)
@@ -230,15 +238,17 @@ class _Generation:
         return begun & (known[:, leader] >= self.coin.stated) & ~seen & tied
 
     def _apply_coin(self, r: IntArray) -> IntArray:
-        """Return a copy of the opinions (..., 3) with the sign of z set by the coin."""
+        """Copy the Bloch vectors `r` (..., 3), and give each z the sign of the tie-break coin."""
         tossed = r.copy()
         tossed[..., 2] = self.side * np.maximum(np.abs(r[..., 2]), 1)
         return tossed
 
     def _test_frontier(self, known: IntArray, open_: BoolArray) -> BoolArray:
-        """Run the frontier test for all agents that do not amplify yet.
+        """Run the frontier test, and record which of the agents in `open_` start to amplify.
 
-        Returns the mask of agents that begin to amplify at the round limit without passing it.
+        `open_` marks the agents that have not settled, and `known[i, j]` is the last round of agent
+        j that agent i knows. Returns the mask of agents that failed the test, but start anyway
+        because they reached the round limit.
         """
         untested = np.zeros_like(open_)
         if self._sight is not None:
@@ -279,7 +289,10 @@ class _Generation:
         self.amplified[starting] = self.count
 
     def _shrink_lists(self) -> None:
-        """Drop from each agent's list the silent neighbours, and those that do not list it."""
+        """Update which neighbours each agent still listens to.
+
+        An agent drops a neighbour that is silent, that has dropped it, or that a spot check caught.
+        """
         before = self.near
         near = before.copy()
         silent = self._find_silent()
@@ -303,7 +316,11 @@ class _Generation:
             self.near, self.changed = near, self.count
 
     def _draw_refused(self, near: BoolArray) -> BoolArray:
-        """Draw the neighbours (agents, agents) that spot checks catch citing a hidden agent."""
+        """Draw at random which agents catch a neighbour in this round's spot checks.
+
+        A neighbour is caught if a check of its citations leads to a liar that hides behind it.
+        Entry (i, j) of the result is true if agent i would catch j. `near` is the adjacency matrix.
+        """
         # How likely one walk behind an agent's statement is to meet a hidden one. Half of the walks
         # go on behind the first citation; an honest agent's citations have shown everything.
         cites = (near | np.eye(len(near), dtype=np.bool_)) & self.launders[:, None]
@@ -341,9 +358,9 @@ class _Generation:
 
 
 class _Sight:
-    """The range of opinions and the authors within 0 to `horizon` hops of each agent.
+    """Tracks the agents within `horizon` hops of each agent, and their least and greatest opinion.
 
-    The frontier test uses them at level `sampled`.
+    The frontier test uses this summary when the rule `level` is `sampled`.
     """
 
     def __init__(self, horizon: int, z: IntArray) -> None:
@@ -352,7 +369,11 @@ class _Sight:
         self._authors = [np.packbits(np.eye(len(z), dtype=np.bool_), axis=1)]
 
     def advance(self, near: BoolArray, z: IntArray) -> None:
-        """Extend each agent's sight by one round of hearing the neighbours that `near` marks."""
+        """Merge into each agent's summary those of its neighbours, which extends it by one hop.
+
+        A summary has the agents heard of, and the range of their opinions. `near` is the adjacency
+        matrix, and `z` has the present opinions.
+        """
         self._low[0] = self._high[0] = z
         places, there = _pad_neighbours(near)
         keep = min(len(self._low), self._horizon)
@@ -365,9 +386,10 @@ class _Sight:
         self._authors = [self._authors[0], *authors]
 
     def frontier(self) -> tuple[IntArray, IntArray]:
-        """Return each agent's number of authors in sight, and the common sign of their opinions.
+        """Return the frontier test's inputs for each agent: a count of agents, and a sign.
 
-        The sign is 0 where the frontier test fails.
+        The count is of the agents that it has heard of. The sign is that of their opinions. It is 0
+        if the signs differ, or if the agent may not have heard of all reachable agents yet.
         """
         low, high, authors = self._low[-1], self._high[-1], self._authors
         signs = np.where(low > 0, 1, np.where(high < 0, -1, 0))
@@ -377,7 +399,10 @@ class _Sight:
 
 
 def _join_neighbours(join: np.ufunc, values: Any, places: IntArray, there: BoolArray) -> Any:
-    """Combine each agent's value (agents, …) with its neighbours' values by the ufunc `join`."""
+    """Combine each agent's row of `values` with its neighbours' rows by the ufunc `join`.
+
+    `places` has each agent's neighbours as a padded array, and `there` masks its valid entries.
+    """
     joined = values.copy()
     for column in range(places.shape[1]):
         rows = there[:, column]

@@ -1,7 +1,7 @@
 """An estimate of the bytes that agents would send, for the round model, which has no messages.
 
-Each statement, vote and proof counts with its encoded size, once for each time that the rules send
-it. Losses, headers and repeated requests do not count, so real agents usually send more.
+It adds the encoded size of each statement, vote and proof, once for each time that the protocol
+would send it. It ignores losses, headers and repeated requests, so real agents usually send more.
 """
 
 import random
@@ -28,10 +28,11 @@ _Name = tuple[int, int]
 
 
 class Traffic:
-    """Sums the costs of a decision. Pass `add` to `course.decide` as `watch`.
+    """Estimates the bytes and signatures that a decision in the round model would cost.
 
-    `bytes`, `signed` and `checked` are means per agent: bytes sent, and signatures made and
-    checked. `seed` draws the listeners and their walks.
+    Pass the method `add` to `course.decide` as its callback `watch`. The attributes are means per
+    agent: `bytes` sent, signatures made (`signed`) and signatures verified (`checked`). With the
+    rule `level` set to `sampled`, `seed` picks a sample of agents and their random spot checks.
     """
 
     def __init__(self, seed: int) -> None:
@@ -87,7 +88,11 @@ def _estimate_statement_bytes(rules: PlaceRules, count: int) -> int:
 
 
 class _Inbox:
-    """The statements that reach one agent at level `sampled`, as in `tmesh.agent.spots`."""
+    """Models which statements one agent receives when the rule `level` is `sampled`.
+
+    It gets its neighbours' statements and their citations, and spot-checks older ones as
+    `tmesh.agent.spots` does.
+    """
 
     def __init__(self, rules: PlaceRules, ended: Averaging, me: int, rng: random.Random) -> None:
         self._ended, self._rng = ended, rng
@@ -96,7 +101,10 @@ class _Inbox:
         self._known = set[_Name]()
 
     def received(self, made: BoolArray) -> Iterator[_Name]:
-        """Yield (round, author) of each statement that the agent receives, with duplicates."""
+        """Yield (round, author) of each statement that the agent receives, with duplicates.
+
+        `made[round, author]` says whether that statement was sent.
+        """
         direct = {self._me, *self._near}
         for count, authors in enumerate(made):
             heard = [(count, other) for other in self._near if authors[other]]
@@ -111,9 +119,11 @@ class _Inbox:
             yield from self._walk([[name] * self._spot for name in heard])
 
     def _walk(self, walks: list[list[_Name]]) -> Iterator[_Name]:
-        """Yield the statements that spot checks fetch along random walks through citations.
+        """Yield (round, author) of the statements that an agent fetches for its spot checks.
 
-        If one citation of a step is missing, the neighbour sends them all.
+        Each check walks at random from a neighbour's statement back through its citations. `walks`
+        has the starting statements, by neighbour. If the agent lacks any citation of a statement on
+        the way, it receives all of them.
         """
         while any(walks):
             walks = [

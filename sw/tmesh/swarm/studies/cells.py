@@ -16,27 +16,27 @@ from tmesh.swarm.paths import map_paths
 
 
 class _Cell(dict[str, Any]):
-    """A cell with the folders in which a worker looks for its files.
+    """One parameter set of a campaign, with the folders in which workers look for its files.
 
-    The digests name the files, so their folder is no part of a run's key.
+    The folders are an attribute instead of an entry, so moving them keeps stored results valid.
     """
 
     folders: tuple[Path, ...] = ()
 
 
 def list_inputs(scenario: Scenario) -> list[Path]:
-    """List the tables and plug-ins that a scenario reads."""
+    """List the data files and plug-in source files that a scenario reads."""
     return [*_list_tables(scenario), *plugins.list_sources(_list_classes(scenario))]
 
 
 def encode_cell(
     scenario: Scenario, folder: Path = Path(), digests: dict[Path, str] | None = None
 ) -> dict[str, Any]:
-    """Describe a scenario in JSON values, with digests of the user's classes and files.
+    """Encode a scenario as a campaign's *cell*: JSON values, with hashes of its files and plug-ins.
 
-    A run's key covers its cell, so a campaign measures again after any of these has changed. Files
-    are named from `folder` on, so the key survives a move of that folder. `digests` remembers
-    tables for the next call. Raises `InvalidInput` if a table is no file.
+    Results are stored under a key made from the cell, so a changed file or plug-in causes new runs.
+    Paths are relative to `folder`, so moving that folder does not. `digests` caches the hashes of
+    data files between calls. Raises `InvalidInput` if a data file is missing.
     """
     digests = {} if digests is None else digests
     tables = _list_tables(scenario)
@@ -58,7 +58,10 @@ def encode_cell(
 
 
 def decode_cell(cell: Mapping[str, Any]) -> Scenario:
-    """Return the scenario of a cell. Raises `SimulationError` if its files differ here."""
+    """Rebuild the scenario that `encode_cell` encoded for a campaign.
+
+    Raises `SimulationError` if this machine's copies of its files or plug-ins differ.
+    """
     folders = cell.folders if isinstance(cell, _Cell) else (Path(),)
 
     def find_file(path: Path) -> Path:
@@ -72,9 +75,10 @@ def decode_cell(cell: Mapping[str, Any]) -> Scenario:
 
 @contextlib.contextmanager
 def open_cell(cell: Mapping[str, Any]) -> Iterator[Scenario]:
-    """Provide the scenario of a cell for one run.
+    """Decode a campaign's parameter set into its scenario, as a context manager around one run.
 
-    Raises `SimulationError` if a plug-in fails, or if a file differs before or after the run.
+    Raises `SimulationError` if a plug-in fails, or if an input file has changed since the campaign
+    started. Files are checked before and after the run.
     """
     scenario = decode_cell(cell)
     try:

@@ -1,4 +1,4 @@
-"""Running one cell of a campaign with one seed, and reducing the result to its metrics."""
+"""Running one parameter set (*cell*) of a campaign with one seed, and extracting its metrics."""
 
 from collections.abc import Mapping
 from typing import Any
@@ -25,7 +25,7 @@ QUESTION_METRICS = {
 
 
 def play_rounds(cell: Mapping[str, Any], seed: int) -> dict[str, Any]:
-    """Simulate a cell with one seed in the round model, and return the run's metrics."""
+    """Run a campaign's encoded scenario in the fast model without messages; return its metrics."""
     with open_cell(cell) as scenario:
         rules = scenario.swarm_rules(16)
         end = decide(scenario, seed, sum(rules.last(1 + epoch) for epoch in range(EPOCHS)))
@@ -44,7 +44,7 @@ def play_rounds(cell: Mapping[str, Any], seed: int) -> dict[str, Any]:
 
 
 def play_messages(cell: Mapping[str, Any], seed: int) -> dict[str, Any]:
-    """Simulate a cell of *rounds* message by message with one seed, and return its metrics."""
+    """Run a campaign's encoded scenario of *rounds* message by message, and return its metrics."""
     with open_cell(cell) as scenario, open_device("model", scenario.config) as device:
         end = run(scenario, device, seed)
     outcomes = end.outcomes[0, ~end.byzantine & end.members[0]]
@@ -76,13 +76,16 @@ def _are_honest_connected(result: Result) -> bool:
 
 
 def name_columns(question: Question | None) -> list[str]:
-    """Return the result columns of a chain of questions: `error`, `then.error` and so on."""
+    """Return the names of the campaign columns for a question and its follow-up questions.
+
+    Each follow-up adds the prefix `then.`, as in `error`, `then.error` and `then.then.error`.
+    """
     depths = range(len(question.chain) if question else 0)
     return ["then." * depth + metric for depth in depths for metric in QUESTION_METRICS]
 
 
 def play_questions(cell: Mapping[str, Any], seed: int) -> dict[str, Any]:
-    """Simulate a cell that has a `[question]` with one seed, and return the run's metrics."""
+    """Run a campaign's encoded scenario that has a `[question]`, and return its metrics."""
     result = run_questions(cell, seed)
     verdicts = [answer.right for answer in result.answers if answer.right is not None]
     figures = {
@@ -99,7 +102,7 @@ def play_questions(cell: Mapping[str, Any], seed: int) -> dict[str, Any]:
 
 
 def run_questions(cell: Mapping[str, Any], seed: int) -> SectionResult:
-    """Run a cell whose scenario has a `[question]`, on the device `model`."""
+    """Run a campaign's encoded scenario with a `[question]` in software; return the full result."""
     with open_cell(cell) as scenario:
         result: SectionResult = run(scenario.varied(device="model"), seed=seed)
     return result

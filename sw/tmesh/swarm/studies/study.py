@@ -93,7 +93,10 @@ class Study(Settings):
         return self._source.parent
 
     def combinations(self) -> Iterator[tuple[dict[str, Any], Scenario]]:
-        """Yield each combination of values with its scenario. `InvalidInput` if any is invalid."""
+        """Yield (varied values, scenario) for each combination of the campaign's values.
+
+        Raises `InvalidInput` if any combination gives an invalid scenario.
+        """
         return iter(self._combinations)
 
     def list_question_columns(self) -> list[str]:
@@ -101,13 +104,13 @@ class Study(Settings):
         return max((name_columns(varied.question) for _, varied in self.combinations()), key=len)
 
     def list_inputs(self) -> list[Path]:
-        """List the scenario file, and the tables and plug-ins that it or a combination names."""
+        """List all input files of the campaign: the scenario file, data files and plug-ins."""
         scenarios = [self._base, *(varied for _, varied in self.combinations())]
         paths = [path for scenario in scenarios for path in list_inputs(scenario)]
         return list(dict.fromkeys([*self._list_scenario_files(), *paths]))
 
     def list_warnings(self) -> list[str]:
-        """Return a warning for each varied key, or key of the scenario file, without effect."""
+        """Return a warning for each setting, varied or in the scenario file, that has no effect."""
         ignored = {"device": "campaigns compute on the device model"}
         if self.model == "rounds":
             ignored |= UNUSED_IN_ROUND_MODEL
@@ -123,7 +126,7 @@ class Study(Settings):
         return describe_unused(settings | varied)
 
     def list_file_notes(self) -> list[str]:
-        """Read each table once before the first run, and list the assumptions that were made."""
+        """Read the campaign's data files, and list the assumptions made in reading them."""
         readers = {(varied.edges, varied.evidence): varied for _, varied in self.combinations()}
         notes = list[str]()
         for scenario in readers.values():
@@ -164,7 +167,10 @@ class Study(Settings):
 
 
 def _explain_unused(key: str, unused: Mapping[str, str], scenario: Scenario) -> str:
-    """Return the reason why a key or its table has no effect, or an empty text."""
+    """Return why a varied scenario key has no effect, or an empty string if it has one.
+
+    `unused` has the reasons, by dotted key or by the name of a whole TOML table.
+    """
     if key == "topology" and scenario.edges is not None:
         key = "topology.radius"
     return unused.get(key) or unused.get(key.partition(".")[0], "")
@@ -175,7 +181,10 @@ def _name_values(chosen: Mapping[str, Any]) -> str:
 
 
 class Runs:
-    """The runs of a study. Those with a result in `store` are not measured again."""
+    """All runs of a campaign: each combination of values with each seed.
+
+    Runs that already have a result in `store` are not repeated.
+    """
 
     def __init__(self, study: Study, store: Store, seed: int = 0) -> None:
         # All combinations share the seeds, so they are compared on the same meshes.
@@ -205,7 +214,7 @@ class Runs:
 
     @property
     def decided(self) -> float:
-        """The share of the newly measured runs that decided."""
+        """The share of the runs that reached a decision, leaving out results stored earlier."""
         return self._decided / max(1, self._new)
 
     def measure(
@@ -214,10 +223,11 @@ class Runs:
         workers: str = "",
         warn: Callable[[str], object] = lambda warning: None,
     ) -> Effort:
-        """Measure the missing runs. The error of a run names its values and its seed.
+        """Simulate the runs that have no stored result, and call `done` after each.
 
-        workers: the number of processes, by default one for each core; or the address of a Dask
-        scheduler. `warn` gets a line if that loses all its workers.
+        `workers` is a number of processes, by default one for each core, or the address of a Dask
+        scheduler. `warn` gets a message if that scheduler loses all its workers. If a run fails,
+        the error names its varied values and its seed.
         """
 
         def count(run: Run) -> None:
@@ -238,9 +248,9 @@ class Runs:
             raise
 
     def rows(self) -> Iterator[dict[str, Any]]:
-        """Yield a row for each run, once all are measured.
+        """Yield a dict for each run: its varied values, seed and metrics. Call `measure` first.
 
-        A varied key with the name of a result, such as `seconds`, is the column `vary.seconds`.
+        If a varied key has the name of a metric, such as `seconds`, its column is `vary.seconds`.
         """
         columns = [*METRICS, *self._question_columns]
         titles = {key: f"vary.{key}" if key in columns else key for key in self._vary}
@@ -251,7 +261,10 @@ class Runs:
                 yield {**varied, "seed": seed, **{key: figures.get(key) for key in columns}}
 
     def table(self) -> Iterator[str]:
-        """Yield the lines of a Markdown table with shares and medians for each combination."""
+        """Yield the lines of a Markdown summary, with one row for each combination of values.
+
+        A row has the percentages of decided and of correct runs, and the medians of other metrics.
+        """
         errors = [key for key in self._question_columns if key.split(".")[-1] == "error"]
         keys, form = (errors, ".2f") if errors else (["rounds"], ".0f")
         titles = ["runs", "decided, %", "right, %", *keys, "kB per agent", "seconds"]

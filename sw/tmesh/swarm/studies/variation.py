@@ -48,7 +48,10 @@ class Steps(Settings):
 
 
 def _list_distinct(values: Any) -> Any:
-    """Expand steps, and drop repeated values, whose rows would count each run twice."""
+    """Return the values to try for a varied key, given a list or a `first`/`last`/`step` table.
+
+    Duplicates are dropped, since they would report the same runs twice.
+    """
     if isinstance(values, dict):
         values = Steps(**values).values()
     if not isinstance(values, list | tuple):
@@ -64,7 +67,10 @@ Values = Annotated[
 
 
 def flatten_keys(table: Any) -> Any:
-    """Join nested tables into dotted keys, since TOML nests a key that has no quotes."""
+    """Flatten nested dicts into one dict with dotted keys, such as `topology.radius`.
+
+    This undoes TOML's parsing of an unquoted dotted key into nested tables.
+    """
     if not isinstance(table, dict):
         return table
     flat = dict[str, Any]()
@@ -87,9 +93,10 @@ def _list_entries(table: dict[str, Any], prefix: str) -> Iterator[tuple[str, Any
 
 
 def vary_scenario(base: Scenario, chosen: Mapping[str, Any], sources: list[Path]) -> Scenario:
-    """Return `base` with the dotted keys in `chosen` changed. Only the end result is validated.
+    """Return a copy of the scenario `base`, with the values in `chosen` set by dotted key.
 
-    A table or plug-in is looked for beside each of the files `sources`, in order.
+    It is validated once, after all changes. Relative paths of data files and plug-ins are looked up
+    in the folders of the files `sources`, in order.
     """
     values = {name: getattr(base, name) for name in base.model_fields_set}
     # A whole table goes first, or it would undo the change of one of its keys.
@@ -125,7 +132,10 @@ def _nest_value(path: list[str], value: Any) -> dict[str, Any]:
 
 
 def _merge_change(table: object, change: dict[str, Any], depth: int) -> dict[str, Any]:
-    """Copy `table`, and set the single entry that `change` nests `depth` levels deep."""
+    """Return a copy of the nested settings `table`, with one value replaced.
+
+    `change` gives the path and the value as `depth` nested dicts, such as `{"a": {"b": 1}}` for 2.
+    """
     if isinstance(table, Settings):
         table = {name: getattr(table, name) for name in table.model_fields_set}
     entries = dict(table) if isinstance(table, Mapping) else {}
