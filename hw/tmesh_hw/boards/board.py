@@ -122,7 +122,7 @@ BOARDS = {
     for board in (
         Board("icebreaker", "iCEBreaker", "iCE40UP5K", _icebreaker, "iceprog", depth=128),
         Board("ulx3s-25f", "ULX3S 25F", "LFE5U-25F", _ulx3s("25F"), _LOADER),
-        dataclasses.replace(_ULX3S_85F, seed=2),
+        _ULX3S_85F,
         dataclasses.replace(_ULX3S_85F, name="ulx3s-85f-gossip", title="ULX3S 85F, three lanes"),
         Board(
             "ecpix5",
