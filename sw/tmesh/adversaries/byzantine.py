@@ -28,7 +28,7 @@ class Plot:
     """Knowledge that the Byzantine agents of one run share.
 
     - agents: a bitmask of all Byzantine agents.
-    - wanted: their target outcome by decision id, which fewer honest agents prefer.
+    - wanted: the outcome that they try to force, by decision id. Fewer honest agents prefer it.
     - rng: their source of randomness.
     - memo: their cache of checked statements.
     """
@@ -42,17 +42,18 @@ class Plot:
 class Byzantine(Agent):
     """The base class of Byzantine agents in *rounds*. By itself it keeps all rules.
 
-    A kind of attack is a subclass with a `name`. It knows the shared `plot` and everything that it
-    received. Both the round model and runs with messages use these members:
+    Each attack is a subclass with a `name`, and `plot` is the knowledge that the attackers share.
+    These members define the attack, both in simulations of whole rounds and of single messages:
 
-    - `lies` chooses the rounds in which it lies, and `believe` its evidence.
+    - `lies` chooses the rounds in which the agent lies, and `believe` its evidence.
     - `keeps` chooses the neighbours that it cites; it treats the others as silent.
-    - `publishes` decides whether it reveals a coin that it leads.
+    - `publishes` decides whether it reveals the tie-breaking coin when it is the coin's leader.
     - `silent_from` is the round from which it sends nothing. With `staggered`, each Byzantine agent
       falls silent a round after the previous one.
     - With `launders`, every second Byzantine agent is `hidden`: only its accomplices see its lies.
 
-    In runs with messages, `lie` builds the false statement, and `filter` alters the effects.
+    Only simulations of messages use `lie`, which builds the false statement, and `filter`, which
+    alters the agent's effects.
     """
 
     name: ClassVar[str] = ""
@@ -76,16 +77,17 @@ class Byzantine(Agent):
     def lies(cls, count: int, amplified: bool, rank: int, gone: int) -> bool:
         """Tell whether the agent lies in round `count`.
 
-        `amplified` says whether it amplifies in this round. `rank` is its index among the Byzantine
-        agents, of which `gone` are excluded.
+        `amplified` says whether it amplifies an opinion in this round. `rank` is its index among
+        the Byzantine agents, and `gone` is the number of them that have been excluded.
         """
         return False
 
     @classmethod
     def claims(cls, z: int, certain: int) -> int:
-        """Return the false opinion that the agent states in the round model, where it is unchecked.
+        """Return the false opinion that the agent states when no honest agent can check it.
 
-        `z` is the true opinion, and `certain` that of an agent certain of the plot's outcome.
+        Only the simulation of whole rounds calls this. `z` is the true opinion, and `certain` is
+        the opinion of full certainty in the attackers' target outcome.
         """
         return z
 
@@ -96,9 +98,10 @@ class Byzantine(Agent):
 
     @classmethod
     def publishes(cls, favours: bool) -> bool:
-        """Tell whether the agent, as leader, reveals the coin. If not, it falls silent.
+        """Tell whether the agent reveals the tie-breaking coin when it is the coin's leader.
 
-        `favours` says whether the coin falls for the plot's outcome.
+        If not, it falls silent. `favours` says whether the coin picks the attackers' target
+        outcome.
         """
         return True
 
@@ -125,7 +128,10 @@ class Byzantine(Agent):
         return sorted(self.keeps(self.me, honest, fellows))
 
     def filter(self, effects: list[Effect]) -> list[Effect]:
-        """Return the effects that the host sees. By default, a silent agent's sends are dropped."""
+        """Alter the agent's effects before the host carries them out.
+
+        By default, outgoing messages are dropped once the attack calls for silence.
+        """
         if not self._silent():
             return effects
         return [effect for effect in effects if not isinstance(effect, Send)]
@@ -183,7 +189,7 @@ class Byzantine(Agent):
         )
 
     def _withholds(self, stage: Stage) -> bool:
-        """Tell whether the agent leads the stage's coin, is due to reveal it, and refuses to."""
+        """Tell whether the agent is due to reveal the tie-breaking coin, but refuses to."""
         coin = stage.coin
         if coin.leader != self.me or stage.round <= coin.stated:
             return False
@@ -195,7 +201,7 @@ class Byzantine(Agent):
 
 
 class Rewriting(Byzantine):
-    """A Byzantine agent that rewrites its outgoing bundles, separately for each receiver."""
+    """A Byzantine agent that alters its outgoing statements and votes for each receiver."""
 
     def rewrite(self, bundle: Bundle, to: int) -> Bundle:
         """Return the bundle that neighbour `to` gets in place of the honest one."""
@@ -214,7 +220,7 @@ class Rewriting(Byzantine):
 
 
 class _Lying(Deliberation):
-    """A `Deliberation` whose stages let a Byzantine agent lie."""
+    """A Byzantine agent's state in one decision: an honest `Deliberation` with lying rounds."""
 
     def __init__(self, liar: Byzantine, *arguments: Any) -> None:
         self._liar = liar
@@ -225,7 +231,10 @@ class _Lying(Deliberation):
 
 
 class _LyingStage(Stage):
-    """A stage whose lists and statements go through the agent's `listen` and `lie`."""
+    """Runs rounds like an honest `Stage`, but lets a Byzantine agent alter its statements.
+
+    The agent's `listen` chooses the neighbours to cite, and its `lie` replaces a statement.
+    """
 
     def __init__(self, liar: Byzantine, *arguments: Any) -> None:
         self._liar = liar

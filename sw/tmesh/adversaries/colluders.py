@@ -35,7 +35,10 @@ class Collusion:
 
 
 class Colluder(SectionAgent):
-    """The base of Byzantine agents, which keeps all rules. A kind overrides `tamper` or `forge`."""
+    """The base class of Byzantine agents in *sections*. By itself it behaves honestly.
+
+    An attack overrides `tamper` to alter whole messages, or `forge` to alter its own signed items.
+    """
 
     #: Whether it opens with false evidence.
     lies: ClassVar[bool] = False
@@ -52,12 +55,12 @@ class Colluder(SectionAgent):
     def open_with_lie(
         self, slot: Slot, true: Evidence | None, false: Evidence | None
     ) -> list[SectionEffect]:
-        """Open a slot, knowing the measured evidence and the colluders' false one."""
+        """Open a slot with the `false` evidence if this attack lies, else with the `true` one."""
         self.false_reports[slot] = encode_evidence(false, self.me)
         return self.open(slot, false if self.lies else true)
 
     def tamper(self, to: int, gossip: Gossip) -> Iterable[bytes]:
-        """Return the messages that a neighbour gets instead of an honest one."""
+        """Return the messages that neighbour `to` gets instead of the honest message `gossip`."""
         items, signer = list[Item](), self.collusion.signers[self.me]
         for item in gossip.items:
             body = self.forge(to, gossip.slot, item) if item.author == self.me else item.body
@@ -68,7 +71,10 @@ class Colluder(SectionAgent):
         return [gossip._replace(items=tuple(items)).encode()]
 
     def forge(self, to: int, slot: Slot, item: Item) -> bytes | None:
-        """Return the body that neighbour `to` gets for this agent's item, or None to omit it."""
+        """Return the content that neighbour `to` gets in an item signed by this agent.
+
+        None omits the item. The default leaves it unchanged.
+        """
         return item.body
 
     def _take_effects(self) -> list[SectionEffect]:
@@ -99,7 +105,10 @@ class MuteColluder(Colluder):
 
 
 class BlackHole(Colluder):
-    """Advertises every opening to attract subscriptions, but forwards no other agent's items."""
+    """An attacker that claims to have every opening, but relays no other agent's items.
+
+    The claim makes its neighbours rely on it as their source.
+    """
 
     def tamper(self, to: int, gossip: Gossip) -> Iterable[bytes]:
         inventory = {**gossip.inventory, OPENINGS: (1 << len(self.genesis.keys)) - 1}
@@ -108,7 +117,10 @@ class BlackHole(Colluder):
         return [gossip._replace(notes=self._strip_notes(gossip)).encode()]
 
     def _strip_notes(self, gossip: Gossip) -> tuple[bytes, ...]:
-        """Keep offering a route to the root, but pass on only its own vote."""
+        """Return a message's vote tallies, with every vote but this agent's own removed.
+
+        The agent thus stays in the tree that sums votes, but drops the votes of its subtree.
+        """
         instance, notes = self.instances.get(gossip.slot.id), list[bytes]()
         for note in map(decode_note, gossip.notes):
             if instance is not None and isinstance(note, Tally):
@@ -135,7 +147,7 @@ class Naysayer(Colluder):
 
 
 class DoubleOpener(Naysayer):
-    """Sends even agents true openings and votes, and odd agents false ones."""
+    """Sends true openings and votes to even-numbered agents, and false ones to the others."""
 
     def forge(self, to: int, slot: Slot, item: Item) -> bytes | None:
         if to % 2 == 0:
@@ -146,7 +158,10 @@ class DoubleOpener(Naysayer):
 
 
 class LateOpener(FalseWitness):
-    """Shows its false opening just as honest agents close, so that their sections differ."""
+    """Reveals its false opening just as honest agents stop collecting openings.
+
+    Only some of them then include it, so their sections differ.
+    """
 
     _REVEAL = -1  # the number of its timer; those of the agent inside count from 0
 
@@ -191,7 +206,10 @@ class SelectiveOpener(FalseWitness):
 
 
 class Censor(LateOpener):
-    """Opens late to spoil epoch 1. As a proposer, it leaves out f honest openings."""
+    """An attacker that reveals its opening late to make epoch 1 fail, and then censors evidence.
+
+    When it is its turn to propose a section, it omits as many honest openings as the fault bound.
+    """
 
     def forge(self, to: int, slot: Slot, item: Item) -> bytes | None:
         if item.topic.form != Form.PROPOSAL or slot.id not in self.instances:
@@ -202,7 +220,10 @@ class Censor(LateOpener):
 
 
 class LockHider(LateOpener):
-    """Withholds its votes, completes locks in private, and shows them an epoch late."""
+    """An attacker that hides locks: it withholds its votes, and reveals locks an epoch late.
+
+    It builds each lock in secret, from honest attestations and the colluders' signatures.
+    """
 
     def __init__(self, genesis: Genesis, me: int, collusion: Collusion) -> None:
         super().__init__(genesis, me, collusion)
@@ -244,7 +265,10 @@ class LockHider(LateOpener):
 
 
 def _make_link_liar(lie: str) -> type[Colluder]:
-    """Make the kind that tells a joint lie about frames, and states false evidence otherwise."""
+    """Build the class of Byzantine agent that tells the named `lie` about rotations between agents.
+
+    In slots of other kinds than frames, the agent states false evidence.
+    """
     return type("LinkLiar", (FalseWitness,), {"link_lie": lie, "__module__": __name__})
 
 
@@ -265,5 +289,8 @@ COLLUDERS: dict[str, type[Colluder]] = {
 
 
 def find_colluder(name: str) -> type[Colluder]:
-    """Return a kind by its name, or by `module:Class`. Raises `InvalidInput`."""
+    """Return the class of Byzantine agent for an attack's name, or for `module:Class`.
+
+    Raises `InvalidInput` for an unknown name.
+    """
     return plugins.named("byzantine", name, Colluder, COLLUDERS)

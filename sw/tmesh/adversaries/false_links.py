@@ -1,7 +1,8 @@
 """Lies of colluders about the rotations between agents.
 
-The check of a link's two ends stops a lone liar, so each lie here gets both ends to agree. Most
-lies try to turn the right half of the swarm against the left, about the common z axis.
+Fusion compares the reports of a link's two ends, which stops a lone liar. So each lie here keeps
+both reports consistent. Most lies try to rotate the right half of the swarm against the left half,
+about the common z axis.
 
 Each lie changes `links`, the output of `tmesh.swarm.sensors.measure_links`, in place. It knows
 `truth`, the n stacked rotations from the common frame into each body, and the `positions` (n, 2).
@@ -37,7 +38,7 @@ def turn_real_links(
     colluders: Sequence[int],
     rng: np.random.Generator,
 ) -> None:
-    """State the real links between colluders as if the right half were turned."""
+    """Falsify the links between colluders, as if the swarm's right half were rotated by 40°."""
     on_right = _mark_right_half(positions)
     for left, right in _list_touched_links(links, positions, colluders):
         if left in colluders and right in colluders and on_right[left] != on_right[right]:
@@ -51,7 +52,7 @@ def invent_random_links(
     colluders: Sequence[int],
     rng: np.random.Generator,
 ) -> None:
-    """Add links between distant colluders that fit a random frame for each colluder."""
+    """Invent links between colluders that are not neighbours, consistent with random attitudes."""
     _invent_links(links, Rotation.random(len(links), rng=rng), colluders, rng)
 
 
@@ -62,7 +63,7 @@ def invent_turned_links(
     colluders: Sequence[int],
     rng: np.random.Generator,
 ) -> None:
-    """State real and invented links between colluders as if the right half were turned."""
+    """Falsify and invent links between colluders, as if the swarm's right half were rotated."""
     turn_real_links(links, truth, positions, colluders, rng)
     angles = TURN_DEGREES * _mark_right_half(positions)
     pretended = truth * Rotation.from_euler("z", angles[:, None], degrees=True)
@@ -76,7 +77,10 @@ def bias_links(
     colluders: Sequence[int],
     rng: np.random.Generator,
 ) -> None:
-    """Bias colluders' reports of their links by 6°. A link's honest end halves the bias."""
+    """Add 6° to the rotation that each colluder reports for each of its links.
+
+    If the link's other end is honest, averaging both reports halves the error.
+    """
     for left, right in _list_touched_links(links, positions, colluders):
         _turn_link(links, truth, left, right, BIAS_DEGREES, authors=colluders)
 
@@ -88,7 +92,10 @@ def deceive_sensors(
     colluders: Sequence[int],
     rng: np.random.Generator,
 ) -> None:
-    """Turn a random half of the colluders' links by 40°, in the measurements of both ends."""
+    """Rotate a random half of the colluders' links by 40°, in the reports of both ends.
+
+    This models colluders that fool the sensors of their honest neighbours.
+    """
     for left, right in _list_touched_links(links, positions, colluders):
         if rng.random() < 0.5:
             _turn_link(links, truth, left, right, TURN_DEGREES, authors=(left, right))
@@ -111,7 +118,10 @@ def _mark_right_half(positions: FloatArray) -> BoolArray:
 def _list_touched_links(
     links: Links, positions: FloatArray, colluders: Sequence[int]
 ) -> list[tuple[int, int]]:
-    """List the mutual links with a colluder at either end, as (left end, right end)."""
+    """List the links that both ends report and that involve a colluder.
+
+    Each is a pair of agents, in the order of their x coordinates.
+    """
     return [
         (left, right)
         for left, stated in enumerate(links)
@@ -125,7 +135,10 @@ def _list_touched_links(
 def _turn_link(
     links: Links, truth: Rotation, left: int, right: int, degrees: float, authors: Sequence[int]
 ) -> None:
-    """Make the ends that are among `authors` state a link as if its right end were turned."""
+    """Falsify the link between two agents, as if `right` were rotated about the common z axis.
+
+    Only the reports of agents in `authors` change.
+    """
     turn = Rotation.from_rotvec(truth[right].apply([0, 0, degrees]), degrees=True)
     if right in authors:
         links[right][left] = turn * links[right][left]
@@ -136,7 +149,7 @@ def _turn_link(
 def _invent_links(
     links: Links, pretended: Rotation, colluders: Sequence[int], rng: np.random.Generator
 ) -> None:
-    """Link drawn pairs of colluders, so that the new links fit the `pretended` frames exactly."""
+    """Add false links between random pairs of colluders, consistent with the `pretended` frames."""
     invented = Counter[int]()
     for i, j in rng.permutation(list(itertools.combinations(colluders, 2))).tolist():
         has_room = max(len(links[i]), len(links[j])) < MAX_NEIGHBOURS

@@ -10,7 +10,7 @@ from tmesh.agent.statement import Statement
 
 
 class _Liar(Byzantine):
-    """Lies in every round after the first."""
+    """The base of Byzantine agents that state true evidence in round 0, and lie afterwards."""
 
     @classmethod
     def lies(cls, count: int, amplified: bool, rank: int, gone: int) -> bool:
@@ -18,7 +18,7 @@ class _Liar(Byzantine):
 
 
 class Stubborn(_Liar):
-    """Claims to be certain of the plot's outcome in every statement after its opening."""
+    """A Byzantine agent that claims certainty of the attackers' target outcome after round 0."""
 
     name = "stubborn"
 
@@ -56,7 +56,10 @@ class Random(_Liar):
 
 
 class Hold(_Liar):
-    """Keeps the swarm undecided, by stating the opinion that cancels the sum of its citations."""
+    """A Byzantine agent that tries to keep the swarm undecided.
+
+    It states the negated sum of the opinions that it cites, which pulls their mean towards zero.
+    """
 
     name = "hold"
 
@@ -81,7 +84,7 @@ class Arithmetic(Byzantine):
 
 
 class Loud(Byzantine):
-    """Opens with evidence that is stronger than the swarm's cap allows."""
+    """A Byzantine agent whose initial opinion exceeds `cap`, the swarm's limit on its strength."""
 
     name = "loud"
 
@@ -95,7 +98,7 @@ class Loud(Byzantine):
 
 
 class Reopen(Byzantine):
-    """Changes its opening when an exclusion restarts the rounds."""
+    """A Byzantine agent that changes its evidence when an exclusion restarts the rounds."""
 
     name = "reopen"
 
@@ -110,9 +113,10 @@ class Reopen(Byzantine):
 
 
 class Sacrifice(Byzantine):
-    """Lies just as it begins to amplify, so that its exclusion restarts the rounds late.
+    """A Byzantine agent that gets itself excluded late, to waste the rounds so far.
 
-    The Byzantine agents do this one after another.
+    It lies only when it begins to amplify its opinion, and the fraud proof restarts the rounds.
+    Several such agents do this one after another.
     """
 
     name = "sacrifice"

@@ -19,7 +19,7 @@ log = logging.getLogger("tmesh.node")
 def build_rounds_adversary(
     kind: str, genesis: Genesis, signer: Signer, evidence: Callable[[Decision], Sequence[float]]
 ) -> Agent:
-    """Build an agent of *rounds* that works for outcome 1 of every decision.
+    """Build a Byzantine agent of *rounds* that tries to force outcome 1 in every decision.
 
     Raises `InvalidInput` for an unknown kind.
     """
@@ -31,9 +31,10 @@ def build_rounds_adversary(
 def build_sections_adversary(
     kind: str, genesis: Genesis, signer: Signer, frame_bytes: int | None
 ) -> SectionAgent:
-    """Build an agent of *sections*. With `frame_bytes`, it broadcasts frames of at most that size.
+    """Build a Byzantine agent of *sections* that runs the attack named `kind`.
 
-    A kind that only *rounds* has becomes `stubborn`. Raises `InvalidInput` for an unknown kind.
+    With `frame_bytes`, it broadcasts radio frames of at most that size. An attack that exists only
+    for *rounds* is replaced by `stubborn`. Raises `InvalidInput` for an unknown name.
     """
     if kind not in COLLUDERS and kind in adversaries.names():
         log.warning("byzantine: %s breaks a rule of rounds; this node is stubborn instead", kind)

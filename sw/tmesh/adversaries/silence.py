@@ -38,7 +38,7 @@ class Dwindle(Byzantine):
 
 
 class Nap(Byzantine):
-    """Falls silent after round 2 for thirty beats, and then resumes."""
+    """A Byzantine agent that falls silent after round 2, and resumes thirty timer ticks later."""
 
     name = "nap"
     silent_from = 2
@@ -58,7 +58,7 @@ class Nap(Byzantine):
 
 
 class EvidenceLiar(Byzantine):
-    """States false evidence as strongly as it may, and then keeps all rules."""
+    """A Byzantine agent that states the strongest false evidence allowed, but breaks no rule."""
 
     name = "evidence"
 
@@ -93,7 +93,7 @@ class Chain(EvidenceLiar):
 
 
 class Withhold(Byzantine):
-    """As the leader, falls silent instead of revealing the shared coin."""
+    """A Byzantine agent that falls silent when it should reveal the tie-breaking coin."""
 
     name = "withhold"
 
@@ -103,7 +103,10 @@ class Withhold(Byzantine):
 
 
 class Bias(Byzantine):
-    """As the leader, falls silent instead of revealing a coin that falls against its outcome."""
+    """A Byzantine agent that reveals the tie-breaking coin only if it favours the attackers.
+
+    Otherwise the agent falls silent when its turn to reveal the coin comes.
+    """
 
     name = "bias"
 
@@ -113,10 +116,11 @@ class Bias(Byzantine):
 
 
 class Launder(Byzantine):
-    """Hides lies behind valid statements, which only the audit level `sampled` allows.
+    """A Byzantine agent that hides lies behind its accomplices' valid statements.
 
     Half of these agents show false statements only to their accomplices. The other half cite those
-    statements in correct updates, and refuse to show what they cite.
+    statements in correct updates, and refuse to supply them for checking. This works only at audit
+    level `sampled`, where honest agents do not check every statement.
     """
 
     name = "launder"
@@ -152,7 +156,10 @@ class Launder(Byzantine):
 
 
 class Slow(EvidenceLiar):
-    """Opens with false evidence, and delays each message by three quarters of the grace period."""
+    """A Byzantine agent that states false evidence, and delays every message.
+
+    The delay is three quarters of `grace`, the time that neighbours wait without penalty.
+    """
 
     name = "slow"
 
@@ -161,7 +168,7 @@ class Slow(EvidenceLiar):
         self._held: dict[int, list[Effect]] = {}
 
     def held(self) -> float:
-        """Return the delay of each outgoing message, in beats."""
+        """Return the delay of each outgoing message, in periods of the swarm's `beat` timer."""
         return 0.75 * self.rules.grace
 
     def filter(self, effects: list[Effect]) -> list[Effect]:
@@ -180,7 +187,10 @@ class Slow(EvidenceLiar):
 
 
 class Drip(Slow):
-    """Opens as late as the others' patience allows, and is punctual from then on."""
+    """A Byzantine agent that sends its false evidence shortly before its neighbours give up on it.
+
+    From round 2 on, its messages are on time.
+    """
 
     name = "drip"
 

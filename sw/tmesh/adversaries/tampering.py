@@ -15,8 +15,8 @@ from tmesh.wire import Signer
 class TamperingStation(Station):
     """A Byzantine agent's radio, which passes each honest message through `tamper` first.
 
-    With a directional antenna, it shows each neighbour a different version of the agent's own
-    items. For any other message, all neighbours hear the version made for a random one of them.
+    It models a directional antenna: each neighbour can get a different version of a message with
+    the agent's own items. Other messages are tampered with for one random neighbour, and broadcast.
     """
 
     def __init__(
@@ -42,7 +42,10 @@ class TamperingStation(Station):
         ]
 
     def _repack(self, honest: Gossip, messages: Iterable[bytes]) -> list[Broadcast]:
-        """Turn messages to one neighbour into frames. Malformed ones stay malformed."""
+        """Encode tampered `messages` as radio frames, with the addressing of the `honest` one.
+
+        A message that does not decode is framed unchanged.
+        """
         kept = {name: getattr(honest, name) for name in ("span", "orders", "to", "is_whole")}
         frames = list[Broadcast]()
         for message in messages:

@@ -28,7 +28,7 @@ class DoubleSpend(Rewriting):
 
 
 class Abstain(Rewriting):
-    """Runs all rounds, but neither sends nor forwards any vote, which also hides locks."""
+    """A Byzantine agent that makes its statements, but neither sends nor forwards any vote."""
 
     name = "abstain"
 

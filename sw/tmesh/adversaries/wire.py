@@ -10,7 +10,7 @@ from tmesh.agent.statement import Statement
 
 
 class Forge(Rewriting):
-    """Adds a statement in the name of each receiver to its messages, signed with its own key."""
+    """A Byzantine agent that sends each neighbour a forged statement in that neighbour's name."""
 
     name = "forge"
 
@@ -25,7 +25,7 @@ class Forge(Rewriting):
 
 
 class Replay(Byzantine):
-    """Sends each message that it receives to another neighbour, once more."""
+    """A Byzantine agent that replays received messages to random neighbours."""
 
     name = "replay"
 

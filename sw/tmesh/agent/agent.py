@@ -32,7 +32,7 @@ Evidence = Callable[[Decision], Sequence[float]]
 
 
 def undecided(decision: Decision) -> list[float]:
-    """Return the same probability for every outcome."""
+    """Return neutral evidence for a decision: the same probability for every outcome."""
     return [1 / len(decision.labels)] * len(decision.labels)
 
 
@@ -90,7 +90,7 @@ class Agent:
 
     @property
     def rules(self) -> SwarmRules:
-        """The rules of its swarm."""
+        """The protocol parameters of the agent's swarm, from the genesis."""
         return self._context.genesis.rules
 
     @property
@@ -123,9 +123,9 @@ class Agent:
         }
 
     def start(self) -> list[Effect]:
-        """Resume the decisions in the journal, and return the effects.
+        """Resume the decisions in the agent's journal after a restart, and return the effects.
 
-        With `subsets=False`, decisions among a subset of the members are skipped.
+        An agent built with `subsets=False` skips decisions among a subset of the members.
         """
         for decision in list(self._records):
             opening = self._find_stored_opening(decision)
@@ -136,8 +136,9 @@ class Agent:
     def open(self, decision: Decision, evidence: Sequence[float] | None = None) -> list[Effect]:
         """Open a decision and return the effects. `evidence` has a probability for each outcome.
 
-        An agent states evidence once: the call has no effect on a decision that is open or closed.
-        Raises `InvalidInput` for a decision without labels, or in which the agent has no part.
+        An agent states its evidence only once, so the call does nothing if the decision is already
+        open or was closed. Raises `InvalidInput` if the decision has no labels, or does not include
+        this agent.
         """
         if decision.id not in self._open and not self._is_closed(decision.id):
             self._join(decision, evidence, self.me)
@@ -159,7 +160,7 @@ class Agent:
         return self._done()
 
     def refuse(self) -> None:
-        """Count a message that broke a rule."""
+        """Count one rejected message in `refused`, the total of inputs that broke a rule."""
         self._context.refused += 1
 
     def expire(self, timer: tuple[bytes, int]) -> list[Effect]:
@@ -198,7 +199,8 @@ class Agent:
     def close(self, decision: bytes) -> bool:
         """Forget a decision, given by its id, once the host has archived its certificate.
 
-        Returns False and keeps the decision until it is final and the neighbours have been told.
+        Returns True on success. If the decision is not final yet, or the neighbours have not been
+        sent its final votes, the agent keeps it and returns False.
         """
         known = self._open.get(decision)
         if known is not None and known.stage is not None:
@@ -210,7 +212,10 @@ class Agent:
         return True
 
     def _is_closed(self, decision: bytes) -> bool:
-        """Tell whether a decision was closed. Opening it again could yield a fraud proof."""
+        """Tell whether a decision is finished and forgotten, so the agent must not reopen it.
+
+        Reopening could make the agent contradict its earlier statements, which is provable fraud.
+        """
         return decision in self._archive or decision in self._unarchived
 
     def _receive(self, message: Message) -> None:
@@ -239,11 +244,14 @@ class Agent:
                     self._context.refused += 1
 
     def _accept_invitation(self, bundle: Bundle, decision: Decision) -> None:
-        """Join a decision that another agent opened.
+        """Join a decision that this agent first hears of in a message from another agent.
 
-        The decision counts against the limit `OPEN` of a member that signed something in the
-        bundle, since `sender` is not signed. Raises `InvalidInput` without such a signature, at
-        that limit, or if the decision tolerates fewer Byzantine agents than the swarm.
+        Each member may invite this agent to at most `OPEN` unfinished decisions. The message's
+        `sender` field can be forged, so the invitation is charged to a member that signed a
+        statement or vote in it.
+
+        Raises `InvalidInput` if nothing is validly signed, if that member is at its limit, or if
+        the decision tolerates fewer Byzantine agents than the swarm.
         """
         self._check_faults(decision)
         opener = self._find_signer(bundle, decision)
@@ -266,7 +274,10 @@ class Agent:
             raise InvalidInput(f"decision: it tolerates {decision.faults} faults, not {declared}")
 
     def _find_signer(self, bundle: Bundle, decision: Decision) -> int:
-        """Return the author of the bundle's first validly signed statement or vote."""
+        """Return the author of the first validly signed statement or vote in a message.
+
+        Raises `InvalidInput` if the message `bundle` has none for `decision`.
+        """
         for statement in bundle.statements:
             if statement.place.decision == decision.id and statement.verify(
                 self._context.genesis.keys
@@ -304,7 +315,10 @@ class Agent:
             raise
 
     def _find_stored_opening(self, decision: bytes) -> tuple[Decision, tuple[int, ...]] | None:
-        """Return the decision with this id and the agent's opening, if the journal has them."""
+        """Look up a decision's id in the journal from before a restart.
+
+        Returns the decision and this agent's initial opinions on it, or None if it is not recorded.
+        """
         for record in self._records.get(decision, []):
             if record.kind == RecordKind.OPENING:
                 return opening(record)
@@ -323,7 +337,10 @@ class Agent:
         return Deliberation(self._context, decision, z, records)
 
     def _done(self) -> list[Effect]:
-        """Tell open decisions of new fraud proofs, then return and clear the queued effects."""
+        """Finish a call from the host: return the queued effects, and clear the queue.
+
+        First, each open decision is notified of any newly excluded agents.
+        """
         while self._generation != self.excluded:
             self._generation = self.excluded
             for deliberation in self._open.values():

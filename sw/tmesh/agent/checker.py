@@ -26,10 +26,11 @@ class Checked:
 class Checker:
     """Checks each received statement once its citations have arrived, and admits it to the history.
 
-    A statement is checked, waits for citations or its audit, is proven false, or is invalid. An
-    invalid statement amplifies or tosses the coin at the wrong time, which only its past shows.
+    A statement that passes is *admitted*: the agent may use it. A wrong update yields a fraud
+    proof. A statement that amplifies or uses the shared coin in the wrong round is ignored without
+    a proof, which would need all earlier statements.
 
-    - openings: the first opening of each author, in any epoch and generation.
+    - openings: each author's first statement of round 0, from any epoch and generation.
     - locked: a callback that tells whether a lock on (outcome, epoch) is known.
     """
 
@@ -48,9 +49,10 @@ class Checker:
         self.spots = Spots(history, rules.rules.spot)
 
     def offer(self, statement: Statement, found: Checked) -> None:
-        """Check a received, signed statement, or queue it. Results are appended to `found`.
+        """Check a received, signed statement, or queue it until its citations arrive.
 
-        Raises `InvalidInput` if the statement cannot belong to this epoch and generation.
+        Accepted statements and fraud proofs are appended to `found`. Raises `InvalidInput` if the
+        statement cannot belong to this epoch and generation.
         """
         entry = self._find_shared_entry(statement)
         if entry is not None and self.history.continues(entry):
@@ -72,24 +74,37 @@ class Checker:
             self._run(self.history.followers(statement), found)
 
     def _is_only_cited(self, statement: Statement) -> bool:
-        """Tell whether a statement is kept only as a citation in others, at level `sampled`."""
+        """Tell whether a statement is stored unchecked, only because others may cite it.
+
+        This happens only at audit level `sampled`, where an agent does not check every author.
+        """
         height = self.history.height(statement.author)
         return self._rules.sampled and height <= statement.round
 
     def resume(self, found: Checked) -> None:
-        """Continue the spot checks that waited for citations. Results are appended to `found`."""
+        """Continue the random checks of earlier updates that paused for missing statements.
+
+        Accepted statements and fraud proofs are appended to `found`.
+        """
         if self._rules.sampled:
             self._run(self.spots.waiting(), found)
 
     def retry(self, found: Checked) -> None:
-        """Check again the openings that waited for a lock. Results are appended to `found`."""
+        """Recheck the waiting statements of round 0, which may cite a newly known lock.
+
+        Accepted statements and fraud proofs are appended to `found`.
+        """
         openings = [
             self.history.waiting(agent, 0) for agent in range(len(self._context.genesis.keys))
         ]
         self._run([opening for opening in openings if opening is not None], found)
 
     def audited(self, name: bytes, valid: bool, found: Checked) -> None:
-        """Handle the audit result of the statement with id `name`: admit it, or prove it false."""
+        """Handle the device's verdict on the update in the statement with id `name`.
+
+        If the update is `valid`, the statement's other checks continue. Otherwise a fraud proof is
+        appended to `found`.
+        """
         self._context.memo.audits[name] = valid
         statement = self._auditing.pop(name, None)
         if statement is None:
@@ -101,18 +116,21 @@ class Checker:
             self._run([statement], found)
 
     def add(self, statement: Statement, found: Checked) -> None:
-        """Admit the agent's own new statement without a check.
+        """Add this agent's own new statement to its history without checking it.
 
-        It stays out of the shared memo, so other agents of this process still check it.
+        The statement is not marked as checked in the cache that the agents of one process share.
+        The other agents therefore still check it.
         """
         self.history.admit(statement)
         found.admitted.append(statement)
         self._run(self.history.followers(statement), found)
 
     def turn(self, before: int, author: int, count: int, heard: Sequence[int]) -> tuple[int, Toss]:
-        """Return the bitmask of branchings that `author` amplifies in round `count`, and its toss.
+        """Work out which opinions `author` must amplify in round `count`, and its use of the coin.
 
-        `before` is the bitmask of its previous round, and `heard` has the neighbours that it cites.
+        Returns a bitmask with one bit per opinion, and the `Toss` by which the shared coin breaks
+        ties. `before` is that bitmask for the previous round. `heard` lists the neighbours that the
+        author cites.
         """
         frontier = self.history.frontier(author, count, heard)
         amplified = self._rules.amplified(before, frontier, count)
@@ -121,7 +139,11 @@ class Checker:
     def _toss(
         self, begun: int, author: int, count: int, heard: Sequence[int], frontier: Frontier
     ) -> Toss:
-        """Return the author's coin toss for the tied branchings among those in `begun`."""
+        """Work out which tied opinions the shared coin decides for `author` in round `count`.
+
+        The candidates are in `begun`, a bitmask of the opinions that the author starts to amplify
+        in this round. Returns `NO_TOSS` if the coin decides none.
+        """
         coin = self._rules.coin
         if coin.leader is None or count != coin.tossed or not begun:
             return NO_TOSS
@@ -151,15 +173,19 @@ class Checker:
         found.admitted.append(statement)
 
     def _find_shared_entry(self, statement: Statement) -> Entry | None:
-        """Return the statement's entry if another agent of this process has checked it.
+        """Return the cached record of a statement that an agent of this process has checked.
 
-        Only at level `closure`. The statement is then valid once its citations are in the history.
+        A cached statement needs no second check once the statements that it cites are accepted.
+        Returns None on a cache miss, or unless the audit level is `closure` (check everything).
         """
         entries = self._context.memo.entries
         return entries.get(statement.id) if self._rules.closure else None
 
     def _check(self, statement: Statement, found: Checked) -> bool:
-        """Tell whether a statement may be admitted now. This may start an audit or add a proof."""
+        """Tell whether a received statement passes all checks now, so the agent may use it.
+
+        As a side effect, this may request an audit or append a fraud proof to `found`.
+        """
         if self.history.height(statement.author) != statement.round:
             return False
         if not statement.round:
@@ -183,7 +209,11 @@ class Checker:
         return passed
 
     def _step_holds(self, statement: Statement, cited: list[Statement], found: Checked) -> bool:
-        """Tell whether an update is known to be right. If not, audit it or prove fraud."""
+        """Tell whether a statement is known to follow correctly from the `cited` statements.
+
+        If that is still unknown, an audit is requested. If the statement is wrong, a fraud proof is
+        appended to `found`.
+        """
         memo = self._context.memo
         if statement.id in memo.entries:
             return True
@@ -210,7 +240,11 @@ class Checker:
         return True
 
     def _opening_holds(self, statement: Statement, found: Checked) -> bool:
-        """Tell whether a statement of round 0 keeps the rules. Its lock is not checked here."""
+        """Tell whether a statement of round 0 is legal, and repeats its author's earlier evidence.
+
+        If not, a fraud proof is appended to `found`. If the statement cites a lock instead of
+        evidence, the caller must check that the lock exists.
+        """
         if self._rules.opening_fault(statement):
             self._prove(Kind.OPENING, (statement,), found)
             return False
@@ -223,10 +257,10 @@ class Checker:
         return True
 
     def _amplifies_rightly(self, statement: Statement, before: Statement) -> bool:
-        """Tell whether a statement amplifies and tosses exactly as its past demands.
+        """Tell whether a statement amplifies opinions and uses the shared coin just when it must.
 
-        A failure yields no fraud proof, which would need the whole past. The statement stays
-        unused.
+        `before` is its author's previous statement. A statement that fails is ignored. It yields no
+        fraud proof, because the proof would need all earlier statements.
         """
         if statement.id in self._invalid:
             return False

@@ -1,9 +1,13 @@
 """The shared coin that breaks ties from epoch 2 on: the signature of a randomly drawn leader.
 
-The leader states the coin as late as possible: the statement reaches every present author just when
-averaging ends. An author then tosses if its past holds the coin, no author there amplifies, and f +
-1 present authors opened for each side. So no coin touches a swarm whose honest agents agree. A
-leader that withholds or chooses its coin costs an epoch or chooses between two balanced outcomes.
+The leader publishes the signature in the latest round that still lets it reach all authors when
+averaging ends. An author applies the coin only to a tie: more than f present authors (f is the
+fault bound) began on each side, or on neither. So the coin never overrides honest agents that all
+favour one side. The author must also have the coin in its causal past, and no statement there may
+amplify the tied opinion.
+
+A Byzantine leader that withholds or picks its coin can only waste an epoch, or choose between two
+tied outcomes.
 """
 
 import dataclasses
@@ -26,10 +30,10 @@ FIRST_EPOCH = 2
 
 
 class Toss(NamedTuple):
-    """A statement's use of the coin.
+    """The field of a statement that publishes or applies the shared tie-breaking coin.
 
-    - signature: the leader's signature, 64 bytes, or empty if the coin is not used.
-    - branchings: a bitmask of the branchings whose sign the coin sets.
+    - signature: the coin itself, a leader's signature of 64 bytes. It is empty if unused.
+    - branchings: a bitmask of the opinions whose sign the coin sets.
     """
 
     signature: bytes = b""
@@ -42,7 +46,9 @@ NO_TOSS = Toss()
 
 @dataclasses.dataclass(frozen=True)
 class Coin:
-    """The shared coin of one decision, epoch and generation.
+    """The shared random coin that breaks ties in one decision, epoch and generation.
+
+    The coin's value comes from the signature of a randomly drawn leader.
 
     - message: the bytes that the leader signs.
     - leader: the agent that signs, or None if this epoch has no coin.
@@ -57,7 +63,10 @@ class Coin:
 
     @classmethod
     def of(cls, rules: SwarmRules, draw: Draw, place: tuple[bytes, int, int]) -> "Coin":
-        """Derive the coin from the drawn links and `place`: (decision id, epoch, generation)."""
+        """Build the tie-breaking coin of `place`, which is (decision id, epoch, generation).
+
+        `draw` supplies the leader that signs the coin, and the hops that the signature must travel.
+        """
         decision, epoch, generation = place
         tossed = rules.limit(epoch)
         stated = tossed - max(1, draw.reach)
@@ -68,15 +77,18 @@ class Coin:
         return cls(message, leader, stated, tossed)
 
     def due(self, author: int, count: int) -> bool:
-        """Whether an author's statement of round `count` must carry the coin."""
+        """Tell whether `author` is the coin's leader and must publish it in round `count`."""
         return author == self.leader and count == self.stated
 
     def sign(self, signer: Signer) -> bytes:
-        """Sign the coin's message. The leader's signature is the coin's randomness."""
+        """Produce the coin's random value: the leader's signature over a fixed message."""
         return signer.sign(self.message)
 
     def fault(self, author: int, count: int, toss: Toss, keys: KeySet) -> str | None:
-        """Return how a toss in round `count` breaks the rules, or None. Its past is ignored."""
+        """Describe how a statement of round `count` misuses the shared coin, or return None.
+
+        This checks the round and the signature in `toss`, but not whether a tie really existed.
+        """
         if toss.branchings and count != self.tossed:
             return f"it tosses a coin in round {count}"
         if bool(toss.signature) != (self.due(author, count) or toss.branchings > 0):
@@ -89,9 +101,9 @@ class Coin:
 
 
 def tossed(opinions: Opinions, toss: Toss) -> Opinions:
-    """Return the opinions with the coin's sign, from `side`, in each branching that was tossed.
+    """Apply the shared coin: give each opinion that `toss` selects the coin's sign.
 
-    A tossed opinion keeps its magnitude, but at least one unit.
+    Such an opinion keeps its magnitude, except that zero becomes one LSB.
     """
     if not toss.branchings:
         return opinions
@@ -105,8 +117,9 @@ def tossed(opinions: Opinions, toss: Toss) -> Opinions:
 
 
 def side(signature: bytes, branching: int) -> int:
-    """Return the coin's sign for a branching: 1 for the lower outcomes, −1 for the others.
+    """Derive a coin flip, 1 or −1, from the leader's signature for the opinion `branching`.
 
-    It follows from the lowest bit of the first byte of SHA-256(signature ‖ branching, 2 bytes).
+    1 favours the outcomes with lower numbers. The flip is the lowest bit of the first byte of
+    SHA-256(signature ‖ branching as 2 bytes).
     """
     return 1 - 2 * (hashlib.sha256(signature + branching.to_bytes(2)).digest()[0] & 1)

@@ -29,9 +29,10 @@ DIRECT = 32
 class Memo:
     """A cache shared by the agents of one process, so that each statement is checked only once.
 
-    An agent that runs by itself has its own memo. `audits` and `entries` have the results for each
-    statement, by its id. `sent` has the messages between the agents that share the memo, by their
-    bytes, until they are received. It is None for an agent that runs by itself.
+    - audits: whether each audited statement was right, by the statement's id.
+    - entries: the record of each accepted statement, by its id.
+    - sent: messages in transit between these agents, by their bytes, to save decoding them. It is
+      None for an agent that does not share its cache.
     """
 
     audits: dict[bytes, bool] = dataclasses.field(default_factory=dict)
@@ -54,14 +55,15 @@ class Memo:
 
 @dataclasses.dataclass
 class Context:
-    """State that the parts of one agent share.
+    """State that all decisions of one agent share.
 
-    - effects: actions for its host, in order. The agent hands them over at the end of each call.
-    - proofs: one for each excluded agent. `generation` is a bit mask of these agents.
-    - drawn: the drawn neighbours in each open decision.
+    - effects: queued actions for the host, which the agent returns at the end of each call.
+    - proofs: the fraud proof against each excluded agent. `generation` is a bitmask of these
+      agents.
+    - drawn: for each open decision, the neighbours that this agent exchanges statements with.
     - silent: agents that did not answer in time, and have made no statement since.
-    - failed: whether its device was found broken.
-    - refused: messages, statements and votes that broke a rule.
+    - failed: whether the agent's device has computed a wrong result.
+    - refused: the number of messages, statements and votes that broke a rule.
     """
 
     genesis: Genesis
@@ -83,7 +85,7 @@ class Context:
 
     @property
     def dense(self) -> bool:
-        """Whether the agent has more than `DIRECT` neighbours."""
+        """Whether the agent has too many neighbours (over `DIRECT`) to send fraud proofs to all."""
         return self.genesis.neighbours[self.me].bit_count() > DIRECT
 
     def exclude(self, proof: Proof) -> None:
@@ -104,12 +106,13 @@ class Context:
     def expose(self, proof: Proof, source: int | None = None) -> None:
         """Verify a fraud proof, exclude the agent that it convicts, and forward the proof.
 
-        The proof goes to the agents in range, except the agents in range of `source`. Without
-        losses it then reaches each agent by a shortest path. It also goes to the drawn neighbours,
-        because moving agents may have left the source's range.
+        `source` is the agent that sent the proof, if any. Its neighbours should have the proof
+        already, so this agent forwards it to its other neighbours. Without losses it then reaches
+        each agent by a shortest path. It also goes to all drawn neighbours, which may have moved
+        out of the source's range.
 
-        In a `dense` mesh, the agent's next statement tells the others of the proof, and they ask
-        for it. An agent without an open decision makes no statement, so it sends the proof.
+        An agent with many neighbours (`dense`) and an open decision forwards nothing. Its next
+        statement shows the exclusion, and the others then request the proof.
 
         Raises `InvalidProof` if the proof shows no fraud.
         """
@@ -130,7 +133,10 @@ class Context:
                 self.send(other, message)
 
     def accuse(self, proof: Proof) -> None:
-        """Publish a fraud proof that this agent built. If it is invalid, the device is broken."""
+        """Publish a fraud proof that this agent built.
+
+        If the proof does not verify, the device must have audited wrongly, so it is marked broken.
+        """
         try:
             self.expose(proof)
         except InvalidProof as error:
@@ -144,7 +150,10 @@ class Context:
 
 
 class VoterJournal:
-    """A journal for a `Voter`: it holds the stored `records`, and turns new ones into effects."""
+    """Gives a `Voter` a journal without doing I/O: each write becomes a `Persist` effect.
+
+    `records` holds the records from before a restart.
+    """
 
     path = Path("journal of an agent")
 
@@ -152,5 +161,5 @@ class VoterJournal:
         self._context, self._head, self.records = context, head, records
 
     def append(self, record: bytes) -> None:
-        """Queue a `Persist` effect for one record."""
+        """Ask the host to store one record of the voter, by queueing a `Persist` effect."""
         self._context.do(Persist(self._head + record))

@@ -1,4 +1,4 @@
-"""One agent's part in one decision: stages of rounds, votes, and messages about both."""
+"""Runs one decision for one agent: its rounds of statements, its votes, and their messages."""
 
 import itertools
 from collections.abc import Iterable
@@ -35,9 +35,11 @@ BEAT, FLUSH, RESUME = 0, -1, -2
 class Deliberation:
     """One agent's state in one decision. Its methods append effects to `context.effects`.
 
-    `opening` is the agent's evidence, as z of each branching. `records` is its journal from before
-    a restart. `stage` is None once the decision is final and the neighbours have been told.
-    `starts` counts the stages so far.
+    - opening: the agent's evidence, as its initial opinions in fixed point.
+    - records: its journal from before a restart.
+    - stage: the rounds of the current epoch and generation. It is None once the decision is final
+      and the last votes have been sent.
+    - starts: the number of stages begun so far.
     """
 
     def __init__(
@@ -89,7 +91,7 @@ class Deliberation:
 
     @property
     def opinions(self) -> Opinions:
-        """The agent's last stated opinions, or its opening if it has stated none yet."""
+        """The opinions in the agent's latest statement, or else its initial opinions."""
         last = self.stage.history.last(self._context.me) if self.stage else None
         return last.statement.opinions if last else self._opinions
 
@@ -147,7 +149,11 @@ class Deliberation:
             self._outbox.send(request.sender, statements, votes)
 
     def expire(self, timer: int) -> None:
-        """Handle an expired timer: `BEAT`, `FLUSH`, `RESUME` or the timeout of an epoch."""
+        """Handle an expired timer of this decision.
+
+        `BEAT` is the periodic check for missing messages, `FLUSH` sends queued votes, and `RESUME`
+        sends a held-back statement. A positive number is the timeout of that epoch.
+        """
         if timer == BEAT:
             self._beat()
         elif timer == FLUSH:
@@ -160,7 +166,10 @@ class Deliberation:
         self._follow()
 
     def computed(self, name: bytes, results: tuple[int, ...]) -> None:
-        """Handle a device result: an audit of the statement `name`, or the agent's own update."""
+        """Handle the device's results for an audit, or for this agent's next statement.
+
+        `name` identifies the request. For an audit it is the id of the audited statement.
+        """
         if self.stage is not None and self.certificate is None:
             statement = self.stage.computed(name, results)
             if statement is not None:
@@ -168,13 +177,17 @@ class Deliberation:
         self._follow()
 
     def exclude(self) -> None:
-        """React to a new fraud proof: start a new generation if it excludes one of the deciders."""
+        """Restart the rounds if a new fraud proof excludes one of this decision's agents."""
         self._follow()
 
     # State
 
     def _follow(self) -> None:
-        """Handle the voter's replies, advance the rounds and share new votes, after each input."""
+        """Bring the decision up to date after any input.
+
+        This acts on the `Voter`'s outputs (a new epoch, a timer, a certificate), starts the next
+        round if possible, and schedules new votes for sending.
+        """
         while self.voter.replies:
             match self.voter.replies.pop(0):
                 case Begin(epoch, outcomes):
@@ -198,7 +211,10 @@ class Deliberation:
         self._share_votes()
 
     def _ensure_stage(self) -> Stage:
-        """Return the stage of the current epoch and generation, and start it if it is new."""
+        """Return the `Stage` that runs the rounds of the current epoch and generation.
+
+        If the epoch or generation has changed, a new `Stage` starts at round 0.
+        """
         generation = self._context.generation & self.decision.agents
         place = Place(self.decision.id, self._epoch, generation)
         if self.stage is not None and self.stage.place == place:
@@ -220,7 +236,11 @@ class Deliberation:
         return context, decision, place, patience, self._openings, self._locked, self._own
 
     def _first(self, place: Place) -> Statement:
-        """Build the statement of round 0, from the single locked outcome or else the evidence."""
+        """Build this agent's statement of round 0 for the epoch and generation in `place`.
+
+        If an earlier epoch locked exactly one outcome, the statement is certain of that outcome.
+        Otherwise it has the agent's evidence.
+        """
         z, lock = self._opening, 0
         if len(self._begins) == 1:
             (outcome,) = self._begins
@@ -230,7 +250,7 @@ class Deliberation:
         return Statement(place, self._context.me, 0, 0, b"", Opinions.opening(z), lock)
 
     def _state(self, stage: Stage, statement: Statement) -> None:
-        """Sign and send a statement, and attest its outcome if it settles the opinions."""
+        """Sign and send this agent's statement, and attest any outcome that it settles on."""
         stage.state(statement)
         self._advanced = True
         outcome = self._tree.outcome(statement.opinions, self._rules)
@@ -241,10 +261,11 @@ class Deliberation:
         self._flush()
 
     def _foresee(self, stage: Stage, statement: Statement) -> None:
-        """Attest early if the first update determines the outcome; otherwise send the statement.
+        """Send this agent's new statement, unless a shortcut lets it attest an outcome at once.
 
-        After an early attestation the statement is held for a beat. By then the decision is final,
-        unless some agent did not hear all others.
+        The shortcut applies when the first update already determines the outcome. The statement is
+        then held back for one timer period (`beat`), because a certificate usually arrives by then
+        and makes further rounds unnecessary.
         """
         outcome = stage.foreseen(statement)
         if outcome is None:
@@ -256,7 +277,7 @@ class Deliberation:
         self._flush()
 
     def _resume(self) -> None:
-        """Send the statement that `_foresee` held back, unless the decision is final."""
+        """Send the statement that was held back after an early vote, if no certificate came."""
         stage = self.stage
         if stage is not None and stage.held is not None and self.certificate is None:
             statement, stage.held = stage.held, None
@@ -295,10 +316,11 @@ class Deliberation:
         self._flush()
 
     def _ask(self, stage: Stage, other: int, heights: tuple[int, ...]) -> None:
-        """Ask another agent for missing statements and votes.
+        """Ask agent `other` for the statements and votes that this agent lacks.
 
-        A drawn neighbour that never answered is invited again, as its invitation may have been
-        lost.
+        `heights` counts this agent's checked statements per author. A drawn neighbour that has
+        never answered may not know the decision. It therefore also gets the decision's description,
+        with this agent's latest statement.
         """
         last = stage.history.last(self._context.me)
         if last and other in stage.spread.neighbours and not self._outbox.acquainted >> other & 1:

@@ -34,9 +34,9 @@ _BYTES = 8
 class Draw:
     """The links that agents use in one epoch and generation.
 
-    - members: a bitmask of the agents that decide and are not excluded.
+    - members: a bitmask of the decision's agents that are not excluded.
     - neighbours: for each agent, a bitmask of its drawn neighbours; 0 for a non-member.
-    - leader: the member that signs the coin, or −1 without members.
+    - leader: the member that signs the tie-breaking coin, or −1 if there are no members.
     """
 
     members: int
@@ -65,7 +65,7 @@ class Draw:
 
     @cached_property
     def complete(self) -> bool:
-        """Whether all members hear each other."""
+        """Whether the drawn links connect every member directly to every other."""
         return all(
             near | 1 << agent == self.members
             for agent, near in enumerate(self.neighbours)
@@ -74,7 +74,7 @@ class Draw:
 
     @cached_property
     def reach(self) -> int:
-        """The number of hops from the leader to the farthest agent that it can reach."""
+        """The most hops over drawn links from the coin's leader to any agent that it can reach."""
         seen = front = 1 << self.leader if self.leader >= 0 else 0
         links = -1
         while front:
@@ -92,9 +92,9 @@ class Draw:
 
     @cached_property
     def children(self) -> tuple[tuple[int, ...], ...]:
-        """The broadcast trees, one rooted at each agent, which follow shortest paths.
+        """The forwarding table for broadcasts, from one shortest-path tree per author.
 
-        `children[agent][n]` is a bitmask of the roots whose messages the agent forwards to its n-th
+        `children[agent][n]` is a bitmask of the authors whose messages `agent` forwards to its n-th
         drawn neighbour.
         """
         passed = [[0] * len(near) for near in self.lists]
@@ -115,13 +115,15 @@ class Draw:
 
 @lru_cache(maxsize=256)
 def draw(genesis: Genesis, decision: Decision, epoch: int, generation: int) -> Draw:
-    """Draw the links for an epoch. `generation` is the bitmask of excluded agents.
+    """Choose pseudo-randomly the links that agents use in one epoch and generation.
 
-    Each agent picks the first ⌈k/2⌉ of its neighbours in a random order, or all if it has at most
-    k. A link is drawn if either end picks it. An agent with more than 2k drawn links keeps the
-    first 2k, and a link stays if both ends keep it. A draw that separates agents of a connected
-    mesh is repeated, up to 16 draws. At level `sampled`, a draw with a diameter above `horizon` − 1
-    is repeated too.
+    `generation` is the bitmask of excluded agents. The swarm's rule k sets the mean degree. Each
+    agent picks ⌈k/2⌉ random neighbours, or all if it has at most k. A link is drawn if either end
+    picks it. An agent with more than 2k drawn links keeps 2k, and a link stays if both ends keep
+    it.
+
+    A draw that disconnects agents is repeated, up to 16 attempts. At audit level `sampled`, a draw
+    is also repeated unless its diameter is below the rule `horizon`.
     """
     present = decision.agents & ~generation
     allowed = [near & present if present >> agent & 1 else 0 for agent, near in _mesh(genesis)]
@@ -138,7 +140,10 @@ def draw(genesis: Genesis, decision: Decision, epoch: int, generation: int) -> D
 def _pick_leader(
     genesis: Genesis, decision: Decision, epoch: int, generation: int, members: int
 ) -> int:
-    """Pick a member by a hash of the public values, or return −1 without members."""
+    """Pick the agent that signs the tie-breaking coin, from the bitmask `members`.
+
+    The choice is a hash of the other arguments, so all agents agree. Returns −1 without members.
+    """
     seed = [LEADER, genesis.id, decision.id, epoch, packed(generation)]
     value = int.from_bytes(hashlib.sha256(cbor2.dumps(seed, canonical=True)).digest())
     order = list(bits(members))
@@ -197,7 +202,7 @@ def _find_components(neighbours: list[int]) -> set[int]:
 
 
 def _is_within_hops(neighbours: list[int], links: int) -> bool:
-    """Whether all connected agents are at most `links` apart."""
+    """Tell whether every two connected agents are at most `links` hops from each other."""
     lists = [(agent, *bits(near)) for agent, near in enumerate(neighbours)]
     reached = [1 << agent for agent in range(len(lists))]
     for _ in range(links + 1):

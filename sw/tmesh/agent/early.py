@@ -10,13 +10,16 @@ MOST = 4
 
 
 class Early:
-    """A buffer for statements that arrive before their epoch and generation begin here."""
+    """A buffer for statements of an epoch or generation that this agent has not reached yet."""
 
     def __init__(self) -> None:
         self._kept: dict[int, list[Statement]] = {}
 
     def sort(self, statements: Iterable[Statement], place: Place) -> list[Statement]:
-        """Return the statements of `place`. Buffer later statements, and drop earlier ones."""
+        """Return the statements that belong to `place`, the current epoch and generation.
+
+        Statements of a later epoch or generation are buffered, and the others are dropped.
+        """
         present = list[Statement]()
         for statement in statements:
             theirs = statement.place

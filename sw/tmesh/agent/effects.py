@@ -32,14 +32,14 @@ class Decided:
 
 @dataclasses.dataclass(frozen=True)
 class Exposed:
-    """The agent holds a fraud proof, and excludes its author."""
+    """Tells the host that the agent has a new fraud proof, and has excluded the culprit."""
 
     proof: Proof
 
 
 @dataclasses.dataclass(frozen=True)
 class Failed:
-    """The device computed other bits than the integer model. The agent makes no more statements."""
+    """Tells the host that the device computed a wrong result. The agent stops making statements."""
 
     reason: str
 

@@ -1,7 +1,7 @@
 """The checked statements of one epoch and generation, and the frontier test on them.
 
-A passed test holds for good. Let it pass in round R with the present authors P, all of whose
-opinions of that round are positive:
+The test shows that the sign of the opinions can no longer change, so amplifying is safe. Suppose
+that it passes in round R with the present authors P, whose opinions of that round are all positive:
 
 1. An author in P states in round R + 1 a mean over itself and its list.
 2. The test followed that list, or the list of round R, which contains it. So the list is within P.
@@ -37,7 +37,10 @@ AHEAD = 64
 
 
 class Entry(NamedTuple):
-    """A checked statement and its past. At level `sampled`, `known` and `amplified` are empty."""
+    """A checked statement, with a summary of all statements that it cites directly or indirectly.
+
+    The summary (`known` and `amplified`) is empty at audit level `sampled`.
+    """
 
     statement: Statement
     #: The ids of the cited statements.
@@ -57,9 +60,9 @@ class Entry(NamedTuple):
 class History:
     """Stores the statements of one epoch and generation: one for each author and round.
 
-    A statement enters by `offer`, waits for its citations, and is added by `admit` once checked. At
-    level `sampled`, only statements of `me` and its drawn neighbours are admitted. Other authors'
-    statements are kept unchecked, as citations.
+    A statement enters by `offer`, waits for the statements that it cites, and is added by `admit`
+    once checked. At audit level `sampled`, only statements of agent `me` and its drawn neighbours
+    are admitted. Other authors' statements are stored unchecked, because admitted ones cite them.
     """
 
     def __init__(self, rules: PlaceRules, me: int) -> None:
@@ -89,7 +92,7 @@ class History:
     def at(self, author: int, count: int) -> Entry | None:
         """Return the author's checked statement for round `count`, or None.
 
-        A settled statement also counts for all later rounds.
+        An author stops once its opinions settle, so its last statement stands for all later rounds.
         """
         chain = self._chains.get(author)
         if not chain or count < 0:
@@ -125,9 +128,10 @@ class History:
         return None
 
     def _cite(self, statement: Statement) -> Statement | None:
-        """Store a statement that others may cite. Return a statement that it contradicts, or None.
+        """Store an unchecked statement that others may cite, unless it contradicts a stored one.
 
-        A settled statement contradicts every later statement of its author.
+        Returns the contradicted statement, or None. An author must stop once its opinions settle,
+        so a statement after a settled one is a contradiction.
         """
         author, standing = statement.author, self._standing.get(statement.author)
         if standing is not None and standing.round < statement.round:
@@ -149,7 +153,7 @@ class History:
         return self._cited.get(author, {}).get(count) or self.waiting(author, count)
 
     def has(self, statement: Statement) -> bool:
-        """Whether this very object is known. An equal copy is not: `offer` compares it."""
+        """Tell whether this statement is already stored, comparing by object identity."""
         return self.signed(statement.author, statement.round) is statement
 
     def waiting(self, author: int, count: int) -> Statement | None:
@@ -161,9 +165,10 @@ class History:
         return ids <= self._checked
 
     def continues(self, entry: Entry) -> bool:
-        """Tell whether an entry can be admitted at once, as its author's next statement.
+        """Tell whether a statement that another agent checked can be added here without queueing.
 
-        Its round must be above 0, its citations checked, and no statement of its author waiting.
+        It must be its author's next statement, and not of round 0. All statements that it cites
+        must be checked, and no statement of its author may be queued.
         """
         author, count = entry.statement.author, entry.statement.round
         return (
@@ -173,9 +178,10 @@ class History:
         )
 
     def cited(self, statement: Statement) -> list[Statement] | None:
-        """Return the statements that a statement cites: its author's previous one, then its list's.
+        """Return the statements that `statement` cites: its author's previous one, then others'.
 
-        Returns None while a citation is missing or, except at level `sampled`, unchecked.
+        Returns None while one of them is missing or still unchecked. At audit level `sampled`,
+        unchecked ones count as available.
         """
         before, heard = statement.round - 1, statement.heard(self.draw)
         citations = self._found.pop(statement.id, [])
@@ -191,16 +197,20 @@ class History:
         return citations
 
     def _citation(self, author: int, count: int) -> Statement | None:
-        """Return the author's unchecked statement for round `count`, at level `sampled`."""
+        """Return the author's statement for round `count` from the unchecked store, or None.
+
+        Only audit level `sampled` fills that store, with statements that others may cite.
+        """
         standing = self._standing.get(author)
         if standing is not None and standing.round <= count:
             return standing
         return self._cited.get(author, {}).get(count)
 
     def admit(self, statement: Statement, known: Entry | None = None) -> Entry:
-        """Add a checked statement, whose citations are already admitted, and return its entry.
+        """Add a statement that passed its checks to the history, and return its `Entry`.
 
-        `known` is the same statement's entry from another agent's history, for reuse.
+        The statements that it cites must already be stored. `known` is an `Entry` that another
+        agent built for the same statement, which saves building it again.
         """
         entry = known or self._build_entry(statement)
         self._chains.setdefault(statement.author, []).append(entry)
@@ -218,7 +228,10 @@ class History:
         return entry
 
     def followers(self, statement: Statement) -> list[Statement]:
-        """Return the waiting statements that may cite `statement` and are their authors' next."""
+        """Return the queued statements that may become checkable now that `statement` is known.
+
+        Each is of a later round, and is the next statement of the same author or a drawn neighbour.
+        """
         followers = list[Statement]()
         if self._waiting:
             near = statement.author, *self.draw.lists[statement.author]
@@ -229,10 +242,11 @@ class History:
         return followers
 
     def doubtful(self) -> list[Statement]:
-        """Return the waiting statements whose digest of citations does not match this history.
+        """Return the queued statements whose citations this agent must request.
 
-        They cite other versions of those statements, or nothing real. At level `sampled`,
-        statements with missing citations are returned too, as no agent sends those unasked.
+        Their digest of citations does not match the stored statements, so their authors cited other
+        versions or invented the digest. At audit level `sampled`, statements with missing citations
+        are returned too, because those arrive only on request.
         """
         doubtful = []
         for waiting in self._waiting.values():
@@ -272,10 +286,13 @@ class History:
     def frontier(self, author: int, count: int, heard: Sequence[int]) -> Frontier:
         """Run the frontier test for an author that cites the neighbours `heard` in round `count`.
 
-        For a round R, the present authors are those that lists lead to from the author: the list
-        of round R + 1 where it is in the past, else that of round R. The test takes the latest R of
-        which all present authors' statements are in the past. One sign of all their opinions then
-        stays the sign of all, as the head of this module proves.
+        The test looks at one earlier round R. The *present* authors are those reachable from
+        `author` through lists of cited neighbours. Each author's list is that of round R + 1 if
+        `author` has seen it, else that of round R. R is the latest round for which `author` has
+        seen the statements of all present authors.
+
+        Returns the present authors and, for each opinion, the sign that they all share, or 0. A
+        shared sign can no longer change, as the module's docstring proves.
         """
         cited = self.past(author, count, heard)
         known = np.maximum.reduce([entry.known for entry in cited]).tolist()
@@ -292,19 +309,20 @@ class History:
         return Frontier(present, signs)
 
     def tied(self, present: int, faults: int) -> int:
-        """Return a bitmask of the tied branchings, which a coin may decide.
+        """Return a bitmask of the opinions that began tied, which the shared coin may decide.
 
-        A branching is tied if both sides, or neither, have over `faults` openings by `present`
-        authors.
+        A sign has support if more than `faults` authors in the bitmask `present` began with it. An
+        opinion is tied if both signs have support, or neither has.
         """
         sides = self.find_backed_sides(present, faults)
         return bitmap(place for place, side in enumerate(sides) if not side)
 
     def find_backed_sides(self, present: int, faults: int) -> list[int]:
-        """Return for each branching the sign that more than `faults` present authors opened with.
+        """Return for each opinion the sign that more than `faults` authors began with.
 
-        The entry is 0 if both signs have that support, or neither. A round 0 that cites a lock is
-        no opening.
+        Only authors in the bitmask `present` count, and only if their round 0 states evidence
+        rather than a locked outcome. The result is 0 if both signs have such support, or neither
+        has.
         """
         entries = [self.at(author, 0) for author in bits(present)]
         openings = [entry.statement for entry in entries if entry and not entry.statement.lock]
@@ -316,7 +334,10 @@ class History:
         return sides
 
     def past(self, author: int, count: int, heard: Sequence[int]) -> list[Entry]:
-        """Return the entries that the author cites in round `count` when it hears `heard`."""
+        """Return the checked statements that `author` cites in round `count`, as entries.
+
+        These are the previous round's statements of the author and of the neighbours in `heard`.
+        """
         return [self._chains[author][count - 1]] + [
             entry for agent in heard if (entry := self.at(agent, count - 1)) is not None
         ]
@@ -324,7 +345,12 @@ class History:
     def _find_present(
         self, author: int, count: int, list_: int, known: list[int]
     ) -> tuple[int, int]:
-        """Return the bitmask of present authors and the round R of `frontier`, or (0, −1)."""
+        """Find the authors and the round whose opinions the frontier test compares.
+
+        `author` cites the neighbours in the bitmask `list_` in round `count`. `known` has the last
+        round that it has seen of each agent. Returns a bitmask of the present authors and the
+        latest round seen of them all, or (0, −1) if there is none.
+        """
         reached = count - 1
         while reached >= 0:
             present = left = 1 << author
@@ -349,7 +375,10 @@ class History:
         return 0, -1
 
     def _in_past(self, author: int, count: int, known: int) -> Entry | None:
-        """Return the author's entry for round `count`, looking no later than round `known`."""
+        """Return the author's checked statement for round `count`, or None if it is out of view.
+
+        Only rounds up to `known` are in view. A settled statement stands for all later rounds.
+        """
         if known < 0:
             return None
         chain = self._chains[author]

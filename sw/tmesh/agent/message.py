@@ -1,7 +1,7 @@
 """The messages between agents: deterministic CBOR, each with its version and every field checked.
 
-Statements, votes and proofs carry their authors' signatures. `sender`, the address for an answer,
-has none. So a host tells `Agent.receive` where a message came from.
+Statements, votes and proofs carry their authors' signatures, but a message's `sender` field is
+unsigned and can be forged. A host should therefore tell `Agent.receive` where a message came from.
 """
 
 import contextlib
@@ -62,11 +62,12 @@ class Bundle:
 
 @dataclasses.dataclass(frozen=True)
 class Request:
-    """A message that lists the sender's statements and votes, and asks for the missing ones.
+    """A message that asks a neighbour for the statements and votes that the sender lacks.
 
-    - heights: for each agent, how many of its statements in this epoch and generation the sender
-      has checked. If empty, only the citations of `doubts` are requested.
-    - doubts: (author, round) of statements whose citations differ from the sender's copies.
+    - heights: for each author, the number of statements that the sender has checked in this epoch
+      and generation. It is empty if the sender only wants the answers to `doubts`.
+    - doubts: (author, round) of statements that the sender cannot check yet. It requests the
+      statements that these cite.
     - summary: the votes that the sender has.
     """
 
@@ -166,7 +167,10 @@ def _read_exposure(sender: int, rest: list[object]) -> Exposure:
 
 
 def parts(data: bytes) -> dict[str, int]:
-    """Count a message's bytes by category: statements, votes, requests, proofs or noise."""
+    """Count a message's bytes by category, for traffic statistics.
+
+    The categories are statements, votes, requests, proofs, and noise for unrecognised bytes.
+    """
     with contextlib.suppress(InvalidInput):
         match loaded(data, LARGEST):
             case [_, _Kind.REQUEST, *_]:

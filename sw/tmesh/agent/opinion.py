@@ -1,7 +1,8 @@
 """Agents' opinions on a decision, and the integer function that updates them in each round.
 
-Agents compute with it, auditors recompute it, and fraud proofs rest on it. With m outcomes an agent
-holds m − 1 opinions, one for each branching of a binary tree over the outcomes (`Tree`).
+Authors, auditors and verifiers of fraud proofs all compute this same function. With m outcomes an
+agent holds m − 1 opinions. Each belongs to a *branching*: an inner node of a binary tree over the
+outcomes (`Tree`).
 """
 
 import dataclasses
@@ -23,11 +24,12 @@ LARGEST_RAISED_LEAD = 1 / 64
 
 
 class Work(NamedTuple):
-    """One update of an opinion, for a device. All opinions are z components in units of 2⁻ᶠ.
+    """The inputs of one opinion update for a device, as Bloch z components in fixed point.
 
     - own: the author's previous opinion.
-    - heard: the opinions that it cites.
-    - order: 1 for the mean alone, κ to purify the mean with that order, or 0 for interference.
+    - heard: the opinions of the neighbours that it cites.
+    - order: 1 only averages these opinions. A higher order κ then purifies the mean to ρ^κ/Tr ρ^κ.
+      0 amplifies by the swarm's alternative rule, `interfere`.
     """
 
     own: int
@@ -36,11 +38,12 @@ class Work(NamedTuple):
 
 
 class Opinions(NamedTuple):
-    """An agent's opinions in one statement, with one entry for each branching.
+    """An agent's opinions in one statement: one for each inner node of the tree of outcomes.
 
-    - z: in units of 2⁻ᶠ, positive for the lower outcomes.
-    - streak: the consecutive amplified updates with entropy below ε. At β the opinion is settled.
-    - amplified: a bitmask of the branchings that the agent amplifies.
+    - z: each opinion in fixed point. A positive one favours the outcomes with lower numbers.
+    - streak: for each opinion, the consecutive amplified updates that left it nearly certain. The
+      opinion has *settled* when its streak reaches the swarm's rule `beta`.
+    - amplified: a bitmask of the opinions that the agent amplifies.
     """
 
     z: tuple[int, ...]
@@ -49,7 +52,7 @@ class Opinions(NamedTuple):
 
     @classmethod
     def opening(cls, z: Sequence[int]) -> "Opinions":
-        """Opinions before the first update."""
+        """Build the opinions of round 0 from the values `z`: none is amplified or settled yet."""
         return cls(tuple(z), (0,) * len(z), 0)
 
 
@@ -84,11 +87,12 @@ class Tree:
     def opening(
         self, evidence: Sequence[float], rules: SwarmRules, agents: int = 1
     ) -> tuple[int, ...]:
-        """Turn an agent's probabilities (outcomes,) into its opening in a decision of `agents`.
+        """Turn an agent's probability for each outcome into its initial opinions.
 
-        Each branching opens with the difference between the greatest probabilities of its sides.
-        So the signs lead to the agent's favourite, and an undecided agent opens with zeros. Sums
-        would favour the side with more outcomes.
+        Each inner node of the tree gets one opinion: the greatest probability in its lower subtree
+        minus the greatest in its upper one. The signs thus lead to the most probable outcome,
+        whereas sums would favour the larger subtree. `agents` is the number of agents in the
+        decision.
         """
         if len(evidence) != self.outcomes:
             raise InvalidInput(f"evidence: {len(evidence)} numbers for {self.outcomes} outcomes")
@@ -103,14 +107,20 @@ class Tree:
         )
 
     def certain(self, outcome: int, rules: SwarmRules) -> tuple[int, ...]:
-        """Return the opinions of an agent that is certain of `outcome`: ±1 on its path, else 0."""
+        """Return the opinions of an agent that is certain of `outcome`, in fixed point.
+
+        They are ±1 at the tree's nodes between the root and that outcome, and 0 elsewhere.
+        """
         return tuple(
             0 if not low <= outcome < high else rules.one if outcome < middle else -rules.one
             for low, middle, high in self.branchings
         )
 
     def outcome(self, opinions: Opinions, rules: SwarmRules) -> int | None:
-        """Return the outcome that the opinions select, or None until those on its path settle."""
+        """Return the outcome that an agent's opinions have settled on, or None if they have not.
+
+        Only the opinions on the tree's path from the root to that outcome need to be settled.
+        """
         settled = [
             z if streak >= rules.beta else 0
             for z, streak in zip(opinions.z, opinions.streak, strict=True)
@@ -118,7 +128,10 @@ class Tree:
         return self.leaning(settled)
 
     def leaning(self, z: Sequence[int]) -> int | None:
-        """Follow the signs of `z` down the tree to an outcome. Return None at a zero."""
+        """Return the outcome that the opinions `z` favour, by following their signs from the root.
+
+        Returns None if an opinion on that path is zero.
+        """
         low, high = 0, self.outcomes
         for place, (first, middle, last) in enumerate(self.branchings):
             if (first, last) == (low, high):
@@ -129,10 +142,10 @@ class Tree:
 
 
 def quantise_lead(lead: float, rules: SwarmRules, agents: int) -> int:
-    """Turn a difference of probabilities into an opinion in units of 2⁻ᶠ, at most the cap.
+    """Turn a difference of two probabilities into a fixed-point opinion, limited to `rules.cap`.
 
-    A narrow lead is raised in proportion to the decision's `agents`. Otherwise its mean with
-    undecided agents would round to zero, and a coin would choose the outcome.
+    A small nonzero difference is raised to a minimum that grows with the number of `agents`.
+    Otherwise averaging with undecided agents would round it to zero, and cause a false tie.
     """
     if lead == 0:
         return 0
@@ -154,7 +167,10 @@ def updates(
 
 
 def updated(own: Opinions, results: Sequence[int], amplified: int, rules: SwarmRules) -> Opinions:
-    """Return the next opinions, given the device's results for the work from `updates`."""
+    """Build an agent's next opinions from its previous ones, `own`, and the device's `results`.
+
+    `results` has a new value for each opinion that has not settled. The others stay unchanged.
+    """
     left, z, streaks = iter(results), list[int](), list[int]()
     for place, streak in enumerate(own.streak):
         if streak >= rules.beta:
@@ -185,13 +201,13 @@ def _evaluate_update(work: Work, f: int) -> int:
 
 
 def _interfere(a: int, b: int, f: int) -> int:
-    """Return 2 (a + b) / (3 + a·b), in units of 2⁻ᶠ."""
+    """Amplify the agreement of two opinions as 2 (a + b) / (3 + a·b), with `f` fraction bits."""
     denominator = max((3 << 2 * f) + a * b, 2 << 2 * f)
     return _shorten(_divide_saturating((a + b) << (2 * f + 1), denominator, f), f)
 
 
 def _divide_saturating(n: int, d: int, f: int) -> int:
-    """Return n/d, rounded half to even and saturated below ±2 in units of 2⁻ᶠ."""
+    """Return n/d rounded half to even, with its magnitude below 2.0 at `f` fraction bits."""
     magnitude = min(_divide_rounding(abs(n), d), (2 << f) - 1)
     return magnitude if n > 0 else -magnitude
 

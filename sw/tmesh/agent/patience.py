@@ -8,7 +8,10 @@ from tmesh.genesis import SwarmRules
 
 
 class Wait(NamedTuple):
-    """A listener's wait for an author's statement, which the author has all inputs to make."""
+    """Records that `listener` is waiting for the statement of `author` in `round`.
+
+    The author already has all inputs for that statement, so the delay is its own fault.
+    """
 
     listener: int
     author: int
@@ -18,15 +21,15 @@ class Wait(NamedTuple):
 class Patience:
     """Decides when an agent stops waiting for a silent neighbour, within one epoch.
 
-    Each wait is free for `grace` beats. Further beats use up the listener's `patience` with that
-    author.
+    Time is counted in *beats*, the ticks of a periodic timer. Each statement may be `grace` beats
+    late. Further beats are charged to a budget of `patience` beats for its author.
 
-    When the agent runs out of patience with an author, it adds the author to `silent`. That set
-    outlives the decision. Until the author makes a statement, the agent waits only for `grace`.
+    An author that exceeds its budget joins the set `silent`, which all decisions share. Until its
+    next statement it gets only the `grace` beats.
 
-    A neighbour may be late because it waits for a silent agent itself. So an agent counts the waits
-    of others, too, as they would. It gives them `SLACK` more beats of both kinds, because it
-    learns of everything later.
+    A neighbour may be late because it waits for a silent agent itself. So this agent also tracks
+    the waits of other agents. It adds `SLACK` beats to their grace and budget, because their news
+    reaches it late.
     """
 
     SLACK = 2
@@ -37,11 +40,11 @@ class Patience:
         self._waited, self._charged = Counter[Wait](), Counter[tuple[int, int]]()
 
     def begin(self) -> None:
-        """Reset the current waits, as a new generation restarts the rounds."""
+        """Reset how long each statement has been awaited, when the rounds restart."""
         self._waited.clear()
 
     def beat(self, waits: Iterable[Wait]) -> None:
-        """Count one more beat for each of these waits."""
+        """Add one timer tick to each wait for a late statement, and mark overdue authors silent."""
         for wait in waits:
             self._waited[wait] += 1
             if self._waited[wait] > self._grace + self._slack(wait.listener):

@@ -1,11 +1,12 @@
-"""Fraud proofs: events that show to anybody that their author broke a rule.
+"""Fraud proofs: signed messages that show to anybody that their author broke a rule.
 
-No proof names an honest agent whose device is right, or is stopped by `self_check`:
+An honest agent cannot be convicted, provided that its device computes correctly or `self_check` is
+on:
 
-- It journals each statement before it sends it, so it never signs two of one round.
-- Every epoch and generation restates its first opening, or the outcome of a lock.
-- It computes each step by the function that a proof recomputes, from the statements that its digest
-  binds. Lost, late or reordered messages change nothing.
+- It journals each statement before sending it, so it never signs two for one round.
+- It starts every epoch and generation from its original evidence, or from a locked outcome.
+- It computes each update by the function that a proof recomputes, from inputs that a signed digest
+  fixes. Lost, late or reordered messages change nothing.
 - All statements of a proof carry their authors' signatures for this swarm.
 
 A restored old journal, or one key on two machines, breaks the first point.
@@ -33,7 +34,7 @@ LARGEST = 1 << 20
 
 
 class Kind(enum.IntEnum):
-    """The rule that an author broke."""
+    """The kinds of fraud proof, by the rule that the accused author broke."""
 
     #: The author made two statements for one round. A settled statement counts for later rounds.
     EQUIVOCATION = 1

@@ -11,14 +11,21 @@ MOST = 3
 
 
 class ProofRequests:
-    """Chooses the agents to ask for fraud proofs. `asked` has the agents asked in this beat."""
+    """Chooses the neighbours to ask for fraud proofs that this agent lacks.
+
+    `asked` has the agents asked since the last periodic timer tick, to limit the request rate.
+    """
 
     def __init__(self, context: Context, decision: Decision) -> None:
         self._context, self._decision = context, decision
         self.asked = set[int]()
 
     def wanted(self, statements: Sequence[Statement], sender: int) -> bool:
-        """Tell whether to ask `sender` for the unknown fraud proofs that its statements imply."""
+        """Tell whether to ask `sender` for fraud proofs, and record the request if so.
+
+        A proof is missing when the received `statements` exclude an agent that this agent has not
+        excluded. Only agents with many neighbours ask, and at a limited rate.
+        """
         if not self._context.dense or len(self.asked) == MOST or sender in self.asked:
             return False
         known = self._context.generation

@@ -10,7 +10,7 @@ _HEAD = 33
 
 
 class RecordKind(enum.IntEnum):
-    """The content of a record."""
+    """The types of record in an agent's journal."""
 
     OPENING = 1  # a decision, and the agent's evidence
     VOTES = 2  # a record of the decision's voter

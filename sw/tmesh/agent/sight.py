@@ -1,7 +1,8 @@
-"""The *sight*: a summary of earlier rounds, which each statement carries at level `sampled`.
+"""The *sight*: a summary of earlier rounds that statements carry at audit level `sampled`.
 
-At level `closure` an agent has the whole past, and tests the frontier on it. At `sampled` it has
-only the last steps, so each statement carries a summary of J rounds, recomputed at each step.
+The frontier test needs earlier opinions. At level `closure` an agent has all earlier statements,
+but at `sampled` it has few. So each statement carries a summary of the last `horizon` rounds, which
+is recomputed with every update.
 """
 
 from collections.abc import Iterable, Sequence
@@ -16,10 +17,10 @@ HORIZON = 32
 
 
 class Level(NamedTuple):
-    """A summary of the statements at one depth of citation.
+    """A summary of all statements that lie a given number of citations behind one statement.
 
-    `low` and `high` are the extreme opinions of each branching, in units of 2⁻ᶠ. `authors` is a
-    bitmask.
+    `low` and `high` have the minimum and maximum of each opinion over these statements, in fixed
+    point. `authors` is a bitmask of their authors.
     """
 
     low: tuple[int, ...]
@@ -34,8 +35,8 @@ Sight = tuple[Level, ...]
 class Frontier(NamedTuple):
     """The result of the frontier test.
 
-    `present` is a bitmask of the present authors. `signs` has, for each branching, the sign that
-    all their opinions share, or 0.
+    `present` is a bitmask of the authors whose opinions the test compared. `signs` has an entry for
+    each of an agent's opinions: the sign that all these authors share, or 0.
     """
 
     present: int
@@ -43,7 +44,7 @@ class Frontier(NamedTuple):
 
 
 def joined(levels: Iterable[Level]) -> Level:
-    """Merge the levels of several statements: their extreme opinions, and all their authors."""
+    """Merge summaries of statements into one: each opinion's extremes, and all authors."""
     low, high, authors = zip(*levels, strict=True)
     together = 0
     for mask in authors:
@@ -56,8 +57,9 @@ def joined(levels: Iterable[Level]) -> Level:
 def frontier(sight: Sight, horizon: int, branchings: int) -> Frontier:
     """Run the frontier test on a new statement's sight, its summary of earlier rounds.
 
-    Its round R is `horizon` citations back. If the authors within `horizon` − 1 citations are those
-    within `horizon`, they heard no other author since R. No author is certain to be present before.
+    The test compares the opinions `horizon` citations back. It reports a shared sign only if the
+    last step back adds no author, which shows that no outsider influenced these authors.
+    `branchings` is the number of opinions in a statement.
     """
     last = sight[-1]
     none = (0,) * branchings
@@ -71,14 +73,15 @@ def frontier(sight: Sight, horizon: int, branchings: int) -> Frontier:
 
 
 def fields(sight: Sight) -> list[object]:
-    """Convert a sight to lists that CBOR can encode."""
+    """Convert a statement's summary of earlier rounds (its *sight*) to lists for CBOR."""
     return [[list(level.low), list(level.high), packed(level.authors)] for level in sight]
 
 
 def read(value: object, z: Sequence[int], limit: int) -> Sight:
-    """Validate and build a sight from decoded CBOR or from a caller's levels.
+    """Validate and build a statement's summary of earlier rounds (its *sight*).
 
-    Each level needs `len(z)` opinions within ±`limit`. Raises `InvalidInput` otherwise.
+    `value` is decoded CBOR or a sequence of `Level`. Each level needs `len(z)` minima and maxima
+    within ±`limit`. Raises `InvalidInput` otherwise.
     """
     rows = array("sight", value)
     if len(rows) > HORIZON:

@@ -1,10 +1,12 @@
-"""Spot checks of earlier updates, by random walks along citations, at level `sampled`.
+"""Spot checks of earlier updates, by random walks along citations, at audit level `sampled`.
 
-Byzantine agents could show false statements to each other only, and cite them in statements whose
-last step holds. So an agent follows random walks back from each statement that it hears, and checks
-each step on them. The walks follow from the statement's digest, which its author cannot foresee.
-Its author took the same walks before it made the statement, so it can show everything on them. An
-author that does not is silent to the agents that ask.
+Byzantine agents could show false statements only to each other, and cite them in correctly computed
+updates. So an agent follows random walks back from each received statement, and checks each update
+on the way.
+
+A digest in the statement seeds the walks, so its author cannot foresee them. An honest author has
+made the same walks, and can supply every statement on them. An author that fails to do so is
+treated as silent.
 """
 
 import hashlib
@@ -16,9 +18,10 @@ from tmesh.agent.statement import Statement, digest
 
 
 class Walk(NamedTuple):
-    """A random walk along citations, paused at `statement`.
+    """The position of a spot check's random walk back along the citations of statements.
 
-    `number` picks the next citation, unless `last` ends the walk here.
+    The walk is at `statement`, and ends there if `last` is true. Otherwise `number` seeds the
+    choice of the next cited statement.
     """
 
     statement: Statement
@@ -27,7 +30,7 @@ class Walk(NamedTuple):
 
 
 class Spots:
-    """Runs `spot` random walks back from each unchecked statement, to find updates to audit."""
+    """Picks earlier updates to audit, by `spot` random walks along each statement's citations."""
 
     def __init__(self, history: History, spot: int) -> None:
         self._history, self._spot = history, spot
@@ -37,11 +40,17 @@ class Spots:
         self._seen = set[bytes]()
 
     def begun(self, statement: Statement) -> bool:
-        """Tell whether a statement has unfinished walks. If so, its own update was found right."""
+        """Tell whether the random spot checks of a statement's past have started but not ended.
+
+        They start only after the statement's own update passed its audit.
+        """
         return statement.id in self._walks
 
     def passed(self, statement: Statement) -> bool:
-        """Start or continue the walks from a statement whose update is right. Tell if all ended."""
+        """Start or continue the random walks that pick a statement's ancestors for audit.
+
+        Returns True if all walks have ended, and False if one waits for missing statements.
+        """
         if statement.id in self._walks:
             _, walks = self._walks.pop(statement.id)
         else:
@@ -53,21 +62,27 @@ class Spots:
         return not left
 
     def take(self) -> list[tuple[Statement, list[Statement]]]:
-        """Return and clear the statements that the walks newly visited, each with its citations."""
+        """Return the statements that the random walks picked for audit since the last call.
+
+        Each is paired with the statements that it cites.
+        """
         steps, self._steps = self._steps, []
         return steps
 
     def waiting(self) -> list[Statement]:
-        """Return the statements whose walks have not ended."""
+        """Return the statements whose random spot checks wait for missing earlier statements."""
         return [statement for statement, _ in self._walks.values()]
 
     def missing(self) -> Iterator[tuple[int, Statement]]:
-        """Yield, for each paused walk, the agent to ask and the statement that lacks citations."""
+        """Yield (agent to ask, statement) for each spot check paused by missing citations."""
         for statement, walks in self._walks.values():
             yield from ((statement.author, walk.statement) for walk in walks)
 
     def _follow(self, walk: Walk) -> Walk | None:
-        """Follow a walk. Return None at its end, or the paused walk if citations are missing."""
+        """Continue a random walk along citations, and queue each new statement on it for audit.
+
+        Returns None when the walk ends, or its position if cited statements are missing.
+        """
         while walk.statement.round:
             cited = self._citations(walk.statement)
             if cited is None:
@@ -81,7 +96,11 @@ class Spots:
         return None
 
     def _next(self, statement: Statement, number: int) -> Walk:
-        """Step to the citation that SHA-256(digest of the citations ‖ number) picks."""
+        """Take one step of a random walk: pick one of the statements that `statement` cites.
+
+        The choice comes from SHA-256(`statement.cites` ‖ `number`), so all agents make the same
+        one.
+        """
         cited = self._citations(statement)
         assert cited is not None
         data = hashlib.sha256(statement.cites + bytes([number])).digest()
@@ -89,7 +108,10 @@ class Spots:
         return Walk(cited[place], data[4] % self._spot, data[5] % 2 == 1)
 
     def _citations(self, statement: Statement) -> list[Statement] | None:
-        """Return the citations of a statement after round 0; None if any is missing or wrong."""
+        """Return the statements that `statement` cites.
+
+        Returns None if one is missing, or if they do not match the digest in `statement`.
+        """
         known = self._cited.get(statement.id)
         if known is None:
             known = self._history.cited(statement)

@@ -10,9 +10,9 @@ from tmesh.finality import Signed, Vote
 class Spread:
     """Outgoing queues, one for each drawn neighbour.
 
-    Messages follow broadcast trees of the draw, so without losses each reaches each agent once.
-    An agent asks for statements that a loss or a silent agent keeps back.
-    So the trees are not mended, as Leitão, Pereira and Rodrigues (2007) do.
+    Each author's messages follow a broadcast tree over the drawn links, so without losses every
+    agent gets each message once. Unlike in Leitão, Pereira and Rodrigues (2007), a broken tree is
+    not repaired: agents request the statements that they miss.
     """
 
     def __init__(self, me: int, draw: Draw) -> None:
@@ -24,12 +24,15 @@ class Spread:
         self._trees: dict[int, list[int]] = {}
 
     def add(self, statement: Statement) -> None:
-        """Pass a statement to the neighbours below this agent in its author's tree."""
+        """Queue a statement for this agent's children in the broadcast tree of its author."""
         for other in self._below(statement.author):
             self._statements.setdefault(other, []).append(statement)
 
     def add_own(self, statement: Statement, cited: Iterable[Statement]) -> None:
-        """Queue this agent's statement at level `sampled`, with citations each neighbour lacks."""
+        """Queue this agent's statement for all drawn neighbours, at audit level `sampled`.
+
+        Each neighbour also gets the `cited` statements whose authors it does not hear directly.
+        """
         citations = list(cited)
         for other in self.neighbours:
             hears = self._draw.neighbours[other] | 1 << other
@@ -55,7 +58,7 @@ class Spread:
         ]
 
     def _below(self, author: int) -> list[int]:
-        """Return the neighbours below this agent in an author's broadcast tree.
+        """Return the neighbours to forward an author's messages to, by its broadcast tree.
 
         An excluded author has no tree. Its votes still count, so they go to all neighbours.
         """

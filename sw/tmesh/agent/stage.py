@@ -35,9 +35,9 @@ StageParts = tuple[
 
 @dataclasses.dataclass(frozen=True)
 class _Making:
-    """The agent's next statement, while the device computes its updates.
+    """The known fields of this agent's next statement, while the device computes its opinions.
 
-    `cited` has the agent's previous statement, then the statements of its list.
+    `cited` has the agent's previous statement, then the statements of the neighbours that it cites.
     """
 
     cites: bytes
@@ -51,13 +51,13 @@ class _Making:
 class Stage:
     """One agent's rounds in one epoch and generation, which `place` names.
 
-    Each statement takes two steps. `advance` requests its updates once all cited statements have
-    arrived, and `computed` builds it from the results.
+    Each statement takes two calls. `advance` asks the device for new opinions once all cited
+    statements have arrived, and `computed` builds the statement from the results.
 
-    - patience: the waits of the whole epoch.
-    - openings: the first opening of each author.
+    - patience: tracks how long neighbours have been silent in this epoch.
+    - openings: each author's first statement of round 0, to detect changed evidence.
     - locked: a callback that tells whether a lock on (outcome, epoch) is known.
-    - own: the agent's statements from before a restart.
+    - own: this agent's statements from before a restart.
     """
 
     def __init__(
@@ -92,17 +92,17 @@ class Stage:
 
     @property
     def takes_part(self) -> bool:
-        """Whether this agent is a member of the draw, and so not excluded."""
+        """Whether this agent may make statements in this generation, as it is not excluded."""
         return self.history.draw.members >> self._context.me & 1 == 1
 
     @property
     def sampled(self) -> bool:
-        """Whether the agent has only the last steps of its neighbours, not the whole past."""
+        """Whether the audit level is `sampled`, at which an agent checks only some statements."""
         return self._rules.sampled
 
     @property
     def coin(self) -> Coin:
-        """The shared coin of this epoch and generation."""
+        """The shared random coin that breaks ties in this epoch and generation."""
         return self._rules.coin
 
     @property
@@ -130,15 +130,17 @@ class Stage:
         self._use(checked)
 
     def retry(self) -> None:
-        """Check openings again: a new lock is known."""
+        """Recheck the waiting statements of round 0, which may cite a newly known lock."""
         checked = Checked()
         self._checker.retry(checked)
         self._use(checked)
 
     def computed(self, name: bytes, results: tuple[int, ...]) -> Statement | None:
-        """Handle a device result. Return this agent's next statement, or None after an audit.
+        """Handle the device's results for an audit, or for this agent's own update.
 
-        A result that fails the self-check also gives None, and stops the agent.
+        Returns this agent's next statement after its own update, and None after an audit. If the
+        self-check in software finds the device's result wrong, the agent stops and None is
+        returned.
         """
         if name != self._making.cites:
             checked = Checked()
@@ -166,9 +168,9 @@ class Stage:
     def foreseen(self, statement: Statement) -> int | None:
         """Return the outcome if the agent's first update already determines it, else None.
 
-        If all members hear each other, and each heard the openings of all, then their updates are
-        the same. Their sign stays, so the rounds only repeat what each agent can compute by itself.
-        An author with two openings can mislead some agents. So only the first epoch counts on it.
+        If every member averages the initial opinions of all members, they all get the same mean.
+        Later rounds cannot change its sign, so they can be skipped. A Byzantine author could show
+        different opinions to different agents, so the shortcut applies only in epoch 1.
         """
         draw, first = self.history.draw, statement.round == 1 and self.place.epoch == 1
         if not (self._rules.rules.early and first and draw.complete):
@@ -178,11 +180,13 @@ class Stage:
         return self._rules.tree.leaning(statement.opinions.z)
 
     def break_tie(self, statement: Statement) -> int | None:
-        """Return the outcome to attest if the agent's last round ends in a tie without a coin.
+        """Return the outcome to attest if an opinion is still zero in the last round, else None.
 
-        Openings can cancel although only one side has more than f authors. No coin may fall then,
-        and the opinion stays zero in every epoch. That side wins, since it has an honest author.
-        Only the vote follows this rule, so agents without it still accept every statement.
+        Initial opinions can cancel even when only one side has more than f authors, the fault
+        bound. The shared coin does not apply then, and the opinion would stay zero in every epoch.
+        That side wins, since it includes an honest author.
+
+        This rule changes only votes, so agents of releases without it still accept every statement.
         """
         if self.sampled or not self.exhausted:
             return None
@@ -199,7 +203,7 @@ class Stage:
         return self._rules.tree.leaning(signs)
 
     def state(self, statement: Statement) -> None:
-        """Sign a statement, journal it, and only then admit it and queue it for sending."""
+        """Sign this agent's statement, journal it, then store it and queue it for sending."""
         if self._context.failed:
             return
         # Read back from its bytes, it is the one object that all agents of this process hold.
@@ -212,7 +216,7 @@ class Stage:
         self._use(checked)
 
     def advance(self) -> None:
-        """Ask the device for the next statement's updates, once all its citations have arrived."""
+        """Ask the device to compute this agent's next opinions, if all inputs have arrived."""
         me, last = self._context.me, self.history.last(self._context.me)
         if self._context.failed:
             return
@@ -253,9 +257,9 @@ class Stage:
         return [other for other, entry in entries if entry and entry.list_ >> me & 1]
 
     def beat(self, entered: bool) -> list[int]:
-        """Count one beat, and return the neighbours that the agent waits for.
+        """Count one timer tick against late neighbours, and return those that are still awaited.
 
-        `entered` says that a quorum has entered the epoch. Until then, silence uses up no patience.
+        `entered` says whether a quorum has entered the epoch. Until then, no lateness is counted.
         """
         last = self.history.last(self._context.me)
         if self._making is not _NONE or self.held is not None or last is None or last.stands:
@@ -267,11 +271,12 @@ class Stage:
     def lacking(
         self, other: int, heights: tuple[int, ...], doubts: Iterable[tuple[int, int]], most: int
     ) -> list[Statement]:
-        """Return the statements that agent `other` requests.
+        """Return the statements that answer a request from agent `other`.
 
-        These are up to `most` checked statements from its `heights` on, and the citations of its
-        `doubts`, given as (author, round). At level `sampled` it gets only its neighbours'
-        statements, with their citations.
+        `heights` counts the statements that `other` has of each author, and it gets up to `most`
+        later ones. For each (author, round) in `doubts`, it gets the statements cited there. At
+        audit level `sampled`, the later ones are only those of its neighbours, with their
+        citations.
         """
         lacking = list[Statement]()
         if len(heights) == len(self._context.genesis.keys) and other < len(heights):
@@ -289,7 +294,10 @@ class Stage:
         return list({item.id: item for item in lacking}.values())
 
     def doubts(self, other: int) -> list[tuple[int, int]]:
-        """Return (author, round) of the statements whose citations agent `other` should send."""
+        """List the statements that this agent cannot check until it gets the statements they cite.
+
+        Each is given as (author, round), for a request to agent `other`.
+        """
         behind = [
             statement for author, statement in self._checker.spots.missing() if author == other
         ]
@@ -297,7 +305,7 @@ class Stage:
         return list(dict.fromkeys((statement.author, statement.round) for statement in doubtful))
 
     def questions(self) -> set[int]:
-        """Return the authors to ask for citations that spot checks newly need."""
+        """Return the agents to ask for statements that random spot checks newly found missing."""
         if not self._rules.sampled:
             return set()
         missing = {(author, statement.id) for author, statement in self._checker.spots.missing()}
@@ -305,7 +313,11 @@ class Stage:
         return {author for author, _ in new}
 
     def _waits(self) -> list[Wait]:
-        """Return the waits that block this agent's next statement: its own, and other agents'."""
+        """Trace which late statements block this agent's next one, directly or through others.
+
+        Each `Wait` names a waiting agent, and an author that is late although it has all its
+        inputs.
+        """
         me, missing = self._context.me, functools.cache(self._missing)
         waits, seen, left = list[Wait](), {me}, [me]
         while left:
@@ -330,9 +342,10 @@ class Stage:
         ]
 
     def _may_know(self, one: int, other: int) -> bool:
-        """Tell whether agent `one` may already hold the statement of `other` that it needs.
+        """Tell whether agent `one` may already have the statement of `other` for its next round.
 
-        At level `sampled` this agent assumes so, unless `one` has reported otherwise.
+        At audit level `sampled`, this agent sees few statements, so it assumes yes unless `one` has
+        reported otherwise. At other levels, or if `one` is this agent, the answer is False.
         """
         if not self._rules.sampled or one == self._context.me:
             return False
@@ -350,7 +363,7 @@ class Stage:
             return  # a signed statement that fits no round here is dropped
 
     def _use(self, found: Checked) -> None:
-        """Forward the admitted statements, and publish the fraud proofs."""
+        """Act on the results of checks: forward accepted statements, and publish fraud proofs."""
         for statement in found.admitted:
             if not self._rules.sampled:
                 self.spread.add(statement)

@@ -46,11 +46,14 @@ class Place(NamedTuple):
 class Statement:
     """The signed opinions of `author` after `round` updates, in one epoch and generation.
 
-    Round 0 cites nothing: it states the author's evidence, or with `lock` an outcome that a quorum
-    attested in that epoch. Round r cites the statements of round r − 1 of its author and of the
-    agents in its list. `list_` marks these agents: bit n is the n-th of the author's drawn
-    neighbours. `cites` is one SHA-256 over the ids of all cited statements. `toss` is the
-    use of a coin, and `sight` a summary of the rounds before at level `sampled`.
+    A statement of round 0 has the author's evidence, and cites nothing. If `lock` is not 0, it has
+    instead the outcome that a quorum attested in epoch `lock`. A later statement cites the previous
+    round's statements of its author and of some neighbours.
+
+    - list_: a bitmask of these neighbours. Bit n is the author's n-th drawn neighbour.
+    - cites: one SHA-256 over the ids of all cited statements.
+    - toss: the statement's use of the shared tie-breaking coin.
+    - sight: a summary of earlier rounds, at audit level `sampled`.
 
     The id is the SHA-256 of the signed body. Raises `InvalidInput` for fields that `decode` would
     refuse.
@@ -106,7 +109,10 @@ class Statement:
 
     @cached_property
     def body(self) -> bytes:
-        """The bytes that are signed, after `DOMAIN`: deterministic CBOR (RFC 8949, 4.2.1)."""
+        """The statement without its signature, as deterministic CBOR (RFC 8949, 4.2.1).
+
+        The author signs the prefix `DOMAIN` followed by these bytes.
+        """
         decision, epoch, generation = self.place
         z, streak, amplified = self.opinions
         parts = [decision, epoch, packed(generation), self.author, self.round, packed(self.list_)]
@@ -116,12 +122,15 @@ class Statement:
 
     @cached_property
     def id(self) -> bytes:
-        """The SHA-256 of `DOMAIN` and the body, 32 bytes."""
+        """The statement's identifier: the SHA-256 of the bytes that its author signs."""
         return hashlib.sha256(DOMAIN + self.body).digest()
 
     @cached_property
     def encoded(self) -> bytes:
-        """The body followed by the signature. Raises `InvalidInput` if it is unsigned."""
+        """The statement's wire format: its CBOR fields, then the signature.
+
+        Raises `InvalidInput` if the statement is unsigned.
+        """
         octets("signature", self.signature, SIGNATURE_BYTES)
         return self.body + self.signature
 
@@ -158,7 +167,10 @@ def digest(cited: Iterable[bytes]) -> bytes:
 
 
 def mark(draw: Draw, author: int, heard: Iterable[int]) -> int:
-    """Encode the agents `heard` as a bitmask over the author's drawn neighbours, for `list_`."""
+    """Encode the neighbours `heard` as a statement's `list_` field.
+
+    Bit n of the result stands for the author's n-th drawn neighbour.
+    """
     drawn = draw.lists[author]
     return sum(1 << drawn.index(agent) for agent in heard)
 

@@ -37,7 +37,7 @@ class PlaceRules:
 
     @cached_property
     def closure(self) -> bool:
-        """Whether an agent checks the whole past of a statement."""
+        """Whether the audit level is `closure`, at which every agent checks every statement."""
         return self.rules.level == "closure"
 
     @cached_property
@@ -57,7 +57,7 @@ class PlaceRules:
 
     @cached_property
     def coin(self) -> Coin:
-        """The shared coin of this epoch and generation."""
+        """The shared random coin that breaks ties in this epoch and generation."""
         return Coin.of(self.rules, self.draw, self.place)
 
     def stands(self, statement: Statement) -> bool:
@@ -133,9 +133,11 @@ class PlaceRules:
         return works, [statement.opinions.z[place] for place in open_]
 
     def amplified(self, before: int, seen: Frontier, count: int) -> int:
-        """Return the bitmask of branchings that an author amplifies in round `count`.
+        """Return a bitmask of the opinions that an author amplifies in round `count`.
 
-        `before` is the bitmask of its previous round, and `seen` the result of its frontier test.
+        `before` is that bitmask for its previous round, and `seen` the result of its frontier test.
+        If the test saw a quorum, an opinion is added once its sign is shared or averaging has
+        ended.
         """
         if seen.present.bit_count() >= self.decision.quorum:
             limit = self.rules.limit(self.place.epoch)
@@ -145,10 +147,11 @@ class PlaceRules:
         return before
 
     def caught(self, cited: Sequence[Statement], sight: Sight, count: int) -> int:
-        """Return the bitmask of branchings to amplify in round `count`, at level `sampled`.
+        """Return a bitmask of the opinions to amplify in round `count`, at audit level `sampled`.
 
-        It adds to `amplified` the branchings that a cited statement amplifies before the averaging
-        limit. That statement's author passed the frontier test with this author present.
+        The author amplifies by its own frontier test on `sight`. It also follows any `cited`
+        statement that amplifies before the limit on averaging rounds. That statement's author
+        passed a frontier test that included this author, so following it is safe.
         """
         amplified = self.amplified(cited[0].opinions.amplified, self.frontier(sight), count)
         limit = self.rules.limit(self.place.epoch)
@@ -157,11 +160,14 @@ class PlaceRules:
         return amplified
 
     def frontier(self, sight: Sight) -> Frontier:
-        """Run the frontier test on the sight of a statement after round 0."""
+        """Run the frontier test on `sight`, a statement's summary of the rounds before it."""
         return frontier(sight, self.rules.horizon, len(self.tree.branchings))
 
     def sight(self, cited: Sequence[Statement], count: int) -> Sight:
-        """Summarise the past of a statement of round `count`. Empty except at level `sampled`."""
+        """Build the summary of earlier rounds for a statement of round `count` that cites `cited`.
+
+        The summary is empty unless the audit level is `sampled`.
+        """
         if not self.sampled:
             return ()
         return tuple(
@@ -171,9 +177,10 @@ class PlaceRules:
 
 
 def _level(statement: Statement, back: int, late: int) -> Level:
-    """Return the summary `back` citations behind a statement that is cited `late` rounds late.
+    """Summarise the opinions and authors that lie `back` citations behind a cited statement.
 
-    A settled statement counts for later rounds, in which its author hears only itself.
+    An author stops once its opinions settle, so its last statement may be cited `late` rounds after
+    its time. For those rounds, the statement counts as citing only itself.
     """
     if late < back <= late + len(statement.sight):
         return statement.sight[back - late - 1]

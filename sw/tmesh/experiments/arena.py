@@ -18,20 +18,21 @@ from tmesh.text import escape_controls
 class Row:
     """Statistics over all runs with one kind and number of Byzantine agents.
 
-    Shares of runs:
+    These fields are shares of the runs:
 
-    - decided: every honest agent got a certificate. In the round model enough agents settled for
-      one, and it can reach all.
-    - stalled: not decided, although links connect the honest agents without the Byzantine ones.
-    - split: honest agents had two outcomes.
-    - wrong: an honest agent had an outcome that most honest agents did not prefer.
-    - followed: most honest agents had the outcome that they preferred.
-    - stated: the stated evidence won. Only runs count whose evidence has a mean of at least a tenth
-      of the cap; None if there are none.
+    - decided: every honest agent got a certificate. In the round model, which simulates no
+      messages, enough agents settled for a certificate that could reach all.
+    - stalled: not decided, although the honest agents were connected among themselves.
+    - split: honest agents ended with different outcomes.
+    - wrong: an honest agent ended with an outcome that the honest majority did not prefer.
+    - followed: the honest majority got the outcome that it preferred.
+    - stated: the winner was the outcome that the stated evidence favoured, lies included. Runs
+      count only if that evidence averages at least a tenth of its cap. None if no run counts.
 
-    Medians: rounds are an agent's statements over all generations, in the runs that decided. The
-    round model has no delays, frames, bytes or seconds, and its channel is None. `bytes` are of
-    the whole swarm. excluded: the most honest agents with a proof against them.
+    `rounds_p50` and `rounds_p95` are percentiles of an agent's statements, in the runs that
+    decided. `delays_p50`, `frames`, `bytes` (of the whole swarm) and `seconds` are medians. These
+    four and `channel` are None in the round model. `excluded` is the most honest agents that any
+    run excluded.
     """
 
     protocol: str
@@ -70,7 +71,10 @@ def scenarios(
     faulty: Sequence[int],
     adversaries: Sequence[str],
 ) -> list[Scenario]:
-    """Vary `base` over all majorities, Byzantine counts and kinds, without duplicates."""
+    """Return a variant of `base` for each majority, number of Byzantine agents, and attack.
+
+    A majority is the share of agents that prefer the same outcome. Duplicates are dropped.
+    """
     variants = list[Scenario]()
     for majority, count in itertools.product(majorities, faulty):
         for name in adversaries if count else [""]:
@@ -80,9 +84,10 @@ def scenarios(
 
 
 class Arena:
-    """Runs scenarios for many seeds, in the round model and message by message on each channel.
+    """Runs each scenario for many seeds, and collects statistics on the outcomes.
 
-    Runs with a result in `store` are not measured again.
+    A scenario runs in the round model, which simulates no messages, and then message by message on
+    each of `channels`. Runs with a result in `store` are not repeated.
     """
 
     def __init__(
@@ -171,7 +176,10 @@ def _quantile(values: Sequence[float], q: float) -> float | None:
 
 
 def table(measured: Sequence[Row]) -> Iterator[str]:
-    """Yield the lines of a Markdown table. Percentages are of runs; other figures are medians."""
+    """Yield the lines of a Markdown table of results, with a row for each swarm and attack.
+
+    Percentages are shares of the runs, and the other figures are medians.
+    """
     titles = ("decided, %", "right, %", "rounds", "kB per agent", "seconds")
     yield f"| swarm | Byzantine agents | {' | '.join(titles)} |"
     yield f"|---|---|{'--:|' * len(titles)}"
@@ -190,7 +198,10 @@ def table(measured: Sequence[Row]) -> Iterator[str]:
 
 
 def _describe_swarm(row: Row) -> str:
-    """Name a row's mesh and majority, and its channel and audit level unless they are default."""
+    """Label a table row with its mesh, its initial split of opinions (as 60/40), and its channel.
+
+    The audit level is added unless it is the default.
+    """
     percent = round(100 * row.majority)
     parts = [row.topology, f"{percent}/{100 - percent}" if percent < 100 else "unanimous"]
     if row.channel is not None:

@@ -74,7 +74,7 @@ def machine() -> str:
 
 
 def table(measured: list[Row]) -> Iterator[str]:
-    """Yield the lines of a Markdown table. It omits batch sizes and notes, which the JSON has."""
+    """Yield the lines of a Markdown table of the timings, without their batch sizes and notes."""
     yield f"{machine()}\n"
     yield "| work | by | ns per operation | ratio |\n|---|---|--:|--:|"
     for row in measured:
@@ -170,7 +170,10 @@ def _meet_with_numpy(r: FloatArray, pairs: IntArray, c: FloatArray, both: bool) 
 
 
 def _time_meetings(rng: np.random.Generator) -> Iterator[Row]:
-    """Time gossip of random pairs of resident states, updating the first state or both."""
+    """Time gossip between random pairs of states that stay in a device's memory.
+
+    Each device is timed twice: updating only the first state of each pair, and updating both.
+    """
     r = rng.normal(size=(AGENTS, 3))
     r /= np.linalg.norm(r, axis=1, keepdims=True)
     first = rng.integers(0, AGENTS, MEETINGS)
@@ -216,7 +219,10 @@ def _time_meetings(rng: np.random.Generator) -> Iterator[Row]:
 def _time_cocotb(
     work: str, r: FloatArray, pairs: IntArray, u: ComplexArray, base: float, verilated: float
 ) -> Iterator[Row]:
-    """Time the same Verilated core when a cocotb bench drives it cycle by cycle."""
+    """Time gossip on the Verilated core when a cocotb bench drives it cycle by cycle.
+
+    `base` and `verilated` are the nanoseconds per pair of NumPy and of Verilator without cocotb.
+    """
     from tmesh_sim.benches import rate
 
     config, few = CONFIGS["sim-gossip"], pairs[:COCOTB_MEETINGS]
@@ -228,7 +234,10 @@ def _time_cocotb(
 
 
 def _time_rounds(rng: np.random.Generator) -> Iterator[Row]:
-    """Time an agent's round (mean of nine states, ρ⁴/Tr ρ⁴, entropy), and the entropy alone."""
+    """Time one opinion update on each device, and also the entropy of a state alone.
+
+    An update averages nine states, purifies the mean ρ to ρ⁴/Tr ρ⁴, and computes its entropy.
+    """
     r = rng.normal(size=(AGENTS, 3))
     r /= np.linalg.norm(r, axis=1, keepdims=True) * rng.uniform(1, 2, (AGENTS, 1))
     agents = rng.integers(0, AGENTS, ROUNDS)
@@ -338,7 +347,10 @@ def _time_eigenvalues(rng: np.random.Generator) -> Iterator[Row]:
 
 
 def _list_routed(work: str, kind: str, batch: int, base: float) -> Iterator[Row]:
-    """Yield a row for each design of a kind in routed.json, at its clock rate after routing."""
+    """Yield the timing of each FPGA design in routed.json whose name starts with `kind`.
+
+    The time per operation is calculated from the design's clock rate after place and route.
+    """
     for routed in json.loads((files("tmesh.experiments") / "routed.json").read_text("utf-8")):
         if routed["design"].startswith(kind):
             ns = routed["interval"] / routed["mhz_median"] * 1e3

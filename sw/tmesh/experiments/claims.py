@@ -31,7 +31,11 @@ class Table(NamedTuple):
 
 
 def superposition() -> Table:
-    """Purify two opinions with the same probabilities. Only the first has coherence."""
+    """Test whether a superposition changes the result of purifying an opinion.
+
+    Two opinions with the same outcome probabilities are purified. One has off-diagonal terms
+    (coherence), and the other has none.
+    """
     rows = dict[str, tuple[float, ...]]()
     with open_device("model") as device:
         for name, x in (("superposition", np.sqrt(1 - 0.2**2)), ("without coherence", 0.0)):
@@ -43,9 +47,11 @@ def superposition() -> Table:
 
 
 def collapse(seeds: Sequence[int]) -> Table:
-    """Count the runs on a ring that settle on both outcomes, and the runs that agree in the end.
+    """Test whether amplifying opinions too early splits a swarm whose mesh is a ring.
 
-    The agents of the first row amplify before they know that all agree.
+    Agents amplify after 8 rounds in the first row, and after the frontier test in the second. Each
+    row counts the runs in which agents settle on different outcomes, and the runs that still
+    certify one outcome.
     """
     ring = Scenario(agents=AGENTS, topology=Topology(kind="ring"), device="model")
     rows = dict[str, tuple[float, ...]]()
@@ -63,7 +69,11 @@ def _split(result: Result) -> bool:
 
 
 def cohomology() -> Table:
-    """Compare dim H¹ and the consistency radius on a line and a ring, with and without dissent."""
+    """Test whether sheaf cohomology detects disagreement between agents.
+
+    The table gives dim H¹ and the consistency radius, a measure of disagreement across links. It
+    covers a line and a ring of agents, each unanimous and split in half.
+    """
     line = [(agent, agent + 1) for agent in range(AGENTS - 1)]
     opinions = {"all agree": np.ones(AGENTS), "halves disagree": np.repeat([1, -1], AGENTS // 2)}
     rows = dict[str, tuple[float, ...]]()

@@ -1,6 +1,6 @@
 """Runs etcd, a crash-tolerant store, as a baseline for `tmesh measure live`.
 
-Its members are processes of this machine. Relays between them delay each byte.
+The cluster's members are local processes. TCP relays between them add a network delay.
 """
 
 import base64
@@ -92,7 +92,7 @@ class Client:
         return self._ask("put", value=_encode_base64(value)) is not None
 
     def read(self) -> str:
-        """Read the value from this member's local copy, which may be stale."""
+        """Read the benchmark's key from this member's local copy, which may be stale."""
         reply = self._ask("range", serializable=True) or {}
         (pair,) = reply.get("kvs", [{"value": ""}])
         return base64.b64decode(pair["value"]).decode()

@@ -1,7 +1,7 @@
 """`tmesh measure exclusions`: how fast all honest agents learn that an agent lied.
 
-64 agents run on a geometric mesh, with one liar of each provable kind. Each message takes the same
-time, so the time from the first proof to the last honest agent counts hops.
+64 agents run on a geometric mesh, with one liar for each attack that yields a fraud proof. Every
+message has the same delay, so the time that a proof takes to spread gives its number of hops.
 """
 
 from collections.abc import Mapping
@@ -30,9 +30,10 @@ KINDS = (
 
 
 def play(cell: Mapping[str, Any], seed: int) -> dict[str, Any]:
-    """Simulate one run, and return the hops until all honest agents hold each liar's proof.
+    """Simulate one run, and count the hops until each liar's fraud proof reaches all honest agents.
 
-    The entry of a liar's kind is None if some honest agent never got the proof.
+    The result's `spread` maps each attack to its hops, or to None if some honest agent never got
+    the proof.
     """
     scenario = Scenario(
         majority=0.8,
@@ -53,7 +54,7 @@ def play(cell: Mapping[str, Any], seed: int) -> dict[str, Any]:
 
 
 def report() -> dict[str, Any]:
-    """Measure and print the table. Return the results of all runs, by audit level."""
+    """Measure how fast fraud proofs spread, and print a table. Return all runs by audit level."""
     cells = [{"level": level} for level in LEVELS]
     campaign = Campaign(play, cells, range(SEEDS))
     with counted(len(campaign.missing)) as step:

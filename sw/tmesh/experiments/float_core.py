@@ -10,9 +10,11 @@ from tmesh.numeric import ComplexArray, IntArray
 
 
 class FloatCore(CountingCore):
-    """Runs the steps of `tmesh.fusion.gossip` by Kronecker products, matmul and LAPACK.
+    """A floating-point NumPy stand-in for the core, as a speed baseline for `tmesh.fusion.gossip`.
 
-    All links of a colour form one batch. Numbers are rounded only when a call returns.
+    It uses Kronecker products, matmul and LAPACK. Links that share no agent (one colour of the
+    mesh's edge colouring) form one batch. Numbers are rounded to fixed point only when a call
+    returns.
     """
 
     def __init__(self) -> None:
@@ -40,7 +42,10 @@ class FloatCore(CountingCore):
         return self._to_integers(_kron(self._to_complex(a), self._to_complex(b)))
 
     def find_dominant(self, mixtures: IntArray) -> tuple[IntArray, IntArray]:
-        """Return the dominant eigenvectors, and zeros for the entropies, which gossip ignores."""
+        """Return the dominant eigenvector of each density matrix, and zeros in place of entropies.
+
+        The core's interface also returns entropies, but gossip does not use them.
+        """
         vectors = np.linalg.eigh(self._to_complex(mixtures))[1]
         return self._to_integers(vectors[..., -1]), np.zeros(len(mixtures), dtype=np.int64)
 

@@ -1,4 +1,7 @@
-"""A baseline for *sections*: the flooded sum, with the same signatures, messages and relaying."""
+"""A baseline for *sections*: agents flood their evidence, and vote once on its sum.
+
+It uses the same signatures, messages and relaying as *sections*, so that costs are comparable.
+"""
 
 from tmesh.fusion import Value
 from tmesh.sections import SectionAgent
@@ -11,7 +14,10 @@ _VOTES = Topic(Form.COMMIT, 1)
 
 
 class _SingleVote(Ballot):
-    """Commits to the agent's value at once. If the values differ, no second round helps."""
+    """Voting in a single phase: each agent commits to its own value at once.
+
+    If the agents' values differ, there is no second attempt to agree.
+    """
 
     @property
     def has_attested(self) -> bool:
@@ -35,6 +41,9 @@ class FloodedSumAgent(SectionAgent):
 
 
 class FloodedSumWorld(SectionWorld):
-    """A run whose honest agents follow the flooded sum. Its scenario must not aggregate votes."""
+    """A simulated swarm whose honest agents flood their evidence and vote once (`FloodedSumAgent`).
+
+    Its scenario must not enable aggregate votes.
+    """
 
     agent_class = FloodedSumAgent

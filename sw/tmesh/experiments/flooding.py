@@ -1,4 +1,4 @@
-"""*Sections* with flooding instead of subscriptions, to measure how much its relaying saves."""
+"""A variant of *sections* that floods every item, to measure the savings of selective relaying."""
 
 from tmesh.sections import SectionAgent, SectionEffect
 from tmesh.sections.message import Gossip
@@ -6,10 +6,9 @@ from tmesh.swarm.section_world import SectionWorld
 
 
 class FloodingAgent(SectionAgent):
-    """Treats every neighbour as subscribed to every author.
+    """An agent of *sections* that floods: it forwards each item to all neighbours that lack it.
 
-    It forwards each item to all neighbours that have not listed it. It expects well-formed
-    messages, so it is for experiments alone.
+    It does not handle malformed messages, so it is only for experiments.
     """
 
     def receive(self, message: bytes, source: int) -> list[SectionEffect]:
@@ -19,6 +18,6 @@ class FloodingAgent(SectionAgent):
 
 
 class FloodingWorld(SectionWorld):
-    """A run whose honest agents flood."""
+    """A simulated swarm whose honest agents forward every item to all neighbours."""
 
     agent_class = FloodingAgent

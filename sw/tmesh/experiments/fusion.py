@@ -31,7 +31,10 @@ ATTACKS = [(liars, lie) for liars in (9, FAULTS) for lie in (MUTE, *LINK_LIES)]
 
 
 def measure_honest(seeds: range) -> Iterator[Row]:
-    """Compare frames without liars with least squares: on rings, and on meshes in three formats."""
+    """Compare the error of fused frames with that of least squares, in swarms without liars.
+
+    The rows cover rings of several sizes, and random meshes at 16, 14 and 12 fraction bits.
+    """
     for least, most in ((3, 8), (9, 32), (33, 64)):
         rings = [
             measure_graph(nx.cycle_graph(size), np.random.default_rng([size, seed]))
@@ -45,7 +48,10 @@ def measure_honest(seeds: range) -> Iterator[Row]:
 
 
 def measure_frames(seeds: range, with_gtsam: bool = False) -> Iterator[Row]:
-    """Compare frames under each lie with unchecked least squares, and optionally with GTSAM."""
+    """Compare the error of fused frames with that of plain least squares, under each attack.
+
+    `with_gtsam` adds GTSAM's robust solver to the comparison.
+    """
     for liars, lie in ATTACKS:
         errors: dict[str, list[FloatArray]] = defaultdict(list)
         for seed in seeds:
@@ -60,7 +66,10 @@ def measure_frames(seeds: range, with_gtsam: bool = False) -> Iterator[Row]:
 
 
 def measure_warnings(seeds: range) -> Iterator[Row]:
-    """Count how often a value warns of each lie, and how often an honest agent gets no frame."""
+    """Count for each attack on frames how often fusion flags its result as contested.
+
+    Each row also counts wrong results without that flag, and honest agents left without a frame.
+    """
     for liars, lie in ATTACKS:
         contested = unnoticed = frameless = 0
         for seed in seeds:
@@ -79,7 +88,10 @@ def measure_warnings(seeds: range) -> Iterator[Row]:
 
 
 def measure_attitude(seeds: range) -> Iterator[Row]:
-    """Compare attitudes with SciPy's mean, while a third of the agents tell the same lie."""
+    """Measure the error of fused attitudes while a third of the agents tell the same lie.
+
+    Each row has one size of lie, and compares fusion with SciPy's mean of rotations.
+    """
     for lie_degrees in (0, 4, 7, 10, 60):
         runs = [_compare_attitude(lie_degrees, np.random.default_rng(seed)) for seed in seeds]
         errors, plain_errors, deviations = np.array(runs).T
@@ -93,7 +105,10 @@ def measure_attitude(seeds: range) -> Iterator[Row]:
 
 
 def measure_cost(seeds: range, sizes: Sequence[int] = (64, 640)) -> Iterator[Row]:
-    """Measure a collapse of frames on `model`, without liars and with 14 % that invent links."""
+    """Measure the time and memory of fusing frames on the software model of the core.
+
+    Each swarm size runs without liars, and with 14 % of the agents inventing links.
+    """
     fuse(draw_mesh(AGENTS, 0).to_evidence())  # compiles the loops
     for agents in sizes:
         for liars in (0, agents * 9 // 64):
@@ -132,7 +147,7 @@ def _compare_honest(name: str, meshes: list[Mesh], f: int) -> Row:
 
 
 def _solve_mesh(mesh: Mesh, with_gtsam: bool) -> dict[str, dict[int, Rotation]]:
-    """Return the frames that each method finds."""
+    """Estimate a mesh's frames with T-MESH, plain least squares and optionally GTSAM, by name."""
     links = solvers.average_ends(mesh.links)
     unchecked = solvers.solve_least_squares(links)
     solutions = {"T-MESH": fuse(mesh.to_evidence()).value, "unchecked": unchecked}
@@ -143,7 +158,11 @@ def _solve_mesh(mesh: Mesh, with_gtsam: bool) -> dict[str, dict[int, Rotation]]:
 
 
 def _compare_attitude(lie_degrees: float, rng: np.random.Generator) -> FloatArray:
-    """Return in degrees: the error, that of the plain mean, and the distance from SciPy's mean."""
+    """Fuse one set of attitudes with lies among them, and return three angles in degrees.
+
+    They are the error of fusion, the error of the plain mean, and the angle between the fused
+    attitude and SciPy's mean of the unpruned reports.
+    """
     truth = Rotation.random(rng=rng)
     lie = Rotation.from_euler("x", lie_degrees, degrees=True) * truth
     honest = draw_noise(AGENTS - FAULTS, NOISE_DEGREES, rng) * truth
@@ -174,5 +193,5 @@ def _compute_rms(errors: FloatArray) -> float:
 
 
 def _is_off(errors: FloatArray) -> bool:
-    """Tell whether any honest agent errs by more than the tolerance."""
+    """Tell whether any of these frame errors, in degrees, exceeds fusion's default tolerance."""
     return bool(errors.max() > DEFAULT_TOLERANCE_DEGREES)

@@ -1,4 +1,7 @@
-"""`tmesh measure growth`: the cost of operations on resident states, and the use of the lanes."""
+"""`tmesh measure growth`: how the core's gossip scales with agents, events and lanes.
+
+It also measures how busy the lanes are, and the cycles that each command takes.
+"""
 
 import dataclasses
 import time
@@ -36,7 +39,7 @@ DEVICES = ("reference", "model", "verilator")
 
 @dataclasses.dataclass(frozen=True)
 class Point:
-    """The time and core cycles of one gossip event on random pairs, in one configuration."""
+    """The time and core cycles that combining one random pair of states takes, in one setup."""
 
     device: str
     lanes: int
@@ -47,7 +50,7 @@ class Point:
 
 
 def points(seed: int) -> Iterator[Point]:
-    """Yield the cost of an event as the numbers of agents, of events and of lanes grow."""
+    """Yield the cost of combining one pair of states, as agents, pairs and lanes grow in number."""
     for agents in AGENTS:
         yield from (_point(device, 1, agents, EVENTS[0], seed) for device in DEVICES)
     for events in EVENTS:
@@ -81,7 +84,10 @@ def _config(lanes: int, agents: int) -> CoreConfig:
 
 
 def rounds(seed: int) -> Iterator[tuple[str, int, float]]:
-    """Yield each command's name, its core cycles alone, and its mean cycles back to back."""
+    """Time the core's commands in clock cycles, and yield (name, latency, interval) for each.
+
+    The latency is that of a single command. The interval is the mean cycles per command in a batch.
+    """
     rng = np.random.default_rng(seed)
     agents, heard = rng.integers(0, 4096, ROUNDS), rng.integers(0, 4096, (ROUNDS, 8))
     pairs = np.arange(4096).reshape(-1, 2)[:ROUNDS]
@@ -118,13 +124,13 @@ def rounds(seed: int) -> Iterator[tuple[str, int, float]]:
 
 @dataclasses.dataclass(frozen=True)
 class Use:
-    """How the lanes spent their cycles, as shares that sum to 1.
+    """How the core's lanes spent their cycles during gossip, as shares that sum to 1.
 
-    - useful: computing an event.
-    - empty: idle in a bundle that other lanes use.
+    - useful: combining a pair of states.
+    - empty: idle in a cycle in which other lanes work.
     - held: waiting for an earlier result.
-    - starved: waiting for the link, or for the pipeline to drain.
-    - other: loading the operator, headers and replies.
+    - starved: waiting for the link to the host, or for the pipeline to drain.
+    - other: loading the unitary, and handling headers and replies.
     """
 
     lanes: int
@@ -137,7 +143,10 @@ class Use:
 
 
 def uses(seed: int, most: int = 3, events: int = EVENTS[-1]) -> Iterator[Use]:
-    """Yield the use of 1 to `most` lanes by random pairs of 4,096 agents, in both write modes."""
+    """Measure how busy cores with 1 to `most` lanes are, in gossip among 4,096 agents.
+
+    Each core combines `events` random pairs twice: updating the first state of each, then both.
+    """
     kinds: tuple[Literal["first", "both"], ...] = ("first", "both")
     pairs = _draw_pairs(4096, events, seed)
     for lanes in range(1, most + 1):
@@ -158,7 +167,7 @@ def uses(seed: int, most: int = 3, events: int = EVENTS[-1]) -> Iterator[Use]:
 
 
 def _count_bundles(pairs: IntArray, both: bool, lanes: int) -> Iterator[int]:
-    """Yield the number of scheduled bundles in each packet."""
+    """Split gossip `pairs` into packets, and yield the number of bundles that each one needs."""
     from tmesh_hw.resident import distance
 
     for first in range(0, len(pairs), PACKET):
@@ -167,7 +176,11 @@ def _count_bundles(pairs: IntArray, both: bool, lanes: int) -> Iterator[int]:
 
 
 def picture(measured: list[Point], path: Path) -> None:
-    """Save two plots at `path`: useful multiplications per cycle, and the time of an event."""
+    """Plot the gossip measurements, and save the figure at `path`.
+
+    One panel shows useful multiplications per cycle against multipliers. The other shows the time
+    per pair of states against the number of agents.
+    """
     figure = Figure(figsize=(9, 3.8), layout="constrained")
     roof, cost = figure.subplots(1, 2)
     # For each number of lanes, keep the last point, which has the most events.
@@ -189,7 +202,10 @@ def picture(measured: list[Point], path: Path) -> None:
 
 
 def report(seed: int, path: Path) -> dict[str, Any]:
-    """Measure, print the tables and save the plots at `path`. Return the figures as JSON values."""
+    """Measure how gossip on the core scales, print tables, and save plots at `path`.
+
+    Returns the measurements as JSON values.
+    """
     measured = []
     print("| device | lanes | agents | events | ns per event | cycles per event |")
     print("|---|--:|--:|--:|--:|--:|")

@@ -38,7 +38,7 @@ Delivery = Mapping[tuple[int, int], float]
 
 
 class MeasuredLinks(Channel):
-    """Links that each lose their own share of the packets, independently."""
+    """A channel that drops packets at random, with a separate delivery ratio for each link."""
 
     delivery: dict[tuple[int, int], float]
 
@@ -66,7 +66,7 @@ def link_perfectly(graph: nx.Graph) -> Delivery:
 
 
 def find_good_links(delivery: Mapping[Any, float]) -> nx.Graph:
-    """Return the graph of the links that are good both ways."""
+    """Return the graph of the links that deliver at least half of their packets both ways."""
     links = [
         (a, b) for (a, b), share in delivery.items() if min(share, delivery.get((b, a), 0)) >= GOOD
     ]
@@ -74,7 +74,11 @@ def find_good_links(delivery: Mapping[Any, float]) -> nx.Graph:
 
 
 def read_well_connected(trace: Path, channel: int) -> Delivery:
-    """Return the delivery ratios within a K7 trace's largest group of well-connected radios."""
+    """Read the links' delivery ratios from a radio trace in the K7 format.
+
+    Only the largest group of radios connected by good links is kept, renumbered from 0. A good link
+    delivers at least half of its packets both ways.
+    """
     delivery = read_delivery(trace, channel)
     parts = list(nx.connected_components(find_good_links(delivery)))
     if not parts:
@@ -86,9 +90,10 @@ def read_well_connected(trace: Path, channel: int) -> Delivery:
 
 
 def measure_mesh(delivery: Delivery, decisions: int) -> dict[str, Any]:
-    """Time decisions on a point, each asked by a node at the rim of the mesh.
+    """Time how long real nodes take to agree on a point, over links with these delivery ratios.
 
-    Agent i believes the point i, so the right median is known.
+    A node at the edge of the mesh starts each decision. Agent i reports the coordinate i, so the
+    correct median is known.
     """
     graph = find_good_links(delivery)
     asker, seconds, right = nx.periphery(graph)[0], list[float](), 0
@@ -113,7 +118,10 @@ def measure_mesh(delivery: Delivery, decisions: int) -> dict[str, Any]:
 
 
 def measure_split() -> dict[str, Any]:
-    """Split six nodes into halves that favour different labels, and heal the cut."""
+    """Partition six real nodes into halves that favour different labels, then reconnect them.
+
+    Returns their provisional and final results, and the seconds from reconnecting to the decision.
+    """
     evidence = [{"east": 0.9, "west": 0.1}] * 3 + [{"east": 0.4, "west": 0.6}] * 3
     everyone = link_perfectly(nx.complete_graph(len(evidence)))
     with ThreadPoolExecutor(len(evidence)) as callers, _run_swarm(everyone) as (ether, clients):
@@ -134,7 +142,10 @@ def measure_split() -> dict[str, Any]:
 
 @contextlib.contextmanager
 def _run_swarm(delivery: Delivery) -> Iterator[tuple[Ether, Sequence[Client]]]:
-    """Run a node in each network namespace. Yield once all hear their good neighbours."""
+    """Start real nodes in network namespaces, over links with these delivery ratios.
+
+    Yields the emulated network and a client for each node, once the nodes hear their neighbours.
+    """
     graph, channel = (
         find_good_links(delivery),
         MeasuredLinks(minimum=DELAY, delivery=dict(delivery)),

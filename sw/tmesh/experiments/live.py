@@ -1,7 +1,7 @@
 """`tmesh measure live`: times decisions of real nodes over UDP, beside writes to etcd.
 
-Each node delays, and in some cases loses, the datagrams that it sends. So the figures need no
-network: the channel is a model, and everything else is real.
+The nodes run on one machine, and each delays or drops its outgoing datagrams to imitate a network.
+Everything else is real.
 """
 
 import contextlib
@@ -55,8 +55,9 @@ class Case:
     """The setup of one measured swarm.
 
     - loss, delay: the share of lost datagrams, and their delay in seconds.
-    - byzantine: the Byzantine kind of the last ⌊(n − 1)/3⌋ nodes, or empty.
-    - far, pauses: a different delay and a duty cycle for the last node.
+    - byzantine: the attack that the last ⌊(nodes − 1)/3⌋ nodes run, or empty for none.
+    - far: a different delay in seconds for the last node.
+    - pauses: a cycle in which the last node's process runs and is suspended.
     - kind: the kind of evidence.
     - rounds: whether the swarm runs *rounds* instead of *sections*.
     """
@@ -72,11 +73,11 @@ class Case:
 
     @property
     def honest(self) -> int:
-        """The number of honest nodes, which come first."""
+        """The number of honest nodes. They have lower numbers than the Byzantine ones."""
         return self.nodes - (self.nodes - 1) // 3 if self.byzantine else self.nodes
 
     def list_evidence(self) -> list[Evidence]:
-        """Return each node's evidence. Measurements have a noise of two units or degrees."""
+        """Return each node's evidence. Points have Gaussian noise of 2, and angles of 2°."""
         rng, nodes = np.random.default_rng(0), np.arange(self.nodes)
         match self.kind:
             case "point":
@@ -118,9 +119,9 @@ CASES = (
 
 
 def report(decisions: int, only: str) -> list[dict[str, Any]]:
-    """Measure the cases whose name matches `only`, print the table, and return its rows.
+    """Time real swarms whose description matches `only`, print a table, and return its rows.
 
-    Larger swarms make proportionally fewer than `decisions` decisions.
+    A swarm of seven nodes makes `decisions` decisions, and larger ones proportionally fewer.
     """
     print("| channel and agents | certificate, ms, p50 | p99 | kB sent | CPU, ms | memory, MB |")
     print("|---|--:|--:|--:|--:|--:|")
@@ -140,7 +141,10 @@ def report(decisions: int, only: str) -> list[dict[str, Any]]:
 
 
 def measure(case: Case, decisions: int, port: int) -> dict[str, Any]:
-    """Run a case. Return the latency of each decision, and a node's mean costs per decision."""
+    """Run real nodes as `case` describes, and time `decisions` decisions.
+
+    Returns the latency of each decision, and a node's mean traffic and processor time per decision.
+    """
     evidence, slow = case.list_evidence(), case.far is not None or case.pauses is not None
     with run_case(case, port) as (swarm, last_process):
         asked = swarm[: case.honest - slow]
@@ -164,7 +168,11 @@ def measure(case: Case, decisions: int, port: int) -> dict[str, Any]:
 
 @contextlib.contextmanager
 def run_case(case: Case, port: int) -> Iterator[tuple[list[Path], Process]]:
-    """Run a swarm whose nodes all have evidence for "slot". Yields folders and the last process."""
+    """Run real nodes as `case` describes, for the duration of a `with` block.
+
+    Each node gets evidence for the resource "slot". Yields the nodes' folders, and the process of
+    the last node.
+    """
     with tempfile.TemporaryDirectory() as place:
         swarm = folders(Path(place), case.nodes, port, rules=ROUNDS_RULES if case.rounds else None)
         for number, folder in enumerate(swarm):
@@ -190,7 +198,7 @@ def _decide(swarm: Sequence[Path], evidence: Sequence[Evidence], decisions: int)
 
 @contextlib.contextmanager
 def _pausing(process: Process, pauses: Pauses | None) -> Iterator[None]:
-    """Stop a process again and again until the block ends."""
+    """Suspend and resume a process in the cycle `pauses`, for the duration of a `with` block."""
     ended = threading.Event()
 
     def work() -> None:

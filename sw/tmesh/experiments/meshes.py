@@ -31,7 +31,7 @@ class Mesh:
     honest: list[int]
 
     def to_evidence(self) -> list[Frames | None]:
-        """Return the input of `tmesh.fuse`, at the default tolerance."""
+        """Return each agent's reported links as evidence for `tmesh.fuse`; None for no links."""
         return [Frames(stated) if stated else None for stated in self.links]
 
 
@@ -59,7 +59,11 @@ def draw_mesh(agents: int, seed: int, liars: int = 0, lie: str = MUTE) -> Mesh:
 
 
 def measure_graph(graph: nx.Graph, rng: np.random.Generator) -> Mesh:
-    """Draw a body's rotation for each of the nodes 0 to n − 1, and measure each edge honestly."""
+    """Build an honest test case for frames on a graph with the nodes 0 to n − 1.
+
+    Each agent gets a random true attitude, and each edge a noisy measurement of the relative
+    rotation.
+    """
     agents = list(range(len(graph)))
     truth = Rotation.random(len(agents), rng=rng)
     links = measure_links(truth, [np.sort(list(graph[i])) for i in agents], NOISE_DEGREES, rng)

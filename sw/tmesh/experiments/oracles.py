@@ -27,9 +27,10 @@ HEAD = """| protocol | figure | source | known | measured | from | to |
 
 @dataclasses.dataclass(frozen=True)
 class Oracle:
-    """A known figure of a protocol, and a way to measure it.
+    """A number that theory or a paper predicts for a protocol, and a way to measure it.
 
-    `measure` returns the figure for a seed. `rounding` is half a unit of the source's last digit.
+    `measure` returns the simulated number for a seed. `rounding` is the tolerance for a rounded
+    `expected` value: half a unit of its last digit.
     """
 
     protocol: str
@@ -42,7 +43,7 @@ class Oracle:
 
 @dataclasses.dataclass(frozen=True)
 class Measured:
-    """The measured mean of an oracle's figure, and its confidence interval."""
+    """The simulated mean of a number that theory predicts, and its confidence interval."""
 
     oracle: Oracle
     mean: float
@@ -51,13 +52,13 @@ class Measured:
 
     @property
     def holds(self) -> bool:
-        """Whether the known figure is in the interval."""
+        """Whether the predicted value lies within the measurement's confidence interval."""
         slack = self.oracle.rounding
         return self.low - slack <= self.oracle.expected <= self.high + slack
 
 
 def measured(oracle: Oracle) -> Measured:
-    """Measure an oracle's figure over `SEEDS` seeds, with its confidence interval."""
+    """Simulate the number that `oracle` predicts, and return its mean and confidence interval."""
     values = [oracle.measure(seed) for seed in range(SEEDS)]
     mean, spread = float(np.mean(values)), float(sem(values))
     half = spread * float(t.ppf((1 + CONFIDENCE) / 2, len(values) - 1))
@@ -83,9 +84,9 @@ def _wins(name: str, share: float, agents: int, seed: int, runs: int = 1, **fiel
 
 
 def _after(name: str, share: float, seed: int) -> FloatArray:
-    """Return the shares of 500 agents with outcome 0, 1 and none after one step.
+    """Run one step of the protocol `name` on 500 agents, of which `share` start with outcome 0.
 
-    `share` of them start with outcome 0.
+    Returns the shares of agents that then hold outcome 0, outcome 1, and no outcome.
     """
     run = PROTOCOLS[name](Game.between(500, share, seed=seed))
     everybody = np.arange(500)
@@ -95,7 +96,7 @@ def _after(name: str, share: float, seed: int) -> FloatArray:
 
 
 def _polls(seed: int) -> float:
-    """Return an honest Snowball agent's mean polls when a tenth of its neighbours contradict it."""
+    """Return the mean polls that an honest Snowball agent needs to decide, among 10 % liars."""
     game = Game.between(501, 1, liars=50, seed=seed)
     run, polls = PROTOCOLS["snowball"](game), 0
     while not run.ended:

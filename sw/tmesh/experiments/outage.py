@@ -1,7 +1,8 @@
 """`tmesh measure outage`: cuts off two of seven machines for a while, with T-MESH and etcd.
 
-Each machine is a network namespace (`tmesh.network.ether`), and real packets take `DELAY` between
-them. etcd's leader is one of the two, which is its worst case. T-MESH has no leader.
+Each machine is a network namespace (`tmesh.network.ether`), and packets take `DELAY` seconds
+between them. etcd's leader is among the two cut-off machines, which is etcd's worst case. T-MESH
+has no leader.
 """
 
 import contextlib
@@ -29,9 +30,9 @@ BEFORE, CUT = 3.0, 10.0
 class System(NamedTuple):
     """A running T-MESH swarm or etcd cluster, as the outage experiment drives it.
 
-    - write: make one decision at a machine.
-    - last: the number of the latest decision that a machine knows.
-    - apart: the machines in the cut.
+    - write: a function (machine, number) that makes one decision at a machine.
+    - last: a function that returns the number of the latest decision that a machine knows.
+    - apart: the machines to cut off from the others.
     """
 
     name: str
@@ -41,7 +42,7 @@ class System(NamedTuple):
 
 
 def report() -> list[dict[str, Any]]:
-    """Measure each system, print the table, and return its rows."""
+    """Measure T-MESH and etcd through a network partition, print a table, and return its rows."""
     print("| system | longest gap before, s | longest gap in the cut, s | all agree after, s |")
     print("|---|--:|--:|--:|")
     rows = []
@@ -58,8 +59,8 @@ def report() -> list[dict[str, Any]]:
 def measure(ether: Ether, system: System) -> dict[str, float]:
     """Keep a system deciding through a partition, and return its timings in seconds.
 
-    `before` and `cut` are the longest gaps between decisions. `agreed` is the time from healing
-    until the cut-off machines know all decisions.
+    `before` and `cut` are the longest gaps between decisions before and during the partition.
+    `agreed` is the time from its end until the cut-off machines know all decisions.
     """
     ends, stopped = [time.monotonic()], threading.Event()
     connected = [machine for machine in range(MACHINES) if machine not in system.apart]

@@ -29,9 +29,11 @@ _SPIN = "import os, sys\nwhile os.getppid() == int(sys.argv[1]): sum(range(100_0
 
 
 def measure_overload(counts: Sequence[int]) -> Iterator[dict[str, Any]]:
-    """Yield a row for lone decisions, and one for each number of simultaneous ones.
+    """Measure the throughput of real nodes on a machine whose processor cores are kept busy.
 
-    Each decision has a caller with its own connection; the callers spread evenly over the nodes.
+    The first row is for sequential decisions. Each further row runs one of `counts` decisions at
+    once. Each decision has a separate client connection, and the clients spread evenly over the
+    nodes.
     """
     allowed, ceiling = resource.getrlimit(resource.RLIMIT_NOFILE)
     resource.setrlimit(resource.RLIMIT_NOFILE, (max(allowed, 2 * max(counts) + 100), ceiling))

@@ -1,6 +1,6 @@
 """`tmesh protocols`: T-MESH beside other protocols, over a channel or in synchronous rounds.
 
-All have the same agents, evidence, mesh, Byzantine agents, channel and seeds.
+Every protocol gets the same agents, evidence, mesh, Byzantine agents, channel and seeds.
 """
 
 import dataclasses
@@ -75,15 +75,17 @@ FIGURES = ("steps", "depth", "seconds", "frames", "bytes", "airtime_seconds", "s
 class Row:
     """Statistics over all runs of one protocol with one kind and number of Byzantine agents.
 
-    `shares` has shares of runs, each with its 95 % interval (Wilson):
+    `shares` maps each of these results to its share of the runs, with a 95 % Wilson interval:
 
     - decided: all honest agents decided.
     - split: two honest agents decided differently.
-    - right, wrong: all chose the outcome that most honest agents preferred, or all another one.
+    - right: all chose the outcome that most honest agents preferred.
+    - wrong: all chose the other outcome.
 
-    `medians` has the fields of `Ending`. Frames, bytes and signatures are those of one agent.
-    `airtime_seconds` is the time of all frames at `BIT_RATE`. A figure is None if the model does
-    not count it. If `estimated`, bytes and signatures come from `tmesh.swarm.round_model.traffic`.
+    `medians` has the median costs of a run, or None for a cost that was not simulated. Frames,
+    bytes and signatures are per agent. `airtime_seconds` is the time to send all frames at
+    `BIT_RATE`. With `estimated`, bytes and signatures are estimates from
+    `tmesh.swarm.round_model.traffic`.
     """
 
     protocol: str
@@ -119,7 +121,7 @@ def _build_scenario(cell: Mapping[str, Any]) -> Scenario:
 
 
 def play(cell: Mapping[str, Any], seed: int) -> dict[str, Any]:
-    """Simulate one cell of the comparison with one seed, and return its figures."""
+    """Simulate one run of the protocol and swarm that `cell` names; return results and costs."""
     if "given" not in cell:
         return _play_protocol(cell, _build_scenario(cell), seed)
     with open_cell(cell["given"]) as scenario:
@@ -228,10 +230,10 @@ def _ours_in_rounds(scenario: Scenario, seed: int) -> dict[str, Any]:
 
 
 class Comparison:
-    """Compares all protocols, over each kind and share of Byzantine agents.
+    """Compares T-MESH with the baseline protocols, for each attack and share of Byzantine agents.
 
-    An empty `channel` stands for synchronous rounds, and `topology` is a kind of mesh. `only` and
-    `adversary` are patterns for the names of protocols and of kinds.
+    An empty `channel` selects synchronous rounds, and `topology` is a kind of mesh. `only` is a
+    pattern that selects protocols by name, and `adversary` one that selects attacks.
     """
 
     def __init__(
@@ -266,7 +268,10 @@ class Comparison:
 
     @classmethod
     def from_scenario(cls, scenario: Scenario, seeds: int, only: str = "") -> Self:
-        """Compare on a scenario's swarm. Raises `InvalidInput` unless `suits_baselines`."""
+        """Build a comparison of the protocols on the swarm that `scenario` describes.
+
+        Raises `InvalidInput` if the baseline protocols cannot run that scenario.
+        """
         if not suits_baselines(scenario):
             raise InvalidInput(
                 "scenario: other protocols take one decision between two outcomes, a fixed mesh "
@@ -280,7 +285,10 @@ class Comparison:
         return comparison
 
     def measure(self) -> tuple[list[Row], list[dict[str, Any]]]:
-        """Execute the runs that the file `RUNS` lacks. Return a row per cell, and one per run."""
+        """Run the simulations that are not yet cached in the file `RUNS`.
+
+        Returns a summary row for each protocol and attack, and the results of the single runs.
+        """
         RUNS.parent.mkdir(exist_ok=True)
         with Store(RUNS) as store:
             campaign = Campaign(play, self.cells, self._seeds, store)
@@ -383,7 +391,7 @@ def _text(value: float | None, scale: float) -> str:
 
 
 def draw(rows: Sequence[Row], path: Path) -> None:
-    """Save a heat map of the share of right runs, by protocol and Byzantine agents."""
+    """Save a heat map of how often each protocol chose the right outcome under each attack."""
     columns = list(dict.fromkeys((row.byzantine, row.adversary) for row in rows))
     lines = list(dict.fromkeys(row.protocol for row in rows))
     right = {(row.protocol, (row.byzantine, row.adversary)): row.shares["right"][0] for row in rows}

@@ -23,7 +23,10 @@ _UNCHECKED = {"frames": "unchecked least squares", "choice": "unchecked sum"}
 
 
 def plan_comparison(scenario: Scenario, seeds: int, store: Store) -> Campaign:
-    """Build the campaign of `compare_errors`. Raises `InvalidInput` for evidence from a file."""
+    """Plan one run per seed that compares the swarm's errors with those of plain means.
+
+    Raises `InvalidInput` if the evidence comes from a file, because its true value is unknown.
+    """
     assert scenario.question is not None
     if any(question.file for question in scenario.question.chain):
         raise InvalidInput("question: evidence from a file has no truth to compare errors with")
@@ -31,7 +34,10 @@ def plan_comparison(scenario: Scenario, seeds: int, store: Store) -> Campaign:
 
 
 def compare_errors(cell: Mapping[str, Any], seed: int) -> list[dict[str, Any]]:
-    """Return two rows for each question: the swarm's error, and that of trusting all evidence."""
+    """Simulate the scenario in `cell`, and return two rows for each of its questions.
+
+    One row has the swarm's error. The other has the error of an estimate that trusts all evidence.
+    """
     result, rows = run_questions(cell, seed), []
     for number, answer in enumerate(result.answers, start=1):
         kind = answer.question.kind
@@ -46,7 +52,10 @@ def compare_errors(cell: Mapping[str, Any], seed: int) -> list[dict[str, Any]]:
 
 
 def _measure_unchecked(answer: Answer, result: SectionResult) -> float | None:
-    """Return the error of a central estimate that trusts the evidence in the swarm's section."""
+    """Return the error of a naive estimate from the evidence that the swarm fused, lies included.
+
+    Returns None if there is no evidence to estimate from.
+    """
     kind, truth, stated = answer.question.kind, answer.truth, answer.stated
     if answer.reports:
         stated = {agent: stated[agent] for agent in stated if answer.reports.get(agent)}

@@ -29,7 +29,8 @@ _SINGLE_VOTES = {"rules": {}, "stand_in": False}
 class Costs(NamedTuple):
     """Processor seconds of an Ed25519 check, a BLS pairing check and a BLS signature.
 
-    The simulator skips or shares this work, so the measurement adds it back.
+    The simulator skips or caches these operations, so they are added to its measured processor
+    time.
     """
 
     check: float
@@ -49,7 +50,12 @@ def compute_radius(agents: int, neighbours: float) -> float:
 
 
 def build_scenario(agents: int, neighbours: float, radio: str, kind: str, variant: str) -> Scenario:
-    """Vary the shipped scenario `thousand`. Raises `InvalidInput`."""
+    """Build a variant of the shipped scenario `thousand`, with this size, density and radio model.
+
+    `kind` is the kind of evidence. The `variant` "droppers" adds agents that relay nothing, and
+    "sections" keeps the shipped rules. Any other variant turns off aggregate votes. Raises
+    `InvalidInput` for invalid settings.
+    """
     shipped = Scenario.shipped("thousand")
     changes: dict[str, Any] = {
         "agents": agents,
@@ -65,7 +71,10 @@ def build_scenario(agents: int, neighbours: float, radio: str, kind: str, varian
 
 
 def measure_run(scenario: Scenario, variant: str, seed: int) -> dict[str, float]:
-    """Run a scenario on a radio. Bytes and airtime are means over the honest agents."""
+    """Simulate one run of a scenario on a shared radio channel, and return its results and costs.
+
+    `bytes` and `airtime` are means over the honest agents.
+    """
     costs, start = measure_costs(), time.process_time()
     world = FloodedSumWorld if variant == "flooded-sum" else SectionWorld
     with open_device("model") as device, collect_seldom():
@@ -91,7 +100,10 @@ def measure_run(scenario: Scenario, variant: str, seed: int) -> dict[str, float]
 
 @functools.cache
 def measure_costs() -> Costs:
-    """Time real signatures on this machine. Raises `ToolError` without the extra `bls`."""
+    """Time Ed25519 and BLS signature operations on this machine.
+
+    Raises `ToolError` if the package's optional extra `bls` is not installed.
+    """
     keys, signers = KeySet.simulated(2, 0)
     votes = VoteKeys.derive([signer.secret for signer in signers])
     voter, author = votes.make_signer(0, signers[0].secret), Signer.generate(0)

@@ -1,7 +1,7 @@
 """Runs PySyncObj, a Raft library, as a baseline for `tmesh measure live`.
 
-A member is a process that runs this module. For each line that it reads, it writes a value to the
-cluster, and answers with a line.
+Each member of the cluster is a process that runs this module. For each line on its standard input,
+it writes a value to the cluster, and then prints a line.
 """
 
 import contextlib

@@ -1,7 +1,7 @@
 """`tmesh measure reality`: the same decisions of *rounds*, simulated and by real processes.
 
-Seven nodes have a channel that takes 50 ms, so their computations on shared cores count little. One
-node after another opens a decision, and the time ends when it has the certificate.
+Messages between the seven nodes take 50 ms, so the delay dominates the time for computing. The
+nodes take turns to open a decision, which is timed until that node has the certificate.
 """
 
 import tempfile
@@ -33,7 +33,7 @@ PAUSE = 5.0
 
 
 def report(decisions: int) -> list[dict[str, Any]]:
-    """Measure both worlds at each loss, print the table, and return its rows."""
+    """Time simulated and real nodes at each loss rate, print a table, and return its rows."""
     print("| channel | world | certificate, ms, p50 | p95 | statements | kB sent |")
     print("|---|---|--:|--:|--:|--:|")
     rows = []
@@ -51,7 +51,10 @@ def report(decisions: int) -> list[dict[str, Any]]:
 
 
 def simulated(loss: float, decisions: int, port: int) -> dict[str, Any]:
-    """Simulate the seven nodes with their real keys and rules. Return latencies and costs."""
+    """Simulate seven nodes of *rounds*, with the same setup as the real ones.
+
+    Returns each decision's latency, and a node's statements and traffic per decision.
+    """
     with tempfile.TemporaryDirectory() as place:
         homes = [Home(folder) for folder in folders(Path(place), NODES, port, rules=ROUNDS_RULES)]
         genesis, signers = homes[0].swarm.genesis, [home.signer for home in homes]

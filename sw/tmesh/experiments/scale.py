@@ -1,4 +1,7 @@
-"""`tmesh measure scale`: time and memory of the round model as swarms grow."""
+"""`tmesh measure scale`: time and memory of simulating *rounds* as swarms grow.
+
+It uses the round model, which simulates whole rounds instead of single messages.
+"""
 
 import dataclasses
 import time
@@ -47,7 +50,7 @@ def points(agents: Sequence[int], rounds: int, seed: int) -> Iterator[Point]:
 
 
 def report(agents: Sequence[int], rounds: int, seed: int) -> list[dict[str, Any]]:
-    """Measure each swarm size, print the table, and return its rows."""
+    """Measure the simulator's time and memory for each swarm size; print and return the rows."""
     print("| agents | rounds | processor seconds | µs per agent and round | peak, MB |")
     print("|--:|--:|--:|--:|--:|")
     rows = []

@@ -1,4 +1,4 @@
-"""Floating-point solvers for frames, to compare the collapse with. They share no code with it."""
+"""Floating-point solvers for frames: baselines that share no code with T-MESH's fusion."""
 
 import math
 
@@ -16,7 +16,10 @@ _MAX_ITERATIONS, _CONVERGED_RADIANS = 100, 1e-7
 
 
 def average_ends(links: Links) -> MeanLinks:
-    """Return the mean of each link that both ends state, however much they disagree."""
+    """Average the two reported rotations of each link, without checking that they agree.
+
+    A link that only one end reports is left out.
+    """
     return {
         (i, j): Rotation.concatenate([rotation, links[j][i].inv()]).mean()
         for i, stated in enumerate(links)
@@ -59,10 +62,11 @@ def solve_least_squares(links: MeanLinks) -> dict[int, Rotation]:
 def solve_gtsam(
     links: MeanLinks, start: dict[int, Rotation], noise_degrees: float, tolerance_degrees: float
 ) -> dict[int, Rotation]:
-    """Return the frames of GTSAM's graduated non-convexity, with truncated least squares.
+    """Estimate the frames with GTSAM's robust solver, starting from the frames `start`.
 
-    The solver gets the true noise, and counts links within the tolerance as inliers. Raises
-    `NotSupported` if GTSAM is not installed.
+    It uses graduated non-convexity with a truncated least-squares cost. It is given the true noise,
+    and counts links within the tolerance as inliers. Raises `NotSupported` if GTSAM is not
+    installed.
     """
     try:
         import gtsam

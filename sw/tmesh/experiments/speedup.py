@@ -1,4 +1,7 @@
-"""`tmesh measure speedup`: sweeps and spectra, each from the host's call to its answer."""
+"""`tmesh measure speedup`: times gossip and eigenvalues on a simulated board against NumPy.
+
+Each job is timed from the host's call until the result is back.
+"""
 
 import dataclasses
 import functools
@@ -37,7 +40,10 @@ NUMPY = "NumPy"
 
 @dataclasses.dataclass(frozen=True)
 class Comparison:
-    """The sizes of both jobs, and their durations in seconds by method."""
+    """The sizes and timings of two benchmarks: refining frames by gossip, and eigenvalues.
+
+    `sweeps` has the seconds of the gossip by method, and `spectra` those of the eigenvalues.
+    """
 
     agents: int
     links: int
@@ -48,7 +54,7 @@ class Comparison:
 
 
 def draw_pass(agents: int, seed: int) -> tuple[Cocycle, IntArray]:
-    """Draw the links of an honest mesh, and rough frames for its agents."""
+    """Generate random input for the gossip benchmark: an honest mesh's links, and noisy frames."""
     mesh = draw_mesh(agents, seed)
     pairs = [(i, j) for i, stated in enumerate(mesh.links) for j in sorted(stated) if i < j]
     rotations = Rotation.concatenate([mesh.links[i][j] for i, j in pairs])
@@ -64,14 +70,15 @@ def draw_density_matrices(count: int, seed: int) -> ComplexArray:
 
 
 def run_pass(cocycle: Cocycle, frames: IntArray, core: CountingCore) -> IntArray:
-    """Return the frames after one pass of gossip and projection."""
+    """Refine `frames` by one pass of gossip on `core`, over the measured links in `cocycle`."""
     return Gossip(core, traced=False).refine_frames(cocycle, frames)
 
 
 def compare_methods(agents: int, matrices: int, seed: int) -> Comparison:
-    """Time a pass and a batch of eigenvalues in NumPy, on `model`, and on the simulated board.
+    """Time gossip on frames, and a batch of eigenvalues, in NumPy, `model` and a simulated board.
 
-    Raises `SimulationError` unless the board gives the model's bits, and NumPy nearly its frames.
+    Raises `SimulationError` if the board's bits differ from the model's, or if NumPy's frames are
+    not close to the model's.
     """
     cocycle, frames = draw_pass(agents, seed)
     refine = functools.partial(run_pass, cocycle, frames)
@@ -88,7 +95,10 @@ def compare_methods(agents: int, matrices: int, seed: int) -> Comparison:
 def _time_job(
     in_numpy: Callable[[], object], on_device: Callable[[Device], npt.NDArray[Any]]
 ) -> dict[str, float]:
-    """Return the seconds of each method."""
+    """Time one job in NumPy, on the software model and on the simulated board.
+
+    Returns seconds by method. Raises `SimulationError` if the board and the model disagree.
+    """
     model = open_device("model", BOARD)
     expected = on_device(model)
     result, recording = record_call(BOARD, on_device)

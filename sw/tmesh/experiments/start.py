@@ -28,7 +28,7 @@ def seconds(config: str, cache: str) -> float:
 
 
 def report() -> list[dict[str, Any]]:
-    """Time each configuration, print the table, and return its rows."""
+    """Time the start of Verilated cores, with and without a build; print and return the rows."""
     print("| configuration | first time, s | once built, s |\n|---|--:|--:|")
     rows = []
     for config in CONFIGURATIONS:

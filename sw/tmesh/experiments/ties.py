@@ -1,7 +1,7 @@
 """`tmesh measure ties`: epochs until a certificate when the agents start evenly split.
 
-Agents are in the round model with the default rules. Those of one half of the
-ring prefer outcome 0, the others outcome 1, all with the same strength.
+Half of the agents prefer outcome 0 and the others outcome 1, all equally strongly. The runs use the
+round model, which simulates whole rounds instead of single messages.
 """
 
 from collections import Counter
@@ -34,7 +34,10 @@ SWARMS = {
 
 
 def cells() -> Iterator[dict[str, Any]]:
-    """Yield each swarm without Byzantine agents, and with agents that withhold or bias coins."""
+    """Yield the setups to measure: each swarm without attackers, and with attacks on the coin.
+
+    The attackers withhold or bias the shared coin that breaks ties.
+    """
     for swarm, (_, _, _, counts) in SWARMS.items():
         yield {"swarm": swarm, "kind": "", "byzantine": 0}
         for name in ("withhold", "bias"):
@@ -43,7 +46,10 @@ def cells() -> Iterator[dict[str, Any]]:
 
 
 def play(cell: Mapping[str, Any], seed: int) -> dict[str, Any]:
-    """Simulate one tie, and return its epochs, rounds and outcome. Byzantine agents want 1."""
+    """Simulate an evenly split swarm, and return the epochs and rounds it took, and its outcome.
+
+    Byzantine agents try to force outcome 1.
+    """
     agents, k, span, _ = SWARMS[cell["swarm"]]
     rules, keys = SwarmRules(k=k, cap=0.8), KeySet.simulated(agents, seed)
     links = [(a, (a + d) % agents) for a in range(agents) for d in range(1, span + 1)]
@@ -69,7 +75,10 @@ def play(cell: Mapping[str, Any], seed: int) -> dict[str, Any]:
 
 
 def report() -> list[dict[str, Any]]:
-    """Measure all cells, print the table, and return its rows with the results of all runs."""
+    """Measure the epochs that evenly split swarms need to decide, and print a table.
+
+    Returns a row for each setup, with the results of all its runs.
+    """
     all_cells = list(cells())
     campaign = Campaign(play, all_cells, range(SEEDS))
     with counted(len(campaign.missing)) as step:

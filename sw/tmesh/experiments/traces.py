@@ -1,4 +1,4 @@
-"""`tmesh measure traces`: the time and memory to read a trace of links and to play it."""
+"""`tmesh measure traces`: the time and memory to load and replay a recording of changing links."""
 
 import tempfile
 import time

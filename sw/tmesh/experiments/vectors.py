@@ -1,7 +1,7 @@
 """`tmesh check vectors`: test vectors of the messages of *rounds*, for other implementations.
 
-Four agents with known secret keys settle one decision; then one proof of each kind is made. The
-file has hexadecimal digits, and everything that they depend on.
+Four agents with known secret keys make one decision, and one fraud proof of each kind is added. The
+vectors give each message in hexadecimal, with all inputs needed to reproduce it.
 """
 
 import dataclasses
@@ -82,7 +82,7 @@ def _coin(genesis: Genesis, signers: list[Signer], decision: Decision) -> dict[s
 
 
 def _play(swarm: list[Agent], genesis: Genesis, decision: Decision) -> Iterator[Bundle]:
-    """Run a decision to its end in a fixed order of events, and yield every bundle that is sent."""
+    """Run a decision to its end, in a fixed order; yield each message with statements or votes."""
     queue, timers = deque[tuple[int, Effect]](), list[tuple[int, tuple[bytes, int]]]()
     for number, agent in enumerate(swarm):
         evidence = [0.2, 0.8] if number == 3 else [0.9, 0.1]

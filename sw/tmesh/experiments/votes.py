@@ -49,7 +49,7 @@ class ChoiceCost(NamedTuple):
 
 
 class Prices(NamedTuple):
-    """Processor seconds to sign a vote, and to verify one, in a scheme."""
+    """Processor seconds to sign one vote and to verify one, in a given signature scheme."""
 
     sign: float
     verify: float
@@ -80,7 +80,11 @@ def measure_prices() -> list[Prices]:
 def measure_choice(
     agents: int, seeds: int, ed25519: Prices, bls: Prices | None = None
 ) -> ChoiceCost:
-    """Simulate a choice on 802.11 with 8 % loss. With the prices of `bls`, votes aggregate."""
+    """Simulate a choice on an 802.11 radio with 8 % loss, and return its median costs.
+
+    `ed25519` and `bls` give the processor time per signature. If `bls` is given, the swarm uses
+    aggregate BLS votes.
+    """
     scenario = Scenario.model_validate(
         {
             "agents": agents,
@@ -117,7 +121,10 @@ def _list_slots(resource: str) -> list[Slot]:
 
 
 def _sign_certificates(agents: int, *, aggregate: bool) -> tuple[bytes, list[bytes]]:
-    """Return an encoded genesis, and certificates of it."""
+    """Create a swarm, and return its encoded genesis and encoded sample certificates.
+
+    With `aggregate`, the certificates use BLS votes instead of Ed25519.
+    """
     genesis, signers = _make_swarm(agents, aggregate=aggregate)
     voters, certificates = signers[: genesis.deciders[""].quorum], []
     for slot in _list_slots("pad"):
@@ -138,7 +145,10 @@ def _time_checks(swarms: list[tuple[bytes, list[bytes]]]) -> list[float]:
 
 
 def _time_fastest(series: Sequence[Sequence[Callable[[], object]]]) -> list[float]:
-    """Return each series' least processor time. The series take turns, to share any load."""
+    """Time several lists of calls, and return the fastest processor time in each list.
+
+    The lists are interleaved, so that other load on the machine affects them equally.
+    """
     fastest = [math.inf] * len(series)
     for calls in zip(*series, strict=True):
         for place, call in enumerate(calls):

@@ -10,9 +10,10 @@ from tmesh.protocols.protocol import Heard, Protocol
 class BenOr(Protocol):
     """Ben-Or's randomised binary agreement, with a common coin and f < n/5.
 
-    In even steps all agents report their outcome. In odd steps they propose an outcome that more
-    than (n + f)/2 reported. An agent adopts an outcome with more than f proposals, and decides one
-    with more than (n + f)/2. Otherwise it takes the common coin.
+    There are n agents, of which f may be Byzantine. In even steps, each agent reports its outcome.
+    In odd steps, it proposes an outcome that more than (n + f)/2 agents reported. It then adopts an
+    outcome with more than f proposals, and decides one with more than (n + f)/2. If no outcome has
+    more than f, the common coin picks its outcome.
     """
 
     name, source = "Ben-Or", "Ben-Or 1983, with the common coin of Rabin 1983"
@@ -27,7 +28,11 @@ class BenOr(Protocol):
         return np.broadcast_to(np.arange(self.game.agents), (len(agents), self.game.agents))
 
     def hear(self, heard: Heard) -> None:
-        """Count the reports in an even step, or the proposals in an odd step."""
+        """Run one step of Ben-Or's protocol on the answers that the agents received.
+
+        In an even step, each agent chooses its proposal. In an odd step, it counts the proposals
+        and decides, adopts an outcome, or follows the common coin.
+        """
         agents, counts = heard.agents, heard.counts()
         top_count, side = counts.max(axis=1), counts.argmax(axis=1)
         enough = 2 * top_count > self.game.agents + self._faults

@@ -17,7 +17,10 @@ class Certifying(Protocol):
     lockstep = True
 
     def hear(self, heard: Heard) -> None:
-        """Adopt a certificate from the answers. Agents that got none run the step in `work`."""
+        """Handle one step's answers: agents that received a certificate adopt it, and stop.
+
+        The other agents run the protocol's normal step, `work`.
+        """
         best = np.max(np.nan_to_num(heard.answers), axis=1)
         told = best >= CERTIFIED
         self.certify(heard.agents[told], (best[told] - CERTIFIED).astype(np.int64))

@@ -25,7 +25,10 @@ class _Question(NamedTuple):
 
 
 class _Answer(NamedTuple):
-    """A reply with the sender's `word`. With `last`, the word also holds for all later steps."""
+    """A message with the number (`word`) that `sender` reports in a step of the protocol.
+
+    `last` means that the sender has stopped, so the number also holds for all later steps.
+    """
 
     sender: int
     step: int
@@ -56,7 +59,7 @@ class _Desk:
         self.silent = set[int]()  # peers that did not answer in time
 
     def begin(self, peers: IntArray, known: dict[int, float]) -> None:
-        """Begin a step with the answers that are known already."""
+        """Start waiting for the answers of `peers`. `known` has those that arrived in advance."""
         self.tries, self.peers = 0, peers
         self.answers = np.array([known.get(peer, np.nan) for peer in peers.tolist()])
         places = np.flatnonzero(np.isnan(self.answers) & (peers != NONE))
@@ -147,7 +150,11 @@ class _Run:
                 self._expire(agent)
 
     def _begin(self, agent: int) -> None:
-        """Begin an agent's next step: ask its peers or, in lockstep, send its word unasked."""
+        """Start an agent's next step, and set its timeout.
+
+        In a lockstep protocol the agent pushes its value to its listeners. Otherwise it polls
+        peers.
+        """
         desk, run = self._desks[agent], self._run
         desk.step += 1
         peers, word = run.ask(np.array([agent]), desk.step)[0], float(run.words[agent])
@@ -161,7 +168,7 @@ class _Run:
             self._ask(agent)
 
     def _work(self, agent: int) -> None:
-        """End steps as long as enough answers have arrived."""
+        """Advance an agent through every step for which it already has enough answers."""
         run, desk = self._run, self._desks[agent]
         while not run.stopped[agent]:
             if not desk.missing.keys() <= desk.silent:
@@ -171,7 +178,7 @@ class _Run:
             self._end(agent)
 
     def _expire(self, agent: int) -> None:
-        """Handle a timeout: ask again, or end the step without the missing answers."""
+        """Handle an agent's timeout: poll its peers again, or end its step without them."""
         desk, run = self._desks[agent], self._run
         desk.tries += 1
         if not run.lockstep or (desk.tries >= PATIENCE and len(desk.missing) <= self._game.faults):
@@ -200,7 +207,7 @@ class _Run:
             self._network.send(agent, peer, question, QUESTION)
 
     def _tell(self, agent: int, others: list[int], step: int) -> None:
-        """Send the agent's word for a step to `others`. A Byzantine agent may lie to each."""
+        """Send the agent's answer for a step to `others`. A Byzantine agent may lie to each."""
         run, desk = self._run, self._desks[agent]
         relayed = int(run.relayed[agent])
         last = bool(run.stopped[agent]) and not self._game.byzantine[agent]
@@ -216,7 +223,7 @@ class _Run:
                 self._network.send(agent, other, answer, ANSWER + RELAYED * relayed)
 
     def _listeners(self, agent: int, step: int) -> list[int]:
-        """Return the agents that need this agent's word in a step."""
+        """Return the agents that need an answer from `agent` in a step."""
         if step not in self._audience:
             agents = np.arange(self._game.agents)
             asked = self._run.ask(agents, step)

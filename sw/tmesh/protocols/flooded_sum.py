@@ -1,4 +1,4 @@
-"""Flood all signed openings, and vote for the sign of their sum."""
+"""A baseline protocol: agents flood their signed evidence, and vote for the sign of its sum."""
 
 import networkx as nx
 import numpy as np
@@ -36,13 +36,19 @@ class FloodedSum(Certifying):
         return self.game.neighbours[agents]
 
     def claims(self, lies: IntArray, truth: FloatArray, step: int) -> FloatArray:
-        """Return the Byzantine answers: false votes, and two openings if they equivocate."""
+        """Return the answers of Byzantine agents, which claim the outcomes `lies`.
+
+        They lie in their votes. While evidence is flooded, only the attack `equivocate` lies.
+        """
         if step < self._width and self.game.adversary != "equivocate":
             lies = np.zeros_like(lies)
         return super().claims(lies, truth, step)
 
     def work(self, heard: Heard) -> None:
-        """Collect openings, then votes."""
+        """Run one step of flooding: first of the agents' evidence, and later of their votes.
+
+        An agent votes when the flood of evidence ends, and decides on a quorum of equal votes.
+        """
         agents, step, n = heard.agents, heard.step, self.game.agents
         before = self._known[step]
         row, place = np.nonzero(~np.isnan(heard.answers))
@@ -70,7 +76,11 @@ class FloodedSum(Certifying):
             self.stopped[agents] |= step > 3 * self._width  # no other vote comes
 
     def _state(self, agents: IntArray, step: int, version: IntArray) -> None:
-        """Start a new flood at `step`, in which each agent knows only its own statement."""
+        """Start a new flood at `step`, in which each of `agents` knows only its own statement.
+
+        `version` gives each statement's content, 0 or 1. For evidence, 0 stands for the true
+        opinion. For a vote, it is the outcome.
+        """
         known = np.zeros((len(agents), self.game.agents, 2), dtype=np.bool_)
         known[np.arange(len(agents)), agents, version] = True
         self._keep(agents, step, known)

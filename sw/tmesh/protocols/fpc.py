@@ -14,9 +14,10 @@ K, ROW, FIRST, BETA = 11, 10, 0.666, 0.3
 class Fpc(Protocol):
     """Fast probabilistic consensus: poll K neighbours, and compare with a random threshold.
 
-    An agent takes an outcome if its share of the answers exceeds the threshold, and else the other
-    outcome. All agents use the same threshold, which is redrawn in each round. The first round's
-    fixed threshold applies to a randomly chosen outcome here.
+    An agent adopts a reference outcome if that outcome's share of the answers exceeds the
+    threshold. Otherwise it adopts the other outcome. The threshold is fixed in the first round, and
+    random in later ones, but the same for all agents. The reference outcome is chosen at random for
+    each run.
     """
 
     name, source = "FPC", "Müller et al., arXiv 1905.10895"

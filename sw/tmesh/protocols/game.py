@@ -30,7 +30,8 @@ class Game:
 
     - evidence: the opinion of each agent, from −1 for outcome 1 to 1 for outcome 0.
     - near: a symmetric matrix of the pairs in range of each other.
-    - byzantine: whether an agent is Byzantine. `adversary` is the kind of all, one of `KINDS`.
+    - byzantine: whether each agent is Byzantine.
+    - adversary: the attack that all Byzantine agents run, a key of `KINDS`.
     - faults: the number of Byzantine agents that the protocol expects.
     - most: the run ends after this number of steps.
     """

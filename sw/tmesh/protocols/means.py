@@ -1,4 +1,4 @@
-"""Protocols that average numbers. An agent decides once its value has nearly stopped."""
+"""Baseline protocols that average numbers. An agent decides once its value barely changes."""
 
 import numpy as np
 
@@ -14,7 +14,7 @@ CERTAIN = 1 - 2**-16
 
 
 class LinearGossip(Protocol):
-    """Each agent takes the mean of all values that it hears, and its own."""
+    """A baseline in which each agent repeatedly averages its value with its neighbours' values."""
 
     name, source = "linear gossip", "DeGroot 1974; Xiao and Boyd 2004"
     lockstep = True
@@ -48,7 +48,10 @@ class LinearGossip(Protocol):
 
     @staticmethod
     def mix(own: FloatArray, heard: FloatArray, faults: int) -> FloatArray:
-        """Return the mean of each own value (m,) and the heard values (m, k), ignoring NaN."""
+        """Average each of m agents' value `own` (m,) with its neighbours' values `heard` (m, k).
+
+        NaN marks a missing answer, which is ignored.
+        """
         count = 1 + np.sum(~np.isnan(heard), axis=1)
         return np.asarray((own + np.nansum(heard, axis=1)) / count)
 
@@ -64,9 +67,11 @@ class GeodesicGossip(LinearGossip):
 
     @staticmethod
     def mix(own: FloatArray, heard: FloatArray, faults: int) -> FloatArray:
-        """Return the log-Euclidean mean, for states with Bloch vectors along z.
+        """Return the log-Euclidean mean of each agent's state and its neighbours' states.
 
-        log ρ has the entries log((1 ± z)/2). NumPy's log is four times as fast as its artanh.
+        A state is a diagonal density matrix, given by its Bloch component z. Its logarithm has the
+        entries log((1 ± z)/2). The code uses log rather than artanh, which NumPy computes four
+        times more slowly.
         """
 
         def logarithm(z: FloatArray) -> FloatArray:
@@ -77,13 +82,19 @@ class GeodesicGossip(LinearGossip):
 
 
 class Wmsr(LinearGossip):
-    """W-MSR: linear gossip that drops up to F extreme values on each side of the agent's own."""
+    """W-MSR (weighted mean subsequence reduced): averaging that discards outliers.
+
+    Each agent ignores the F highest values above its own and the F lowest below, for F faults.
+    """
 
     name, source = "W-MSR", "LeBlanc, Zhang, Koutsoukos and Sundaram 2013"
 
     @staticmethod
     def mix(own: FloatArray, heard: FloatArray, faults: int) -> FloatArray:
-        """Return the mean without up to `faults` extreme values on each side of the own value."""
+        """Average each agent's value with its neighbours' values, after discarding outliers.
+
+        Up to `faults` of the highest values above the agent's own are dropped, and likewise below.
+        """
         order = np.sort(heard, axis=1)  # NaN last
         place, given = np.arange(order.shape[1]), np.sum(~np.isnan(order), axis=1)[:, None]
         low = (place < faults) & (order < own[:, None])

@@ -33,7 +33,10 @@ class _Dynamics(Protocol):
     @staticmethod
     @abc.abstractmethod
     def update(own: FloatArray, answers: FloatArray) -> FloatArray:
-        """Return the next outcomes (m,), from the agents' own (m,) and their answers (m, asked)."""
+        """Return the next outcome of each of m agents, after one poll of its neighbours.
+
+        `own` (m,) has the current outcomes, and `answers` (m, asked) the replies.
+        """
 
 
 class Voter(_Dynamics):
@@ -60,13 +63,17 @@ class ThreeMajority(_Dynamics):
 
 
 class ApproximateMajority(_Dynamics):
-    """An agent that meets the other outcome becomes blank, and a blank one takes any outcome."""
+    """The three-state majority protocol, in which each agent polls one random neighbour.
+
+    An agent that sees the opposite outcome becomes undecided. An undecided agent adopts the outcome
+    that it sees.
+    """
 
     name, source, asked = "approximate majority", "Angluin, Aspnes and Eisenstat 2008", 1
 
     @staticmethod
     def update(own: FloatArray, answers: FloatArray) -> FloatArray:
-        """Return the next of three states: outcome 0, outcome 1, or `NONE` for blank."""
+        """Return each agent's state after polling one neighbour: 0, 1, or `NONE` for undecided."""
         met = np.where(np.isnan(answers[:, 0]), NONE, answers[:, 0])
         other = (met != NONE) & (own != NONE) & (met != own)
         return np.where(other, NONE, np.where(own == NONE, met, own))

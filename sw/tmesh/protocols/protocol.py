@@ -1,8 +1,8 @@
 """The base class of the baseline protocols, in which agents poll their peers step by step.
 
-`rounds` and `events` run any of them. A protocol chooses the agents to ask in a step, and
-computes the next state from their answers. All arrays have a row for each agent, so one call serves
-many agents.
+A protocol chooses the peers to ask in a step, and computes the next state from their answers. The
+module `rounds` runs it synchronously, and `events` over a lossy channel. All arrays have a row for
+each agent, so one call serves many agents.
 """
 
 import abc
@@ -102,13 +102,16 @@ class Protocol(abc.ABC):
         """Update the state of `heard.agents` from their answers in one step."""
 
     def ready(self, heard: Heard) -> bool:
-        """Tell whether one agent, with at least `least` answers, can end its step early."""
+        """Tell whether the answers so far let an agent end its step without waiting for more.
+
+        `heard` is for a single agent, and has at least `self.least` answers.
+        """
         return False
 
     def claims(self, lies: IntArray, truth: FloatArray, step: int) -> FloatArray:
-        """Return the answers (m, k) of Byzantine agents that claim the outcomes `lies` (m,).
+        """Return the answers that Byzantine peers give to m agents, each of which polls k peers.
 
-        `truth` (m, k) has the answers that honest agents would give.
+        `lies` (m,) has the outcome to claim to each agent. `truth` (m, k) has the honest answers.
         """
         return np.broadcast_to(lies[:, None].astype(np.float64), truth.shape)
 

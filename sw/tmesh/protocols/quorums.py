@@ -14,8 +14,9 @@ from tmesh.protocols.protocol import Heard
 class _Views(Certifying):
     """The base of protocols that rotate through views, each with one leader, until one decides.
 
-    An agent locks the outcome that a quorum accepted. It then accepts another one only from a
-    leader that shows a later lock. A proposal is the outcome, plus twice the view of its lock.
+    An agent locks the outcome that a quorum accepted. It then accepts another outcome only from a
+    leader whose lock is at least as recent. A proposal is encoded as one number: outcome + 2 × the
+    view in which it was locked.
     """
 
     complete = True
@@ -40,7 +41,7 @@ class _Views(Certifying):
         return np.tile(np.arange(self.game.agents), (len(agents), 1))
 
     def accept(self, heard: Heard) -> None:
-        """Make each agent accept the leader's proposal, unless a later lock forbids it."""
+        """Make each agent accept the leader's proposal, unless it has a newer, conflicting lock."""
         agents, proposal = heard.agents, heard.answers[:, 0]
         side, view = np.nan_to_num(proposal) % 2, np.nan_to_num(proposal) // 2
         bound = (self._locked[agents] > view) & (self._outcome[agents] != side)
@@ -51,7 +52,10 @@ class _Views(Certifying):
         self._outcome[agents], self._locked[agents] = outcomes, step // self.steps + 1
 
     def propose(self, heard: Heard) -> None:
-        """Change the view: adopt the latest lock among the answers, as the next proposal."""
+        """Run the view change: each agent adopts the most recently locked outcome that it heard of.
+
+        The next leader then proposes the outcome that it adopted.
+        """
         agents = heard.agents
         best = np.max(np.nan_to_num(heard.answers, nan=NONE), axis=1, initial=NONE)
         later = best // 2 > self._locked[agents]
@@ -60,11 +64,11 @@ class _Views(Certifying):
         self.show(agents)
 
     def show(self, agents: IntArray) -> None:
-        """Set the agents' answers to their outcome and the view of its lock."""
+        """Make each agent report its outcome, and the view in which it locked that outcome."""
         self.words[agents] = self._outcome[agents] + 2 * self._locked[agents]
 
     def work(self, heard: Heard) -> None:
-        """Handle one step of a view."""
+        """Run one step of a leader's term (view): the proposal, a vote, or the change of leader."""
         phase = heard.step % self.steps
         if phase == 0:
             self.accept(heard)
@@ -87,9 +91,10 @@ class Pbft(_Views):
     name, source, steps = "PBFT", "Castro and Liskov 1999", 4
 
     def ask(self, agents: IntArray, step: int) -> IntArray:
-        """Return the leader in a view's first step, and all agents in the others.
+        """Return the peers that each agent listens to in a step of PBFT.
 
-        The prepare step omits the leader, whose proposal counts as its vote.
+        That is the leader in a view's first step, and all agents in the others. The prepare step
+        omits the leader, whose proposal counts as its vote.
         """
         if step % self.steps == 0:
             return np.full((len(agents), 1), self.leader(step))
@@ -130,7 +135,10 @@ class HotStuff2(_Views):
     name, source, steps = "HotStuff-2", "Malkhi and Nayak, IACR 2023/397", 6
 
     def ask(self, agents: IntArray, step: int) -> IntArray:
-        """Return the peers: all hear the leader in even steps, and it hears all in odd steps."""
+        """Return the peers that each agent listens to in a step of HotStuff-2.
+
+        In even steps, all agents listen to the leader. In odd steps, the leader listens to all.
+        """
         phase = step % self.steps
         if phase % 2 == 0:
             return np.full((len(agents), 1), self.leader(step))
@@ -139,7 +147,10 @@ class HotStuff2(_Views):
         return peers
 
     def claims(self, lies: IntArray, truth: FloatArray, step: int) -> FloatArray:
-        """Return the Byzantine answers, which are true in steps that carry a certificate."""
+        """Return the answers of Byzantine agents, which claim the outcomes `lies`.
+
+        A quorum's certificate cannot be forged, so they tell the `truth` in steps that carry one.
+        """
         return truth if step % self.steps in (2, 4) else super().claims(lies, truth, step)
 
     def ready(self, heard: Heard) -> bool:

@@ -11,7 +11,10 @@ K, ALPHA, BETA = 20, 15, 20
 
 
 class Snowflake(Protocol):
-    """Each agent polls K random neighbours. α equal answers in β polls in a row decide."""
+    """The Snowflake protocol, in which each agent repeatedly polls `K` random neighbours.
+
+    An agent decides an outcome that gets at least `ALPHA` answers in `BETA` consecutive polls.
+    """
 
     name, source = "snowflake", "Team Rocket et al., arXiv 1906.08936"
     least = ALPHA
@@ -47,7 +50,7 @@ class Snowflake(Protocol):
 
 
 class Snowball(Snowflake):
-    """Snowflake whose agents hold the outcome with most successful polls so far."""
+    """A variant of Snowflake in which an agent prefers the outcome that won the most polls."""
 
     name = "snowball"
 
