@@ -8,9 +8,9 @@ def add_axi_reset(m: Module, aclk: ValueLike, aresetn: ValueLike) -> Signal:
     """Clock the ``sync`` domain by `aclk`, and return its reset, derived from `aresetn`.
 
     ARESETn may fall at any time. From then on no VALID may be high until the first clock edge after
-    its rise (IHI 0022, A3.1.2). So the reset is a register that ARESETn sets at once and that edge
-    clears. The caller gates every VALID and READY port with it. The logic behind the ports uses the
-    same register as a synchronous reset.
+    its rise (IHI 0022, A3.1.2). The returned reset is therefore a register: a low ARESETn sets it
+    at once, and the first edge after the rise clears it. The caller gates every VALID and READY
+    port with this reset. The logic behind the ports uses the same register as a synchronous reset.
     """
     m.domains.axi_reset = at_once = ClockDomain(async_reset=True, local=True)
     m.domains.sync = domain = ClockDomain()

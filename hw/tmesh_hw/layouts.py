@@ -25,19 +25,21 @@ def place_layout(rows: int) -> data.StructLayout:
 
 
 def slot_layout(row: int) -> data.StructLayout:
-    """Return the layout of a bundle's slot, which is one lane's event. `row`: bits of a row.
+    """Return the layout of a slot: one lane's operation in a bundle. `row`: bits of a row address.
 
-    own: the row of the agent that is written, in the memory bank of the lane. other, bank: its
-    partner. second: use the operator's second form. double: afterwards write `other`, which must be
-    of the same bank, by the second form from the same old values.
+    own: the row of the state to update, in the lane's memory bank. other, bank: the address of the
+    partner's state. second: use the operator's coefficients for the second agent. double: then also
+    update the partner from the same old values, with the second agent's coefficients. The partner
+    must be in the same bank.
     """
     return data.StructLayout({**packets.SLOT, "own": row, "other": row})
 
 
 def issued_layout(row: int) -> data.StructLayout:
-    """Return `slot_layout` with the flag `repeat`, which marks the second write of a double.
+    """Return the layout of a lane's operation as it is issued: `slot_layout` and a flag `repeat`.
 
-    That write reuses the values that the first one read.
+    An operation that updates both agents is issued twice. `repeat` marks the second issue, which
+    reuses the states that the first one read.
     """
     members = dict(slot_layout(row))
     return data.StructLayout({**{n: f.shape for n, f in members.items()}, "repeat": 1})

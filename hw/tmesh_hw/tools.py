@@ -17,7 +17,11 @@ TOOLS = {
 
 
 def tool(name: str) -> list[str]:
-    """Return the command that runs a tool: its environment variable's, or else its wheel's."""
+    """Return the command line that starts the FPGA tool `name`.
+
+    The tool's environment variable may name a program. By default the tool comes from its Python
+    wheel.
+    """
     variable, _ = TOOLS[name]
     if os.environ.get(variable):
         return [os.environ[variable]]

@@ -45,7 +45,9 @@ _PROOF = "&get; &scl; &scorr -c -C 100000; &put; dprove"
 
 
 def proven(source: str, cells: str) -> int | None:
-    """Count the registers and outputs of `cells` that are proven to follow `source`, both RTLIL.
+    """Prove that the standard-cell netlist `cells` behaves like `source`; both are RTLIL text.
+
+    Return the number of registers and outputs in the proven netlist.
 
     ABC proves sequential equivalence: all outputs agree at all times and for all inputs. Registers
     start with zeros, unless their input is constant. Undefined bits of the source count as zeros.

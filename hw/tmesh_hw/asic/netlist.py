@@ -24,7 +24,10 @@ class Cell(NamedTuple):
 
 
 class Net(NamedTuple):
-    """A net: its pins `CELL:PIN`, the driver first, and the numbers of their cells."""
+    """A net of a netlist.
+
+    pins: each as `CELL:PIN`, the driver first. cells: the indices of the cells with those pins.
+    """
 
     name: str
     pins: tuple[str, ...]
@@ -33,7 +36,7 @@ class Net(NamedTuple):
 
 @dataclasses.dataclass(frozen=True)
 class Netlist:
-    """A block of standard cells. ports: direction and bits of each."""
+    """A synthesised block as standard cells. ports: each port's direction and width, by name."""
 
     ports: Mapping[str, tuple[str, int]]
     cells: Mapping[str, Cell]

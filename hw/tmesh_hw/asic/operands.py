@@ -19,8 +19,12 @@ from tmesh_hw.rounds import Auditor
 
 
 class Workload(NamedTuple):
-    """Operations for a block. rows: for its input. interval: cycles between operations. latency:
-    cycles from the first input to the first result. setup: leading rows that are sent only once."""
+    """The input with which a block is simulated to measure its energy.
+
+    rows: one row of integers per input transaction. interval: cycles between operations. latency:
+    cycles from the first input to the first result. setup: the number of leading rows that are sent
+    only once.
+    """
 
     rows: IntArray
     operations: int
@@ -30,7 +34,10 @@ class Workload(NamedTuple):
 
 
 def workload(component: Any, count: int) -> Workload:
-    """Make `count` operations of a block. A lane loads its coefficients first."""
+    """Return a `Workload` of `count` typical operations for the block `component`.
+
+    For a lane, the workload begins with the rows that load the lane's coefficients.
+    """
     interval, latency, _ = pace(component)
     operands = _rows(component, count)
     setup = len(operands) - count if isinstance(component, PatientLane) else 0
@@ -74,7 +81,7 @@ def _rows(component: Any, count: int) -> IntArray:
 
 
 def _lane_rows(rng: np.random.Generator, count: int, f: int) -> IntArray:
-    """Load a partial swap, and then combine `count` pairs of random Bloch vectors."""
+    """Return a lane's input rows: a partial swap's coefficients, then `count` vector pairs."""
     q = Q(2, f)
     coefficients = q.quantise(pauli.rows(partial_swap(0.3))[:6]).ravel()
     loads = rows(np.zeros((len(coefficients), 7)), coefficients, np.ones(len(coefficients)))

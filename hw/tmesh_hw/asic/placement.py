@@ -21,7 +21,7 @@ FULL, EFFORT = 0.7, 3
 
 
 def find_placer() -> None:
-    """Raise `ToolError` without coloquinte."""
+    """Check that the placement library coloquinte is installed, and raise `ToolError` if not."""
     if find_spec("coloquinte") is None:
         raise ToolError(f"coloquinte is missing: {suggest_install('asic')}")
 

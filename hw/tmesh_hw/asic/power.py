@@ -40,7 +40,7 @@ class Power:
 
 
 def find_simulator() -> None:
-    """Raise `ToolError` without Icarus Verilog."""
+    """Check that the simulator Icarus Verilog is installed, and raise `ToolError` if not."""
     if not shutil.which("iverilog"):
         raise ToolError("iverilog is missing (Debian: apt-get install iverilog)")
 

@@ -34,7 +34,7 @@ PERIOD = 10.0
 
 
 def find_timer() -> None:
-    """Raise `ToolError` without OpenSTA."""
+    """Check that the timing analyser OpenSTA is installed, and raise `ToolError` if not."""
     if not shutil.which("sta"):
         raise ToolError("sta is missing (Debian: apt-get install opensta)")
 

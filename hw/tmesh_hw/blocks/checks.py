@@ -8,7 +8,10 @@ from tmesh.numeric import MULTIPLIER_WIDTH
 
 
 def check_fraction(f: int) -> int:
-    """Return `f`, or raise `InvalidInput` unless Q(2, f) operands fit a multiplier and f ≥ 2."""
+    """Return the number of fraction bits `f` after checking it.
+
+    Raises `InvalidInput` if f < 2, or if Q(2, f) operands are too wide for a hardware multiplier.
+    """
     if not 2 <= operator.index(f) <= MULTIPLIER_WIDTH - 2:
         raise InvalidInput(f"f must be from 2 to {MULTIPLIER_WIDTH - 2}, not {f!r}")
     return f

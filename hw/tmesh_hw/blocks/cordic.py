@@ -79,14 +79,22 @@ class Cordic(wiring.Component):
         return Signal(layout, name=name, reset_less=True, attrs={"keep": 1})
 
     def _read_input(self) -> dict[str, Any]:
-        """Return the input's fields and whether to fold them. That flag has a high fan-out."""
+        """Return the input's fields, and a flag `negative` if the input needs a half turn.
+
+        CORDIC converges only in the right half plane, so `_fold` negates a flagged vector. The flag
+        has a high fan-out.
+        """
         i, top = self.i.payload, self.format.angle
         negative = Mux(i.vectoring, i.x[-1], i.z[top] ^ i.z[top - 1])
         words = {"x": i.x, "y": i.y, "z": i.z}
         return {**words, "vectoring": i.vectoring, "negative": negative}
 
     def _fold(self, state: data.View) -> dict[str, Any]:
-        """Fold the vector into the right half plane (vectoring), or the angle into [−½, ½)."""
+        """Return `state` moved into the range in which CORDIC converges, by a half turn if needed.
+
+        Vectoring needs a vector in the right half plane. Rotation needs an angle in [−½, ½) half
+        turns.
+        """
         top, negative = self.format.angle, state.negative
         flip = negative.replicate(self.format.width)
         positive = Mux(state.vectoring, state.y[-1] ^ negative, ~(state.z[top] ^ negative))
@@ -103,10 +111,10 @@ class Cordic(wiring.Component):
     def _micro_rotate(
         m: Module, state: data.View, shift: ValueLike, angle: ValueLike, platform: Any
     ) -> dict[str, Any]:
-        """Return the state after one micro-rotation, with one adder per word.
+        """Return the CORDIC's x, y, z and flags after one micro-rotation by ±`angle`.
 
-        The next direction is decided here, in one copy per word, because it drives every adder of
-        the next stage.
+        The direction of the next micro-rotation is decided here too. It drives all three adders of
+        the next stage, so x, y and z each get a copy of it.
         """
         x_sign, y_sign, z_sign = state.positive
         vendor = vendor_of(platform)

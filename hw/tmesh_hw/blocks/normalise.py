@@ -70,16 +70,16 @@ class Normalise(wiring.Component):
 
     @property
     def latency(self) -> int:
-        """Cycles from input to result: scaling, the reciprocal, and the products.
+        """Cycles from input to result: those of scaling, of the reciprocal, and of multiplying.
 
-        Scaling loads, finds the shift, takes 3 elements per state, rounds, clips and hands over.
-        The products load, take 3 elements per state, multiply (2), add, round, store and hand over.
+        Scaling and multiplying each take one cycle per Bloch component, three per state. The
+        remaining cycles are fixed pipeline stages.
         """
         return (5 + 3 * self.states) + self._reciprocal.latency + (7 + 3 * self.states)
 
     @property
     def interval(self) -> int:
-        """Cycles between transactions: one per element plus one, or the reciprocal's interval."""
+        """Cycles between inputs: three per state plus one, or the reciprocal's, if longer."""
         return max(3 * self.states + 1, self._reciprocal.interval)
 
     def model(self, y: IntArray) -> fixed.Normalised:
@@ -95,14 +95,19 @@ class Normalise(wiring.Component):
         return m
 
     def _reserve_output(self, m: Module, begins: ValueLike, register: StreamRegister) -> Value:
-        """Return whether a transaction may begin, because the output `register` will be free when
-        it arrives. The stages before that register then never stall."""
+        """Return a bit that lets a pipeline start only if `register` will be free for the result.
+
+        The pipeline then never has to stall. begins: high when the pipeline starts a transaction.
+        """
         ahead, moves = Signal(2), register.i.valid & register.i.ready
         m.d.sync += ahead.eq(ahead + begins - moves)
         return (ahead == 0) | ((ahead == 1) & register.i.ready)
 
     def _scale(self, m: Module) -> None:
-        """Scale the weight to [½, 1), and the numerators alike. Send both to the reciprocal."""
+        """Add the first stage, which shifts the input's trace into [½, 1) for the reciprocal.
+
+        The Bloch components to be divided are shifted equally, and travel beside the trace.
+        """
         f, elements = self.f, 3 * self.states
         m.submodules.scaled = scaled = StreamRegister(self._reciprocal.i.payload.shape())
         wiring.connect(m, scaled.o, self._reciprocal.i)
@@ -166,8 +171,11 @@ class Normalise(wiring.Component):
     def _measure(
         self, m: Module, free: ValueLike, begins: ValueLike
     ) -> tuple[Signal, data.View, Signal]:
-        """Return the shift that brings the weight to [½, 1), the flags, and the shifted weight,
-        which is a cycle later."""
+        """Find the left shift that brings the input's trace into [½, 1).
+
+        Return the shift, a record of the rounded trace and its range flags, and the shifted trace.
+        The shifted trace is valid one cycle after the shift.
+        """
         f, full = self.f, 2 * self.f + 2
         p = Signal(signed(self.width + 1), reset_less=True)
         saturated = Signal(reset_less=True)
@@ -206,7 +214,10 @@ class Normalise(wiring.Component):
         return shift, held, held_p
 
     def _multiply(self, m: Module, platform: Any) -> None:
-        """Multiply the numerators by 1/p, and round them into the output."""
+        """Add the last stage, which multiplies each Bloch component by 1/trace and rounds it.
+
+        The products fill the output's density matrices.
+        """
         f, elements = self.f, 3 * self.states
         i = self._reciprocal.o
         m.submodules.result = register = StreamRegister(self.o.payload.shape())

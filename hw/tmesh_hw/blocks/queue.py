@@ -20,8 +20,8 @@ class Queue(wiring.Component):
     """A FIFO in LUT memory that passes one payload per cycle from ``i`` to ``o``. Latency 1.
 
     The input is written in every cycle, and is kept when the write pointer advances. The wide
-    memory thus needs no write enable, and one entry stays unused. The outer handshake is
-    registered.
+    memory thus needs no write enable, and one entry stays unused. The signals ``i.ready`` and
+    ``o.valid`` come from registers.
 
     Parameters
     ----------
@@ -82,7 +82,10 @@ class Queue(wiring.Component):
     def _add_pointers(
         self, m: Module, name: str, moves: ValueLike, count: int, platform: Any
     ) -> list[Value]:
-        """Return a pointer for each of `count` memory slices, duplicated to limit fan-out."""
+        """Add a queue pointer that advances on `moves`, and return it for each of `count` slices.
+
+        The wide memory is cut into slices, which may get copies of the pointer to limit fan-out.
+        """
         apart = vendor_of(platform).duplicates(count)
         turns = [
             Signal(range(self.depth), name=f"{name}{n}", attrs={"keep": 1}) for n in range(apart)

@@ -22,7 +22,7 @@ from tmesh_hw.vendor import MULTIPLY_LATENCY, vendor_of
 
 @dataclasses.dataclass(frozen=True)
 class _Stages:
-    """The pipeline's registers. The three components of a vector are in consecutive stages."""
+    """The registers of `Quotient`'s pipeline. A vector's x, y and z are in consecutive stages."""
 
     valid: Signal  #: one bit per stage: it holds a component
     tags: list[data.View]  #: the tag of each stage
@@ -77,12 +77,17 @@ class Quotient(wiring.Component):
         self._last = self._around + MULTIPLY_LATENCY + 2
 
     def latency(self, squarings: int = 0) -> int:
-        """Return the cycles to a result: a loop per division, two more components and a memory."""
+        """Return the cycles from input to result for a vector that is purified `squarings` times.
+
+        The vector passes the divider once, and once more per purification.
+        """
         return squarings * self._around + self._last + 4
 
     def interval(self, squarings: int = 0) -> float:
-        """Return the cycles between vectors: three per division, unless `vectors` limits the
-        rate."""
+        """Return the cycles between input vectors that are purified `squarings` times.
+
+        Each division takes three cycles, unless the limit on vectors in progress lowers the rate.
+        """
         return max(3 * (squarings + 1), (self.latency(squarings) + 2) / self.vectors)
 
     def model(self, n: IntArray, d: IntArray, squarings: int) -> tuple[IntArray, BoolArray]:
@@ -118,8 +123,11 @@ class Quotient(wiring.Component):
         return m
 
     def _enter(self, m: Module, stages: "_Stages", into: Signal) -> tuple[Signal, Signal]:
-        """Return dividend and divisor of the next division: of a looping vector, else of a new one.
-        `into` is the new vector's index in the result memory."""
+        """Feed the divider's first stage, and return its dividend and divisor registers.
+
+        A vector that returns for another division has priority over a new input. into: the address
+        at which a new vector's result will be stored.
+        """
         f, i, tags, vectors = self.f, self.i.payload, stages.tags, self.vectors
         value = Signal(signed(2 * f + 8), reset_less=True)
         divisor = Signal(self._width, reset_less=True)
@@ -170,7 +178,10 @@ class Quotient(wiring.Component):
         return value, divisor
 
     def _keep(self, m: Module, stages: "_Stages", into: Signal) -> None:
-        """Store each result and its input's side data, and output both in the order of input."""
+        """Add the reorder buffer, which outputs finished vectors in the order of their inputs.
+
+        Each input's carry and saturation flag wait there too. into: the address for the next input.
+        """
         i, tags, vectors = self.i.payload, stages.tags, self.vectors
         enters, leaves = self.i.valid & self.i.ready, self.o.valid & self.o.ready
         out_of, done = Signal(range(vectors)), Signal(vectors)
@@ -207,16 +218,16 @@ class Quotient(wiring.Component):
 
     @property
     def _result(self) -> data.StructLayout:
-        """The layout of a stored result: a vector, and whether it saturated here."""
+        """The layout of a finished vector in the reorder buffer, with its saturation flag."""
         return data.StructLayout({"r": data.ArrayLayout(signed(self.f + 2), 3), "saturated": 1})
 
     def _divide(
         self, m: Module, platform: Any, stages: "_Stages", value: Signal, divisor: Signal
     ) -> None:
-        """Divide one component into ``stages.r``, one quotient bit per stage.
+        """Add the pipelined divider, which puts `value` / `divisor` into ``stages.r``, rounded.
 
-        `rest` starts with the dividend's high bits. The low bits shift out of `quotient` while the
-        quotient's own bits shift in.
+        Each stage finds one quotient bit. The partial remainder starts as the dividend's high bits.
+        The dividend's low bits shift out of a register while the quotient's bits shift in.
         """
         f, width = self.f, self._width
 
@@ -273,7 +284,10 @@ class Quotient(wiring.Component):
                 m.d.sync += stages.tags[self._rounded].saturated.eq(1)
 
     def _measure(self, m: Module, platform: Any, stages: "_Stages") -> None:
-        """Accumulate |r|² − 1, which is complete when the first component finishes its loop."""
+        """Accumulate |r|² − 1 in ``stages.excess``, for the vector r that leaves the divider.
+
+        The sum is complete in time for that vector's next division, or for its shortening.
+        """
         first = stages.r[self._rounded]
         product = vendor_of(platform).multiply(m, first, first)
         stage = self._rounded + MULTIPLY_LATENCY

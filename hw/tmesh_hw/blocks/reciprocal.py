@@ -18,8 +18,8 @@ from tmesh_hw.blocks.checks import check_fraction
 class _Stage(wiring.Component):
     """A divider stage that computes `bits` quotient bits, one per cycle.
 
-    Latency ``bits + 1``, interval ``bits + 2``. It takes no input while it holds a result, so no
-    combinational path crosses it.
+    Latency ``bits + 1``, interval ``bits + 2``. The stage takes no input while it holds a result,
+    so its input's ready need not depend on its output's.
     """
 
     def __init__(self, layout: data.StructLayout, bits: int) -> None:

@@ -13,7 +13,7 @@ from tmesh.numeric import IntArray
 class SquareRoot(wiring.Component):
     """``o.root = math.isqrt(i.n)``, one bit per cycle and one number at a time.
 
-    It takes no input while a result waits, so no combinational path crosses it.
+    The block takes no input while a result waits, so ``i.ready`` need not depend on ``o.ready``.
 
     Parameters
     ----------

@@ -1,4 +1,4 @@
-"""The timing that a block states: latency and interval, in cycles."""
+"""The interface by which a block declares its latency and initiation interval, in cycles."""
 
 from typing import Protocol, runtime_checkable
 

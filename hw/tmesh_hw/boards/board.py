@@ -18,7 +18,7 @@ from tmesh_hw.vendor import Vendor, vendor_of
 
 @dataclasses.dataclass(frozen=True)
 class Board:
-    """A board, its clock and its configuration, which has the same name."""
+    """An FPGA board to build bitstreams for. Its `name` also selects the core configuration."""
 
     name: str
     #: The name in tables and messages.
@@ -80,7 +80,7 @@ class BoardTop(Elaboratable):
         return m
 
     def _add_ethernet(self, m: Module, platform: Any, address: str, reset: Signal) -> None:
-        """Add the engine behind LiteEth, which drives the pins itself."""
+        """Add the engine and LiteEth's UDP core, which connects it to the board's Ethernet pins."""
         config, port = self.board.config, platform.request("eth_rgmii", 0, dir="-")
         renamed = {"rst_n": "rst", "rx_ctl": "rx_ctrl", "tx_ctl": "tx_ctrl"}
         pins = {name: getattr(port, renamed.get(name, name)).io for name in udp_core.PINS}

@@ -54,8 +54,9 @@ class Bitstream:
 def plan(board: Board) -> tuple[BuildPlan, int]:
     """Return Amaranth's build plan for `board`, and the build's 128-bit digest.
 
-    The digest hashes the circuit with a zero in the digest's place. A change of the source that
-    keeps the circuit therefore keeps its placement.
+    The design contains its digest as a constant, so the hash is taken with that constant set to
+    zero. The hash covers the circuit, not the source: an edit that keeps the circuit also keeps the
+    placement.
     """
     circuit = _plan(board, 0).files["top.il"]
     text = circuit.encode() if isinstance(circuit, str) else circuit
@@ -104,8 +105,11 @@ def build(board: Board, root: Path) -> Bitstream:
 
 
 def check_untimed(board: Board, report: Report) -> None:
-    """Raise `ToolError` if the timing slack is less than the multiplier delay that nextpnr does not
-    count."""
+    """Raise `ToolError` if a routed design has too little slack for its multipliers.
+
+    nextpnr leaves part of a multiplier's delay out of its timing, so the slack must cover that
+    part.
+    """
     spare, needed = 1e3 / report.wanted - 1e3 / report.reached, board.vendor.untimed
     if not spare >= needed:
         raise ToolError(

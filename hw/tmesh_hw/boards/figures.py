@@ -56,10 +56,10 @@ def cycles(board: Board) -> dict[str, float]:
 
 
 def measure(made: Bitstream, seeds: int, source: str) -> dict[str, Any]:
-    """Route a build with several seeds, and return its record of cells, clocks and rates.
+    """Route the bitstream `made` with several seeds, and return a record of its size and speed.
 
-    seeds: how many placements, the bitstream's first. A seed that cannot be routed is replaced;
-    `seeds` such failures raise `ToolError`. source: the commit of the build.
+    seeds: the number of placements, including the bitstream's. A seed that cannot be routed is
+    replaced by another; `seeds` such failures raise `ToolError`. source: the commit of the build.
     """
     clocks, unrouted = [made.report.reached], 0
     others = (seed for seed in itertools.count(1) if seed != made.board.seed)
@@ -102,7 +102,7 @@ def latest(records: Sequence[dict[str, Any]]) -> dict[str, list[dict[str, Any]]]
 
 
 def table(records: Sequence[dict[str, Any]]) -> str:
-    """Return Markdown tables of each board's newest record. The column of watts stays empty."""
+    """Return Markdown tables of each board's newest size and speed. Power is left blank."""
     cells = ["| board | device | LUT | FF | DSP | BRAM | clock, MHz |", "|---|---|" + "--:|" * 5]
     rates = ["| board | Fmax, MHz, minimum | Fmax, MHz, median | events/s | 4×4 eigen/s | W |"]
     rates.append("|---|" + "--:|" * 5)

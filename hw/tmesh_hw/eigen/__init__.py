@@ -1,7 +1,7 @@
 """Eigenvalues, eigenvectors and entropy of Hermitian matrices.
 
-`HermitianJacobi` rotates a matrix on a ring of CORDIC units, by a schedule that is fixed when the
-gateware is generated. `Eigensystem` answers the core's commands with it.
+`HermitianJacobi` diagonalises a matrix by Jacobi rotations on CORDIC units, with a schedule that is
+fixed when the gateware is generated. `Eigensystem` answers the core's commands with it.
 """
 
 from .eigensystem import Eigensystem

@@ -18,7 +18,8 @@ class Eigensystem(wiring.Component):
     """Executes the core's eigenvalue commands with a 4×4 `HermitianJacobi` and an `Entropy`.
 
     Eigenvalues are rounded to Q(2, f); the entropy comes from the unrounded ones. A result that a
-    command does not ask for is zero. The entropy takes four cycles a matrix, so a 2×2 does too.
+    command does not ask for is zero. The entropy unit takes one matrix in four cycles, which also
+    limits the rate of 2×2 matrices.
 
     Parameters
     ----------
@@ -117,7 +118,10 @@ class Eigensystem(wiring.Component):
         return solver
 
     def _round_result(self, m: Module, solver: HermitianJacobi) -> data.View:
-        """Return the solver's result in the format of the core, a cycle later."""
+        """Return the solver's eigenvalues, rounded to Q(2, f), and eigenvectors, a cycle later.
+
+        Values that the command did not ask for are zero.
+        """
         width, result = self.config.f + 2, solver.o.payload
         keep = Signal(self._kept, reset_less=True)
         shift = solver.format.fraction - self.config.f

@@ -42,7 +42,10 @@ def _count_leading_zeros(value: Value) -> tuple[Value, Value]:
 def _add_stage_registers(
     m: Module, tags: list[Any], name: str, shape: ShapeLike, first: int, last: int
 ) -> dict[int, Signal]:
-    """Return registers by stage, which carry a value set in stage `first` past stage `last`."""
+    """Add pipeline registers that carry a value from stage `first` to stage `last` + 1.
+
+    Return them by stage number. The caller drives the register of stage `first` + 1.
+    """
     registers = {
         k: Signal(shape, name=f"{name}{k}", reset_less=True) for k in range(first + 1, last + 2)
     }
@@ -55,10 +58,11 @@ def _add_stage_registers(
 class Entropy(wiring.Component):
     """``o.entropy = -sum(l * log(l))`` over ``i.values``, in nats.
 
-    Each eigenvalue is clipped to [0, 1], so values outside do not count. ln m by a table of 64
-    segments with linear interpolation. Format: values Q(4, f+6), result Q(2, f), rounded half to
-    even. Error: 1e-4 nat and half an LSB at most for eigenvalues that sum to 1. Latency n + 13; one
-    matrix per n cycles; 2 multipliers. Results wait in a memory, so nothing else does.
+    Each eigenvalue is clipped to [0, 1], so values outside do not count. The logarithm of its
+    mantissa comes from a table of 64 segments with linear interpolation. Format: values Q(4, f+6),
+    result Q(2, f), rounded half to even. Error: 1e-4 nat and half an LSB at most for eigenvalues
+    that sum to 1. Latency n + 13; one matrix per n cycles; 2 multipliers. Results wait in an output
+    queue, so the pipeline never stalls.
 
     Parameters
     ----------
@@ -93,7 +97,7 @@ class Entropy(wiring.Component):
 
     @property
     def latency(self) -> int:
-        """Cycles to a result: one to load, one per eigenvalue, eleven stages, and the memory."""
+        """Cycles from input to result: 1 to load, 1 per eigenvalue, 11 stages, 1 in the queue."""
         return self.n + 13
 
     def model(self, values: IntArray) -> IntArray:
@@ -145,10 +149,11 @@ class Entropy(wiring.Component):
         return m
 
     def _issue(self, m: Module, tag: data.View, leaves: ValueLike) -> Value:
-        """Return one eigenvalue per cycle, and drive its `tag`.
+        """Feed the input's eigenvalues into the pipeline, one per cycle; return the current one.
 
-        A matrix enters when the result memory has room. `leaves`: a result leaves that memory in
-        this cycle.
+        An input is accepted only if the output queue will have room for its entropy. tag: driven
+        with the current eigenvalue's valid, first and last flags. leaves: high when a result leaves
+        the queue.
         """
         n = self.n
         values = Signal(self.i.payload.shape()["values"].shape, reset_less=True)
@@ -181,8 +186,10 @@ class Entropy(wiring.Component):
     def _multiply(
         self, m: Module, platform: Any, tags: list[Any], mantissa: Signal, shift: Signal
     ) -> Value:
-        """Return the mantissa times the eigenvalue's logarithm, in stages 3 to 8. The eigenvalue is
-        `mantissa` shifted right by `shift`."""
+        """Add pipeline stages 3 to 8, and return −ln λ times the mantissa of an eigenvalue λ.
+
+        λ is the normalised `mantissa` shifted right by `shift`.
+        """
         fraction = self.format.fraction
         start, rise = (Array(C(v, LOG_FRACTION) for v in t) for t in entropy.logarithms())
         doubling = Array(C(v, LOG_FRACTION + 4) for v in entropy.doublings(self.format.f))

@@ -89,11 +89,17 @@ class JacobiStep:
             m.d.comb += unit.o.ready.eq(1)
 
     def after(self, m: Module) -> dict[Key, Any]:
-        """Return the entries after the step, valid in its last cycle. Drive the saturation flag."""
+        """Return the matrix and eigenvector entries that result from this Jacobi step.
+
+        They are valid in the step's last cycle. This also drives the saturation flag.
+        """
         return {**self._update_diagonals(m), **self._assemble_blocks(), **self._collect_vectors()}
 
     def _is_spared(self, pivot: Word) -> Word:
-        """Return whether `pivot` is too small to rotate: see `tmesh.golden.jacobi.SPARED`."""
+        """Return whether the off-diagonal entry `pivot` is so small that its rotation is skipped.
+
+        `tmesh.golden.jacobi.SPARED` sets the threshold.
+        """
         step = self._control.token_at(pivot.time).step
         alone: Any = C(0)
         for first, bits in jacobi.spared_bits(self._schedule.n, self._format):
@@ -141,7 +147,11 @@ class JacobiStep:
         return next(o for o in self._results if o.kind == kind and o.index == index)
 
     def _block(self, j: int, k: int, part: int) -> list[Word]:
-        """Return the real or imaginary parts of the phase-rotated block between pairs j and k."""
+        """Return the four entries of the 2×2 block at rows 2j, 2j+1 and columns 2k, 2k+1.
+
+        The entries are those after the Jacobi step's phase rotations. part: 0 for their real parts,
+        1 for their imaginary parts.
+        """
         p, q = 2 * j, 2 * k
         name, word = (("re", "x"), ("im", "y"))[part]
         entries = ((p, q + 1), (p + 1, q), (p + 1, q + 1))
@@ -149,9 +159,10 @@ class JacobiStep:
         return [self._words[name, p, q], *turned]
 
     def _update_diagonals(self, m: Module) -> dict[Key, Any]:
-        """Return each pair's new 2×2 block: its eigenvalues on the diagonal, and a zero pivot.
+        """Return the entries of the 2×2 blocks on the matrix's diagonal after this Jacobi step.
 
-        A pair whose pivot is too small to rotate keeps its diagonal and its pivot.
+        Each block is diagonalised: it gets its two eigenvalues, and a zero off the diagonal. A
+        block whose off-diagonal entry is too small to rotate keeps its diagonal and that entry.
         """
         line, width, last = self._line, self._format.width, self._schedule.step - 1
         after: dict[Key, Any] = {}
@@ -185,7 +196,11 @@ class JacobiStep:
         return after
 
     def _assemble_blocks(self) -> dict[Key, Any]:
-        """Return the off-diagonal 2×2 blocks, assembled from their even and odd halves."""
+        """Return the entries of the off-diagonal 2×2 blocks after this Jacobi step.
+
+        Rotating a block from both sides takes two CORDIC operations, ``even`` and ``odd``. Each
+        entry is a sum or difference of their results.
+        """
         line, width, last = self._line, self._format.width, self._schedule.step - 1
         after: dict[Key, Any] = {}
         for j, k in itertools.combinations(range(self._schedule.n // 2), 2):
@@ -206,7 +221,7 @@ class JacobiStep:
         return after
 
     def _collect_vectors(self) -> dict[Key, Any]:
-        """Return the eigenvector entries after the step's rotations."""
+        """Return the entries of the eigenvector matrix after this Jacobi step's rotations."""
         after: dict[Key, Any] = {}
         if self._schedule.vectors:
             for i, k, part in itertools.product(
@@ -220,7 +235,10 @@ class JacobiStep:
 
 
 def _choose_in_groups(m: Module, turns: list[tuple[Any, Any]]) -> Value:
-    """Return `onehot_mux` of (select, value) pairs a cycle later, with a register per group."""
+    """Add a registered one-hot multiplexer over (select, value) pairs, and return its output.
+
+    Each group of `GROUP` pairs has a register, and the output is the OR of those registers.
+    """
     registers = []
     for first in range(0, len(turns), GROUP):
         register = Signal.like(turns[first][1])

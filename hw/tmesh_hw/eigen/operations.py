@@ -9,10 +9,11 @@ from tmesh.golden import real_jacobi
 
 @dataclasses.dataclass(frozen=True)
 class Operand:
-    """A word that an operation reads.
+    """An operand of a recorded operation of the eigensolver.
 
-    source: the bank that holds the word, or the constant ``zero`` or ``one``. number: the operation
-    that computes it, or the position of an ``input``. inverted: its complement is meant.
+    source: the memory bank that holds it, or the constant ``zero`` or ``one``. number: the index of
+    the operation that computes it, or its position in the bank ``input``. inverted: use its bitwise
+    complement.
     """
 
     source: str
@@ -25,8 +26,10 @@ class Operand:
 
 @dataclasses.dataclass(frozen=True)
 class UnitOperation:
-    """One operation of the ``cordic`` or the ``adder``: its operands by port, and the control bits
-    that it sets."""
+    """One recorded operation of the eigensolver, for the ``cordic`` unit or the ``adder``.
+
+    It has its operands by port name, and the control bits that it sets.
+    """
 
     unit: str
     operands: dict[str, Operand]
@@ -34,9 +37,10 @@ class UnitOperation:
 
 
 class Recording:
-    """The solver for one n×n matrix as a list of operations, each after those that it reads.
+    """The operations that diagonalise one n×n matrix, recorded in dependency order.
 
-    It implements `tmesh.golden.real_jacobi.Units`, and runs the model's own algorithm on itself.
+    It implements `tmesh.golden.real_jacobi.Units`, and records each call that the golden model's
+    algorithm makes to those units.
 
     Attributes
     ----------
@@ -55,18 +59,18 @@ class Recording:
         )
 
     def vector(self, x: Operand, y: Operand) -> tuple[Operand, Operand]:
-        """Record a vectoring."""
+        """Record a CORDIC vectoring of (x, y), and return operands for its length and angle."""
         return self._append(UnitOperation("cordic", {"x": x, "y": y}, {"vectoring": True}), "xz")
 
     def rotate(
         self, x: Operand, y: Operand, *angles: Operand, halve: bool = False
     ) -> tuple[Operand, Operand]:
-        """Record a rotation."""
+        """Record a CORDIC rotation of (x, y) by `angles`, and return operands for the result."""
         operands = {"x": x, "y": y, **dict(zip(("phi", "psi"), angles, strict=False))}
         return self._append(UnitOperation("cordic", operands, {"halve_angle": halve}), "xy")
 
     def butterfly(self, a: Operand, b: Operand, *, halve: bool = False) -> tuple[Operand, Operand]:
-        """Record a sum and a difference."""
+        """Record the adder's a + b and a − b, and return operands for both results."""
         operation = UnitOperation("adder", {"a": a, "b": b}, {"halve": halve})
         return self._append(operation, ("sum", "difference"))
 

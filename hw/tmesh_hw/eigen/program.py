@@ -1,11 +1,12 @@
-"""The control words of the solver of version 2, computed while the hardware is generated.
+"""The control words of the eigensolver for arithmetic version 2, computed at generation time.
 
-A matrix enters every `interval` ticks, and each of its operations has a fixed tick after that. The
-operations of all matrices in flight therefore repeat with the interval, and one control word for
-each tick of the interval drives them all (modulo scheduling; Rau, Glaeser 1981).
+A tick is one step of the solver's datapath. A matrix enters every `interval` ticks, and each of its
+operations has a fixed tick after that. The operations of all matrices in flight therefore repeat
+with the interval, and one control word for each tick of the interval drives them all (modulo
+scheduling; Rau, Glaeser 1981).
 
-Each result of a unit goes to one bank. Addresses rotate by one word an interval, so the next
-matrix finds its words beside those of the last one.
+Each output of the CORDIC and the adder is stored in a separate memory bank. All addresses advance
+by one per interval, so that the matrices in flight do not overwrite each other.
 """
 
 import collections
@@ -40,8 +41,9 @@ Row = dict[str, int]
 class Program:
     """A modulo schedule of a `Recording`'s operations on an adder and a CORDIC of `latency` ticks.
 
-    The result leaves through the adder's port ``a``. It takes the output register from tick `claim`
-    to tick `done`, for less than an interval.
+    A tick is one step of the datapath. Eigenvalues and eigenvectors are read out through the
+    adder's port ``a``. They occupy the output register from tick `claim` to tick `done`, for less
+    than an interval.
 
     Attributes
     ----------
@@ -59,7 +61,11 @@ class Program:
             self.interval += 1
 
     def _place_operations(self) -> bool:
-        """Give each operation the first free tick. Return whether the result's stores fit too."""
+        """Schedule each operation at the first time when its operands and its unit are free.
+
+        Return whether the writes to the output register also fit at the current initiation
+        interval.
+        """
         self.written = {("input", word.number): 1 + word.number for word in self._recording.inputs}
         self.issues: list[tuple[int, UnitOperation]] = []
         taken: dict[str, set[int]] = {"cordic": set(), "adder": set()}
@@ -71,7 +77,11 @@ class Program:
         return self._place_stores(taken["adder"])
 
     def _place_stores(self, taken: set[int]) -> bool:
-        """Schedule the result's stores, eigenvalues first. Return whether they fit an interval."""
+        """Schedule the writes of eigenvalues, then eigenvectors, to the output register.
+
+        Return whether they finish before the next matrix needs that register. taken: the time slots
+        in which the adder, whose input port they share, is busy.
+        """
         recording = self._recording
         values = [UnitOperation("value", {"a": word}, {}) for word in recording.values]
         self._parts = {
@@ -97,7 +107,7 @@ class Program:
         return False
 
     def _find_earliest(self, operation: UnitOperation) -> int:
-        """Return the first tick for which the banks have all operands."""
+        """Return the earliest time, in schedule ticks, at which `operation` has all operands."""
         return max(
             self.written.get((word.source, word.number), 0) + 1 + READ + PORTS[port]
             for port, word in operation.operands.items()
@@ -109,7 +119,7 @@ class Program:
         return tick
 
     def list_reads(self) -> list[tuple[int, str, Operand]]:
-        """Return (tick, port, operand) for each operand that a unit reads."""
+        """Return (schedule tick, input port, operand) for each read by the CORDIC or the adder."""
         return [
             (tick - PORTS[port], port, word)
             for tick, operation in self.issues
@@ -117,10 +127,11 @@ class Program:
         ]
 
     def allocate_bank(self, bank: str, depth: int) -> dict[Key, int] | None:
-        """Return an address for each word that is read, or None if `depth` words are too few.
+        """Assign addresses to the intermediate values in memory `bank`, which has `depth` words.
 
-        Matrix m stores a word at its address plus m. A location thus holds the same words again
-        after `depth` intervals, and their lifetimes must not overlap modulo that period.
+        Return the addresses, or None if the bank is too small. Matrix number m stores a value at
+        its address plus m, modulo `depth`. The use of a location thus repeats every `depth`
+        matrices, and lifetimes must not overlap modulo that period.
         """
         lifetimes: dict[Key, int] = {}
         for tick, _, word in sorted(self.list_reads(), key=lambda read: read[0]):
@@ -143,7 +154,10 @@ class Program:
         return addresses
 
     def assemble_rows(self, depths: dict[str, int]) -> list[Row]:
-        """Return the control word of each tick of the interval, for banks that are deep enough."""
+        """Return the control words of the repeating schedule, one per time slot.
+
+        depths: the number of words in each memory bank, which must suffice for this program.
+        """
         rows: list[Row] = [{} for _ in range(self.interval)]
 
         def put(tick: int, field: str, value: int = 1) -> None:
@@ -187,12 +201,12 @@ class Program:
 
 @functools.cache
 def schedule_program(n: int, vectors: bool, latency: int) -> Program:
-    """Return the program for n×n matrices on a CORDIC of `latency` ticks."""
+    """Return the eigensolver's schedule for n×n matrices, given the CORDIC's `latency`."""
     return Program(Recording(n, vectors), latency)
 
 
 def size_banks(programs: Sequence[Program]) -> dict[str, int]:
-    """Return for each bank the smallest power of two of words that suffices for all programs."""
+    """Return each memory bank's depth: the smallest power of two that suits all `programs`."""
     return {
         bank: next(
             1 << bits

@@ -1,4 +1,4 @@
-"""The units and banks of the solver of version 2."""
+"""The CORDIC, adder and memory banks of the eigensolver for arithmetic version 2."""
 
 from typing import Any
 
@@ -16,8 +16,8 @@ from tmesh_hw.numbers import onehot_mux
 class RealDatapath(wiring.Component):
     """A CORDIC unit and an adder that follow the control words of `tmesh_hw.eigen.program`.
 
-    A coordinate has one more bit on top, which says that it depends on an operand out of range.
-    That bit stays with its matrix, whatever other matrices are in flight.
+    Each stored x or y value has an extra top bit, which is set if the value depends on an operand
+    out of range. An overflow thus marks only its matrix, not the others in flight.
 
     Parameters
     ----------
@@ -78,7 +78,7 @@ class RealDatapath(wiring.Component):
         return register
 
     def _get_flag(self, name: str) -> Value:
-        """Return a bit of the control word; a bit that no program sets has no field."""
+        """Return bit `name` of the current control word, or 0 if no program ever sets that bit."""
         return Value.cast(self.row[name]) if name in self._fields else C(0)
 
     def _is_saturated(self, word: Value) -> Value:
@@ -133,7 +133,10 @@ class RealDatapath(wiring.Component):
     def _fetch_operand(
         self, m: Module, port: str, register: Signal, banks: dict[str, Memory]
     ) -> None:
-        """Read each bank that the programs need at this port, and choose one word."""
+        """Load `register` with the operand for input `port` of the CORDIC or the adder.
+
+        The control word selects a constant, or a value from one of the memory `banks`.
+        """
         fmt = self._format
         words: dict[str, Value] = {"one": C(1 << fmt.fraction, len(register))}
         address = self._add_address(m, f"{port}_offset", max(self._depths.values()))

@@ -1,4 +1,4 @@
-"""The solver of version 2 on one CORDIC unit: its sequencer, and its input and output registers."""
+"""The eigensolver for arithmetic version 2 on one CORDIC: sequencer, input and output."""
 
 import itertools
 from typing import Any
@@ -38,11 +38,14 @@ class RealLane(wiring.Component):
         super().__init__(solver_ports(cordic.format, n, vectors, carry))
 
     def interval(self, small: bool, vectors: bool) -> int:
-        """Return the cycles between matrices of a kind."""
+        """Return the cycles between matrices. small: 2×2 ones. vectors: with eigenvectors."""
         return self._get_program(small, vectors).interval * self._cordic.interval
 
     def latency(self, small: bool, vectors: bool) -> int:
-        """Return the cycles of one matrix alone: two to start, its ticks, and one to output."""
+        """Return the cycles from input to result for one matrix in an idle solver.
+
+        small: the matrix is 2×2. vectors: its eigenvectors are wanted.
+        """
         return 2 + self._get_program(small, vectors).done * self._cordic.interval + 1
 
     def _get_program(self, small: bool, vectors: bool) -> Program:
@@ -76,7 +79,10 @@ class RealLane(wiring.Component):
         return m
 
     def _sequence(self, m: Module, control: "_Control", rotation: Signal) -> Value:
-        """Step through the running program. Return the address of the next tick's control word."""
+        """Add the program counter, and return the address of the next control word.
+
+        The program runs in a loop, and `rotation` counts its passes.
+        """
         starts = [0, *itertools.accumulate(program.interval for program in self._programs)]
         address, following = (Signal(range(starts[-1])) for _ in range(2))
         is_last, command = Signal(), control.command
@@ -98,7 +104,10 @@ class RealLane(wiring.Component):
         return following
 
     def _load(self, m: Module, control: "_Control", datapath: RealDatapath) -> None:
-        """Hold a command until its interval starts, then shift its numbers into their bank."""
+        """Add the input register, which holds a matrix until the program's next pass starts.
+
+        The matrix's entries then shift into the datapath's input memory, one at a time.
+        """
         x, row, is_loading = self.i.payload.x, datapath.row, Signal()
         numbers = Cat(
             x[i][j]["im" if part else "re"] for i, j, part in real_jacobi.list_entries(self.n)
@@ -116,7 +125,11 @@ class RealLane(wiring.Component):
                 m.d.sync += [is_loading.eq(0), is_free.eq(1)]
 
     def _follow_matrices(self, m: Module, control: "_Control", row: Any) -> None:
-        """Track which intervals have a matrix, and decide whether the next cycle is a tick."""
+        """Track the matrices in flight, and drive the datapath's clock enable ``control.tick``.
+
+        The datapath pauses while an iterative CORDIC is busy, or while a new result would overwrite
+        the output register. row: the current control word.
+        """
         ages = [program.claim // program.interval for program in self._programs]
         valid, carry = Signal(max(ages) + 1), Value.cast(control.command.carry)
         carries = [Signal.like(carry, name=f"carry{k}", reset_less=True) for k in range(len(valid))]
@@ -195,7 +208,7 @@ class RealLane(wiring.Component):
 
 
 class _Control:
-    """The signals that the parts of a lane share."""
+    """The control signals that the methods of `RealLane` share."""
 
     def __init__(self, command: ShapeLike, kinds: int) -> None:
         self.tick = Signal()

@@ -21,10 +21,10 @@ from tmesh_hw.numbers import matrix
 class JacobiRing(wiring.Component):
     """Runs all Jacobi steps of `tmesh.golden.jacobi` on Hermitian n×n matrices, without sorting.
 
-    Never stalls once a matrix has entered, so the owner must have room for the result. ``i.ready``
-    is high in the one cycle of an interval in which the offered matrix enters. Its result is valid
-    for one cycle, ``timing.latency(small, vectors)`` cycles later. See `HermitianJacobi` for the
-    parameters.
+    The ring is a pipeline of one step, whose output feeds its input. It never stalls, so the caller
+    must have room for each result. ``i.ready`` is high only in the cycle in which the offered
+    matrix enters. Its result is valid for one cycle, ``timing.latency(small, vectors)`` cycles
+    later. See `HermitianJacobi` for the parameters.
 
     Members
     -------
@@ -103,8 +103,11 @@ class JacobiRing(wiring.Component):
     def _add_words(
         self, m: Module, line: Timeline, control: RingControl
     ) -> tuple[dict[Key, Word], dict[Key, Signal]]:
-        """Return the matrix registers at the start of a step, and signals for the permuted matrix
-        after the step. The registers load those signals unless a new matrix enters."""
+        """Add the registers that hold a matrix and its eigenvectors at the start of a Jacobi step.
+
+        Return them, and the feedback signals that the caller drives with the previous step's
+        permuted result. The registers load that feedback unless a new matrix enters.
+        """
         n, scale, x = self.n, self.format.fraction - self.f, control.command.x
         entries: dict[Key, Any] = {("re", i, i): x[i][i].re << scale for i in range(n)}
         for i, j in itertools.combinations(range(n), 2):

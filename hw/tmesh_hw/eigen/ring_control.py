@@ -1,4 +1,4 @@
-"""Control of a ring of Jacobi steps: which matrices it holds, and the step of each."""
+"""Control of the eigensolver's looped pipeline: its matrices, and the Jacobi step of each."""
 
 import itertools
 
@@ -15,10 +15,11 @@ UNHURRIED = 4
 
 
 class RingControl:
-    """Decides at the end of each step whether a matrix enters the ring, stays, or leaves.
+    """Decides after each Jacobi step whether a matrix repeats, leaves, or makes room for a new one.
 
-    A token goes around with each matrix. The constructor adds the circuit to a module; `i` is the
-    stream of matrices.
+    Matrices circulate in a ring: a pipeline of one step, whose output feeds its input. A token with
+    the step count and flags travels with each matrix. The constructor adds the circuit to a module;
+    `i` is the stream of matrices.
 
     Attributes
     ----------
@@ -51,19 +52,21 @@ class RingControl:
             m.d.comb += self.issuing.eq(1)
 
     def token_at(self, time: int) -> data.View:
-        """Return the token of the matrix that is in cycle `time` of its step."""
+        """Return the step count and flags of the matrix in cycle `time` of a Jacobi step."""
         return data.View(self.token.shape(), self._tokens.at(time))
 
     def _fate(self, token: data.View) -> tuple[Value, Value]:
-        """Return whether a token's matrix stays for another step, and whether it is done."""
+        """Return two bits for the matrix with status `token`: it needs another step; it is done."""
         done = token.small | (token.step == self._steps - 1)
         if self._timing.vectors:
             done |= ~token.vectors & (token.step == self._timing.steps(False, False) - 1)
         return token.valid & ~done, token.valid & done
 
     def _decide(self, m: Module, stays: Signal) -> Value:
-        """Drive `stays` and `leaves` for the matrix that ends a step. Return whether a new matrix
-        has room in this cycle."""
+        """Decide whether the matrix that ends a Jacobi step `stays` for another one, or leaves.
+
+        Return a bit that is high when the pipeline has room for a new matrix.
+        """
         line, last = self._line, self._timing.schedule.step - 1
         if self._timing.iterative:
             stays_on, done = self._fate(self.ending)
@@ -91,8 +94,11 @@ class RingControl:
         return gate & ~occupied
 
     def _accept(self, m: Module, room: ValueLike) -> None:
-        """Let a matrix enter. It must not follow one that needs more steps, so all matrices in the
-        ring are of one kind."""
+        """Accept a new matrix from the input stream when the pipeline has `room`.
+
+        Its ``small`` and ``vectors`` flags must equal those of the matrices in flight. All then
+        take equally many Jacobi steps, so results stay in order.
+        """
         i, timing, command = self._i, self._timing, self._i.payload
         wanted = Cat(command.small, command.vectors) if timing.vectors else Cat(command.small)
         running, kind = Signal(range(timing.in_flight + 2)), Signal.like(wanted)
@@ -112,7 +118,10 @@ class RingControl:
             m.d.sync += kind.eq(wanted)
 
     def _renew_token(self, m: Module, stays: Signal) -> None:
-        """At the end of a step, take the token of the matrix that begins the next one."""
+        """Update the status register `token` for the matrix that begins the next Jacobi step.
+
+        A new matrix starts at step 0, and a matrix that `stays` counts one step more.
+        """
         enters, ending, command, token = self.entering, self.ending, self.command, self.token
         with m.If(self._line.end):
             m.d.sync += [
@@ -124,7 +133,10 @@ class RingControl:
             ]
 
     def _skip(self, m: Module) -> None:
-        """In an iterative ring, jump to the end of the step once its needed operations are done."""
+        """End a Jacobi step early once the operations that the current matrix needs are done.
+
+        Only a solver with one iterative CORDIC does this, for example for 2×2 matrices.
+        """
         timing, token, phase, skip = self._timing, self.token, self._line.phase, Signal()
         last = timing.schedule.interval - 1
         for small, vectors in itertools.product((0, 1), (0, 1) if timing.vectors else (0,)):

@@ -1,4 +1,4 @@
-"""Latency and step counts of a ring of Jacobi steps."""
+"""Latency and step counts of `JacobiRing`, the eigensolver's looped pipeline."""
 
 import dataclasses
 
@@ -9,7 +9,7 @@ from tmesh_hw.eigen.schedule import Schedule
 
 @dataclasses.dataclass(frozen=True)
 class RingTiming:
-    """The steps and cycles that a matrix takes in a ring with a given `Schedule`.
+    """The Jacobi steps and cycles that a matrix takes in a `JacobiRing` with a given `Schedule`.
 
     In the methods, `small` means a 2×2 matrix, and `vectors` that eigenvectors are wanted.
     """
@@ -23,25 +23,28 @@ class RingTiming:
 
     @property
     def vectors(self) -> bool:
-        """Whether the ring computes eigenvectors."""
+        """Whether the eigensolver is built to compute eigenvectors."""
         return self.schedule.vectors
 
     @property
     def iterative(self) -> bool:
-        """Whether the ring has one matrix at a time, on one iterative unit."""
+        """Whether the eigensolver works on one matrix at a time, with one iterative CORDIC."""
         return self.schedule.occupancy > 1
 
     @property
     def in_flight(self) -> int:
-        """Matrices in the ring at a time."""
+        """The number of matrices that the eigensolver's pipeline holds at once."""
         return self.schedule.step // self.schedule.interval
 
     def steps(self, small: bool, vectors: bool) -> int:
-        """Return the number of Jacobi steps for a matrix of this kind."""
+        """Return the number of Jacobi steps. small: for a 2×2. vectors: with eigenvectors."""
         return 1 if small else jacobi.STEPS[self.n][vectors]
 
     def needed(self, small: bool, vectors: bool) -> int:
-        """Return the cycle of a step in which this kind of matrix has all results that it needs."""
+        """Return the cycle of a Jacobi step in which a matrix's last needed operation is done.
+
+        A 2×2 matrix (`small`), or one without eigenvectors (not `vectors`), needs fewer operations.
+        """
         kinds = ["phase", "angle"]
         if not small:
             kinds += ["turn", "even", "odd"]
@@ -50,13 +53,15 @@ class RingTiming:
         return self.schedule.finished(*kinds)
 
     def shortest(self, small: bool, vectors: bool) -> int:
-        """Return the cycles per step. An iterative ring ends a step once its results are
-        complete."""
+        """Return the cycles that one Jacobi step takes.
+
+        An iterative solver ends a step early if the matrix is 2×2 (`small`) or needs no `vectors`.
+        """
         if not self.iterative:
             return self.schedule.step
         return min(self.needed(small, vectors) + 2, self.schedule.interval)
 
     def latency(self, small: bool, vectors: bool) -> int:
-        """Return the cycles from acceptance to the valid result."""
+        """Return the cycles from accepting a matrix to its unsorted eigenvalues."""
         decided = 0 if self.iterative else 1
         return decided + self.shortest(small, vectors) * self.steps(small, vectors) + 1

@@ -1,9 +1,10 @@
 """Which CORDIC unit does which operation of a Jacobi step, and when.
 
 A step is the same 11 operations (n = 4) for every matrix, so it is scheduled once, while the
-hardware is generated. Matrices follow each other around a ring, one every `interval` cycles. Each
-operation has a fixed unit and a fixed cycle after the start of its step. Nothing is arbitrated at
-run time, and the units are idle only where ``units * interval`` exceeds the operations.
+hardware is generated. Matrices enter the step's pipeline one after another, one every `interval`
+cycles. Each operation has a fixed unit and a fixed cycle after the start of its step. Nothing is
+arbitrated at run time, and the units are idle only where ``units * interval`` exceeds the
+operations.
 """
 
 import dataclasses
@@ -71,23 +72,28 @@ class Schedule:
 
     @cached_property
     def interval(self) -> int:
-        """Cycles between matrices; with iterative units one more, in which the step ends."""
+        """Cycles between matrices that begin a Jacobi step.
+
+        With iterative CORDIC units, this includes one extra cycle to end the step.
+        """
         rounds = -(-len(operations(self.n, self.vectors)) // self.units)
         return rounds * self.occupancy + (self.occupancy > 1)
 
     @cached_property
     def places(self) -> dict[Operation, tuple[int, int]]:
-        """The unit and the issue cycle of each operation.
+        """The CORDIC unit and the issue cycle of each operation of a Jacobi step.
 
-        Delaying the operations that follow the phases can free slots for the last operations. This
-        tries every delay, and takes the first that finishes soonest.
+        Delaying the operations that depend only on ``phase`` operations can free issue slots for
+        later ones. This tries every delay, and takes the first schedule that finishes soonest.
         """
         delays = range(self.interval if self.occupancy == 1 else 1)
         return min(map(self._place_operations, delays), key=lambda p: max(t for _, t in p.values()))
 
     def _place_operations(self, delay: int) -> dict[Operation, tuple[int, int]]:
-        """Give each operation the first free slot. Operations that need only phases first wait
-        `delay` cycles."""
+        """Return a greedy schedule: each operation gets the earliest free CORDIC unit and cycle.
+
+        Operations that depend only on ``phase`` operations start at least `delay` cycles late.
+        """
         taken: set[tuple[int, int]] = set()
         result: dict[Operation, tuple[int, int]] = {}
         for operation in operations(self.n, self.vectors):
@@ -114,12 +120,15 @@ class Schedule:
 
     @property
     def step(self) -> int:
-        """Cycles of a step: a multiple of the interval, so that matrices never collide in a
-        unit."""
+        """Cycles of one Jacobi step, rounded up to a multiple of `interval`.
+
+        A matrix that loops back for its next step then never competes with another for a CORDIC
+        unit.
+        """
         return -(-(self.finished() + 1) // self.interval) * self.interval
 
     @property
     def utilisation(self) -> float:
-        """Share of the issue slots that are used when the ring is full."""
+        """The share of time in which the CORDIC units are busy, at full throughput."""
         busy = len(operations(self.n, self.vectors)) * self.occupancy
         return busy / (self.units * self.interval)

@@ -145,7 +145,10 @@ class HermitianJacobi(wiring.Component):
 
 
 class _Lane(wiring.Component):
-    """A Jacobi ring, a sorting network, and a queue with room for every matrix in the ring."""
+    """One complete eigensolver pipeline: a `JacobiRing`, a sorting network and an output queue.
+
+    The queue has room for every matrix in flight, so the pipeline never stalls.
+    """
 
     def __init__(
         self, *, f: int, n: int, units: int, iterative: bool, vectors: bool, carry: ShapeLike
@@ -163,13 +166,13 @@ class _Lane(wiring.Component):
         super().__init__(solver_ports(self.format, n, vectors, carry))
 
     def interval(self, small: bool, vectors: bool) -> int:
-        """Return the cycles between matrices of a kind."""
+        """Return the cycles between matrices. small: 2×2 ones. vectors: with eigenvectors."""
         timing = self.ring.timing
         step = timing.shortest(small, vectors) if timing.iterative else timing.schedule.interval
         return timing.steps(small, vectors) * step
 
     def latency(self, small: bool, vectors: bool) -> int:
-        """Return the cycles through the ring, the sorting network, the eigenpairs and the queue."""
+        """Return the cycles from accepting a matrix to its result, with sorting and queueing."""
         return self.ring.timing.latency(small, vectors) + self._sorting + self._columns + 2
 
     def elaborate(self, platform: Any) -> Module:
@@ -213,10 +216,11 @@ class _Lane(wiring.Component):
         return m
 
     def _sort_values(self, m: Module) -> tuple[list[tuple[Value, Value]], Value, Value]:
-        """Sort the ring's eigenvalues.
+        """Add the network that sorts the eigenvalues from the Jacobi iteration.
 
-        Return pairs of a value and its original position, the valid bits of the following cycles,
-        and the saturation flag.
+        Return the sorted (value, original position) pairs, a shift register of valid bits, and the
+        saturation flag. Bit k of that register is the unsorted values' valid bit, k + 1 cycles
+        later.
         """
         n, delay, o = self.n, self._sorting, self.ring.o
         largest = (1 << (self.format.width - 1)) - 1
@@ -244,7 +248,10 @@ class _Lane(wiring.Component):
         arrived: ValueLike,
         saturated: ValueLike,
     ) -> tuple[Signal, Value]:
-        """Return one eigenvalue with its eigenvector per cycle, and the valid bit of that pair."""
+        """Output the sorted eigenvalues one per cycle, each with its rounded eigenvector.
+
+        Return the register that holds the current eigenpair, and its valid bit.
+        """
         n, f, interval = self.n, self.format.f, self.ring.timing.schedule.interval
         vectors = self.ring.o.vectors
         # The ring's own register may change before the last column is read.
@@ -287,7 +294,10 @@ class _Lane(wiring.Component):
         return pair, is_pair[2]
 
     def _collect(self, m: Module, depth: int, pair: Value, arrives: ValueLike) -> Value:
-        """Queue eigenpairs into the output. Return whether a matrix has all of its pairs there."""
+        """Queue the eigenpairs that arrive one by one, and gather them in the output register.
+
+        Return a bit that is high when that register holds all eigenpairs of a matrix.
+        """
         n, f = self.n, self.format.f
         memory = Memory(
             shape=len(pair), depth=n * depth, init=[], attrs={"ram_style": "distributed"}
@@ -344,10 +354,10 @@ def _add_queue(
 ) -> Value:
     """Add a queue from `value` to the registered output `of`, and return its valid bit.
 
-    `value` is written at pointer `entering` in every cycle, and is kept once that advances. Words
-    before pointer `ending` are complete, and leave in order when `ready`. The memory is
-    distributed, because a block memory would be slower. ``keep`` stops synthesis from merging equal
-    queues.
+    `value` is written at pointer `entering` in every cycle; advancing that pointer keeps the word.
+    Words before pointer `ending` are complete, and leave in order when `ready`. The memory is
+    distributed, because a block memory would be slower. The attribute ``keep`` stops synthesis from
+    merging the control of parallel queues.
     """
     depth = 1 << len(ending)
     memory = Memory(shape=len(value), depth=depth, init=[], attrs={"ram_style": "distributed"})

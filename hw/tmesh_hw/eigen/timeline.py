@@ -1,7 +1,7 @@
 """Delay lines that keep a Jacobi step's values for later cycles of the same step.
 
-Matrices follow each other around the ring, so a value is produced once per interval. It must be
-kept until its last use, and the values of the next matrices are kept behind it.
+A new matrix begins the step every few cycles, called the interval. A delay line therefore holds one
+value for each matrix that has produced it and still needs it.
 """
 
 from typing import Any
@@ -13,11 +13,11 @@ from tmesh.errors import InvalidInput
 
 
 class Timeline:
-    """Counts the cycles of a ring's interval, and stores values between cycles of a step.
+    """The cycle counter and the delay lines of the pipeline that computes a Jacobi step.
 
-    The cycle is one-hot, since it drives the enables of every register, and each bit has one more
-    copy for every `SHARED` uses. With `jumps` it is a number, `phase`, that its owner may set to
-    skip cycles that are not needed.
+    The counter wraps after `interval` cycles, the distance between two matrices. It is one-hot,
+    because it drives the enables of all registers; each bit is duplicated for every `SHARED` uses.
+    With `jumps` it is the binary number `phase` instead, which the caller may set to skip cycles.
     """
 
     #: Uses of a bit per copy. Each use enables about 26 registers, so this limits fan-out.
@@ -26,9 +26,9 @@ class Timeline:
     def __init__(
         self, m: Module, interval: int, intervals: int, *, jumps: bool, first: int = 0
     ) -> None:
-        """Allow delays of up to `intervals` intervals of `interval` cycles each.
+        """Add a counter modulo `interval` to `m`, for delays of up to `intervals` of its periods.
 
-        first: the cycle within the interval after a reset.
+        jumps: the caller may set the counter, to skip cycles. first: the count after a reset.
         """
         self._m = m
         self.interval = interval
@@ -47,11 +47,11 @@ class Timeline:
 
     @property
     def end(self) -> Value:
-        """High in the last cycle of an interval."""
+        """A bit that is high in the last cycle before the cycle counter wraps."""
         return self.at(self.interval - 1)
 
     def at(self, time: int) -> Value:
-        """Return a bit that is high in cycle `time` of a step.
+        """Return a bit that is high whenever a matrix could be in cycle `time` of a Jacobi step.
 
         This adds registers, so do not call it inside an ``m.If``.
         """
@@ -73,9 +73,10 @@ class Timeline:
         return Word(self, self._m, source, time, reset=reset)
 
     def address(self, time: int, back: int) -> Value:
-        """Return a memory address that advances after each cycle `time`, and lags by `back`.
+        """Add an address counter for a delay memory, and return it.
 
-        Each port gets a separate counter, to limit fan-out.
+        It advances once per period of the timeline, after cycle `time`. It starts `back` addresses
+        behind the write address. Each memory port gets a separate counter, to limit fan-out.
         """
         counter = Signal(range(self._depth), init=-back % self._depth, attrs={"keep": 1})
         with self._m.If(self.at(time)):
@@ -83,10 +84,10 @@ class Timeline:
         return counter
 
     def memory(self, source: Value, time: int) -> Memory:
-        """Return a memory that stores `source` as it is in cycle `time` of each interval.
+        """Return a circular buffer that samples `source` once per period, in cycle `time`.
 
-        It is written in every cycle, and only the last value before the address advances stays. So
-        the write enable needs no gates.
+        The write enable is always high, which saves gates. Each word is overwritten until the
+        address advances, so only the sample stays.
         """
         memory = Memory(shape=source.shape(), depth=self._depth, init=[])
         self._m.submodules[f"kept{self._memories}"] = memory
@@ -118,7 +119,10 @@ class Word:
         self._taps: dict[int, Any] = {0: self._source}
 
     def at(self, time: int) -> Value:
-        """Return the word delayed to cycle `time` of its step; an earlier cycle is an error."""
+        """Return this value delayed to cycle `time` of the same Jacobi step.
+
+        Raises `InvalidInput` if the value is not computed yet in that cycle.
+        """
         delay = time - self.time
         if delay < 0:
             raise InvalidInput(f"a value of cycle {self.time} is not there in cycle {time}")
@@ -131,7 +135,10 @@ class Word:
         return self._taps[delay]
 
     def _register(self, intervals: int) -> Value:
-        """Return tap `intervals` of a shift register that advances once per interval."""
+        """Return this value from a shift register, `intervals` stages deep.
+
+        The register shifts each time that the next matrix produces the value.
+        """
         while len(self._registers) < intervals:
             before = self._registers[-1] if self._registers else self._source
             register = Signal.like(before, reset_less=not self._reset)
@@ -141,8 +148,7 @@ class Word:
         return self._registers[intervals - 1]
 
     def _read(self, delay: int) -> Value:
-        """Return the word `delay` cycles later from a memory, read a cycle early into a
-        register."""
+        """Return this value delayed by `delay` cycles, through a memory with an output register."""
         timeline = self._timeline
         if self._memory is None:
             self._memory = timeline.memory(self._source, self.time)

@@ -1,4 +1,4 @@
-"""The reader of packet bodies that have a fixed length."""
+"""The reader for command packets whose body has a fixed length."""
 
 from typing import Any
 
@@ -49,7 +49,10 @@ class BodyReader(wiring.Component):
         )
 
     def last(self, count: int) -> list[Value]:
-        """Return the integers of a body of `count` integers: the last `count` of `integers`."""
+        """Return the integers of a packet body that has `count` of them.
+
+        A body is shifted in from the top, so they are the last `count` entries of `integers`.
+        """
         first = len(self.integers) - count
         return [self.integers[first + n] for n in range(count)]
 
@@ -85,7 +88,11 @@ class BodyReader(wiring.Component):
         return m
 
     def _shift(self, m: Module, came: ValueLike, word: Value, platform: Any) -> None:
-        """Shift the word that arrived two cycles ago into the top of `integers`."""
+        """Add the shift register behind the output `integers`, which collects a packet's body.
+
+        Each `word` enters at the top, two cycles after its arrival. came: a word arrived in the
+        last cycle.
+        """
         low, late = (Signal(len(word), name=name, reset_less=True) for name in ("low", "late"))
         kept = Signal.like(self.integers, reset_less=True)
         m.d.sync += [low.eq(word), late.eq(low)]

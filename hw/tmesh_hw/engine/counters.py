@@ -1,4 +1,4 @@
-"""Counters of an engine."""
+"""The engine's performance counters, such as cycles, stalls and saturations."""
 
 from typing import Any
 

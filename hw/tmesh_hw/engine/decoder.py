@@ -111,8 +111,10 @@ class Decoder(wiring.Component):
         return m
 
     def _judge(self, m: Module, header: data.View, whole: ValueLike, ended: ValueLike) -> None:
-        """Decode the command and check its argument in one cycle, and set the status in the
-        next."""
+        """Decode and check a packet's header, and drive the output's command and status.
+
+        The status takes two cycles. whole: the header is complete. ended: no body follows it.
+        """
         o, config = self.o.payload, self.config
         known = Command.of(config)
         is_it, exists = (

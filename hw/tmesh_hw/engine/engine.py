@@ -35,7 +35,7 @@ from tmesh_hw.vendor import vendor_of
 
 @dataclasses.dataclass(frozen=True)
 class StateParts:
-    """The parts that keep Bloch vectors and combine them."""
+    """The submodules of an engine that store Bloch vectors and combine them."""
 
     bundles: BundleReader
     operators: Operators
@@ -44,11 +44,12 @@ class StateParts:
 
 @dataclasses.dataclass(frozen=True)
 class Parts:
-    """The parts of an engine, and signals between the control and the others.
+    """An engine's submodules, and the signals between them and its control FSM.
 
-    status: of the command; ended: no word of its packet is left. streams: words are bundles. reads,
-    writes: a command reads or writes a state; arrived: the state that it reads. asks: a command
-    goes to `matrices`. skipped: the steps that `sweeps` skipped in this command.
+    status: the current command's status. ended: no word of its packet is left. streams: incoming
+    words go to the lanes as bundles. reads, writes: the command reads or writes a state. arrived:
+    the state being read is valid. asks: the command is offered to `matrices`. skipped: the number
+    of steps that `sweeps` skipped in this command.
     """
 
     decoder: Decoder
@@ -75,10 +76,10 @@ class Engine(wiring.Component):
 
     `Decoder` takes packets apart. GOSSIP streams bundles through `Resident`, one a cycle where the
     link is wide enough. Its reply comes when the last result is written. An operator other than the
-    last one used is loaded first, in 96 cycles. `Rounds` of agents overlap with those after them,
-    and so do commands of `MatrixPort`. All other commands wait for them, and take a cycle for each
-    of their words and a few more. A SWEEP lasts until `SweepUnit` has written its last qubit.
-    During a SPECTRA, `SpectraPort` has the `MatrixPort` for itself.
+    last one used is loaded first, in 96 cycles. Consecutive commands for `Rounds` are pipelined,
+    and so are those for `MatrixPort`. Any other command waits until both are idle, and takes a
+    cycle for each of its words and a few more. A SWEEP lasts until `SweepUnit` has written its last
+    qubit. During a SPECTRA, only `SpectraPort` uses the `MatrixPort`.
 
     Parameters
     ----------
@@ -98,7 +99,7 @@ class Engine(wiring.Component):
 
     @property
     def interval(self) -> float:
-        """Cycles between updated states; without lanes, between the links of a sweep."""
+        """Cycles per state that GOSSIP updates; in an engine without lanes, per link of a SWEEP."""
         lanes = self.config.gossip_lanes
         return 1 / lanes if lanes else SweepUnit.interval
 
@@ -180,7 +181,7 @@ class Engine(wiring.Component):
                 m.d.sync += parts.streams.eq(0)
 
     def _connect_states(self, m: Module, parts: Parts, resident: Resident) -> None:
-        """Share the state memory's ports between READ_STATE, WRITE_STATE and the rounds."""
+        """Share the state memory's ports between READ_STATE, WRITE_STATE and the `Rounds` unit."""
         rounds = parts.rounds
         row, bank = packets.place(parts.decoder.o.payload.argument)
         for port, uses in ((resident.read, parts.reads), (resident.write, parts.writes)):
@@ -198,7 +199,7 @@ class Engine(wiring.Component):
                 m.d.comb += resident.write.eq(rounds.write)
 
     def _count(self, m: Module, parts: Parts) -> None:
-        """Connect the events that are counted."""
+        """Connect the performance counters to their events, such as stalls and saturations."""
         rounds, matrices = parts.rounds, parts.matrices
         saturations, steps = Const(0), {Counter.CYCLES: Const(1)}
         if parts.states:
@@ -223,7 +224,11 @@ class Engine(wiring.Component):
         m.d.comb += parts.counters.number.eq(parts.decoder.o.payload.argument)
 
     def _control(self, m: Module, parts: Parts) -> None:
-        """Execute one command after another; those of `rounds` and `matrices` overlap."""
+        """Add the control FSM, which executes one command after another.
+
+        Consecutive commands for the `Rounds` unit, or for the `MatrixPort`, start without waiting
+        for the previous reply.
+        """
         header, words, reply = parts.decoder.o, parts.decoder.body, parts.replies.i
         units = {Unit.ROUNDS: parts.rounds, Unit.MATRICES: parts.matrices}
         idle = {unit: part.idle for unit, part in units.items() if part}
@@ -271,7 +276,7 @@ class Engine(wiring.Component):
                     m.next = "START"
 
     def _start(self, m: Module, parts: Parts) -> None:
-        """Dispatch a header: go from the FSM's START to the first state of its command."""
+        """Add the transitions from the control FSM's START to the first state of each command."""
         header, rounds, command = parts.decoder.o, parts.rounds, parts.decoder.o.payload.command
         if states := parts.states:
             m.d.sync += states.bundles.start.eq(1)
@@ -301,7 +306,7 @@ class Engine(wiring.Component):
             m.next = "BODY"
 
     def _receive_body(self, m: Module, parts: Parts) -> None:
-        """Add the FSM states that read and check a body of fixed length."""
+        """Add the FSM states that read and check a command packet's body of fixed length."""
         words, body = parts.decoder.body, parts.body
         with m.State("BODY"):
             m.d.comb += [body.reads.eq(1), words.ready.eq(body.i.ready)]
@@ -346,7 +351,10 @@ class Engine(wiring.Component):
             m.next = "REPLY"
 
     def _await_spectra(self, m: Module, parts: Parts, spectra: SpectraPort) -> None:
-        """Hand the body of a SPECTRA to its port, and wait for the verdict."""
+        """Add the FSM state that passes a SPECTRA packet's matrices to `spectra`.
+
+        The state ends when `spectra` reports whether the packet had the right length.
+        """
         words, verdict = parts.decoder.body, spectra.o_verdict
         with m.State("SPECTRA"):
             m.d.comb += [words.ready.eq(spectra.i.ready), verdict.ready.eq(1)]
@@ -357,9 +365,10 @@ class Engine(wiring.Component):
                 m.next = "REPLY"
 
     def _execute(self, m: Module, parts: Parts) -> None:
-        """Add the FSM's EXECUTE logic, for commands that are neither GOSSIP nor rounds.
+        """Add the logic of the FSM state EXECUTE, which runs a command after its packet is read.
 
-        The packet has ended by then. `MatrixPort` answers a MATRIX later.
+        GOSSIP, SPECTRA and the commands of the `Rounds` unit bypass this state. A MATRIX command is
+        only handed to `MatrixPort` here, which replies later.
         """
         command = parts.decoder.o.payload.command
         at_once = [Command.IDENTIFY, Command.COUNTER, Command.RESET]
@@ -390,7 +399,8 @@ class Engine(wiring.Component):
     def _answer(self, m: Module, parts: Parts) -> None:
         """Assemble the reply to a command that the control FSM executes.
 
-        Its body is complete at most two cycles after EXECUTE, and `ReplyWriter` takes it no sooner.
+        The reply's body is valid at most two cycles after the FSM's EXECUTE state. That is in time,
+        because `ReplyWriter` does not read it sooner.
         """
         header, answer = parts.decoder.o.payload, parts.replies.i.payload.reply
         size, flags, count = 4 * INTEGER, Const(0), Const(0)
@@ -441,7 +451,10 @@ class Engine(wiring.Component):
         ]
 
     def _connect_rounds(self, m: Module, parts: Parts, rounds: Rounds, states: StateParts) -> None:
-        """Connect the rounds, which own the state memory, operators and replies while they run."""
+        """Connect the `Rounds` unit, which executes UPDATE and related commands, to the engine.
+
+        While that unit is busy, it addresses the operator memory and supplies the replies.
+        """
         header, replies = parts.decoder.o.payload, parts.replies
         m.d.comb += [
             rounds.i.payload.eq(parts.decoder.body.payload),
@@ -461,7 +474,7 @@ class Engine(wiring.Component):
             ]
 
     def _connect_matrices(self, m: Module, parts: Parts, matrices: MatrixPort) -> None:
-        """Connect `matrices` to the packet's body, and send its results as long replies."""
+        """Connect the unit for MATRIX commands: operands from the packet, results to the reply."""
         header, replies, command = parts.decoder.o.payload, parts.replies, matrices.i.payload
         m.d.comb += [
             matrices.i.valid.eq(parts.asks),
@@ -479,7 +492,7 @@ class Engine(wiring.Component):
             ]
 
     def _connect_sweeps(self, m: Module, parts: Parts, sweeps: SweepUnit) -> None:
-        """Give the sweep unit the header and the end of the body."""
+        """Drive the sweep unit's command input from the current packet's header and body."""
         header, command = parts.decoder.o.payload, sweeps.i.payload
         body = parts.body.last(Command.WRITE_LINK.spec.integers)
         m.d.comb += [
@@ -494,7 +507,10 @@ class Engine(wiring.Component):
     def _connect_spectra(
         self, m: Module, parts: Parts, spectra: SpectraPort, matrices: MatrixPort
     ) -> None:
-        """Lend `matrices` to a SPECTRA, and lead all replies through its port."""
+        """Connect `spectra`, which uses the eigensolver in `matrices` during a SPECTRA command.
+
+        All of the engine's replies pass through `spectra`, so that it can append its results.
+        """
         words, replies, answer = parts.decoder.body, parts.replies, matrices.o.payload
         command, result = matrices.i.payload.command, spectra.i_results.payload
         wiring.connect(m, replies.o, spectra.i_replies)
@@ -521,6 +537,6 @@ class Engine(wiring.Component):
 
 
 def _is_for(command: data.View, unit: Unit) -> Value:
-    """Return whether `unit` executes a header's `command`, which is one-hot."""
+    """Return a bit that is high if the one-hot `command` is one that `unit` executes."""
     known = (each for each in Command if each.spec.unit == unit)
     return Cat(command[each.name] for each in known).any()

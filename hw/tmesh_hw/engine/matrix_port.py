@@ -1,4 +1,4 @@
-"""Commands on matrices in the packet, for an engine that has a core for them."""
+"""The engine's unit for MATRIX commands, whose operands travel in the packet."""
 
 from typing import Any
 

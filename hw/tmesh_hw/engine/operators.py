@@ -1,4 +1,4 @@
-"""The operators that an engine keeps."""
+"""The engine's memory for the coefficients of two-body operators."""
 
 from typing import Any
 
@@ -18,8 +18,8 @@ COEFFICIENTS = 6 * packets.ROW_LENGTH
 class Operators(wiring.Component):
     """The memory of the operators' coefficients.
 
-    It stores a row, or loads an operator into the lanes, at one coefficient per cycle. Rounds read
-    it at other times.
+    It stores a row, or loads an operator into the lanes, at one coefficient per cycle. At other
+    times the `Rounds` unit may read it.
 
     Parameters
     ----------
@@ -86,7 +86,10 @@ class Operators(wiring.Component):
         return m
 
     def _store(self, m: Module, memory: data.View, count: ValueLike) -> None:
-        """Write `row` to the memory. Selecting one of its 16 coefficients takes two cycles."""
+        """Write the 16 coefficients of the input `row` to `memory`, one per cycle.
+
+        count: the index of the coefficient. The multiplexer that selects it takes two cycles.
+        """
         write, chosen = Signal.like(memory), Signal(2)
         column, late = Signal(4), Signal(4)
         quarters = [Signal.like(self.row[0], name=f"quarter{n}", reset_less=True) for n in range(4)]
@@ -106,6 +109,8 @@ class Operators(wiring.Component):
 
 
 def _reaches(count: ValueLike, last: int) -> Value:
-    """Return whether `count` has all set bits of `last`. Counting up, that first holds at
-    `last`."""
+    """Return whether an up-counter `count` has reached `last`, testing only the 1 bits of `last`.
+
+    The answer is valid only until the counter passes `last`.
+    """
     return Cat(count[n] for n in range(last.bit_length()) if last >> n & 1).all()

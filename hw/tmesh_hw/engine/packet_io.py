@@ -15,7 +15,9 @@ from tmesh_hw.vendor import vendor_of
 
 
 class BundleReader(wiring.Component):
-    """Assembles link words into bundles and checks them. It drops all from the first bad one on.
+    """Assembles link words into bundles, and checks their addresses.
+
+    After a bad bundle it drops the rest of the packet.
 
     Its pipeline never stalls, because it ends in a queue with room for all bundles in flight.
 
@@ -110,8 +112,11 @@ class BundleReader(wiring.Component):
         return m
 
     def _fits(self, lane: int, slot: data.View) -> Value:
-        """Return four bits that are all set if a slot is unused or legal: both rows, bank,
-        double."""
+        """Check one lane's operation in a bundle, and return four bits that are set if it is legal.
+
+        They say that its two rows and its bank exist, and that an update of both agents stays in
+        bank `lane`. An unused `slot` passes all four checks.
+        """
         known = Cat(
             slot.own < self.rows,
             slot.other < self.rows,
@@ -124,7 +129,8 @@ class BundleReader(wiring.Component):
 class ReplyWriter(wiring.Component):
     """Serialises replies into link words, one per cycle, through an output queue.
 
-    Room in that queue is known ahead, so each slice has a registered enable, to limit fan-out.
+    The reply is held in a wide shift register. The queue's room is known a cycle ahead, so each
+    slice of that register can have a registered enable, which limits fan-out.
 
     Parameters
     ----------

@@ -1,4 +1,4 @@
-"""The command SPECTRA: packed matrices to the eigensolver, and its results behind the reply."""
+"""The SPECTRA command, which returns eigenvalues and entropy for a batch of packed matrices."""
 
 from typing import Any
 
@@ -103,7 +103,10 @@ class SpectraPort(wiring.Component):
         return m
 
     def _capture_words(self, m: Module) -> Signal:
-        """Add the registers of a matrix. Return their enables, one bit for each word."""
+        """Add the register that collects one packed matrix from the input words.
+
+        Return its write enables, one bit per word, for the caller to drive.
+        """
         link, words = self.config.link, spectra.count_words(len(spectra.TRIANGLE), self.config)
         turn, record = Signal(words), Signal(words * link, reset_less=True)
         for place in range(words):
@@ -113,7 +116,11 @@ class SpectraPort(wiring.Component):
         return turn
 
     def _read_matrices(self, m: Module, turn: Signal, offered: Signal, last: Signal) -> None:
-        """Add the states that take the body. They end in SETTLE."""
+        """Add the FSM states that read a SPECTRA packet and offer each matrix to the eigensolver.
+
+        They go to the state SETTLE when the packet ends. turn: selects the matrix's next word,
+        one-hot. offered: counts the matrices. last: the index of the last expected matrix.
+        """
         word, is_last, ended = self.i.payload, Signal(), Signal()
         with m.State("READ"):
             m.d.comb += self.i.ready.eq(1)
@@ -144,7 +151,10 @@ class SpectraPort(wiring.Component):
                 m.next = "SETTLE"
 
     def _store_results(self, m: Module, store: SyncFIFOBuffered, stored: Signal) -> None:
-        """Write results to the memory, through a register: the eigensolver may be far away."""
+        """Queue the eigensolver's results in `store`, and count them in `stored`.
+
+        They pass a register first, because the eigensolver may be far away on the chip.
+        """
         m.submodules.entry = entry = StreamRegister(self.i_results.payload.shape())
         wiring.connect(m, wiring.flipped(self.i_results), entry.i)
         m.d.comb += [
@@ -158,9 +168,10 @@ class SpectraPort(wiring.Component):
                 m.d.sync += self.o_verdict.payload.saturated.eq(1)
 
     def _append_results(self, m: Module, store: SyncFIFOBuffered, unsent: Signal) -> Value:
-        """Pass replies on, and extend the one that ends while results are `unsent`.
+        """Forward the engine's replies, and append the results in `store` to a SPECTRA's reply.
 
-        Returns the number of replies that are queued and have not passed yet.
+        unsent: the number of results to append to the next reply that ends. Return the number of
+        replies that the engine has queued and that have not passed through here yet.
         """
         m.submodules.queue = queue = Queue(self.o.payload.shape(), depth=8)
         wiring.connect(m, queue.o, wiring.flipped(self.o))

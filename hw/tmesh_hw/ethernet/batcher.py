@@ -17,8 +17,8 @@ LATENCY = 3
 class Batcher(wiring.Component):
     """Holds replies and acknowledgements back until a datagram is full.
 
-    Each datagram costs the host time, whatever its size. So a short one leaves only if the engine
-    is idle, the host has no more room, or `LINGER` cycles have passed.
+    Each datagram costs the host time, whatever its size. A datagram that is not full therefore
+    leaves only if the engine is idle, the host has no more room, or `LINGER` cycles have passed.
 
     Parameters
     ----------

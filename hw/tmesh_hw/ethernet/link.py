@@ -25,11 +25,11 @@ from tmesh_hw.link.receiver import fits
 
 
 class DatagramLink(wiring.Component):
-    """`tmesh_hw.link.Link` for datagrams, which may be lost, repeated or reordered.
+    """Reliable, ordered transfer of commands and replies over UDP, like `tmesh_hw.link.Link`.
 
-    It answers the host that began the session, at that host's own port. It ignores damaged and
-    foreign datagrams, and answers a RESET of any host with the present session. See
-    `tmesh.isa.datagrams`.
+    Datagrams may be lost, repeated or reordered. Replies go to the address and port from which the
+    session was begun. Damaged datagrams and those of other sessions are ignored. Any host's RESET
+    is answered with the current session number. See `tmesh.isa.datagrams`.
 
     Parameters
     ----------
@@ -86,8 +86,10 @@ class DatagramLink(wiring.Component):
         return m
 
     def _receive_words(self, m: Module, session: Signal, limit: Signal) -> None:
-        """Queue this session's words that are next in sequence, and note the host's
-        acknowledgement."""
+        """Queue the command words of incoming datagrams that match `session` and are in sequence.
+
+        Also record the host's acknowledgement, and in `limit` the end of its receive window.
+        """
         receiver, inward, outward = self._receiver, self._inward, self._outward
         header, scheduler = receiver.header, self._scheduler
         belongs, acknowledges_more, allows_more = Signal(), Signal(), Signal()
@@ -118,10 +120,10 @@ class DatagramLink(wiring.Component):
             m.d.sync += limit.eq(header.limit)
 
     def _change_session(self, m: Module, session: Signal, limit: Signal) -> None:
-        """Answer each RESET, and obey one that names the present session.
+        """Answer each RESET datagram, and start a new session if it quotes the current `session`.
 
-        A datagram in progress needs its words. A RESET at that time is only answered, and the host
-        repeats it.
+        A new session clears the send queue, which must not happen while a datagram is being sent. A
+        RESET at such a time is only answered, and the host repeats it.
         """
         receiver, scheduler, header = self._receiver, self._scheduler, self._receiver.header
         source, asker, host = Signal(PEER), Signal(PEER), Signal(PEER)
@@ -152,7 +154,11 @@ class DatagramLink(wiring.Component):
             m.d.sync += self.socket.destination.eq(Mux(is_hello, asker, host))
 
     def _batch(self, m: Module, limit: Signal, clear: Signal) -> None:
-        """Count the words of replies, and the commands without a reply."""
+        """Give the `Batcher` the counts from which it decides when to send a datagram.
+
+        They are the reply words that wait, the host's room up to position `limit`, and whether a
+        command is unanswered.
+        """
         commands, replies, batch = self.commands, self.replies, self._batcher
         written, unanswered = Signal(POSITION_BITS), Signal(16)
         asked, answered = (s.valid & s.ready & s.payload.last for s in (commands, replies))
@@ -171,7 +177,7 @@ class DatagramLink(wiring.Component):
         ]
 
     def _start_datagrams(self, m: Module, session: Signal) -> None:
-        """Start a datagram when one is due, and `Batcher` has counted its words."""
+        """Start each outgoing datagram once it is due and its size is known; fill its header."""
         inward, outward, scheduler = self._inward, self._outward, self._scheduler
         start, header = self._sender.start, self._sender.start.payload
         # The position of the next word moves during a datagram, after an update, and at a reset.
@@ -207,7 +213,7 @@ def _is_after(position: Value, other: Value) -> Value:
 
 
 class DatagramEngine(wiring.Component):
-    """An engine and its `DatagramLink`: all of an Ethernet board behind its UDP core.
+    """An engine and its `DatagramLink`: an Ethernet board's design, except for the UDP core.
 
     Parameters
     ----------

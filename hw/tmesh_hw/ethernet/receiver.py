@@ -14,7 +14,8 @@ from tmesh_hw.layouts import word_layout
 class DatagramReceiver(wiring.Component):
     """Parses datagrams into a header and words, at one beat per cycle.
 
-    Only `whole`, at the datagram's end, confirms the words.
+    Words are output before the CRC is checked. The consumer must discard them unless `whole` is
+    high at the datagram's end.
 
     Parameters
     ----------
@@ -23,7 +24,7 @@ class DatagramReceiver(wiring.Component):
     Members
     -------
     i: Stream of beats. It waits for two cycles after each datagram.
-    o: Stream of words that cannot wait.
+    o: Stream of words, without back pressure.
     header: The header of this datagram. Its `position` is that of the word at `o`, and at the end
        that of the word after the last one.
     ends: A datagram has ended. High for one cycle.

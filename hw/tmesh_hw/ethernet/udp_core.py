@@ -55,7 +55,9 @@ def mac_address(address: ipaddress.IPv4Address) -> int:
 
 
 class UdpCore(wiring.Component):
-    """A UDP socket at `datagrams.PORT`. The design must also get the text of `generate_verilog`.
+    """LiteEth's UDP/IP core as a component, with one socket at port `datagrams.PORT`.
+
+    This only instantiates the core. Add its source, from `generate_verilog`, to the build.
 
     Parameters
     ----------
@@ -99,10 +101,12 @@ class UdpCore(wiring.Component):
 
 @functools.cache
 def generate_verilog(hertz: float) -> str:
-    """Generate `MODULE` for a system clock of `hertz`. Raises `NotSupported` without LiteEth.
+    """Return the Verilog of LiteEth's UDP/IP core, for a system clock of `hertz`.
 
-    LiteEth's own generator makes a port that listens on the number to which it sends. A host would
-    then need that very port, so this one is put together from LiteEth's classes.
+    LiteEth's stock generator uses one UDP port number for both ends, which would force that port on
+    the host. This function assembles the core from LiteEth's classes instead.
+
+    Raises `NotSupported` if LiteEth is not installed.
     """
     try:
         import migen

@@ -69,8 +69,8 @@ class Packets(wiring.Component):
 
     A packet holds any number of operands, and its reply holds their results. A number beyond its
     format is clipped, and the next result has the flag `saturated`. A packet that is shorter than
-    one operand is dropped. A cut operand behind whole ones counts as zeros and sets that flag, so
-    that the reply still ends.
+    one operand is dropped. An incomplete last operand after complete ones is replaced by zeros and
+    sets that flag. Its result then ends the reply packet.
 
     Parameters
     ----------
@@ -127,7 +127,11 @@ class Packets(wiring.Component):
         return m
 
     def _gather(self, m: Module, notes: SyncFIFOBuffered) -> None:
-        """Collect beats into an operand, which waits here until the component takes it."""
+        """Collect input beats into one operand, and hold it until the wrapped component takes it.
+
+        notes: a queue that tells the output side, for each result, whether it ends the packet or
+        saturated.
+        """
         i, into, beats = self.i, self.component.i, self.beats["i"]
         words = Signal(beats * len(i.payload.data), reset_less=True)
         user, last = Signal(len(i.payload.user), reset_less=True), Signal(reset_less=True)
@@ -160,7 +164,10 @@ class Packets(wiring.Component):
                     m.d.sync += [full.eq(1), spoiled.eq(1)]
 
     def _unpack(self, m: Module, words: Signal, user: Signal) -> Value:
-        """Drive the component's operand, and return whether a number was clipped."""
+        """Drive the wrapped component's input from a packet's 32-bit `words` and flags `user`.
+
+        Return a bit that is high if a number had to be clipped to its field.
+        """
         payload, word, overflows = Value.cast(self.component.i.payload), 0, list[Value]()
         for number in self.numbers["i"]:
             if number.is_flag:
@@ -174,7 +181,10 @@ class Packets(wiring.Component):
         return Cat(overflows).any()
 
     def _scatter(self, m: Module, notes: SyncFIFOBuffered) -> None:
-        """Send a result as beats; the next one is taken with the last beat."""
+        """Serialise each result of the wrapped component into output beats.
+
+        The next result is taken together with the last beat, so the output has no gaps.
+        """
         o, out_of, beats = self.o, self.component.o, self.beats["o"]
         # The zero stands for the flag `saturated` of a component that has none.
         payload, note = Cat(out_of.payload, 0), _NOTE(notes.r_data)

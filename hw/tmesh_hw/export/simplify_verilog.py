@@ -56,7 +56,11 @@ def _merge_register_processes(module: str) -> str:
 
 
 def _clock_process(process: str, edge: str, register: str, following: str) -> str:
-    """Turn a combinational process into a clocked one, without the default self-assignment."""
+    """Rewrite a Verilog ``always @*`` process so that it assigns `register` at the clock `edge`.
+
+    The process computed `following`, the register's next value. Its default assignment, which only
+    keeps the old value, is dropped.
+    """
     text = _WAKE.sub("", process).replace("always @*", f"always @({edge})", 1)
     text = _LEFT.sub(lambda m: f"{m[1].replace(following, register)} <= ", text)
     name = re.escape(register)

@@ -18,7 +18,7 @@ class StreamTop(Elaboratable):
     AXI, use `AxiStreamTop`.
 
     TDATA is the payload, lowest member in the lowest bits, padded with zeros to whole bytes. A
-    component that cannot wait ignores m_axis_tready.
+    component without back pressure ignores m_axis_tready.
     """
 
     def __init__(self, component: wiring.Component) -> None:
@@ -69,7 +69,7 @@ class AxiStreamTop(StreamTop):
     low during a reset. A queue on each side ensures this for every component, so a transaction
     takes `LATENCY` clocks longer than in the component. `Packets` have TUSER and TLAST, too.
 
-    Raises ``ValueError`` for a component that cannot wait.
+    Raises ``ValueError`` for a component whose output cannot stall.
     """
 
     #: Clock cycles that both queues add.

@@ -189,7 +189,7 @@ def _c_header(design: Design) -> str:
 
 
 def _padding(packets: Packets, side: str) -> int:
-    """Return the number of unused words in the last beat of side "i" or "o"."""
+    """Return the unused words in the last AXI beat of an operand (side "i") or a result ("o")."""
     beats = packets.beats[side] * len(getattr(packets, side).payload.data)
     return beats // WORD - packets.count_words(side)
 

@@ -20,7 +20,10 @@ class Pace(NamedTuple):
 
 
 def pace(component: Any) -> Pace:
-    """Return a block's `Pace`. An auditor's operation is a statement with `OPINIONS` opinions."""
+    """Return a block's initiation interval and latency.
+
+    For an `Auditor`, one operation is the check of a statement that cites `OPINIONS` opinions.
+    """
     interval, latency = component.interval, component.latency
     match component:
         case Auditor():

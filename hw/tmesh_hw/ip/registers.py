@@ -49,9 +49,11 @@ REGISTERS = (
 
 
 class AxiLiteRegisters(wiring.Component):
-    """An AXI4-Lite subordinate over `REGISTERS`; one read and one write at a time, each taken a
-    clock after it came and answered in the next. No output depends on an input of the same clock
-    (IHI 0022, A3.2.1). Byte strobes count; AxPROT does not exist here.
+    """An AXI4-Lite subordinate for the engine's control and status registers, `REGISTERS`.
+
+    It handles one read and one write at a time. A request is accepted one cycle after it is
+    offered, and answered in the next. No output depends combinationally on an input (IHI 0022,
+    A3.2.1). Write strobes are honoured, and there are no AxPROT ports.
 
     Members
     -------

@@ -58,8 +58,9 @@ class IpTop(Elaboratable):
     on ``s_axil_*``. The packets are those of `tmesh.isa.packets`.
 
     While software holds the engine in reset, incoming words are discarded. A partly offered reply
-    is ended with one zero word. A reply whose last word was already offered is still delivered.
-    Neither is counted, and the engine stays in reset until both have left.
+    is ended with one zero word. A reply whose last word was already offered is still delivered. The
+    status registers count neither reply, and the engine stays in reset until that last word is
+    taken.
     """
 
     def __init__(self, engine: Engine | MicrocodedEngine) -> None:

@@ -25,9 +25,9 @@ class CobsDecoder(wiring.Component):
 
     Members
     -------
-    i: stream of bytes, never held back
-    o: stream of ``{data: 8, end: 1, bad: 1}`` that cannot wait. With `end` there is no data: the
-       frame is over, and it is `bad` if its last block was not complete.
+    i: stream of bytes, always ready
+    o: stream of ``{data: 8, end: 1, bad: 1}`` without back pressure. With `end` there is no data:
+       the frame is over, and it is `bad` if its last block was not complete.
     """
 
     def __init__(self) -> None:

@@ -12,9 +12,10 @@ SETTLES = 6
 
 
 class FrameScheduler(wiring.Component):
-    """Decides when the next frame starts, and its kind. Pending acknowledgements go first.
+    """Decides when the link sends its next frame to the host, and of which kind.
 
-    They update `ReplayQueue` between frames, so that the words of a frame are consecutive.
+    The host's acknowledgements are applied to `ReplayQueue` first, and only between frames. A
+    rewind of that queue thus never breaks the sequence of words within a frame.
 
     Members
     -------

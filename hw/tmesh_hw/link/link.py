@@ -1,4 +1,4 @@
-"""The gateware's end of the link."""
+"""The FPGA's end of the reliable link to the host, over a byte stream."""
 
 from typing import Any
 
@@ -116,8 +116,11 @@ class Link(wiring.Component):
         return m
 
     def _add_news_of_room(self, m: Module, limit: ValueLike, starts: ValueLike) -> Signal:
-        """Return a bit that is high once a quarter of the queue is newly free, so that the host
-        needs the new `limit`. `starts`: a frame starts, and reports that limit."""
+        """Return a bit that requests a frame to tell the host of new room in the receive queue.
+
+        It is high once `limit`, the end of the receive window, is a quarter of the queue beyond the
+        last reported value. starts: a frame starts, and reports `limit`.
+        """
         told, gap = Signal(POSITION_BITS), Signal(POSITION_BITS)
         started, freed = Signal(), Signal()
         with m.If(starts):

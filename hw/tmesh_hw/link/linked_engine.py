@@ -1,4 +1,4 @@
-"""The engine behind a link: all of a board but its pins and its clock."""
+"""The engine with its link to the host: a board's design, except for pins and clock."""
 
 from typing import Any
 
@@ -19,7 +19,10 @@ from tmesh_hw.vendor import vendor_of
 def add_engine(
     m: Module, platform: Any, link: wiring.Component, engine: wiring.Component, restart: Signal
 ) -> StreamRegister:
-    """Add an engine that the link's reset restarts; return the register for its commands."""
+    """Add `engine` to `m`, with a reset that either `link` or `restart` triggers.
+
+    Return a new stream register, which `connect_engine` puts before the engine's command input.
+    """
     # Two registers, the second near the global net that distributes it as the engine's only reset.
     # The link discards the engine's output until that reset arrives.
     asked, reset = (Signal(init=1, reset_less=True, name=n) for n in ("asked", "reset"))

@@ -26,7 +26,8 @@ def header_layout() -> data.StructLayout:
 class FrameReceiver(wiring.Component):
     """Parses COBS frames into a header and words, at one byte per cycle, and checks their CRC.
 
-    A word leaves three cycles after its last byte. Only `good`, at the frame's end, confirms it.
+    A word leaves three cycles after its last byte. The consumer must discard a frame's words unless
+    `good` pulses at its end.
 
     Parameters
     ----------
@@ -34,8 +35,8 @@ class FrameReceiver(wiring.Component):
 
     Members
     -------
-    i: stream of bytes, never held back
-    o: stream of words that cannot wait
+    i: stream of bytes, always ready
+    o: stream of words, without back pressure
     header: this frame's header, valid with its words and at its end. `position` is that of the word
        at `o`, and at the end that of the word after the last one.
     good, bad: one-cycle pulses at the end of a frame; an empty frame gives neither
@@ -96,5 +97,5 @@ class FrameReceiver(wiring.Component):
 
 
 def fits(header: data.View, link: int) -> Value:
-    """Return whether a frame's header has this version, and words of `link` bits."""
+    """Return whether a frame's header has this protocol version and words of `link` bits."""
     return (header.version == frames.VERSION) & (header.link == Const(frames.link_code(link), 2))

@@ -13,10 +13,10 @@ from tmesh_hw.link.wire import BYTE
 
 
 class SessionReceiver(wiring.Component):
-    """Parses frames, and accepts only those of this session, with their words in sequence.
+    """Parses the host's frames, and passes on only the current session's words, in sequence.
 
-    The checks take two cycles after the last byte. The header stays meanwhile, because the next
-    frame begins with a byte that `CobsDecoder` removes.
+    The checks take two cycles after the last byte. The next frame cannot overwrite the header in
+    that time, because its first byte is a COBS code, which `CobsDecoder` removes.
 
     Parameters
     ----------
@@ -24,10 +24,10 @@ class SessionReceiver(wiring.Component):
 
     Members
     -------
-    i: Stream of bytes, which never waits.
+    i: Stream of bytes, always ready.
     session: Frames are accepted if they carry this number.
     expected: Position of the next word that has not come yet.
-    o: Stream of words that cannot wait. The receiver drops all words but the next one.
+    o: Stream of words, without back pressure. Words at other positions than `expected` are dropped.
     header: The header of the last frame.
     accepted: A frame of this session has ended. Like the next two, it is high for one cycle.
     resets: A frame that begins a new session has ended.

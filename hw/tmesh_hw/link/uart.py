@@ -36,7 +36,7 @@ class UartReceiver(wiring.Component):
     Members
     -------
     rx: the line, not synchronous
-    o: stream of bytes that cannot wait
+    o: stream of bytes, without back pressure
     """
 
     def __init__(self, *, divisor: int) -> None:

@@ -34,9 +34,9 @@ def core_layouts(config: CoreConfig) -> tuple[data.StructLayout, data.StructLayo
 class Core(wiring.Component):
     """Executes the matrix opcodes of its configuration; equals `tmesh.golden.fixed.execute`.
 
-    Spectra go to `Eigensystem`, other commands to `TwoBodyDatapath`. Both work at the same time,
-    and replies keep the order of the commands. Nothing checks an opcode here: the host must not
-    send an unknown one, or one of a block that the configuration lacks.
+    Eigenvalue commands go to `Eigensystem`, other commands to `TwoBodyDatapath`. Both work at the
+    same time, and replies keep the order of the commands. Nothing checks an opcode here: the host
+    must not send an unknown one, or one of a block that the configuration lacks.
 
     Parameters
     ----------

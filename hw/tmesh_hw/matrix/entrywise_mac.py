@@ -1,4 +1,4 @@
-"""The 4×4 operator MAC, entry by entry."""
+"""The multiply-accumulate unit for L X R† on 4×4 matrices that arrive entry by entry."""
 
 from collections.abc import Iterable
 from typing import Any
@@ -93,9 +93,10 @@ class EntrywiseMac(wiring.Component):
 
     @staticmethod
     def cycles(lanes: int, hermitian: bool) -> int:
-        """Return the cycles for which one transaction occupies `lanes` complex multipliers.
+        """Return the cycles for which one product L X R† occupies `lanes` complex multipliers.
 
-        That is 104 products if Hermitian and 128 otherwise, plus idle slots in the last step.
+        It takes 128 multiplications, or 104 if only the upper triangle of a `hermitian` result is
+        computed. Multipliers may idle in the last step.
         """
         units, terms = max(1, lanes // 4), 4 // min(lanes, 4)
         outputs = len(UPPER) if hermitian else 16
@@ -106,17 +107,20 @@ class EntrywiseMac(wiring.Component):
         return self.cycles(self.lanes, hermitian)
 
     def latency(self, hermitian: bool) -> int:
-        """Return the cycles from the last entry of x to the last entry of Y.
+        """Return the cycles from the last input entry of X to the last entry of Y = L X R†.
 
-        Each phase adds an address and an inner product. Between them are the grant, and two cycles
-        that round T.
+        The products T = L X and Y = T R† each add a pipeline delay. Between them, one cycle starts
+        the second product and two round T.
         """
         return self.interval(hermitian) + 2 * (self._TOTAL + 1) + 1
 
     def model(
         self, left: IntArray, x: IntArray, right: IntArray, hermitian: bool
     ) -> tuple[IntArray, BoolArray]:
-        """Return full-width Y and the saturation flag for integer matrices (..., 4, 4, 2)."""
+        """Return the unrounded ``left @ x @ right†`` and its saturation flag, as the hardware does.
+
+        The operands are integer matrices (..., 4, 4, 2).
+        """
         return fixed.operator_mac(left, x, right, self.f, hermitian)
 
     def elaborate(self, platform: Any) -> Module:
@@ -150,7 +154,7 @@ class EntrywiseMac(wiring.Component):
         return m
 
     def _add_memories(self, m: Module, scheduler: MacScheduler) -> dict[str, OperandMemory]:
-        """Add a memory for each operand of both phases, with its read addresses. Return them."""
+        """Add the operand memories for L, X, T = L X and R, and return them by name."""
         # Rows of L and columns of X, then rows of T and columns of R†.
         phases = [divmod(n, 4) for n in range(16)], ORDER
         term = scheduler.term if self._terms > 1 else C(0, 0)
@@ -178,10 +182,10 @@ class EntrywiseMac(wiring.Component):
     def _load(
         self, m: Module, memories: dict[str, OperandMemory]
     ) -> tuple[Value, tuple[Value, Value]]:
-        """Write incoming operands to their memories.
+        """Write the incoming entries of L, R and X to their memories.
 
-        Return whether a transaction's operands are complete, and the pair of X's saturation flag
-        and its slot.
+        Return a strobe for the last entry of X, and a pair for saturation. The pair is a strobe for
+        a saturated entry of X, and the memory slot of its transaction.
         """
         beat_bits = (16 // self.loads - 1).bit_length()
         places = []
@@ -207,7 +211,10 @@ class EntrywiseMac(wiring.Component):
     def _multiply(
         self, m: Module, memories: dict[str, OperandMemory], phase2: ValueLike, first: ValueLike
     ) -> list[Value]:
-        """Return each unit's inner product. `first` marks a first term, which restarts the sum."""
+        """Add the multipliers and accumulators, and return the inner products that they compute.
+
+        phase2: compute entries of Y = T R† instead of T = L X. first: restart the sums.
+        """
         lanes, width = 4 // self._terms, self.f + 2
         totals = []
         for unit in range(self.units):
@@ -250,7 +257,10 @@ class EntrywiseMac(wiring.Component):
         rounded_tag: data.View,
         tag: data.View,
     ) -> tuple[Value, Value]:
-        """Round T into its memory. Returns whether an entry clipped, with its slot."""
+        """Round the entries `totals` of the intermediate product T = L X, and store them.
+
+        Return a strobe for a clipped entry, and the memory slot of its transaction.
+        """
         width, flags = self.f + 2, []
         for unit, value in enumerate(totals):
             entry = Signal(Complex(width), name=f"entry{unit}", reset_less=True)
@@ -273,8 +283,10 @@ class EntrywiseMac(wiring.Component):
         return writes & overflow, tag.slot
 
     def _add_result(self, m: Module, before: data.View, now: data.View, totals: list[Any]) -> None:
-        """Drive the output with entries of Y. `before` and `now` tag the last cycle and this
-        one."""
+        """Drive the output with `totals`, the finished entries of Y = L X R†.
+
+        now: the scheduler's tag for `totals`. before: the same tag one cycle earlier.
+        """
         valid = Signal()
         m.d.sync += valid.eq(before.valid & before.phase2 & before.last)
         m.d.comb += [
@@ -294,7 +306,8 @@ class EntrywiseMac(wiring.Component):
     ) -> None:
         """Store each transaction's carry and saturation flag, and output them with its result.
 
-        saturations: pairs of an overflow strobe and the slot that it concerns.
+        saturations: pairs of an overflow strobe and the memory slot of the transaction that
+        overflowed.
         """
         slot, carry = scheduler.begins_in, Value.cast(self.begin.carry)
         flags = Signal(self._slots)

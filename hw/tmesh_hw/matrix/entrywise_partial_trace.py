@@ -42,7 +42,7 @@ class EntrywisePartialTrace(wiring.Component):
 
     @property
     def interval(self) -> int:
-        """Cycles between matrices: one for each group of entries, and one to hand over."""
+        """Cycles between matrices: one per `units` input entries, and one to output the result."""
         return -(-len(UPPER) // self.units) + 1
 
     def model(self, x: IntArray) -> IntArray:

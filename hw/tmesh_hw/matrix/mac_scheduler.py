@@ -10,8 +10,8 @@ from amaranth.lib.wiring import In, Out
 class MacScheduler(wiring.Component):
     """Chooses the work of `EntrywiseMac`'s multipliers in each cycle.
 
-    Phase 2 of a transaction goes before phase 1 of a later transaction. An inner product is never
-    interrupted.
+    A transaction computes T = L X in phase 1, and Y = T R† in phase 2. Its phase 2 has priority
+    over phase 1 of a later transaction. An inner product is never interrupted.
 
     Parameters
     ----------

@@ -101,7 +101,10 @@ class OperandReader(wiring.Component):
         return m
 
     def _rows(self, place: int) -> list[tuple[int, int]]:
-        """Return (row, column) of the entry at `place` in each beat, for a matrix sent by rows."""
+        """Return the (row, column) that input position `place` carries in each cycle of a matrix.
+
+        A 4×4 matrix is sent row by row, `loads` entries per cycle.
+        """
         return [divmod(n, 4) for n in range(place, 16, self.loads)]
 
     def _add_operators(
@@ -112,7 +115,11 @@ class OperandReader(wiring.Component):
         is_square: ValueLike,
         no_operator: ValueLike,
     ) -> None:
-        """Drive the MAC's operands `left` and `right`, row by row."""
+        """Output the operands L and R of the product L X R†, row by row.
+
+        Each is the command's operator U or the identity, except that R is a ⊗ I for the opcode
+        SQUARE.
+        """
         f, u, x = self.f, self.i.payload.u, self.i.payload.x
         kind = Signal(data.StructLayout({"square": 1, "left": 1, "right": 1}))
         kind_later = Signal.like(kind)
@@ -155,7 +162,11 @@ class OperandReader(wiring.Component):
         fine: ValueLike,
         valid: ValueLike,
     ) -> None:
-        """Drive the MAC's operand `x`, column by column: a Kronecker product, or X times 1."""
+        """Output the operand X of the product L X R†, column by column.
+
+        X is the Kronecker product of two 2×2 matrices. With `whole_x` it is the command's 4×4
+        matrix instead, which passes the same multipliers with a factor of 1.
+        """
         f, x = self.f, self.i.payload.x
         fine_now, fine_later, saturated = Signal(), Signal(), []
         m.d.sync += [fine_now.eq(fine), fine_later.eq(fine_now)]

@@ -83,7 +83,10 @@ class ResultWriter(wiring.Component):
         return m
 
     def _read_traces(self, m: Module, tag: data.View) -> data.View:
-        """Return the current entry of the partial traces, and drive the first stage's `tag`."""
+        """Step through the input's partial traces, one entry per cycle, and return that entry.
+
+        Also drive `tag`, the control bits of the entry that enters the rounding pipeline.
+        """
         i, tracing = self.i, self.traces.valid
         piece, last_piece = Signal(range(len(_TRACE_ENTRIES))), len(_TRACE_ENTRIES) - 1
         with m.If(tracing):
@@ -105,10 +108,11 @@ class ResultWriter(wiring.Component):
     def _round(
         self, m: Module, unit: int, tracing: ValueLike, trace: data.View, tag: data.View
     ) -> tuple[dict[str, Signal], list[Value]]:
-        """Round and clip a unit's entry, or the `trace` entry, in three cycles.
+        """Round and clip one complex result entry to Q(2, f), in three cycles.
 
-        Return its parts ``re``, ``im`` and ``mirror`` (−im), and their overflow flags. `tag` is
-        that of the second cycle.
+        The entry is `trace` while `tracing`, and otherwise output number `unit` of the matrix
+        multiplier. Return its parts ``re``, ``im`` and ``mirror`` (−im), and their overflow flags.
+        tag: the entry's control bits in the second cycle.
         """
         f, units, i = self.f, self.units, self.i
         steps = range(16 // units)
@@ -139,7 +143,10 @@ class ResultWriter(wiring.Component):
         return kept, flags
 
     def _keep(self, m: Module, rounded: list[dict[str, Signal]], tag: data.View) -> data.View:
-        """Store each rounded entry as it arrives, and return the matrix of registers."""
+        """Collect the `rounded` entries in a 4×4 matrix of registers, and return that matrix.
+
+        The lower triangle of a Hermitian result is filled from the upper one.
+        """
         y = Signal(matrix(4, self.f + 2), name="y", reset_less=True)
         for number, (p, q) in enumerate(ORDER):
             step, unit = divmod(number, self.units)
@@ -158,8 +165,10 @@ class ResultWriter(wiring.Component):
         return y
 
     def _reply(self, m: Module, y: data.View, flags: list[Value], tag: data.View) -> None:
-        """Drive the output with the rounded matrix or the normalised states; they never
-        coincide."""
+        """Drive the output with either the rounded matrix `y` or the normaliser's two states.
+
+        The datapath never offers both at once. flags: the overflow bits of the rounding.
+        """
         overflow, saturated, first = Signal(), Signal(), Signal(init=1)
         # Three copies, to limit fan-out: `valid` of the reply, `selected` for its diagonal blocks,
         # and `corners` for the other entries. Traces leave `corners` low.

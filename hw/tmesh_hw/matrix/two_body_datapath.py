@@ -70,7 +70,7 @@ class TwoBodyDatapath(wiring.Component):
 
     @property
     def latency(self) -> int:
-        """Cycles of one EVOLVE command in an idle datapath, with two to select an operand."""
+        """Cycles from an EVOLVE command to its reply, in an idle datapath."""
         return (
             1
             + RoundedProduct.latency
@@ -82,8 +82,11 @@ class TwoBodyDatapath(wiring.Component):
 
     @property
     def _spare(self) -> bool:
-        """Whether traces wait in a separate register. With 16 lanes a result has to begin before
-        the normaliser has all traces of the result two before."""
+        """Whether an extra register buffers the partial traces before the normaliser.
+
+        Only 16 lanes need it: result n must then start before the normaliser has taken the traces
+        of result n − 2.
+        """
         return self.config.lanes == 16
 
     def model(self, opcode: Opcode, u: IntArray, x: IntArray) -> fixed.Reply:
@@ -132,10 +135,11 @@ class TwoBodyDatapath(wiring.Component):
         return m
 
     def _grant(self, m: Module, to_normalise: stream.Interface, done: ValueLike) -> None:
-        """Let the MAC begin a result when it has room.
+        """Let the matrix multiplier start a result only if the later stages will have room for it.
 
-        The traces of all but one earlier result must have left, and those of this one must be able
-        to leave. A matrix that is only rounded waits until the normaliser is empty.
+        A result to be normalised may start while at most one earlier result's partial traces wait,
+        and only if the normaliser's input is ready for those. A result that bypasses the normaliser
+        waits until that is empty. done: such a result leaves.
         """
         start, leaves = self._mac.next, self._normalise.o
         kind = start.payload.carry

@@ -1,4 +1,4 @@
-"""The microcoded engine: everything that resident states need, on one multiplier."""
+"""The microcoded engine, which executes all commands on stored states with one multiplier."""
 
 from .engine import MicrocodedEngine
 

@@ -86,25 +86,25 @@ class Assembler:
         )
 
     def set(self, operand: Operand | int, register: Register = Register.ONE, **rest: Any) -> None:
-        """Emit A = operand × register."""
+        """Emit an instruction that sets the accumulator A to `operand` × `register`."""
         self.emit(Operation.SET, operand, register, **rest)
 
     def add(self, operand: Operand | int, register: Register = Register.ONE, **rest: Any) -> None:
-        """Emit A += operand × register."""
+        """Emit an instruction that adds `operand` × `register` to the accumulator A."""
         self.emit(Operation.ADD, operand, register, **rest)
 
     def subtract(
         self, operand: Operand | int, register: Register = Register.ONE, **rest: Any
     ) -> None:
-        """Emit A −= operand × register."""
+        """Emit an instruction that subtracts `operand` × `register` from the accumulator A."""
         self.emit(Operation.SUBTRACT, operand, register, **rest)
 
     def load(self, register: Register) -> None:
-        """Emit A = register."""
+        """Emit an instruction that copies `register` to the accumulator A."""
         self.set(1, register)
 
     def store(self, register: Register, **rest: Any) -> None:
-        """Emit register = A."""
+        """Emit an instruction that copies the accumulator A to `register`."""
         self.emit(Operation.STORE, register=register, **rest)
 
     def do(self, *operations: Operation) -> None:
@@ -122,11 +122,11 @@ class Assembler:
         self.emit(flow=flow, to=to)
 
     def read(self, at: int) -> None:
-        """Emit a read of `Page` word `at` into M."""
+        """Emit a read of the variable at `Page` offset `at` into the memory output register M."""
         self.emit(access=Access.READ_AT, at=at)
 
     def write(self, at: int) -> None:
-        """Emit a write of A to `Page` word `at`."""
+        """Emit a write of the accumulator A to the variable `at`, a `Page` offset."""
         self.emit(access=Access.WRITE_AT, at=at)
 
     def words(self) -> list[int]:
@@ -135,10 +135,11 @@ class Assembler:
         return [_encode(instruction, addresses) for instruction in scheduled]
 
     def _scheduled(self) -> tuple[list[Instruction], dict[str, int]]:
-        """Return the instructions as the sequencer needs them, and the labels' addresses.
+        """Return the instructions rearranged for the multiplier's delay, and the labels' addresses.
 
-        A product is ready one word after its factors, so its operation moves to the next word. It
-        shares that word with the next instruction, unless that instruction reads A.
+        A product is ready one instruction word after its factors, so its accumulation moves to the
+        next word. It shares that word with the next instruction, unless that instruction needs the
+        accumulator.
         """
         labels: dict[int, list[str]] = {}
         for name, place in self._labels.items():
@@ -187,7 +188,10 @@ _BLIND = (Flow.JUMP, Flow.CALL, Flow.RETURN, Flow.LOOP, Flow.IF_LAST, Flow.IF_NO
 
 
 def _can_share_word(source: Instruction) -> bool:
-    """Return whether `source` can share a word with the preceding operation on A."""
+    """Return whether instruction `source` can be merged with the previous one's accumulation.
+
+    The multiplier's delay moves each accumulation into the next instruction word.
+    """
     if source.access in (Access.WRITE_NEXT, Access.WRITE_AT):
         return False
     if source.operation in PRODUCTS:

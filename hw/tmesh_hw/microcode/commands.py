@@ -143,7 +143,11 @@ class Commands(Macros):
         self._count(Counter.SATURATIONS, Flow.JUMP)
 
     def _gather(self) -> None:
-        """Emit the routine that reads a body of L integers into `Page.LIST`."""
+        """Emit the routine that reads a packet's body into the scratch array `Page.LIST`.
+
+        The loop counter L gives the expected number of integers. A wrong length or value refuses
+        the packet.
+        """
         p = self._p
         p.label("gather")
         self._point(Page.LIST)
@@ -209,7 +213,10 @@ class Commands(Macros):
             p.branch(Flow.RETURN)
 
     def _write_operator(self) -> None:
-        """Emit WRITE_OPERATOR, which moves the first four coefficients of a row to its end."""
+        """Emit the command WRITE_OPERATOR, which stores one row of an operator's coefficients.
+
+        The first four coefficients are stored last, in the order in which the microcode reads them.
+        """
         p = self._p
         self._command(Command.WRITE_OPERATOR)
         self._constant(self._layout.operators)

@@ -1,4 +1,4 @@
-"""The engine in one multiplier, for the smallest devices."""
+"""The engine as microcode on a single multiplier, for the smallest FPGAs."""
 
 import operator
 from typing import Any

@@ -25,7 +25,7 @@ from amaranth.lib import data
 
 
 class Register(enum.IntEnum):
-    """Second factor of the product, and the data of STORE."""
+    """An instruction's register field: the multiplier's second factor, or the target of STORE."""
 
     ONE = 0  #: 1
     UNIT = 1  #: 2ᶠ, the number 1 in Q(2, f)
@@ -46,7 +46,7 @@ class Register(enum.IntEnum):
 
 
 class Operand(enum.IntEnum):
-    """First factor of the product, 16 bits with sign."""
+    """An instruction's operand field: the multiplier's first factor, of 16 bits with sign."""
 
     MEMORY = 0  #: M
     IMMEDIATE = 1
@@ -58,7 +58,10 @@ class Operand(enum.IntEnum):
 
 
 class Operation(enum.IntEnum):
-    """Operations on A, unless another register is named; p is the product."""
+    """An instruction's arithmetic operation, on the accumulator A unless it names another register.
+
+    In the members' comments, p is the multiplier's product.
+    """
 
     KEEP = 0
     SET = 1  #: p
@@ -91,7 +94,7 @@ class Operation(enum.IntEnum):
 
 
 class Access(enum.IntEnum):
-    """Operations on the memory; M is the last word read, until the next access."""
+    """An instruction's memory access. The register M holds the word read until the next access."""
 
     NONE = 0
     READ = 1  #: at P
@@ -102,7 +105,10 @@ class Access(enum.IntEnum):
 
 
 class Flow(enum.IntEnum):
-    """The next instruction; a jump goes to the immediate."""
+    """An instruction's control flow: a jump, call, loop or stream transfer.
+
+    The target of a jump is the instruction's immediate.
+    """
 
     NEXT = 0
     JUMP = 1

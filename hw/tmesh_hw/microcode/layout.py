@@ -24,7 +24,10 @@ PART = 14
 
 
 class Page(enum.IntEnum):
-    """Variables in the last `PAGE` words of the memory, which an immediate can address."""
+    """The microcode's variables, as offsets into the last `PAGE` words of the memory.
+
+    An instruction's immediate can address these words directly.
+    """
 
     LIST = 0  #: a packet's body, or the addresses of a round's states
     STATUS = 256  #: the first word of the reply
@@ -67,7 +70,7 @@ class Layout:
         return 1 << (self.used + PAGE - 1).bit_length()
 
     def page(self, at: int) -> int:
-        """Return the absolute address of word `at` of the `Page`."""
+        """Return the memory address of the microcode variable `at`, a `Page` offset."""
         return self.depth - PAGE + at
 
 
@@ -78,12 +81,15 @@ DOUBLINGS = LOGARITHMS + 3 * (1 << entropy.SEGMENT_BITS)
 
 
 def identities(f: int) -> int:
-    """Return the table address of the integers that IDENTIFY returns."""
+    """Return where the reply data of the command IDENTIFY start in the table of constants."""
     return DOUBLINGS + 2 * len(entropy.doublings(f))
 
 
 def table(config: CoreConfig, digest: int) -> list[int]:
-    """Return the table of signed 16-bit constants: logarithms, multiples of ln 2, identity."""
+    """Return the microcode's table of signed 16-bit constants.
+
+    It holds logarithms and multiples of ln 2 for the entropy, then the reply data of IDENTIFY.
+    """
     words = []
     for start, rise in zip(*entropy.logarithms(), strict=True):
         words += [rise, *_parts(start)]

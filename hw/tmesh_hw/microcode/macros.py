@@ -20,15 +20,15 @@ WRITE: dict[str, Any] = {"access": Access.WRITE_NEXT}
 
 
 def reading(at: int) -> dict[str, Any]:
-    """Return keyword arguments that add a read of `Page` word `at` to another instruction."""
+    """Return arguments for `Assembler.emit` that also read the variable `at`, a `Page` offset."""
     return {"access": Access.READ_AT, "at": at}
 
 
 class Macros:
     """An assembler with macros for sequences that occur more than once.
 
-    A vector is three words, x, y, z; a wider value is stashed in two words, of which the lower one
-    has a sign.
+    A vector takes three 16-bit words of memory: x, y and z. A value wider than 16 bits is saved in
+    two words, both of them signed.
     """
 
     def __init__(self, config: CoreConfig) -> None:
@@ -36,7 +36,10 @@ class Macros:
         self._p = Assembler()
 
     def _constant(self, value: int, operation: Operation = Operation.SET) -> None:
-        """Emit A = `value`, or apply another `operation` with it, for an unsigned 16-bit value."""
+        """Emit code that sets the accumulator to the unsigned 16-bit constant `value`.
+
+        With another `operation`, the code adds or subtracts the constant instead.
+        """
         high, low = divmod(value, layout.OPERATOR)
         self._p.emit(operation, high, Register.OPERATOR)
         if low:
@@ -44,23 +47,29 @@ class Macros:
             self._p.emit(then, low)
 
     def _point(self, at: int) -> None:
-        """Emit P = the address of `Page` word `at`."""
+        """Emit code that points the address register P at the variable `at`, a `Page` offset."""
         self._constant(self._layout.page(at))
         self._p.do(Operation.POINT)
 
     def _put(self, at: int) -> None:
-        """Emit a store of A as a 32-bit integer in the `Page` words `at` and `at` + 1."""
+        """Emit code that stores the accumulator as a 32-bit integer at `Page` offset `at`.
+
+        The integer takes two words, the low one first. This overwrites the accumulator.
+        """
         p = self._p
         p.write(at)
         p.do(Operation.HALVE, Operation.FLOOR)
         p.write(at + 1)
 
     def _body(self, n: int) -> int:
-        """Return the `Page` word of integer `n` of the reply's body."""
+        """Return the `Page` offset at which integer `n` of the reply's body is assembled."""
         return Page.BODY + layout.INTEGER * n
 
     def _stash(self, at: int) -> None:
-        """Emit a store of A in two `Page` words, for `_unstash`. This overwrites A."""
+        """Emit code that saves the accumulator in two words at `Page` offset `at`.
+
+        This overwrites the accumulator, and `_unstash` restores it.
+        """
         p = self._p
         p.write(at)
         p.read(at)
@@ -69,7 +78,7 @@ class Macros:
         p.write(at + 1)
 
     def _unstash(self, at: int) -> None:
-        """Emit a load of A from the two words that `_stash` wrote."""
+        """Emit code that restores the accumulator that `_stash` saved at `Page` offset `at`."""
         p = self._p
         p.read(at + 1)
         p.set(Operand.MEMORY, Register.UNIT)
@@ -77,11 +86,14 @@ class Macros:
         p.add(Operand.MEMORY)
 
     def _shift(self, places: int) -> None:
-        """Emit a left shift of A by `places` bits."""
+        """Emit code that shifts the accumulator left by `places` bits."""
         self._p.do(*[Operation.QUADRUPLE] * (places // 2), *[Operation.DOUBLE] * (places % 2))
 
     def _keep(self, source: int, place: Register) -> None:
-        """Emit a copy of the vector at `Page` word `source` to the state at address `place`."""
+        """Emit code that copies a Bloch vector from `Page` offset `source` to an agent's state.
+
+        The register `place` holds the address of that state.
+        """
         p = self._p
         p.load(place)
         p.do(Operation.POINT)
@@ -91,10 +103,11 @@ class Macros:
             p.emit(**WRITE)
 
     def _command(self, *commands: Command) -> None:
-        """Emit the entry point of commands that share a kind of header.
+        """Emit the entry point of `commands`, which must agree in their argument and body rules.
 
-        It refuses a wrong argument, and a missing or superfluous body. If the argument names an
-        agent, A is then the address of its state; otherwise A is undefined.
+        The code refuses a packet with a wrong argument, or with a missing or superfluous body. If
+        the argument names an agent, the accumulator then holds the address of that agent's state.
+        Otherwise the accumulator is undefined.
         """
         p, spec = self._p, commands[0].spec
         for command in commands:
@@ -106,7 +119,10 @@ class Macros:
             self._argument_below(spec.argument.count(self._config))
 
     def _split_low(self, upper: Register, lower: Register) -> None:
-        """Emit a split of the received word's low 16 bits into two bytes; `upper` is signed."""
+        """Emit code that puts the two low bytes of the last received word into two registers.
+
+        `upper` gets bits 8 to 15 as a signed number, and `lower` gets bits 0 to 7.
+        """
         p = self._p
         p.set(Operand.LOW, Register.OPERATOR)
         p.do(Operation.FLOOR)
@@ -117,7 +133,10 @@ class Macros:
         p.store(lower)
 
     def _argument_below(self, limit: int) -> None:
-        """Emit a check that refuses an argument outside [0, `limit`). A = argument − `limit`."""
+        """Emit code that refuses the packet unless its last received word is in [0, `limit`).
+
+        The accumulator then holds that word minus `limit`.
+        """
         p = self._p
         p.set(Operand.HIGH)
         p.branch(Flow.IF_NOT_ZERO, "bad address")

@@ -88,7 +88,11 @@ class Meetings(Macros):
         p.branch(Flow.JUMP, "reply")
 
     def _vector(self) -> None:
-        """Emit the routine that applies the form at P, as `pauli.evolve`, and counts the event."""
+        """Emit the routine that computes one agent's new Bloch vector, as `pauli.evolve` does.
+
+        The address register P must point at the operator's coefficients. The routine also
+        increments the counter EVENTS.
+        """
         p = self._p
         p.label("vector")
         for n in range(3):
@@ -102,9 +106,10 @@ class Meetings(Macros):
         p.branch(Flow.JUMP, "note")
 
     def _row(self) -> None:
-        """Emit the routine A = Σ C_jk (1, own)_j (1, other)_k, with 2f + 1 fraction bits.
+        """Emit the routine that applies one row C of an operator to two Bloch vectors.
 
-        P advances by one row.
+        It leaves Σ C_jk (1, own)_j (1, other)_k in the accumulator, with 2f + 1 fraction bits. The
+        address register P points at the row, and advances to the next one.
         """
         p = self._p
         p.label("row")
@@ -127,7 +132,10 @@ class Meetings(Macros):
         p.add(Operand.MEMORY, Register.W, flow=Flow.RETURN)
 
     def _renormalise(self) -> None:
-        """Emit the routine that shortens `Page.RESULT`, as `pauli.renormalise` does."""
+        """Emit the routine that shortens the Bloch vector in `Page.RESULT` if it is longer than 1.
+
+        The result equals that of `pauli.renormalise`.
+        """
         p = self._p
         p.label("renormalise")
         p.branch(Flow.CALL, "square")

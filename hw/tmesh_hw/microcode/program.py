@@ -12,8 +12,8 @@ from tmesh_hw.microcode.spectra import Spectra
 class Program(Commands, Meetings, Rounds, Spectra):
     """Assembles the microcode for all commands of a configuration; equals `tmesh.golden.engine`.
 
-    Raises ``ValueError`` for any format but Q(2, 14), for which the root's digits, the spectrum's
-    shifts and the least weight are written.
+    Raises ``ValueError`` for any format but Q(2, 14), because the microcode has that format's loop
+    counts, shifts and thresholds built in.
     """
 
     #: Fraction bits.

@@ -15,9 +15,10 @@ class Rounds(Macros):
     """Routines of UPDATE, INTERFERE, EVOLVE and AUDIT, as in `tmesh.golden.fractions`."""
 
     def _round(self) -> None:
-        """Emit the parser and the reply that UPDATE, INTERFERE and EVOLVE share.
+        """Emit the packet parser and the reply code that UPDATE, INTERFERE and EVOLVE share.
 
-        BITS holds, from bit 0: squarings (2), dephase, both, and the operator's low four bits.
+        The register BITS gets the packet's options. From bit 0, they are ``squarings`` (two bits),
+        the flags ``dephase`` and ``both``, and the low four bits of the operator's number.
         """
         p = self._p
         self._command(Command.UPDATE, Command.INTERFERE, Command.EVOLVE)
@@ -80,7 +81,10 @@ class Rounds(Macros):
         p.branch(Flow.JUMP, "reply")
 
     def _audit(self) -> None:
-        """Emit AUDIT: purify the mean of the packet's opinions, and compare it with the claim."""
+        """Emit the command AUDIT, which recomputes an update and compares it with a claimed result.
+
+        The update is the purified mean of the opinions in the packet.
+        """
         p = self._p
         self._command(Command.AUDIT)
         p.branch(Flow.CALL, "asked")
@@ -133,7 +137,7 @@ class Rounds(Macros):
         p.branch(Flow.RETURN)
 
     def _quotient(self) -> None:
-        """Emit the routine A = A / B, as `fractions.quotient` computes it."""
+        """Emit the routine that divides the accumulator by register B (`fractions.quotient`)."""
         p = self._p
         p.label("quotient")
         p.branch(Flow.IF_NOT_NEGATIVE, "magnitude")
@@ -166,7 +170,10 @@ class Rounds(Macros):
         p.emit(Operation.SATURATE, flow=Flow.RETURN)
 
     def _settle(self) -> None:
-        """Emit the routine that purifies and shortens `Page.RESULT`, as `fractions.settle` does."""
+        """Emit the routine that purifies the Bloch vector in `Page.RESULT`, and limits its length.
+
+        The result equals that of `fractions.settle`.
+        """
         p = self._p
         p.label("settle")
         p.load(Register.SQUARINGS)
@@ -258,7 +265,10 @@ class Rounds(Macros):
         p.branch(Flow.JUMP, "quotient")
 
     def _interfere(self) -> None:
-        """Emit INTERFERE, as in `fractions.interfere`. Its denominator is at least 2."""
+        """Emit the command INTERFERE, a swap test of two states, as in `fractions.interfere`.
+
+        The denominator of its result is at least 2.
+        """
         p = self._p
         p.label("interfere")
         p.branch(Flow.CALL, "load")
@@ -297,10 +307,10 @@ class Rounds(Macros):
         p.branch(Flow.JUMP, "answer")
 
     def _evolve(self) -> None:
-        """Emit EVOLVE, as in `fractions.weigh`.
+        """Emit the command EVOLVE, which applies an operator to two states and normalises them.
 
-        If both agents are written, the second goes first, and its weight decides whether the round
-        has vanished.
+        It follows `fractions.weigh`. If both agents are updated, the second is computed first. Its
+        trace decides whether the command fails with the status VANISHED.
         """
         p = self._p
         p.label("evolve")
@@ -353,9 +363,10 @@ class Rounds(Macros):
         p.branch(Flow.RETURN)
 
     def _least_weight(self, operation: Operation) -> None:
-        """Emit `operation` on A with `fractions.least_weight`.
+        """Emit an accumulator `operation` with the smallest trace that EVOLVE may divide by.
 
-        That weight must be the product of the multiplier's constants UNIT and OPERATOR.
+        The instruction forms that threshold, `fractions.least_weight`, as the product of the
+        constants UNIT and OPERATOR. Raises `InvalidInput` if that product has another value.
         """
         product = (1 << self._config.f) * layout.OPERATOR
         if fractions.least_weight(self._config.f) != product:
@@ -364,13 +375,13 @@ class Rounds(Macros):
         self._p.emit(operation, Operand.UNIT, Register.OPERATOR)
 
     def _if_both(self, label: str) -> None:
-        """Emit a jump to `label` if the round asks to write both agents."""
+        """Emit a jump to `label` if the current command asks to update both of its agents."""
         self._p.load(Register.BITS)
         self._p.do(*[Operation.HALVE] * 3)
         self._p.branch(Flow.IF_ODD, label)
 
     def _form(self, row: int) -> None:
-        """Emit P = the address of a row of the round's operator."""
+        """Emit code that points the address register P at `row` of the command's operator."""
         self._p.load(Register.FORM)
         self._p.add(row * layout.ROW)
         self._p.do(Operation.POINT)

@@ -126,7 +126,10 @@ class Sequencer(wiring.Component):
         return Value.cast(constant.data)
 
     def _product(self, m: Module, state: "_State", constant: ValueLike) -> Value:
-        """Add the register file. Return the previous instruction's operand times its register."""
+        """Add the register file and the multiplier, and return the product.
+
+        The product is registered, so its factors are those that the previous instruction selected.
+        """
         now, a = state.now, state.a
         constants = {
             Register.ONE: 1,
@@ -238,7 +241,7 @@ class Sequencer(wiring.Component):
                 m.d.sync += state.clipped.eq(0)
 
     def _flow(self, m: Module, state: "_State") -> None:
-        """Add the program counter, call stack and loop counter, and drive both streams."""
+        """Add the program counter, call stack and loop counter, and the packet input and output."""
         now, a, i, o = state.now, state.a, self.i, self.o
         m.submodules.program = self._program
         fetched = self._program.read_port()

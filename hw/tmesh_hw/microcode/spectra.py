@@ -12,8 +12,11 @@ class Spectra(Macros):
     """Routines of OBSERVE and of the entropy, as in `tmesh.golden.entropy`."""
 
     def _observe(self) -> None:
-        """Emit OBSERVE, which replies with eigenvalues, entropy and purity, and ρ₀₀ as its
-        value."""
+        """Emit the command OBSERVE, which measures one stored state ρ.
+
+        The reply's body has both eigenvalues, the entropy and the purity. Its field ``value`` is
+        ρ₀₀.
+        """
         p = self._p
         self._command(Command.OBSERVE)
         p.do(Operation.POINT)
@@ -57,14 +60,20 @@ class Spectra(Macros):
         p.branch(Flow.JUMP, "reply")
 
     def _eigenvalue(self, n: int) -> None:
-        """Emit A = eigenvalue `n`, ½(1 ∓ length), with f + 6 fraction bits."""
+        """Emit code that loads eigenvalue `n` (0 or 1) of a 2×2 state into the accumulator.
+
+        That is ½(1 ∓ |r|) for the state's Bloch vector r, with f + 6 fraction bits.
+        """
         self._unstash(Page.LENGTH)
         if n == 0:
             self._p.do(Operation.NEGATE)
         self._p.add(32, Register.UNIT)
 
     def _entropy(self) -> None:
-        """Emit the routine A = the entropy of both eigenvalues, as in `tmesh.golden.entropy`."""
+        """Emit the routine that leaves a 2×2 state's von Neumann entropy in the accumulator.
+
+        The result equals that of `tmesh.golden.entropy`.
+        """
         p = self._p
         p.label("entropy")
         p.set(0)
@@ -152,9 +161,10 @@ class Spectra(Macros):
         p.branch(Flow.RETURN)
 
     def _split(self, upper: Register, lower: Register) -> None:
-        """Emit a split of A at bit `layout.PART` into two registers.
+        """Emit code that splits the accumulator at bit `layout.PART` into `upper` and `lower`.
 
-        B must equal A. Afterwards A is the lower part.
+        Register B must hold a copy of the accumulator. Afterwards the accumulator holds the lower
+        part.
         """
         p = self._p
         p.do(Operation.DOUBLE, Operation.FLOOR)

@@ -35,7 +35,7 @@ class Pipeline:
         self.retimed = self._vendor.retimes
 
     def stage(self, *statements: Any) -> None:
-        """Assign to registers of the pipeline."""
+        """Add the assignments `statements` as one pipeline stage; combinational for a simulator."""
         self._m.d["comb" if self.retimed else "sync"] += statements
 
     def register(self, value: ValueLike) -> Value:
@@ -64,6 +64,9 @@ class Pipeline:
         return self._vendor.multiply(self._m, a, b)
 
     def end(self, result: ValueLike, latency: int) -> Value:
-        """Return the pipeline's output: `result`, arriving `latency` cycles after the inputs."""
+        """Return the pipeline's output: `result`, arriving `latency` cycles after the inputs.
+
+        For a simulator, whose stages have no registers, the whole delay is added here.
+        """
         cycles = latency if self.retimed else 0
         return self._vendor.delay_line(self._m, result, cycles)

@@ -38,10 +38,11 @@ def saturate(value: Value, width: int, slack: int = 0) -> tuple[Value, Value]:
 def clip(
     value: Value, width: int, slack: int = 0, kept: Callable[[Any], Any] = lambda value: value
 ) -> tuple[Value, Value]:
-    """Clip like `saturate`, but return the overflow flag as two bits for the caller to OR.
+    """Clip a signed `value` to ``signed(width)``; return it with two overflow bits to be ORed.
 
-    A register may stand before that OR. `slack` must be 0 or a power of two, so that no carry is
-    needed. `kept` is applied to each intermediate value, and may register it.
+    Unlike with `saturate`, the caller can register the bits before the OR. Values at most `slack`
+    beyond the range are clipped without an overflow. `slack` must be 0 or a power of two, which
+    saves an adder. `kept` is applied to each intermediate value, and may register it.
     """
     if slack & (slack - 1):
         raise InvalidInput(f"slack must be 0 or a power of two, not {slack!r}")

@@ -104,12 +104,14 @@ class DoubleSplitter(wiring.Component):
     def _compare(
         self, lane: int, pending: data.View, queue: list[Any], occupied: ValueLike
     ) -> tuple[list[Value], list[tuple[Signal, Value]]]:
-        """Compare the bundle `compared` with the second writes that may be pending in `lane`.
+        """Detect hazards between an upcoming bundle and the writes that `lane` has deferred.
 
-        Return the conflict bits, and (register, value) pairs that precompute the comparisons one
-        move earlier. A write counts if it may still be pending when the bundle is `leaving`.
+        An operation that updates both of its agents defers the second write. A write counts here if
+        it may still be deferred when the bundle reaches the output.
 
-        occupied: whether the bundles `following` and `leaving` exist.
+        queue: four bundles, the newest first; the second is checked. occupied: whether the two
+        oldest exist. Return the hazard bits, and (register, value) pairs that precompute the next
+        bundle's address comparisons.
         """
         arrived, compared, *before = queue
         following, leaving = (bundle[lane] for bundle in before)
@@ -152,7 +154,11 @@ class DoubleSplitter(wiring.Component):
     def _leave(
         self, m: Module, bundle: data.View, takes: ValueLike, pending: list[Any], moves: ValueLike
     ) -> None:
-        """Drive `o` with the bundle's slots if `takes`, and fill free slots with pending writes."""
+        """Drive the output with `bundle` if `takes` is high, and give idle lanes deferred writes.
+
+        pending: each lane's deferred second write, from an operation that updates both of its
+        agents. These registers are updated when `moves` is high.
+        """
         for slot, write, out in zip(bundle, pending, self.o, strict=True):
             uses = takes & slot.valid
             m.d.comb += [

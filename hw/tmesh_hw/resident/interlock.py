@@ -25,7 +25,8 @@ class Interlock(wiring.Component):
                                      └─► decision ────┴───────────┘ holding
 
     `LastWriterTable` counts the bundles between a bundle and the last one that it conflicts with.
-    A bundle waits while more than that are in flight.
+    The bundle waits while the number of bundles in flight exceeds that count, since the conflicting
+    one is then among them.
 
     Parameters
     ----------
@@ -91,14 +92,14 @@ class Interlock(wiring.Component):
         return m
 
     def _add_decision(self, m: Module, between: Value, span: int) -> Value:
-        """Return whether a bundle is held in the next cycle. between: see `LastWriterTable`.
+        """Add the stall logic, and return a bit that is high if the next cycle is a stall.
 
-        In flight are the bundles issued in the last `span` cycles. A bundle waits while more are in
-        flight than lie between it and the last one that it conflicts with. `beyond` is that
-        difference for the bundle that issues next, and `ahead` for the one behind it.
+        A bundle is in flight for `span` cycles after its issue. `between` counts the bundles
+        between a new bundle and the last one that writes a state that it reads. The new bundle
+        stalls while more than `between` bundles are in flight.
 
-        The decision is made one cycle ahead, from two registers that were computed another cycle
-        ahead: whether the present bundle stays held, and whether the next one will be.
+        For speed, both cases are precomputed in registers: a stalled bundle stays stalled, or the
+        next bundle stalls.
         """
         advance = ~self.held
         issued, in_flight = Signal(span), Signal(range(span + 1))

@@ -59,9 +59,10 @@ class LastWriterTable(wiring.Component):
 
     @property
     def latency(self) -> int:
-        """Moves from input to output: six stages, then a tree of minima over two counts per lane.
+        """Unstalled cycles from input to output: six stages, then a tree that takes a minimum.
 
-        The stages address the memory, read it (2), select a bank, subtract and clamp.
+        The stages address the memory, read it (two cycles), select a bank, subtract and clamp. The
+        tree has two inputs per lane, one for each state that the lane reads.
         """
         return 6 + math.ceil(math.log2(2 * self.lanes))
 
@@ -124,12 +125,13 @@ class LastWriterTable(wiring.Component):
     def _add_distance(
         self, m: Module, last: ValueLike, hits: list[Value], earlier: ValueLike, reads: ValueLike
     ) -> Signal:
-        """Return the number of bundles between a row's reader and its `last` writer.
+        """Return the number of bundles between a read of a state and the last write to it.
 
-        The result is at most `span`. It is `span` if the slot does not read, and 0 if the preceding
-        bundle `hits` the row.
+        last, earlier: the sequence numbers of the writing bundle and of the bundle before the read.
+        The result is at most `span`, and is `span` if `reads` is low. It is 0 if a bit of `hits`
+        says that the bundle just before writes the state.
 
-        All registers move where the caller's `m.If` holds.
+        Call this inside the ``m.If`` that enables the pipeline.
         """
         hit = Signal(len(hits), reset_less=True)
         just = Signal(3, reset_less=True)
@@ -161,10 +163,11 @@ class LastWriterTable(wiring.Component):
         row: ValueLike,
         moves: ValueLike,
     ) -> Value:
-        """Return the sequence number of `row`'s last writer, two moves later.
+        """Add a table of the last bundle that wrote each state, and return its entry for `row`.
 
-        The memory records `number` for the row of slot `wrote`. It misses the immediately preceding
-        bundle.
+        The table stores the sequence number `number` for the state that the operation `wrote`
+        updates. A lookup takes two cycles with `moves` high, and does not yet see the bundle just
+        before.
         """
         m.submodules[name] = memory = BlockMemory(width=self.stamp, depth=1 << self.row)
         m.d.comb += [

@@ -12,10 +12,10 @@ from tmesh_hw.resident.pauli_lane import PauliLane
 
 
 class PatientLane(wiring.Component):
-    """A `PauliLane` whose output may stall, for use in other designs; with the same transactions.
+    """A `PauliLane` with back pressure on its output, for use in other designs.
 
-    A vector enters only if its result has room in a queue. A coefficient waits until no vector is
-    in the lane.
+    A pair of vectors is accepted only if the output queue will have room for the result. A
+    coefficient is loaded only when no vector is in the pipeline.
     """
 
     #: Cycles between vectors.

@@ -20,13 +20,14 @@ from tmesh_hw.vendor import MULTIPLY_LATENCY, vendor_of
 class PauliLane(wiring.Component):
     """``o.r_i = Σ_jk c_ijk · (1, own)_j · (1, other)_k``, renormalised to |r| ≤ 1 + 2 LSB.
 
-    With c from `tmesh.golden.pauli.transfer` that is one side of a two-body operator on Bloch
-    vectors; NumPy: ``einsum("ijk,j,k->i", c, r, t)``. Formats and roundings are those of
-    `tmesh.golden.pauli`. The lane keeps the two forms of one operator; 96 transactions with `load`,
-    which have no result, bring others. No other transaction may be in progress then. One vector per
-    cycle. It never stalls: the owner takes every result. Multipliers: 48, registered macros on
-    ECP5, of which 45 contract (36 with `other`, 9 with `own`) and 3 measure the length. For
-    Verilator all registers of the pipeline are retimed to its end, one delay: less to simulate.
+    With c from `tmesh.golden.pauli.transfer`, that is one agent's new Bloch vector after a two-body
+    operator; NumPy: ``einsum("ijk,j,k->i", c, r, t)``. Formats and roundings are those of
+    `tmesh.golden.pauli`. The lane stores one operator as two forms: a set of 48 coefficients for
+    each agent. 96 transactions with `load`, which have no result, replace them. No other
+    transaction may be in progress then. One vector per cycle. It never stalls: the owner takes
+    every result. Multipliers: 48, registered macros on ECP5, of which 45 contract (36 with `other`,
+    9 with `own`) and 3 measure the length. For Verilator all registers of the pipeline are retimed
+    to its end, one delay: less to simulate.
 
     Parameters
     ----------
@@ -66,10 +67,11 @@ class PauliLane(wiring.Component):
 
     @staticmethod
     def latency_of(long_wires: bool) -> int:
-        """Return a lane's latency in cycles, with or without the registers for long wires.
+        """Return a lane's latency in cycles; `long_wires` adds the registers that large designs
+        need.
 
-        Operands take two cycles. Each of two contractions multiplies, adds (2), rounds and clips
-        (2). Measuring and correcting the length take the rest.
+        Registering the operands takes two cycles. The operator is then contracted with each of the
+        two vectors: multiply, add, round and clip. The last stages limit the result's length to 1.
         """
         product = MULTIPLY_LATENCY + 2 * long_wires
         return 2 + 2 * (product + 5) + product + 8
@@ -138,9 +140,10 @@ class PauliLane(wiring.Component):
         return m
 
     def _forms(self, m: Module, value: ValueLike, platform: Any) -> list[Value]:
-        """Return the shift register of both forms' coefficients, which loads `value`.
+        """Add the shift register for an operator's 96 coefficients, 48 per agent, and return them.
 
-        Each coefficient is a separate signal, because one wide signal is slow to simulate.
+        Each load shifts `value` in. Each coefficient is a separate signal, because one wide signal
+        is slow to simulate.
         """
         forms = [
             Signal(signed(self.f + 2), name=f"form{n}", reset_less=True) for n in range(2 * 48)
@@ -155,7 +158,10 @@ class PauliLane(wiring.Component):
         return forms
 
     def _renormalise(self, m: Module, p: Pipeline, r: list[Any], saturated: ValueLike) -> None:
-        """Shorten `r` by the number of LSB by which its length exceeds 1, and drive the output."""
+        """Drive the output with the Bloch vector `r`, scaled back if it is longer than 1.
+
+        The correction is linear: r − r·e, where e ≈ |r| − 1 is limited to a few LSB.
+        """
         f, latency = self.f, MULTIPLY_LATENCY + 2 * self.long_wires
         one = 1 << (2 * f)
         a, b, c = (self._product(p, x, x) for x in r)
@@ -190,8 +196,11 @@ class PauliLane(wiring.Component):
         return p.register(p.register(product)) if self.long_wires and not p.retimed else product
 
     def _copies(self, p: Pipeline, vector: Iterable[Value], count: int) -> list[list[Value]]:
-        """Return `count` copies of `vector`, a stage later. Only long wires get separate registers
-        for each copy."""
+        """Return `count` copies of `vector`, delayed by one pipeline stage.
+
+        With `long_wires` each copy has separate registers, to limit fan-out. Otherwise all share
+        one set.
+        """
         if not self.long_wires:
             return [p.delay(1, *vector)] * count
         vectors = [

@@ -30,12 +30,12 @@ def read_latency(lanes: int) -> int:
 
 
 def _look_up_latency(lanes: int) -> int:
-    """Return the cycles from issuing an event to the vectors that it reads."""
+    """Return the cycles from issuing a lane's operation until its operands come from memory."""
     return BlockMemory.latency + 2 * long_wires(lanes)
 
 
 def distance(lanes: int) -> int:
-    """Return the cycles from issuing an event until another event may read its result."""
+    """Return the cycles from issuing a lane's operation until another may read its result."""
     lane = PauliLane.latency_of(long_wires(lanes))
     return _look_up_latency(lanes) + long_wires(lanes) + lane + WRITE_LATENCY
 
@@ -43,9 +43,10 @@ def distance(lanes: int) -> int:
 class Resident(wiring.Component):
     """State memory and `lanes` × `PauliLane` behind an `Interlock`.
 
-    Agent number row·lanes + bank is written by lane `bank` alone. Each bank has lanes + 1 copies:
-    one is read as the own state of its lane, the others as the other state of every lane. One new
-    vector per lane and cycle.
+    The state of agent number row·lanes + bank is in memory bank `bank`, and only lane `bank` writes
+    it. Each bank has lanes + 1 copies, to provide read ports. One copy gives the bank's lane the
+    state to update, and each other copy gives one lane the partner's state. Each lane computes one
+    vector per cycle.
 
     Parameters
     ----------
@@ -155,9 +156,11 @@ class Resident(wiring.Component):
         own: Value,
         other: Value,
     ) -> None:
-        """Give a lane its operands. A double's second write reuses the first's, exchanged.
+        """Drive a lane's input with the Bloch vectors `own` and `other`, or with a coefficient.
 
-        coming: the value of `event` in the next cycle.
+        An operation that updates both agents is issued twice; the second issue reuses the first
+        one's vectors, swapped. form: a coefficient to load. event, coming: the lane's operation in
+        this cycle and in the next.
         """
         held_own, held_other = (Signal.like(own, reset_less=True) for _ in range(2))
         # Separate registers, to limit fan-out.
@@ -178,7 +181,10 @@ class Resident(wiring.Component):
         ]
 
     def _add_bank_copy(self, m: Module, name: str, write: data.View, row: ValueLike) -> Value:
-        """Add a copy of a bank. Return its vector at `row`, `_look_up_latency` cycles later."""
+        """Add one copy of a bank of the state memory, and return the Bloch vector at its `row`.
+
+        Each copy provides one read port, with a delay of `_look_up_latency` cycles.
+        """
         m.submodules[name] = memory = BlockMemory(width=self._vector.size, depth=self.rows)
         write, row = (self._cross_wire(m, x, reset_less=True, keep=1) for x in (write, row))
         m.d.comb += [
@@ -190,9 +196,10 @@ class Resident(wiring.Component):
         return self._cross_wire(m, memory.value, reset_less=True)
 
     def _select_bank(self, m: Module, coming: data.View, others: list[Any]) -> Value:
-        """Return the vector of `others` from the bank that the `coming` event names.
+        """Return the partner's Bloch vector for a lane, chosen from `others`, one vector per bank.
 
-        Each component has a separate select register, to limit fan-out.
+        coming: the lane's operation in the next cycle, which names the bank. The vector's x, y and
+        z have separate select registers, to limit fan-out.
         """
         if self.lanes == 1:
             return others[0]
@@ -204,5 +211,8 @@ class Resident(wiring.Component):
         return Cat(parts)
 
     def _cross_wire(self, m: Module, value: ValueLike, **options: Any) -> Any:
-        """Return `value`, a cycle later if wires are long. `options` go to `add_delays`."""
+        """Return `value`, registered once if the design is large enough to have long wires.
+
+        `options` go to `add_delays`.
+        """
         return add_delays(m, value, int(self._long_wires), **options)[-1]

@@ -1,4 +1,4 @@
-"""Whole updates of agents: fetch the states, average them, divide, write the result."""
+"""The unit for commands such as UPDATE: fetch states, combine them, divide, write the result."""
 
 from .auditor import Auditor
 from .rounds import Rounds

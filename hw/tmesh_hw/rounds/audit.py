@@ -24,7 +24,8 @@ def add_mean(m: Module, fraction: data.View, total: Value, count: Value, f: int)
 class Audit(wiring.Component):
     """Sums the opinions of an AUDIT packet, one per cycle, and outputs their mean as a fraction.
 
-    `Completion` compares the quotient with the claimed opinion, which travels as the ticket's `z`.
+    Later stages divide the fraction, and compare the result with the opinion that the packet
+    claims. That claim travels with the fraction, as ``carry.z``.
 
     Parameters
     ----------

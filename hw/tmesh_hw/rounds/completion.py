@@ -1,4 +1,4 @@
-"""The last stage of a round: write the new vector, compute its figures, and reply."""
+"""The last stage of commands such as UPDATE: write the new Bloch vector, and build the reply."""
 
 from typing import Any
 
@@ -20,10 +20,10 @@ WAITING = 16
 
 
 def answer_layout(f: int) -> data.StructLayout:
-    """Return the layout of a reply that waits for its entropy.
+    """Return the layout of a reply that is queued while the entropy of its state is computed.
 
-    `first` is the body's first two integers, `z` the third and `figure` the fourth. For OBSERVE the
-    entropy is the third, and `z` is the reply's value.
+    `first` holds the first two integers of the reply's body, `z` the third and `figure` the fourth.
+    For OBSERVE, the entropy becomes the third integer, and `z` goes to the reply's field ``value``.
     """
     return data.StructLayout(
         {
@@ -42,10 +42,11 @@ def answer_layout(f: int) -> data.StructLayout:
 
 
 class Completion(wiring.Component):
-    """Writes the vector of a round, and makes the reply.
+    """Writes the Bloch vector that a command such as UPDATE has computed, and builds the reply.
 
-    A vector takes five cycles, and OBSERVE one more per bit of the length. The entropy takes
-    longer, so the rest of a reply waits in a queue while further vectors enter.
+    A vector takes five cycles, and OBSERVE one more per bit of the square root that gives the
+    vector's length. The entropy takes longer, so the rest of a reply waits in a queue while further
+    vectors enter.
 
     Parameters
     ----------
@@ -148,10 +149,13 @@ class Completion(wiring.Component):
     def _figures(
         self, m: Module, vector: data.View, kinds: list[Any], length: ValueLike, answer: data.View
     ) -> None:
-        """Drive `answer`, an `answer_layout`, with the figures of a vector.
+        """Drive `answer` with the numbers that a command's reply reports about its `vector`.
 
-        Figures are rounded in one cycle and selected in the next. Adding ½ after the rounding gives
-        the same result as adding it before.
+        For OBSERVE they are the eigenvalues, the purity and ρ₀₀. For other commands they are the
+        vector and its weight, or the visibility for INTERFERE. They are rounded in one cycle and
+        selected in the next.
+
+        kinds: four bits, for OBSERVE, UPDATE, INTERFERE and AUDIT. length: the vector's length.
         """
         f, ticket = self.config.f, vector.carry
         half, shift = 1 << (f - 1), CordicFormat(f).fraction - f
@@ -201,8 +205,7 @@ class Completion(wiring.Component):
         ]
 
     def _reply(self, m: Module, answers: stream.Interface, entropies: stream.Interface) -> None:
-        """Drive the output with each queued answer, and insert the entropy for OBSERVE and
-        UPDATE."""
+        """Output each queued reply from `answers`; for OBSERVE and UPDATE, insert the entropy."""
         answer, reply, entropy = answers.payload, self.o.payload, entropies.payload.entropy
         spectral = answer.observing | answer.updating
         m.d.comb += [

@@ -84,8 +84,11 @@ class Contraction(wiring.Component):
         return m
 
     def _add_inner_sums(self, m: Module, platform: Any, tags: list[Any]) -> None:
-        """Accumulate the sums over k. An inner product is one sum, starting at 3 if
-        `interfering`."""
+        """Accumulate Σ_k c[row, j, k]·other[k] in `inner`, one product per cycle.
+
+        Unless `evolving`, accumulate the inner product of the two Bloch vectors instead, plus 3 if
+        `interfering`.
+        """
         f = self.f
         own, other, left, right = (
             Signal(signed(f + 2), name=name, reset_less=True)
@@ -109,7 +112,10 @@ class Contraction(wiring.Component):
             m.d.sync += self.inner.eq(Mux(now.k == 0, start, self.inner) + product)
 
     def _add_outer_sums(self, m: Module, platform: Any, tags: list[Any]) -> None:
-        """Accumulate the sums over j. `tags` start at the stage that completes an inner sum."""
+        """Accumulate Σ_j own[j]·inner[j] in `outer`, where inner[j] is a finished inner sum.
+
+        tags: the indices in each pipeline stage, from the stage that completes an inner sum.
+        """
         f = self.f
         complete, rounded_tag, last = tags[0], tags[1], tags[-1]
         rounded = Signal(signed(f + 8), reset_less=True)

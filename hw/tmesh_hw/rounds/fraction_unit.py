@@ -1,4 +1,4 @@
-"""The stage that turns a round's states into the numerators and denominator of its result."""
+"""The stage that turns a command's states into the numerators and denominator of its result."""
 
 from typing import Any
 
@@ -16,11 +16,11 @@ from tmesh_hw.rounds.operand_fetch import KIND, round_layout
 
 
 def ticket_layout(config: CoreConfig) -> data.StructLayout:
-    """Return the layout of a ticket, which travels with a fraction and says how to use the result.
+    """Return the layout of a ticket: the data that pass the divider beside a command's fraction.
 
-    place: where the vector is written. answers: a reply follows, with `status`. weight: the
-    denominator, or an observed state's squared length. z: that of an observed state, or the claimed
-    opinion.
+    place: the address to which the resulting vector is written. answers: a reply follows, with
+    `status`. weight: the denominator, or for OBSERVE the state's squared length. z: the state's z
+    for OBSERVE, or the claimed opinion for AUDIT.
     """
     return data.StructLayout(
         {
@@ -63,13 +63,16 @@ _FLAGS = (
 
 
 class FractionUnit(wiring.Component):
-    """Turns a round into a fraction for `Quotient`, as in `tmesh.golden.fractions`.
+    """Computes a command's new Bloch vector as a fraction, which `Quotient` then divides.
+
+    The commands are UPDATE, INTERFERE, EVOLVE and OBSERVE, as in `tmesh.golden.fractions`.
 
     An EVOLVE that writes both agents gives two fractions, the second agent's first.
 
-    One multiplier contracts an operator with the other state, coefficient by coefficient, and one
-    with the own state. That takes 79 cycles for each state that an EVOLVE writes. INTERFERE and
-    OBSERVE take their inner product through the first of them, in 13 cycles; UPDATE takes 2.
+    One multiplier contracts an operator with the partner's state, coefficient by coefficient, and a
+    second one with the agent's state. That takes 79 cycles for each state that an EVOLVE writes.
+    INTERFERE and OBSERVE take their inner product through the first multiplier, in 13 cycles;
+    UPDATE takes 2.
 
     Parameters
     ----------
@@ -170,7 +173,10 @@ class FractionUnit(wiring.Component):
         return m
 
     def _is_small(self, contraction: Contraction, now: data.View) -> Value:
-        """Return whether the weight is too small to divide by. Both limits are powers of two."""
+        """Return whether the denominator of an EVOLVE or INTERFERE is below its allowed minimum.
+
+        Both minima are powers of two, so testing the high bits replaces a comparison.
+        """
         outer, inner = contraction.outer, contraction.inner
         least, half = self._least
         small_outer = outer[-1] | ~outer[least.bit_length() - 1 :].any()
@@ -179,14 +185,20 @@ class FractionUnit(wiring.Component):
 
     @property
     def _least(self) -> tuple[int, int]:
-        """The smallest allowed weights of an EVOLVE and of an INTERFERE, the latter for |r| ≤ 1."""
+        """The smallest denominators that EVOLVE and INTERFERE divide by, in fixed point.
+
+        INTERFERE's is 2, the least that Bloch vectors of length at most 1 can give.
+        """
         return fractions.least_weight(self.config.f), 2 << (2 * self.config.f)
 
     def _add_fraction(
         self, m: Module, contraction: Contraction, now: data.View, settles: ValueLike
     ) -> None:
-        """Drive the output fraction. Its registers load on `settles`, when the sums are
-        complete."""
+        """Drive the output with the numerators and the denominator of a command's new vector.
+
+        now: flags of the current command. settles: high when the sums of `contraction` are
+        complete.
+        """
         i, o, f = self.i.payload, self.o.payload, self.config.f
         n = [Signal(signed(2 * f + 8), name=f"n{k}", reset_less=True) for k in range(3)]
         weight = Signal(2 * f + 7, reset_less=True)

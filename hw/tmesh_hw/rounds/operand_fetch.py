@@ -1,4 +1,4 @@
-"""The first stage of a round: parse its packet, and read the states that it names."""
+"""The first stage of commands such as UPDATE: parse the packet, and read the states it names."""
 
 from typing import Any
 
@@ -32,9 +32,10 @@ def place_of(address: ValueLike, config: CoreConfig) -> data.View:
 
 
 def round_layout(config: CoreConfig) -> data.StructLayout:
-    """Return the layout of a round with its operands. It is executed only if its status is OK.
+    """Return the layout of a parsed command, such as UPDATE, with the states that it names.
 
-    `total` is the sum of all its states, `other` the last of them, and `asked` a `packets.ROUND`.
+    `total` is the sum of those states, and `other` is the last of them. `asked` holds the packet's
+    options, a `packets.ROUND`. The command is executed only if its `status` is OK.
     """
     vector = data.ArrayLayout(signed(config.f + 2), 3)
     count_bits = packets.ROUND["others"]
@@ -54,11 +55,12 @@ def round_layout(config: CoreConfig) -> data.StructLayout:
 
 
 class OperandFetch(wiring.Component):
-    """Parses the packets of rounds, reads one state per cycle, and sums the states.
+    """Parses a round, a command such as UPDATE, and reads and sums the states that it names.
 
-    A read waits while an earlier round has still to write the state (`Scoreboard`). A wrong packet
-    becomes a round with an error status, so replies keep their order. The next packet is taken
-    while states of this one arrive; only its first read waits until this round has left::
+    It reads one state per cycle. A read waits for an earlier round's pending write to that state
+    (`Scoreboard`). A wrong packet becomes a round with an error status, so replies keep their
+    order. The next packet is taken while states of this one arrive; only its first read waits until
+    this round has left::
 
         packet   own asked other other end own asked other other other
         read         own         other other …    own          other other
@@ -137,9 +139,11 @@ class OperandFetch(wiring.Component):
     def _take_packet(
         self, m: Module, coming: data.View, free: ValueLike
     ) -> tuple[data.View, Value]:
-        """Parse a packet: put each state's place into `coming` when it is `free`, then an end mark.
+        """Add the FSM that parses a command's packet into the addresses of the states to read.
 
-        Return the packet's other fields, which hold until the end mark has moved, and a busy flag.
+        It puts each address into the register `coming` when that is `free`, and finally an entry
+        marked ``last``. Return the packet's other fields and a busy flag. The fields stay valid
+        until that last entry has left `coming`.
         """
         config = self.config
         m.submodules.integers = integers = Integers(link=config.link)
@@ -229,7 +233,7 @@ class OperandFetch(wiring.Component):
         return packet, ~fsm.ongoing("START")
 
     def _accumulate_states(self, m: Module, reading: data.View, issued: data.View) -> None:
-        """Accumulate states from memory. Assert `o.valid` at the end of the round."""
+        """Sum a command's Bloch vectors as they arrive from memory; raise `o.valid` at the end."""
         o = self.o.payload
         flags = data.StructLayout({"reads": 1, "first": 1, "last": 1})
         arriving = Signal(flags)

@@ -1,4 +1,4 @@
-"""The pipeline that executes the commands of rounds, several at a time."""
+"""The pipeline that executes commands such as UPDATE and AUDIT, several at a time."""
 
 from typing import Any
 
@@ -18,9 +18,10 @@ from tmesh_hw.rounds.operand_fetch import START, OperandFetch
 class Rounds(wiring.Component):
     """Executes the commands of `tmesh.isa.commands.ROUNDS`, and replies in order.
 
-    `OperandFetch` reads a round's states, and `FractionUnit` makes a fraction of them. `Audit`
-    makes a fraction of the opinions in a packet. `Quotient` divides, and `Completion` writes the
-    result and replies. The parts work on different rounds at once.
+    One such command, for example an UPDATE, is called a round here. `OperandFetch` reads a round's
+    states, and `FractionUnit` makes a fraction of them. `Audit` makes a fraction of the opinions in
+    a packet. `Quotient` divides, and `Completion` writes the result and replies. The parts work on
+    different rounds at once.
 
     Parameters
     ----------

@@ -1,4 +1,4 @@
-"""The scoreboard of states that rounds in progress have yet to write."""
+"""The scoreboard, which tracks the states that commands in progress have yet to write."""
 
 import operator
 from typing import Any
@@ -12,11 +12,11 @@ from tmesh_hw.layouts import place_layout
 
 
 class Scoreboard(wiring.Component):
-    """Tells whether a state may be read, or whether an earlier round has still to write it.
+    """Tells whether a state may be read, or whether an earlier command's write to it is pending.
 
-    A round claims the places that it will write, and releases them in the same order. A place is
-    compared with all claims in one cycle; the answer comes in the next one, and follows the
-    releases.
+    Commands claim the addresses (places) that they will write, and release them in the same order.
+    An address is compared with all claims in one cycle. `conflict` gives the answer from the next
+    cycle on, and falls when the matching claims are released.
 
     Parameters
     ----------

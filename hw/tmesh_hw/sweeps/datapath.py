@@ -14,7 +14,10 @@ from tmesh_hw.sweeps.traced_mac import TracedMac
 
 
 class SweepDatapath(wiring.Component):
-    """Takes the qubits of a link's three steps, and returns them after the steps.
+    """The pipeline that applies a link's unitary to the qubits of the link's two agents.
+
+    Each agent has three qubits, one per axis. A link thus takes three steps, each on one pair of
+    qubits.
 
     Parameters
     ----------

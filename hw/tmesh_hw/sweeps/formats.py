@@ -1,4 +1,4 @@
-"""The layouts, the pace and the small circuits that the blocks of the sweep unit share."""
+"""The layouts, cycle counts and small circuits that the blocks of the sweep unit share."""
 
 from collections.abc import Sequence
 
@@ -24,12 +24,12 @@ Term = tuple[int, Value]
 
 
 def pulses(shape: ShapeLike) -> stream.Signature:
-    """Return the signature of a stream that cannot wait."""
+    """Return the signature of a stream without back pressure: its receiver is always ready."""
     return stream.Signature(shape, always_ready=True)
 
 
 def qubit_layout(f: int) -> data.StructLayout:
-    """Return the layout of `QUBIT`, which determines a density matrix."""
+    """Return the layout of a 2×2 density matrix ρ as three numbers: ρ₀₀ − ½, Re ρ₀₁, Im ρ₀₁."""
     return data.StructLayout(dict.fromkeys(QUBIT, signed(f + 1)))
 
 
@@ -60,7 +60,10 @@ def exceeds(value: Value, width: int) -> Value:
 
 
 def add_terms(pipeline: Pipeline, terms: Sequence[Term]) -> Value:
-    """Add 2ⁿ terms in a tree of n stages. At least one term must have the sign +1."""
+    """Return the sum of 2ⁿ (sign, value) `terms`, from an adder tree of n pipeline stages.
+
+    At least one sign must be +1, because the tree never negates its result.
+    """
     while len(terms) > 1:
         pairs = zip(terms[::2], terms[1::2], strict=True)
         terms = [_add_pair(pipeline, *pair) for pair in pairs]

@@ -85,7 +85,10 @@ class KroneckerColumns(wiring.Component):
         return m
 
     def _select_column(self, m: Module, qubit: data.View, column: Value) -> list[Value]:
-        """Return a column's diagonal entry and both parts of its other entry, a cycle later."""
+        """Return `column` 0 or 1 of a qubit's density matrix, a cycle later, as three numbers.
+
+        They are the real diagonal entry, and the real and imaginary part of the off-diagonal entry.
+        """
         half = 1 << (self.f - 1)
         diagonal, re, im = (
             Signal(signed(self.f + 2), name=name, reset_less=True)

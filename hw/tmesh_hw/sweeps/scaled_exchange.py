@@ -1,4 +1,4 @@
-"""The unitary of a link, from its quaternion and the sweep's coupling."""
+"""The 4×4 unitary of a gossip step, from a link's rotation and the coupling angle."""
 
 from typing import Any
 
@@ -28,7 +28,11 @@ _BELOW_DIAGONAL = {
 
 
 def unitary_layout(f: int) -> data.StructLayout:
-    """Return the layout of U: cos η, sin η times each of `PARTS`, and a flag if G did not fit."""
+    """Return the layout of a link's 4×4 unitary U = cos η · I − i sin η · G.
+
+    It holds cos η, sin η times each of the ten distinct numbers of G (`PARTS`), and an overflow
+    flag.
+    """
     number = signed(f + 2)
     parts = data.ArrayLayout(number, len(PARTS))
     return data.StructLayout({"cosine": number, "parts": parts, "overflow": 1})
@@ -44,11 +48,15 @@ def select_entry(u: data.View, row: int, column: int) -> tuple[Term, Term]:
 
 
 class ScaledExchange(wiring.Component):
-    """Computes U as `tmesh.golden.sweeps.build_operators` does, one of `PARTS` in each cycle.
+    """Computes a link's 4×4 unitary U = cos η · I − i sin η · G from the link's quaternion.
 
-    The three steps of a link share U, so three multipliers keep up with them. Rounding half to even
-    is symmetric, so entries that differ in their sign alone share a part. The sine must lie within
-    ±1. The flag rises if a part of G reaches 1.5, which no unit quaternion does.
+    The result equals that of `tmesh.golden.sweeps.build_operators`. G has ten distinct numbers,
+    `PARTS`, and one is computed per cycle.
+
+    The three steps of a link share U, which leaves enough time for three multipliers to compute it.
+    Rounding half to even is symmetric, so entries that differ in their sign alone share a part. The
+    sine must lie within ±1. The flag rises if a part of G reaches 1.5, which no unit quaternion
+    does.
 
     Parameters
     ----------
@@ -107,7 +115,11 @@ class ScaledExchange(wiring.Component):
         return m
 
     def _compute_parts(self, m: Module, platform: Any, rotation: data.View, at: Value) -> Value:
-        """Return part n of G in the cycle `_ROUNDED` + n, rounded but not yet narrowed."""
+        """Compute the ten sums of products in `PARTS` from the quaternion `rotation`, one a cycle.
+
+        The returned signal holds sum n in cycle `_ROUNDED` + n, rounded but not yet clipped. Bit k
+        of `at` is high in cycle k.
+        """
         vendor, turns = vendor_of(platform), at[1 : 1 + len(PARTS)]
         factors = []
         for place in (0, 1, 3, 4):

@@ -13,12 +13,12 @@ from tmesh_hw.vendor import vendor_of
 
 
 class SweepSequencer(wiring.Component):
-    """Launches one link after another, and addresses the qubits of their steps.
+    """Starts the links of a sweep one after another, and addresses the qubits that they update.
 
     Time runs in slots of `LINK_CYCLES` cycles, and each slot launches one link or none. A link
     waits while it shares an agent with a link of the last `guarded_slots` slots, whose results may
     be unwritten. So the links have the effect of running one after another, in any order that the
-    host chooses. Links of one colour never wait for each other.
+    host chooses. Links without a common agent never wait for each other.
 
     Parameters
     ----------
@@ -85,7 +85,7 @@ class SweepSequencer(wiring.Component):
         return m
 
     def _count_links(self, m: Module) -> Value:
-        """Step through links and sweeps. Return whether a link remains to be launched."""
+        """Add counters for the current link and sweep. Return whether a link is left to start."""
         order, remaining = Signal.like(self.start.payload, reset_less=True), Signal()
         ends_sweep, is_last_sweep = Signal(reset_less=True), Signal(reset_less=True)
         m.d.sync += [
@@ -110,7 +110,11 @@ class SweepSequencer(wiring.Component):
     def _address_qubits(
         self, m: Module, platform: Any, phase: Value, pair: data.View, launched: Value
     ) -> None:
-        """List the six qubits of a link during the slot after its launch, and delay that list."""
+        """Drive the read and write addresses of the six qubits of a link's two agents.
+
+        The write addresses repeat the read addresses `latency` cycles later. pair: the two agents.
+        phase: the cycle within the link's time slot, one-hot. launched: that slot has a link.
+        """
         turns = [phase[end::STEP_CYCLES].any() for end in range(2)]
         steps = [phase.word_select(axis, STEP_CYCLES).any() for axis in range(AXES)]
         agent = Signal.like(pair[0], reset_less=True)

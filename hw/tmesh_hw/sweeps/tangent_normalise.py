@@ -1,4 +1,4 @@
-"""Division of reduced matrices by a weight that is close to 1."""
+"""Normalisation of reduced density matrices whose trace is close to 1, without a divider."""
 
 from typing import Any
 
@@ -88,9 +88,10 @@ class TangentNormalise(wiring.Component):
         return m
 
     def _split_gain(self, m: Module, weight: Value) -> tuple[Value, Value, Value]:
-        """Return whether the weight is below 1, the gain's correction, and whether it is invalid.
+        """Express 1/`weight` as a power of two plus a small correction, for a weight near 1.
 
-        The correction comes a cycle later than the other two.
+        Return whether the weight is below 1, the correction, and whether the weight is too far from
+        1. The correction is valid a cycle later than the two flags.
         """
         f = self.f
         window = f + 1 + count_window_bits(f)

@@ -24,7 +24,9 @@ from tmesh_hw.vendor import MULTIPLY_LATENCY
 
 
 def traces_layout(f: int) -> data.StructLayout:
-    """Return the layout of Tr Y, and of Y₀₀ − Y₁₁ and Y₀₁ of both reduced matrices.
+    """Return the layout of both partial traces of a 4×4 matrix Y, before normalisation.
+
+    It holds Tr Y, and ρ₀₀ − ρ₁₁ and ρ₀₁ for each reduced matrix ρ.
 
     All have 2f+1 fraction bits, and room for the sum of 32 products.
     """
@@ -89,7 +91,11 @@ class TracedMac(wiring.Component):
         return m
 
     def _multiply_column(self, m: Module, platform: Any, u: data.View) -> tuple[data.View, Value]:
-        """Return the column of T, `_COLUMN` cycles after that of K, and whether it is invalid."""
+        """Multiply the unitary `u` by the input column; return the product and an overflow flag.
+
+        Both are valid `_COLUMN` cycles after the input. The flag includes overflows of the
+        operands.
+        """
         f, pipeline, k = self.f, Pipeline(m, platform), self.i.payload
         parts = []
         for row in range(4):
@@ -110,7 +116,7 @@ class TracedMac(wiring.Component):
         return t, inherited | Cat(exceeds(part, f + 2) for part in parts).any()
 
     def _select_column(self, m: Module, u: data.View, turns: Value) -> data.View:
-        """Return the column of U that the one-hot `turns` names, two cycles later."""
+        """Return the column of the unitary `u` that one-hot `turns` selects, two cycles later."""
         column = Signal(data.ArrayLayout(Complex(self.f + 2), 4), reset_less=True)
         for row in range(4):
             entries = [select_entry(u, row, index) for index in range(4)]
@@ -128,7 +134,10 @@ class TracedMac(wiring.Component):
     def _trace_outer_product(
         self, m: Module, platform: Any, t: data.View, u: data.View
     ) -> list[Value]:
-        """Return the share of t u† in each number of `traces_layout`, `_OUTER` cycles later."""
+        """Return the partial traces of the outer product t u† of two columns, in `traces_layout`.
+
+        They are valid `_OUTER` cycles later. Their sum over four columns gives the traces of T U†.
+        """
         pipeline = Pipeline(m, platform)
         multiply, register = pipeline.multiply, pipeline.register
 

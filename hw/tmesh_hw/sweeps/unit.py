@@ -21,7 +21,7 @@ _READ_LATENCY = BlockMemory.latency + 2
 
 
 def build_sequencer(agents: int, links: int) -> SweepSequencer:
-    """Return the sequencer that fits the delays of the unit's memories and datapath."""
+    """Return a `SweepSequencer` with the latencies of the sweep unit's memories and datapath."""
     # The link passes one register on its way to the datapath.
     lead = 1 + SweepDatapath.lead - _READ_LATENCY
     latency = _READ_LATENCY + SweepDatapath.latency
@@ -116,7 +116,11 @@ class SweepUnit(wiring.Component):
         return m
 
     def _check_body(self, m: Module, command: data.View) -> tuple[Value, Value]:
-        """Return whether the body has a bad address, and whether a bad value, a cycle later."""
+        """Check a sweep command's operands, and return two error bits, valid a cycle later.
+
+        The first marks an agent or sweep number out of range. The second marks a qubit or coupling
+        value out of range.
+        """
         f, kind = self.config.f, command.kind
         first, last = command.numbers[:2]
         no_agent = Cat(agent.as_unsigned() >= self.config.agents for agent in command.agents).any()
@@ -138,7 +142,11 @@ class SweepUnit(wiring.Component):
         sequencer: SweepSequencer,
         datapath: SweepDatapath,
     ) -> None:
-        """Add the memories of links and couplings, which commands write and the sequencer reads."""
+        """Add the memories of each link's agents and rotation, and of each sweep's coupling angle.
+
+        WRITE_LINK and WRITE_COUPLING fill them. The `sequencer` addresses them to feed the
+        `datapath`.
+        """
         link = Signal.like(datapath.link.payload, reset_less=True)
         pair = Signal.like(sequencer.pair)
         m.d.comb += [pair[end].eq(command.agents[end]) for end in range(2)]

@@ -39,7 +39,10 @@ GOAL = 200
 
 
 class FewPins(Elaboratable):
-    """Wraps a component in shift registers, so that it needs four pins and no path ends at one."""
+    """Wraps a component in shift registers, so that it can be routed with only four pins.
+
+    The component's paths then begin and end at registers, and pins do not affect its clock rate.
+    """
 
     def __init__(self, component: wiring.Component) -> None:
         self.component = component
@@ -137,8 +140,8 @@ class Design:
 def designs() -> Iterator[Design]:
     """Yield the Q(2, 16) designs to route, each on devices that it fits.
 
-    They are eigensolvers without eigenvectors, by CORDIC units, and engines without rounds, by
-    lanes.
+    They are eigenvalue-only solvers with 1 to 8 CORDIC units, and engines with 1 to 3 lanes and no
+    `Rounds` unit.
     """
     solvers = (("25F", 4, 1), ("25F", 4, 4), ("85F", 4, 1), ("85F", 4, 4), ("85F", 4, 8))
     for device, n, cordics in (*solvers, ("85F", 8, 4)):
