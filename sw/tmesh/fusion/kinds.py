@@ -34,7 +34,7 @@ def read_kind(reader: Reader) -> AnyKind:
     for kind in KINDS.values():
         if kind.code == code:
             return kind
-    raise InvalidInput(f"no kind has the code {code}")
+    raise InvalidInput(f"no kind has the code {code} in this version of T-MESH")
 
 
 def check_device(kind: str, device: "Device") -> None:
