@@ -28,7 +28,7 @@ class Plot:
     """Knowledge that the Byzantine agents of one run share.
 
     - agents: a bitmask of all Byzantine agents.
-    - wanted: the outcome that they try to force, by decision id. Fewer honest agents prefer it.
+    - wanted: the outcome that they try to force against the honest majority, by decision id.
     - rng: their source of randomness.
     - memo: their cache of checked statements.
     """
@@ -42,18 +42,17 @@ class Plot:
 class Byzantine(Agent):
     """The base class of Byzantine agents in *rounds*. By itself it keeps all rules.
 
-    Each attack is a subclass with a `name`, and `plot` is the knowledge that the attackers share.
-    These members define the attack, both in simulations of whole rounds and of single messages:
+    Each attack is a subclass with a `name`, and `plot` is the knowledge that the attackers share. A
+    subclass overrides some of these members:
 
-    - `lies` chooses the rounds in which the agent lies, and `believe` its evidence.
-    - `keeps` chooses the neighbours that it cites; it treats the others as silent.
-    - `publishes` decides whether it reveals the tie-breaking coin when it is the coin's leader.
+    - `lies` chooses the rounds in which the agent lies, and `believe` the evidence that it states.
+    - `keeps` chooses the neighbours that it cites. It treats the others as silent.
+    - `publishes` decides whether it reveals the coin, when it is the agent that signs the coin.
     - `silent_from` is the round from which it sends nothing. With `staggered`, each Byzantine agent
       falls silent a round after the previous one.
-    - With `launders`, every second Byzantine agent is `hidden`: only its accomplices see its lies.
-
-    Only simulations of messages use `lie`, which builds the false statement, and `filter`, which
-    alters the agent's effects.
+    - With `launders`, every second Byzantine agent shows its lies only to its accomplices.
+    - `lie` builds the false statement, and `filter` alters the agent's effects. The round model has
+      no messages, so it ignores these two.
     """
 
     name: ClassVar[str] = ""
@@ -86,8 +85,8 @@ class Byzantine(Agent):
     def claims(cls, z: int, certain: int) -> int:
         """Return the false opinion that the agent states when no honest agent can check it.
 
-        Only the simulation of whole rounds calls this. `z` is the true opinion, and `certain` is
-        the opinion of full certainty in the attackers' target outcome.
+        Only the round model calls this. `z` is the true opinion, in fixed point. `certain` is the
+        opinion, ±1 in fixed point, that fully favours the attackers' target outcome.
         """
         return z
 
@@ -98,7 +97,7 @@ class Byzantine(Agent):
 
     @classmethod
     def publishes(cls, favours: bool) -> bool:
-        """Tell whether the agent reveals the tie-breaking coin when it is the coin's leader.
+        """Tell whether the agent reveals the tie-breaking coin, when it is drawn to sign that coin.
 
         If not, it falls silent. `favours` says whether the coin picks the attackers' target
         outcome.
@@ -107,7 +106,10 @@ class Byzantine(Agent):
 
     @classmethod
     def believe(cls, evidence: Sequence[float], wanted: int) -> Sequence[float]:
-        """Return the probabilities to open with, given the true ones and the `wanted` outcome."""
+        """Return the probabilities that the agent states as its evidence, one for each outcome.
+
+        `evidence` has the true ones, and `wanted` is the outcome that the attackers try to force.
+        """
         return evidence
 
     def lie(self, statement: Statement, stage: Stage) -> Statement:
@@ -204,7 +206,7 @@ class Rewriting(Byzantine):
     """A Byzantine agent that alters its outgoing statements and votes for each receiver."""
 
     def rewrite(self, bundle: Bundle, to: int) -> Bundle:
-        """Return the bundle that neighbour `to` gets in place of the honest one."""
+        """Return the message that neighbour `to` gets instead of the honest message `bundle`."""
         return bundle
 
     def filter(self, effects: list[Effect]) -> list[Effect]:
@@ -220,7 +222,7 @@ class Rewriting(Byzantine):
 
 
 class _Lying(Deliberation):
-    """A Byzantine agent's state in one decision: an honest `Deliberation` with lying rounds."""
+    """A Byzantine agent's state in one decision: a `Deliberation` whose statements may be false."""
 
     def __init__(self, liar: Byzantine, *arguments: Any) -> None:
         self._liar = liar

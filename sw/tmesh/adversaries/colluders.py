@@ -37,7 +37,8 @@ class Collusion:
 class Colluder(SectionAgent):
     """The base class of Byzantine agents in *sections*. By itself it behaves honestly.
 
-    An attack overrides `tamper` to alter whole messages, or `forge` to alter its own signed items.
+    An attack overrides `tamper` to alter whole messages, or `forge` to alter only the items that
+    this agent signs.
     """
 
     #: Whether it opens with false evidence.
@@ -119,7 +120,8 @@ class BlackHole(Colluder):
     def _strip_notes(self, gossip: Gossip) -> tuple[bytes, ...]:
         """Return a message's vote tallies, with every vote but this agent's own removed.
 
-        The agent thus stays in the tree that sums votes, but drops the votes of its subtree.
+        Agents sum votes along a tree. This attacker keeps its place in that tree, but drops the
+        votes of the agents below it.
         """
         instance, notes = self.instances.get(gossip.slot.id), list[bytes]()
         for note in map(decode_note, gossip.notes):
@@ -147,7 +149,10 @@ class Naysayer(Colluder):
 
 
 class DoubleOpener(Naysayer):
-    """Sends true openings and votes to even-numbered agents, and false ones to the others."""
+    """An attacker that signs two versions of its openings and votes.
+
+    Agents with even numbers get the true version, and the others a false one.
+    """
 
     def forge(self, to: int, slot: Slot, item: Item) -> bytes | None:
         if to % 2 == 0:
@@ -158,9 +163,9 @@ class DoubleOpener(Naysayer):
 
 
 class LateOpener(FalseWitness):
-    """Reveals its false opening just as honest agents stop collecting openings.
+    """An attacker that reveals its false opening just as honest agents stop collecting openings.
 
-    Only some of them then include it, so their sections differ.
+    Only some honest agents receive it in time, so their sections differ.
     """
 
     _REVEAL = -1  # the number of its timer; those of the agent inside count from 0
@@ -206,9 +211,11 @@ class SelectiveOpener(FalseWitness):
 
 
 class Censor(LateOpener):
-    """An attacker that reveals its opening late to make epoch 1 fail, and then censors evidence.
+    """An attacker that tries to keep honest evidence out of the result.
 
-    When it is its turn to propose a section, it omits as many honest openings as the fault bound.
+    It reveals its opening late, so that honest sections differ and epoch 1 fails. In later epochs,
+    agents take turns to propose a section. This agent's proposal omits f honest openings, where f
+    is the fault bound.
     """
 
     def forge(self, to: int, slot: Slot, item: Item) -> bytes | None:
@@ -220,9 +227,10 @@ class Censor(LateOpener):
 
 
 class LockHider(LateOpener):
-    """An attacker that hides locks: it withholds its votes, and reveals locks an epoch late.
+    """An attacker that withholds its votes, and reveals locks one epoch late.
 
-    It builds each lock in secret, from honest attestations and the colluders' signatures.
+    It assembles each lock in secret, by adding the Byzantine agents' signatures to honest
+    attestations.
     """
 
     def __init__(self, genesis: Genesis, me: int, collusion: Collusion) -> None:
@@ -265,9 +273,10 @@ class LockHider(LateOpener):
 
 
 def _make_link_liar(lie: str) -> type[Colluder]:
-    """Build the class of Byzantine agent that tells the named `lie` about rotations between agents.
+    """Build an attacker class that falsifies the measured rotations between agents.
 
-    In slots of other kinds than frames, the agent states false evidence.
+    `lie` names the method, a key of `LINK_LIES`. When the swarm decides anything other than a
+    common frame, the attacker simply states false evidence.
     """
     return type("LinkLiar", (FalseWitness,), {"link_lie": lie, "__module__": __name__})
 

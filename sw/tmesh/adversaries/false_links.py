@@ -1,11 +1,12 @@
-"""Lies of colluders about the rotations between agents.
+"""Attacks on a swarm's common frame, in which colluders falsify the rotations between agents.
 
-Fusion compares the reports of a link's two ends, which stops a lone liar. So each lie here keeps
-both reports consistent. Most lies try to rotate the right half of the swarm against the left half,
-about the common z axis.
+Both ends of a link report its rotation, and fusion compares the two reports, which stops a lone
+liar. Each attack here therefore keeps both reports consistent. Most attacks try to rotate the right
+half of the swarm against the left half, about the common z axis.
 
-Each lie changes `links`, the output of `tmesh.swarm.sensors.measure_links`, in place. It knows
-`truth`, the n stacked rotations from the common frame into each body, and the `positions` (n, 2).
+Each function changes `links`, the output of `tmesh.swarm.sensors.measure_links`, in place. For n
+agents, `truth` has the n true rotations from the common frame into each agent's body frame.
+`positions` (n, 2) has their coordinates.
 """
 
 import itertools

@@ -31,7 +31,7 @@ class Stubborn(_Liar):
 
 
 class Flip(_Liar):
-    """States the opposite of its opinions."""
+    """A Byzantine agent that negates its opinions in every statement after round 0."""
 
     name = "flip"
 
@@ -71,7 +71,7 @@ class Hold(_Liar):
 
 
 class Arithmetic(Byzantine):
-    """Reports results that are off by one unit from round 3 on, as a broken core would."""
+    """A Byzantine agent that imitates a broken core: from round 3, its opinions are 1 LSB low."""
 
     name = "arithmetic"
 
@@ -84,7 +84,7 @@ class Arithmetic(Byzantine):
 
 
 class Loud(Byzantine):
-    """A Byzantine agent whose initial opinion exceeds `cap`, the swarm's limit on its strength."""
+    """A Byzantine agent whose initial opinion is stronger than the swarm's limit `cap` allows."""
 
     name = "loud"
 
@@ -113,10 +113,10 @@ class Reopen(Byzantine):
 
 
 class Sacrifice(Byzantine):
-    """A Byzantine agent that gets itself excluded late, to waste the rounds so far.
+    """A Byzantine agent that wastes the swarm's rounds, by getting itself excluded late.
 
-    It lies only when it begins to amplify its opinion, and the fraud proof restarts the rounds.
-    Several such agents do this one after another.
+    It behaves honestly until it begins to amplify its opinion, and then lies. The resulting fraud
+    proof makes all agents restart at round 0. Several such agents do this one after another.
     """
 
     name = "sacrifice"

@@ -33,8 +33,9 @@ def build_sections_adversary(
 ) -> SectionAgent:
     """Build a Byzantine agent of *sections* that runs the attack named `kind`.
 
-    With `frame_bytes`, it broadcasts radio frames of at most that size. An attack that exists only
-    for *rounds* is replaced by `stubborn`. Raises `InvalidInput` for an unknown name.
+    With `frame_bytes`, it broadcasts radio frames of at most that size. If `kind` exists only in
+    the protocol *rounds*, the agent runs the attack `stubborn` instead. Raises `InvalidInput` for
+    an unknown name.
     """
     if kind not in COLLUDERS and kind in adversaries.names():
         log.warning("byzantine: %s breaks a rule of rounds; this node is stubborn instead", kind)

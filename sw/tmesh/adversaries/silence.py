@@ -30,7 +30,10 @@ class Crash(Byzantine):
 
 
 class Dwindle(Byzantine):
-    """Falls silent after round 2, each Byzantine agent one round later than the previous one."""
+    """A Byzantine agent that falls silent, a round after the previous attacker did.
+
+    The first attacker falls silent after round 2.
+    """
 
     name = "dwindle"
     silent_from = 2
@@ -78,10 +81,10 @@ class Deaf(EvidenceLiar):
 
 
 class Chain(EvidenceLiar):
-    """Opens with false evidence, and forms a chain with its accomplices.
+    """A Byzantine agent that states false evidence, and shields its accomplices from honest input.
 
-    Only the head of the chain cites an honest agent, so honest opinions reach the tail as late as
-    possible.
+    The attackers form a chain, in which only the first cites an honest agent. Honest opinions thus
+    reach the last attacker as late as possible.
     """
 
     name = "chain"

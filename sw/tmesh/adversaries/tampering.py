@@ -13,10 +13,11 @@ from tmesh.wire import Signer
 
 
 class TamperingStation(Station):
-    """A Byzantine agent's radio, which passes each honest message through `tamper` first.
+    """A Byzantine agent's radio, which lets the callback `tamper` alter each outgoing message.
 
-    It models a directional antenna: each neighbour can get a different version of a message with
-    the agent's own items. Other messages are tampered with for one random neighbour, and broadcast.
+    If a message has items that this agent signed, each neighbour can get a different version, as
+    with a directional antenna. Any other message is altered once, as if for a random neighbour, and
+    that version is broadcast to all.
     """
 
     def __init__(
@@ -42,9 +43,10 @@ class TamperingStation(Station):
         ]
 
     def _repack(self, honest: Gossip, messages: Iterable[bytes]) -> list[Broadcast]:
-        """Encode tampered `messages` as radio frames, with the addressing of the `honest` one.
+        """Encode the tampered versions, `messages`, of one `honest` message as radio frames.
 
-        A message that does not decode is framed unchanged.
+        Each keeps the radio header fields of the honest message, such as its addressee. Bytes that
+        are no longer a valid message are put into frames as they are.
         """
         kept = {name: getattr(honest, name) for name in ("span", "orders", "to", "is_whole")}
         frames = list[Broadcast]()

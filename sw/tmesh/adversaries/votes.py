@@ -8,7 +8,7 @@ from tmesh.finality import Act, Vote
 
 
 class DoubleSpend(Rewriting):
-    """Votes for one outcome to half of its neighbours, and for the next outcome to the rest."""
+    """A Byzantine agent that sends votes for different outcomes to two halves of its neighbours."""
 
     name = "double-spend"
 

@@ -39,19 +39,20 @@ def undecided(decision: Decision) -> list[float]:
 class Agent:
     """A swarm member that runs the protocol *rounds*, as a state machine without I/O.
 
-    It has no clock, socket, disk or device. Each call returns a list of effects, and the host
-    carries them out in order (`tmesh.agent.effects`). Messages that break a rule change nothing and
-    are counted in `refused`.
+    The agent has no clock, socket, disk or tensor core. Each call returns a list of effects, such
+    as "send this message". The host program carries them out in order (`tmesh.agent.effects`).
+    Messages that break a rule change nothing and are counted in `refused`.
 
-    - evidence: the agent's belief about a decision that another agent opened. It is undecided by
-      default.
-    - self_check: whether to recompute the device's results in integers before signing them.
-    - memo: a cache that the honest agents of a process share.
-    - records: the journal of an agent that restarts.
-    - archive: certificates of decisions. After `close` the agent has no other memory of them.
-    - subsets: whether a decision may name other agents or another fault bound than the genesis.
-      Any member can make up such a decision, and certify one of itself alone. So a host either
-      passes False, or checks the `decision` of each certificate.
+    - evidence: a callback that gives this agent's probability for each outcome, when another agent
+      opens a decision. By default all outcomes are equally likely.
+    - self_check: whether to recompute the device's results in software before signing them.
+    - memo: a cache of checked statements, which the honest agents of a process share.
+    - records: the agent's journal from before a restart.
+    - archive: the host's certificates of finished decisions, by decision id. After `close`, the
+      agent has no other memory of a decision.
+    - subsets: whether a decision may name other agents or another fault bound than the genesis. If
+      so, a member can make up a decision with itself as the only voter, and certify it. A host must
+      therefore pass False, or check the `decision` of each certificate.
     """
 
     def __init__(
@@ -134,11 +135,12 @@ class Agent:
         return self._done()
 
     def open(self, decision: Decision, evidence: Sequence[float] | None = None) -> list[Effect]:
-        """Open a decision and return the effects. `evidence` has a probability for each outcome.
+        """Start this agent's part in a decision, and return the effects for the host to carry out.
 
-        An agent states its evidence only once, so the call does nothing if the decision is already
-        open or was closed. Raises `InvalidInput` if the decision has no labels, or does not include
-        this agent.
+        `evidence` has a probability for each outcome. The call does nothing if the decision is
+        already open or was closed, because an agent may not change its evidence. Raises
+        `InvalidInput` if the decision has fewer than two outcome labels, or does not include this
+        agent.
         """
         if decision.id not in self._open and not self._is_closed(decision.id):
             self._join(decision, evidence, self.me)
@@ -244,11 +246,11 @@ class Agent:
                     self._context.refused += 1
 
     def _accept_invitation(self, bundle: Bundle, decision: Decision) -> None:
-        """Join a decision that this agent first hears of in a message from another agent.
+        """Join a decision that this agent first hears of in another agent's message, `bundle`.
 
-        Each member may invite this agent to at most `OPEN` unfinished decisions. The message's
-        `sender` field can be forged, so the invitation is charged to a member that signed a
-        statement or vote in it.
+        To bound memory, each member may make this agent join at most `OPEN` unfinished decisions. A
+        message's `sender` field can be forged. The decision therefore counts against a member that
+        signed a statement or vote in the message.
 
         Raises `InvalidInput` if nothing is validly signed, if that member is at its limit, or if
         the decision tolerates fewer Byzantine agents than the swarm.
@@ -352,7 +354,10 @@ class Agent:
 
 
 def opening(record: Record) -> tuple[Decision, tuple[int, ...]]:
-    """Decode a journal record of an opening into the decision and the agent's first opinions."""
+    """Decode the journal record that an agent wrote when it joined a decision.
+
+    Returns the decision and the agent's initial opinions, in fixed point.
+    """
     fields, z = array("opening", loaded(record.body, LARGEST), 2)
     limit = 1 << 16
     opinions = (number("z", value, least=-limit, below=limit + 1) for value in array("opening", z))

@@ -17,21 +17,21 @@ from tmesh.errors import InvalidInput
 
 @dataclasses.dataclass
 class Checked:
-    """Collects the results of checks: statements admitted to the history, and fraud proofs."""
+    """Collects the results of checking statements: the accepted ones, and new fraud proofs."""
 
     admitted: list[Statement] = dataclasses.field(default_factory=list)
     proofs: list[Proof] = dataclasses.field(default_factory=list)
 
 
 class Checker:
-    """Checks each received statement once its citations have arrived, and admits it to the history.
+    """Checks that each received statement follows from the statements that it cites.
 
-    A statement that passes is *admitted*: the agent may use it. A wrong update yields a fraud
-    proof. A statement that amplifies or uses the shared coin in the wrong round is ignored without
-    a proof, which would need all earlier statements.
+    A statement that passes is added to `history`, and the agent may then use it. A wrongly computed
+    update yields a fraud proof. A statement that amplifies or uses the coin in the wrong round is
+    only ignored, because a proof of that would need all earlier statements.
 
-    - openings: each author's first statement of round 0, from any epoch and generation.
-    - locked: a callback that tells whether a lock on (outcome, epoch) is known.
+    - openings: each author's first statement of round 0, to detect changed evidence.
+    - locked: a callback that tells whether this agent knows a lock for (outcome, epoch).
     """
 
     def __init__(
@@ -82,7 +82,7 @@ class Checker:
         return self._rules.sampled and height <= statement.round
 
     def resume(self, found: Checked) -> None:
-        """Continue the random checks of earlier updates that paused for missing statements.
+        """Continue the spot checks of earlier statements that paused because some were missing.
 
         Accepted statements and fraud proofs are appended to `found`.
         """
@@ -90,9 +90,10 @@ class Checker:
             self._run(self.spots.waiting(), found)
 
     def retry(self, found: Checked) -> None:
-        """Recheck the waiting statements of round 0, which may cite a newly known lock.
+        """Recheck the queued statements of round 0, after this agent learns of a new lock.
 
-        Accepted statements and fraud proofs are appended to `found`.
+        Such a statement may start from a locked outcome, and is accepted only once that lock is
+        known. Accepted statements and fraud proofs are appended to `found`.
         """
         openings = [
             self.history.waiting(agent, 0) for agent in range(len(self._context.genesis.keys))
@@ -100,10 +101,10 @@ class Checker:
         self._run([opening for opening in openings if opening is not None], found)
 
     def audited(self, name: bytes, valid: bool, found: Checked) -> None:
-        """Handle the device's verdict on the update in the statement with id `name`.
+        """Handle the result of an audit, in which the device recomputed a statement's update.
 
-        If the update is `valid`, the statement's other checks continue. Otherwise a fraud proof is
-        appended to `found`.
+        `name` is the statement's id. If the update is `valid`, the statement's other checks
+        continue. Otherwise a fraud proof is appended to `found`.
         """
         self._context.memo.audits[name] = valid
         statement = self._auditing.pop(name, None)
@@ -118,19 +119,20 @@ class Checker:
     def add(self, statement: Statement, found: Checked) -> None:
         """Add this agent's own new statement to its history without checking it.
 
-        The statement is not marked as checked in the cache that the agents of one process share.
-        The other agents therefore still check it.
+        Queued statements that waited for it are then checked. Accepted statements and fraud proofs
+        are appended to `found`.
         """
+        # Not `_admit`: the shared cache would spare the other agents their check of it.
         self.history.admit(statement)
         found.admitted.append(statement)
         self._run(self.history.followers(statement), found)
 
     def turn(self, before: int, author: int, count: int, heard: Sequence[int]) -> tuple[int, Toss]:
-        """Work out which opinions `author` must amplify in round `count`, and its use of the coin.
+        """Work out which opinions `author` must amplify in round `count`, and which ties it breaks.
 
-        Returns a bitmask with one bit per opinion, and the `Toss` by which the shared coin breaks
-        ties. `before` is that bitmask for the previous round. `heard` lists the neighbours that the
-        author cites.
+        `before` is a bitmask of the opinions that the author amplified in the previous round.
+        `heard` lists the neighbours that it cites now. Returns the new bitmask, and a `Toss` that
+        names the tied opinions whose sign the coin sets.
         """
         frontier = self.history.frontier(author, count, heard)
         amplified = self._rules.amplified(before, frontier, count)
@@ -139,10 +141,12 @@ class Checker:
     def _toss(
         self, begun: int, author: int, count: int, heard: Sequence[int], frontier: Frontier
     ) -> Toss:
-        """Work out which tied opinions the shared coin decides for `author` in round `count`.
+        """Work out which of an author's opinions take their sign from the coin in round `count`.
 
-        The candidates are in `begun`, a bitmask of the opinions that the author starts to amplify
-        in this round. Returns `NO_TOSS` if the coin decides none.
+        Only tied opinions that the author starts to amplify in this round qualify. `begun` is a
+        bitmask of the opinions that it starts to amplify. `heard` lists the neighbours that it
+        cites, and `frontier` is the result of its frontier test. Returns `NO_TOSS` if no opinion
+        qualifies.
         """
         coin = self._rules.coin
         if coin.leader is None or count != coin.tossed or not begun:
@@ -173,10 +177,10 @@ class Checker:
         found.admitted.append(statement)
 
     def _find_shared_entry(self, statement: Statement) -> Entry | None:
-        """Return the cached record of a statement that an agent of this process has checked.
+        """Look up a statement in the cache of checked statements that a process's agents share.
 
-        A cached statement needs no second check once the statements that it cites are accepted.
-        Returns None on a cache miss, or unless the audit level is `closure` (check everything).
+        A hit saves this agent from repeating the check. Returns None on a miss. The cache is
+        consulted only at audit level `closure`.
         """
         entries = self._context.memo.entries
         return entries.get(statement.id) if self._rules.closure else None
@@ -240,10 +244,10 @@ class Checker:
         return True
 
     def _opening_holds(self, statement: Statement, found: Checked) -> bool:
-        """Tell whether a statement of round 0 is legal, and repeats its author's earlier evidence.
+        """Tell whether a statement of round 0 is legal, and leaves its author's evidence unchanged.
 
-        If not, a fraud proof is appended to `found`. If the statement cites a lock instead of
-        evidence, the caller must check that the lock exists.
+        If not, a fraud proof is appended to `found`. Such a statement may start from a locked
+        outcome instead of evidence. The caller must then check that the lock exists.
         """
         if self._rules.opening_fault(statement):
             self._prove(Kind.OPENING, (statement,), found)
@@ -257,7 +261,7 @@ class Checker:
         return True
 
     def _amplifies_rightly(self, statement: Statement, before: Statement) -> bool:
-        """Tell whether a statement amplifies opinions and uses the shared coin just when it must.
+        """Tell whether a statement amplifies and uses the coin exactly as the protocol prescribes.
 
         `before` is its author's previous statement. A statement that fails is ignored. It yields no
         fraud proof, because the proof would need all earlier statements.

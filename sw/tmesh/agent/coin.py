@@ -1,10 +1,14 @@
-"""The shared coin that breaks ties from epoch 2 on: the signature of a randomly drawn leader.
+"""The coin of *rounds*: a shared random value that breaks ties between outcomes, from epoch 2 on.
 
-The leader publishes the signature in the latest round that still lets it reach all authors when
-averaging ends. An author applies the coin only to a tie: more than f present authors (f is the
-fault bound) began on each side, or on neither. So the coin never overrides honest agents that all
-favour one side. The author must also have the coin in its causal past, and no statement there may
-amplify the tied opinion.
+The coin is the signature of a randomly drawn leader. Agents apply it in the round in which plain
+averaging ends. The leader publishes it as late as possible, just in time to reach all agents.
+
+With a fault bound f, a side has support if more than f authors began on it. An agent applies the
+coin to an opinion only if all of this holds:
+
+- Both sides have support, or neither has. The coin thus never overrides unanimous honest agents.
+- The agent's statement cites the leader's publication, directly or indirectly.
+- No statement that it cites, directly or indirectly, already amplifies the opinion.
 
 A Byzantine leader that withholds or picks its coin can only waste an epoch, or choose between two
 tied outcomes.
@@ -63,9 +67,10 @@ class Coin:
 
     @classmethod
     def of(cls, rules: SwarmRules, draw: Draw, place: tuple[bytes, int, int]) -> "Coin":
-        """Build the tie-breaking coin of `place`, which is (decision id, epoch, generation).
+        """Build the coin for `place`, which is (decision id, epoch, generation).
 
-        `draw` supplies the leader that signs the coin, and the hops that the signature must travel.
+        `draw` names the leader, whose signature is the coin's value. The leader's distance from the
+        farthest agent sets how many rounds in advance it must publish that signature.
         """
         decision, epoch, generation = place
         tossed = rules.limit(epoch)
@@ -117,9 +122,10 @@ def tossed(opinions: Opinions, toss: Toss) -> Opinions:
 
 
 def side(signature: bytes, branching: int) -> int:
-    """Derive a coin flip, 1 or −1, from the leader's signature for the opinion `branching`.
+    """Derive a coin flip, 1 or −1, from the `signature` that serves as the shared coin.
 
-    1 favours the outcomes with lower numbers. The flip is the lowest bit of the first byte of
+    Each of an agent's opinions gets a separate flip, and `branching` is the opinion's index. 1
+    favours the outcomes with lower numbers. The flip comes from the lowest bit of the first byte of
     SHA-256(signature ‖ branching as 2 bytes).
     """
     return 1 - 2 * (hashlib.sha256(signature + branching.to_bytes(2)).digest()[0] & 1)

@@ -1,4 +1,4 @@
-"""State that the parts of one agent share: its swarm, its key, its proofs."""
+"""State that all decisions of one agent share, such as its genesis, key and fraud proofs."""
 
 import dataclasses
 import itertools
@@ -89,7 +89,7 @@ class Context:
         return self.genesis.neighbours[self.me].bit_count() > DIRECT
 
     def exclude(self, proof: Proof) -> None:
-        """Store a verified fraud proof, and mark its author as excluded."""
+        """Store a verified fraud proof, and mark the agent that it convicts as excluded."""
         self.proofs[proof.author] = proof
         self.generation |= 1 << proof.author
 
@@ -106,13 +106,13 @@ class Context:
     def expose(self, proof: Proof, source: int | None = None) -> None:
         """Verify a fraud proof, exclude the agent that it convicts, and forward the proof.
 
-        `source` is the agent that sent the proof, if any. Its neighbours should have the proof
-        already, so this agent forwards it to its other neighbours. Without losses it then reaches
-        each agent by a shortest path. It also goes to all drawn neighbours, which may have moved
-        out of the source's range.
+        `source` is the agent that sent the proof, if any. The proof goes to all agents that this
+        one exchanges statements with, and to its other neighbours unless they are also neighbours
+        of `source`.
 
-        An agent with many neighbours (`dense`) and an open decision forwards nothing. Its next
-        statement shows the exclusion, and the others then request the proof.
+        To save traffic, an agent with over `DIRECT` neighbours forwards nothing while it has an
+        open decision. Its next statement names the excluded agent, and the others then request the
+        proof.
 
         Raises `InvalidProof` if the proof shows no fraud.
         """
@@ -126,6 +126,8 @@ class Context:
             return
         near = self.genesis.neighbours
         message = Exposure(self.me, proof)
+        # The source's neighbours should have the proof already, so it spreads by shortest paths.
+        # Drawn neighbours get it anyway, because they may have moved out of the source's range.
         others = bitmap(itertools.chain(*self.drawn.values()))
         others |= near[self.me] if source is None else near[self.me] & ~near[source]
         for other in bits(others & ~self.generation):
@@ -133,9 +135,10 @@ class Context:
                 self.send(other, message)
 
     def accuse(self, proof: Proof) -> None:
-        """Publish a fraud proof that this agent built.
+        """Publish a fraud proof that this agent built against another agent.
 
-        If the proof does not verify, the device must have audited wrongly, so it is marked broken.
+        The proof is first verified in software. If that fails, this agent's device must have
+        miscomputed an audit, so the device is marked as broken.
         """
         try:
             self.expose(proof)

@@ -36,10 +36,10 @@ class Deliberation:
     """One agent's state in one decision. Its methods append effects to `context.effects`.
 
     - opening: the agent's evidence, as its initial opinions in fixed point.
-    - records: its journal from before a restart.
-    - stage: the rounds of the current epoch and generation. It is None once the decision is final
-      and the last votes have been sent.
-    - starts: the number of stages begun so far.
+    - records: the agent's journal from before a restart.
+    - stage: the object that runs the rounds of the current epoch and generation. It is None once
+      the decision is final and the last votes have been sent.
+    - starts: how often the agent has started at round 0, once for each epoch and generation.
     """
 
     def __init__(
@@ -149,10 +149,11 @@ class Deliberation:
             self._outbox.send(request.sender, statements, votes)
 
     def expire(self, timer: int) -> None:
-        """Handle an expired timer of this decision.
+        """Handle an expired timer of this decision. The number `timer` says which one.
 
-        `BEAT` is the periodic check for missing messages, `FLUSH` sends queued votes, and `RESUME`
-        sends a held-back statement. A positive number is the timeout of that epoch.
+        `BEAT` starts the periodic check for missing messages, and `FLUSH` sends queued votes.
+        `RESUME` sends a statement that was postponed in the hope of an early certificate. A
+        positive number is the timeout of the epoch with that number.
         """
         if timer == BEAT:
             self._beat()
@@ -238,8 +239,8 @@ class Deliberation:
     def _first(self, place: Place) -> Statement:
         """Build this agent's statement of round 0 for the epoch and generation in `place`.
 
-        If an earlier epoch locked exactly one outcome, the statement is certain of that outcome.
-        Otherwise it has the agent's evidence.
+        The statement normally has the agent's evidence. If earlier epochs leave the agent with
+        exactly one locked outcome, the statement instead expresses full certainty in that outcome.
         """
         z, lock = self._opening, 0
         if len(self._begins) == 1:
@@ -250,7 +251,7 @@ class Deliberation:
         return Statement(place, self._context.me, 0, 0, b"", Opinions.opening(z), lock)
 
     def _state(self, stage: Stage, statement: Statement) -> None:
-        """Sign and send this agent's statement, and attest any outcome that it settles on."""
+        """Sign and send this agent's statement, and vote if its opinions determine an outcome."""
         stage.state(statement)
         self._advanced = True
         outcome = self._tree.outcome(statement.opinions, self._rules)
@@ -261,11 +262,11 @@ class Deliberation:
         self._flush()
 
     def _foresee(self, stage: Stage, statement: Statement) -> None:
-        """Send this agent's new statement, unless a shortcut lets it attest an outcome at once.
+        """Send this agent's new statement, or vote at once if the outcome is already known.
 
-        The shortcut applies when the first update already determines the outcome. The statement is
-        then held back for one timer period (`beat`), because a certificate usually arrives by then
-        and makes further rounds unnecessary.
+        The outcome can be known after round 1, if this agent averaged the initial opinions of all
+        members. The agent then votes, and postpones the statement for one beat. A certificate
+        usually arrives in that time, which makes further rounds unnecessary.
         """
         outcome = stage.foreseen(statement)
         if outcome is None:
@@ -277,7 +278,10 @@ class Deliberation:
         self._flush()
 
     def _resume(self) -> None:
-        """Send the statement that was held back after an early vote, if no certificate came."""
+        """Send the statement that this agent postponed while it hoped for an early certificate.
+
+        Does nothing if the certificate has arrived.
+        """
         stage = self.stage
         if stage is not None and stage.held is not None and self.certificate is None:
             statement, stage.held = stage.held, None
@@ -318,9 +322,9 @@ class Deliberation:
     def _ask(self, stage: Stage, other: int, heights: tuple[int, ...]) -> None:
         """Ask agent `other` for the statements and votes that this agent lacks.
 
-        `heights` counts this agent's checked statements per author. A drawn neighbour that has
-        never answered may not know the decision. It therefore also gets the decision's description,
-        with this agent's latest statement.
+        `heights` says how many statements of each author this agent has checked. If `other` is a
+        drawn neighbour that has never answered, it may not know of the decision. It is then also
+        sent the decision itself and this agent's latest statement.
         """
         last = stage.history.last(self._context.me)
         if last and other in stage.spread.neighbours and not self._outbox.acquainted >> other & 1:

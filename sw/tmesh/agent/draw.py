@@ -1,7 +1,7 @@
-"""Draws the random subset of links that agents use in one epoch and generation.
+"""Draws the random subset of the mesh's links that agents use in one epoch and generation.
 
-A pseudo-random function of public values draws them, so each agent can compute the whole draw, and
-no agent chooses its neighbours. The function is SHAKE-256 (FIPS 202), one call for each agent.
+The choice is a pseudo-random function of public values. Each agent can therefore compute all links,
+and none can choose its neighbours. The function is SHAKE-256 (FIPS 202), called once per agent.
 """
 
 import dataclasses
@@ -74,7 +74,7 @@ class Draw:
 
     @cached_property
     def reach(self) -> int:
-        """The most hops over drawn links from the coin's leader to any agent that it can reach."""
+        """The hops from the agent that signs the coin to the farthest agent connected to it."""
         seen = front = 1 << self.leader if self.leader >= 0 else 0
         links = -1
         while front:
@@ -115,15 +115,17 @@ class Draw:
 
 @lru_cache(maxsize=256)
 def draw(genesis: Genesis, decision: Decision, epoch: int, generation: int) -> Draw:
-    """Choose pseudo-randomly the links that agents use in one epoch and generation.
+    """Choose pseudo-randomly which of the mesh's links agents use in one epoch and generation.
 
-    `generation` is the bitmask of excluded agents. The swarm's rule k sets the mean degree. Each
-    agent picks ⌈k/2⌉ random neighbours, or all if it has at most k. A link is drawn if either end
-    picks it. An agent with more than 2k drawn links keeps 2k, and a link stays if both ends keep
-    it.
+    `generation` is the bitmask of excluded agents. Each agent gets about k links, where k is a
+    parameter in the genesis:
 
-    A draw that disconnects agents is repeated, up to 16 attempts. At audit level `sampled`, a draw
-    is also repeated unless its diameter is below the rule `horizon`.
+    1. Each agent picks ⌈k/2⌉ random neighbours, or all of them if it has at most k.
+    2. A link is chosen if either end picked it.
+    3. An agent with more than 2k chosen links drops the excess.
+
+    The choice is repeated, up to 16 attempts, if it separates agents that the mesh connects. At
+    audit level `sampled`, the chosen graph's diameter must also be below the parameter `horizon`.
     """
     present = decision.agents & ~generation
     allowed = [near & present if present >> agent & 1 else 0 for agent, near in _mesh(genesis)]

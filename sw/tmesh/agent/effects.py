@@ -12,10 +12,11 @@ __all__ = ["Compute", "Decided", "Effect", "Exposed", "Failed", "Persist", "Send
 
 @dataclasses.dataclass(frozen=True)
 class Compute:
-    """Asks the host to evaluate updates on its device, and pass the results to `Agent.computed`.
+    """Asks the host to compute opinion updates on its device, and to call `Agent.computed`.
 
-    Without `claimed`, the results are new opinions. With `claimed` this is an audit, and each
-    result says whether the update gives the claimed value.
+    `works` has the inputs of each update, and `token` identifies the request. Without `claimed`,
+    the results are the new opinions. In an audit, `claimed` has the opinions that an author stated,
+    and each result says whether the update gives that value.
     """
 
     token: bytes

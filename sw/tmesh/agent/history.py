@@ -1,20 +1,22 @@
-"""The checked statements of one epoch and generation, and the frontier test on them.
+"""Stores the statements of one epoch and generation, and runs the frontier test on them.
 
-The test shows that the sign of the opinions can no longer change, so amplifying is safe. Suppose
-that it passes in round R with the present authors P, whose opinions of that round are all positive:
+The test tells an agent that the sign of an opinion can no longer change, so amplifying is safe. It
+finds a round R and a set P of authors that cite only each other after R. It passes if their
+opinions in round R all have one sign, say positive. That sign then lasts:
 
-1. An author in P states in round R + 1 a mean over itself and its list.
-2. The test followed that list, or the list of round R, which contains it. So the list is within P.
-3. A mean of opinions of at least one unit is at least one unit, also after amplification.
-4. So all of P are positive in round R + 1, with lists within P, and by induction ever after.
+1. In round R + 1, an author in P averages its opinion with those of the neighbours that it cites.
+2. These neighbours are in P. The test saw whom the author cites in round R + 1 or R, and an author
+   never adds a neighbour.
+3. A mean of opinions of at least one LSB is at least one LSB, also after amplification.
+4. So all of P are positive in round R + 1, and by induction ever after.
 
-At level `sampled`, R is `horizon` citations back, and P are the authors of the sight's last level.
-The level before has the same authors, so their citations are in the last level, and step 2 holds.
-An author that cites a statement which amplifies by the test is in P, and may amplify too.
+At audit level `sampled`, R lies `horizon` rounds back, and P are the authors cited at that depth.
+The test requires the same authors one round later, so step 2 holds. An agent that cites an author
+that passed the test is in that author's P, and may amplify too.
 
-The argument does not cover an equivocator's other branch, agents that all of P dropped, or agents
-that amplify at the averaging limit. Opinions can then split, which costs an epoch or a generation.
-Certificates never depend on the test.
+The argument does not cover a liar's second version of a statement, agents that nobody in P cites,
+or agents that amplify because the averaging rounds ran out. Opinions can then split, which costs an
+epoch or a generation. The safety of certificates never depends on the test.
 """
 
 import itertools
@@ -39,7 +41,8 @@ AHEAD = 64
 class Entry(NamedTuple):
     """A checked statement, with a summary of all statements that it cites directly or indirectly.
 
-    The summary (`known` and `amplified`) is empty at audit level `sampled`.
+    In the summary, `known` has the latest such round of each author, and `amplified` marks the
+    opinions that any of these statements amplifies. Both are empty at audit level `sampled`.
     """
 
     statement: Statement
@@ -92,7 +95,8 @@ class History:
     def at(self, author: int, count: int) -> Entry | None:
         """Return the author's checked statement for round `count`, or None.
 
-        An author stops once its opinions settle, so its last statement stands for all later rounds.
+        An author makes no more statements once its opinions settle. Its last statement is then
+        returned for all later rounds.
         """
         chain = self._chains.get(author)
         if not chain or count < 0:
@@ -165,10 +169,11 @@ class History:
         return ids <= self._checked
 
     def continues(self, entry: Entry) -> bool:
-        """Tell whether a statement that another agent checked can be added here without queueing.
+        """Tell whether a statement that another agent has checked can join this history at once.
 
-        It must be its author's next statement, and not of round 0. All statements that it cites
-        must be checked, and no statement of its author may be queued.
+        `entry` holds the statement. It must be its author's next one, and not of round 0. This
+        history must have accepted all statements that it cites, and have none of its author's
+        queued.
         """
         author, count = entry.statement.author, entry.statement.round
         return (
@@ -197,9 +202,10 @@ class History:
         return citations
 
     def _citation(self, author: int, count: int) -> Statement | None:
-        """Return the author's statement for round `count` from the unchecked store, or None.
+        """Return the author's stored, possibly unchecked statement for round `count`, or None.
 
-        Only audit level `sampled` fills that store, with statements that others may cite.
+        At audit level `sampled`, an agent stores statements without checking them, because the
+        statements that it does check cite them. At other levels the result is always None.
         """
         standing = self._standing.get(author)
         if standing is not None and standing.round <= count:
@@ -228,9 +234,10 @@ class History:
         return entry
 
     def followers(self, statement: Statement) -> list[Statement]:
-        """Return the queued statements that may become checkable now that `statement` is known.
+        """Return the queued statements that may have been waiting for `statement`, to cite it.
 
-        Each is of a later round, and is the next statement of the same author or a drawn neighbour.
+        The candidates are the next unchecked statement of its author, and of each drawn neighbour
+        of that author. Only those of a later round are returned.
         """
         followers = list[Statement]()
         if self._waiting:
@@ -242,11 +249,11 @@ class History:
         return followers
 
     def doubtful(self) -> list[Statement]:
-        """Return the queued statements whose citations this agent must request.
+        """Return the queued statements that cannot be checked without requesting what they cite.
 
-        Their digest of citations does not match the stored statements, so their authors cited other
-        versions or invented the digest. At audit level `sampled`, statements with missing citations
-        are returned too, because those arrive only on request.
+        Each statement carries a hash of the statements that it cites. It is returned if that hash
+        does not match this agent's copies of them. At audit level `sampled`, it is also returned if
+        a copy is missing.
         """
         doubtful = []
         for waiting in self._waiting.values():
@@ -264,8 +271,8 @@ class History:
     def beyond(self, heights: Sequence[int], authors: int) -> Iterator[Statement]:
         """Yield the checked statements that a peer lacks, the earliest rounds first.
 
-        `heights` has the peer's next round for each agent. `authors` is a bitmask of the authors to
-        include.
+        `heights` says how many statements of each author the peer already has. `authors` is a
+        bitmask of the authors to include.
         """
         behind = map(operator.lt, heights, self._heights)
         late = [
@@ -284,15 +291,14 @@ class History:
         return tuple(self._heights)
 
     def frontier(self, author: int, count: int, heard: Sequence[int]) -> Frontier:
-        """Run the frontier test for an author that cites the neighbours `heard` in round `count`.
+        """Run the frontier test, which tells whether an author may start to amplify its opinions.
 
-        The test looks at one earlier round R. The *present* authors are those reachable from
-        `author` through lists of cited neighbours. Each author's list is that of round R + 1 if
-        `author` has seen it, else that of round R. R is the latest round for which `author` has
-        seen the statements of all present authors.
+        `author` cites the neighbours `heard` in round `count`. The test collects all agents that
+        can still influence it: these neighbours, the neighbours that they cite, and so on. It then
+        compares their opinions in the latest round that `author` has seen from all of them.
 
-        Returns the present authors and, for each opinion, the sign that they all share, or 0. A
-        shared sign can no longer change, as the module's docstring proves.
+        Returns these agents and, for each opinion, the sign that they all share, or 0 if there is
+        none. Further averaging cannot change a shared sign.
         """
         cited = self.past(author, count, heard)
         known = np.maximum.reduce([entry.known for entry in cited]).tolist()
@@ -309,20 +315,20 @@ class History:
         return Frontier(present, signs)
 
     def tied(self, present: int, faults: int) -> int:
-        """Return a bitmask of the opinions that began tied, which the shared coin may decide.
+        """Return a bitmask of the opinions on which the authors began in a tie, for the coin.
 
-        A sign has support if more than `faults` authors in the bitmask `present` began with it. An
-        opinion is tied if both signs have support, or neither has.
+        Only the authors in the bitmask `present` count. A sign, positive or negative, has support
+        if more than `faults` of them began with it. A tie means that both signs have support, or
+        neither has.
         """
         sides = self.find_backed_sides(present, faults)
         return bitmap(place for place, side in enumerate(sides) if not side)
 
     def find_backed_sides(self, present: int, faults: int) -> list[int]:
-        """Return for each opinion the sign that more than `faults` authors began with.
+        """Return for each opinion the sign, 1 or −1, that more than `faults` authors began with.
 
-        Only authors in the bitmask `present` count, and only if their round 0 states evidence
-        rather than a locked outcome. The result is 0 if both signs have such support, or neither
-        has.
+        The entry is 0 if that is true of both signs, or of neither. Only authors in the bitmask
+        `present` count. Authors that began from a locked outcome instead of evidence are left out.
         """
         entries = [self.at(author, 0) for author in bits(present)]
         openings = [entry.statement for entry in entries if entry and not entry.statement.lock]
@@ -345,11 +351,14 @@ class History:
     def _find_present(
         self, author: int, count: int, list_: int, known: list[int]
     ) -> tuple[int, int]:
-        """Find the authors and the round whose opinions the frontier test compares.
+        """Find the agents that can still influence an author's opinions, for the frontier test.
 
-        `author` cites the neighbours in the bitmask `list_` in round `count`. `known` has the last
-        round that it has seen of each agent. Returns a bitmask of the present authors and the
-        latest round seen of them all, or (0, −1) if there is none.
+        In round `count`, `author` cites the neighbours in the bitmask `list_`. The search adds the
+        neighbours that these cite, and so on. `known[a]` is the latest round of agent a that
+        `author` has seen.
+
+        Returns a bitmask of the agents found, and the latest round that `author` has seen from all
+        of them. Returns (0, −1) if it has seen nothing from one of them.
         """
         reached = count - 1
         while reached >= 0:
@@ -361,6 +370,7 @@ class History:
                 if agent == author and reached + 1 == count:
                     near = list_
                 else:
+                    # Follow the agent's list of the next round if seen, else the earlier list.
                     entry = self._in_past(agent, reached + 1, known[agent])
                     entry = entry or self._in_past(agent, reached, known[agent])
                     if entry is None:
@@ -375,9 +385,10 @@ class History:
         return 0, -1
 
     def _in_past(self, author: int, count: int, known: int) -> Entry | None:
-        """Return the author's checked statement for round `count`, or None if it is out of view.
+        """Return an author's statement for round `count`, as an observer would know it, or None.
 
-        Only rounds up to `known` are in view. A settled statement stands for all later rounds.
+        The observer has seen this author's statements up to round `known`. If the author's opinions
+        had settled by then, its last statement is returned for all later rounds.
         """
         if known < 0:
             return None

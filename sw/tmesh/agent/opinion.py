@@ -1,8 +1,8 @@
 """Agents' opinions on a decision, and the integer function that updates them in each round.
 
-Authors, auditors and verifiers of fraud proofs all compute this same function. With m outcomes an
-agent holds m − 1 opinions. Each belongs to a *branching*: an inner node of a binary tree over the
-outcomes (`Tree`).
+A decision's m outcomes are the leaves of a binary tree (`Tree`). An agent holds one opinion for
+each of the m − 1 inner nodes, whose sign says which subtree it favours. Authors, auditors and
+verifiers of fraud proofs all compute updates with the same function, so they get the same bits.
 """
 
 import dataclasses
@@ -24,12 +24,13 @@ LARGEST_RAISED_LEAD = 1 / 64
 
 
 class Work(NamedTuple):
-    """The inputs of one opinion update for a device, as Bloch z components in fixed point.
+    """The inputs from which a device computes an author's next opinion. All are integers.
 
-    - own: the author's previous opinion.
+    - own: the author's previous opinion, in fixed point.
     - heard: the opinions of the neighbours that it cites.
-    - order: 1 only averages these opinions. A higher order κ then purifies the mean to ρ^κ/Tr ρ^κ.
-      0 amplifies by the swarm's alternative rule, `interfere`.
+    - order: how the mean of these opinions is amplified. 1 leaves the mean unchanged. An order κ >
+      1 turns the mean's density matrix ρ into ρ^κ/Tr ρ^κ. 0 selects the alternative formula
+      `interfere`, which combines the mean with `own`.
     """
 
     own: int
@@ -38,11 +39,11 @@ class Work(NamedTuple):
 
 
 class Opinions(NamedTuple):
-    """An agent's opinions in one statement: one for each inner node of the tree of outcomes.
+    """An agent's opinions in one round, one for each branching of the decision's outcomes.
 
     - z: each opinion in fixed point. A positive one favours the outcomes with lower numbers.
-    - streak: for each opinion, the consecutive amplified updates that left it nearly certain. The
-      opinion has *settled* when its streak reaches the swarm's rule `beta`.
+    - streak: for each opinion, how many amplified updates in a row have left it close to ±1. The
+      opinion has *settled* when this count reaches the swarm's parameter `beta`.
     - amplified: a bitmask of the opinions that the agent amplifies.
     """
 
@@ -57,7 +58,11 @@ class Opinions(NamedTuple):
 
 
 class Branching(NamedTuple):
-    """A node of the outcome tree: outcomes `low` to `middle` − 1 against `middle` to `high` − 1."""
+    """A two-way choice between ranges of a decision's outcomes, on which agents hold an opinion.
+
+    A positive opinion favours the outcomes in `range(low, middle)`, and a negative one those in
+    `range(middle, high)`.
+    """
 
     low: int
     middle: int
@@ -66,13 +71,17 @@ class Branching(NamedTuple):
 
 @dataclasses.dataclass(frozen=True)
 class Tree:
-    """A binary tree that splits a decision's outcomes by their numbers' bits, highest first."""
+    """A binary tree that reduces a choice among many outcomes to a series of two-way choices.
+
+    The leaves are the outcomes, numbered from 0. The root splits them by the highest bit of their
+    numbers, and the nodes below it by lower bits.
+    """
 
     outcomes: int
 
     @cached_property
     def branchings(self) -> tuple[Branching, ...]:
-        """All inner nodes of the tree, parents before their children."""
+        """The tree's inner nodes, parents first. Each splits a range of outcomes in two."""
         if self.outcomes < 2:
             raise InvalidInput(f"outcomes: {self.outcomes} leave nothing to decide")
         branchings, left = list[Branching](), [(0, self.outcomes)]
@@ -87,12 +96,14 @@ class Tree:
     def opening(
         self, evidence: Sequence[float], rules: SwarmRules, agents: int = 1
     ) -> tuple[int, ...]:
-        """Turn an agent's probability for each outcome into its initial opinions.
+        """Turn an agent's probability for each outcome, `evidence`, into its initial opinions.
 
-        Each inner node of the tree gets one opinion: the greatest probability in its lower subtree
-        minus the greatest in its upper one. The signs thus lead to the most probable outcome,
-        whereas sums would favour the larger subtree. `agents` is the number of agents in the
-        decision.
+        The outcomes are the leaves of this binary tree, and each inner node gets one opinion. It is
+        the probability of the likeliest outcome in the left subtree, minus that in the right one.
+        Following the signs from the root thus leads to the likeliest outcome.
+
+        The opinions are in fixed point. Very weak ones are strengthened so that they survive
+        averaging among the decision's number of `agents`.
         """
         if len(evidence) != self.outcomes:
             raise InvalidInput(f"evidence: {len(evidence)} numbers for {self.outcomes} outcomes")
@@ -100,6 +111,7 @@ class Tree:
         total = float(weights.sum())
         if not (np.all(weights >= 0) and np.all(weights <= 1) and abs(total - 1) <= 1e-6):
             raise InvalidInput(f"evidence: it sums to {total:.6g}, or is not from 0 to 1")
+        # Compare maxima, because sums would favour the subtree with more outcomes.
         chances = weights.tolist()
         return tuple(
             quantise_lead(max(chances[low:middle]) - max(chances[middle:high]), rules, agents)
@@ -109,7 +121,8 @@ class Tree:
     def certain(self, outcome: int, rules: SwarmRules) -> tuple[int, ...]:
         """Return the opinions of an agent that is certain of `outcome`, in fixed point.
 
-        They are ±1 at the tree's nodes between the root and that outcome, and 0 elsewhere.
+        The outcomes are the leaves of this binary tree, and each inner node has one opinion. It is
+        1 if `outcome` is in the node's left subtree, −1 if in the right one, and otherwise 0.
         """
         return tuple(
             0 if not low <= outcome < high else rules.one if outcome < middle else -rules.one
@@ -119,7 +132,8 @@ class Tree:
     def outcome(self, opinions: Opinions, rules: SwarmRules) -> int | None:
         """Return the outcome that an agent's opinions have settled on, or None if they have not.
 
-        Only the opinions on the tree's path from the root to that outcome need to be settled.
+        The outcomes are the leaves of this binary tree. Only the opinions at the nodes between the
+        root and the chosen leaf need to be settled.
         """
         settled = [
             z if streak >= rules.beta else 0
@@ -128,9 +142,10 @@ class Tree:
         return self.leaning(settled)
 
     def leaning(self, z: Sequence[int]) -> int | None:
-        """Return the outcome that the opinions `z` favour, by following their signs from the root.
+        """Return the outcome that the opinions `z` favour, whether or not they have settled.
 
-        Returns None if an opinion on that path is zero.
+        The outcomes are the leaves of this binary tree. From the root, a positive opinion leads
+        left and a negative one right. Returns None if an opinion on the way is zero.
         """
         low, high = 0, self.outcomes
         for place, (first, middle, last) in enumerate(self.branchings):
@@ -142,10 +157,11 @@ class Tree:
 
 
 def quantise_lead(lead: float, rules: SwarmRules, agents: int) -> int:
-    """Turn a difference of two probabilities into a fixed-point opinion, limited to `rules.cap`.
+    """Turn `lead`, the difference of two outcomes' probabilities, into a fixed-point opinion.
 
-    A small nonzero difference is raised to a minimum that grows with the number of `agents`.
-    Otherwise averaging with undecided agents would round it to zero, and cause a false tie.
+    The magnitude is clipped to `rules.cap`. A tiny nonzero lead is raised to a minimum that grows
+    with the number of `agents`. Otherwise averaging with undecided agents would round it to zero,
+    and cause a false tie.
     """
     if lead == 0:
         return 0
@@ -157,7 +173,11 @@ def quantise_lead(lead: float, rules: SwarmRules, agents: int) -> int:
 def updates(
     own: Opinions, heard: Sequence[Opinions], amplified: int, rules: SwarmRules
 ) -> list[Work]:
-    """Return one round's work for the device: an update for each unsettled opinion."""
+    """List the updates that an agent's device must compute in a round, one per unsettled opinion.
+
+    `own` has the agent's previous opinions, and `heard` those of the neighbours that it cites.
+    `amplified` is a bitmask of the opinions to amplify after averaging.
+    """
     high = rules.kappa if rules.amplify == "purify" else 0
     return [
         Work(z, tuple(other.z[place] for other in heard), high if amplified >> place & 1 else 1)
@@ -184,9 +204,10 @@ def updated(own: Opinions, results: Sequence[int], amplified: int, rules: SwarmR
 
 
 def evaluate(works: Sequence[Work], f: int) -> list[int]:
-    """Compute updates in integers with `f` fractional bits, exactly as a bit-exact device does.
+    """Compute the new opinion for each update in `works`, with the same bits as the tensor core.
 
-    These are the formulas of `tmesh.golden.fractions` for states along z.
+    Opinions are integers with `f` fraction bits. The formulas are those of
+    `tmesh.golden.fractions`, restricted to Bloch vectors along the z axis.
     """
     return [_evaluate_update(work, f) for work in works]
 
@@ -213,7 +234,10 @@ def _divide_saturating(n: int, d: int, f: int) -> int:
 
 
 def _shorten(z: int, f: int) -> int:
-    """Pull an opinion whose magnitude exceeds 1 back towards 1, by at most a quarter of itself."""
+    """Correct an opinion `z` that rounding has pushed beyond ±1, by scaling it back towards ±1.
+
+    `z` has `f` fraction bits. The correction is at most a quarter of its magnitude.
+    """
     if abs(z) <= 1 << f:
         return z
     excess = (z * z - (1 << 2 * f) + (1 << f)) >> (f + 1)
@@ -229,5 +253,5 @@ def _divide_rounding(n: int, d: int) -> int:
 
 @lru_cache(maxsize=64)
 def tree(outcomes: int) -> Tree:
-    """Return the cached `Tree` for this number of outcomes."""
+    """Return the binary tree whose leaves are a decision's `outcomes`. The result is cached."""
     return Tree(outcomes)

@@ -12,9 +12,10 @@ MESSAGE_BYTES = 1 << 18
 
 
 class Outbox:
-    """Sends statements and votes, with the decision's description to agents that may not know it.
+    """Sends one decision's statements and votes to other agents.
 
-    `acquainted` is a bitmask of the agents that are known to have the decision.
+    A receiver may not know of the decision yet, so messages also describe the decision itself. That
+    is omitted for agents in the bitmask `acquainted`, which are known to have it.
     """
 
     def __init__(self, context: Context, decision: Decision) -> None:

@@ -21,15 +21,14 @@ class Wait(NamedTuple):
 class Patience:
     """Decides when an agent stops waiting for a silent neighbour, within one epoch.
 
-    Time is counted in *beats*, the ticks of a periodic timer. Each statement may be `grace` beats
-    late. Further beats are charged to a budget of `patience` beats for its author.
+    Each statement may be `rules.grace` beats late without penalty. Any further delay is charged to
+    its author, which has a budget of `rules.patience` beats. An author that exceeds the budget is
+    added to `silent`, a set that all of this agent's decisions share. It then has no budget in any
+    decision, until it sends a statement again.
 
-    An author that exceeds its budget joins the set `silent`, which all decisions share. Until its
-    next statement it gets only the `grace` beats.
-
-    A neighbour may be late because it waits for a silent agent itself. So this agent also tracks
-    the waits of other agents. It adds `SLACK` beats to their grace and budget, because their news
-    reaches it late.
+    A neighbour is not charged while it is itself waiting for a silent agent. To know this, the
+    class also tracks how long other agents have waited. It allows them `SLACK` more beats, because
+    this agent learns of their progress late.
     """
 
     SLACK = 2

@@ -1,15 +1,15 @@
 """Fraud proofs: signed messages that show to anybody that their author broke a rule.
 
-An honest agent cannot be convicted, provided that its device computes correctly or `self_check` is
-on:
+An honest agent cannot be convicted, provided that its device computes correctly or that it rechecks
+the results in software (`self_check`):
 
-- It journals each statement before sending it, so it never signs two for one round.
+- It writes each statement to its journal before sending it, so it never signs two for one round.
 - It starts every epoch and generation from its original evidence, or from a locked outcome.
-- It computes each update by the function that a proof recomputes, from inputs that a signed digest
-  fixes. Lost, late or reordered messages change nothing.
-- All statements of a proof carry their authors' signatures for this swarm.
+- Each statement has a hash of its inputs, and a verifier recomputes the update from exactly those.
+  Lost, late or reordered messages therefore cannot make an update look wrong.
+- Nobody can forge its statements, or reuse those that it signed for another swarm.
 
-A restored old journal, or one key on two machines, breaks the first point.
+The first point fails if an old journal is restored, or if two machines use one key.
 """
 
 import dataclasses
@@ -55,9 +55,9 @@ _KINDS = frozenset(Kind)
 class Proof:
     """A fraud proof: signed statements or votes that show that their author broke a rule.
 
-    A wrong step is shown by the statement, followed by all statements that it cites. A double vote
-    is shown by two `votes`. `verify` needs only the genesis. Raises `InvalidInput` for fields that
-    `decode` would refuse.
+    For a wrong update, `statements` has the faulty statement, then all statements that it cites.
+    For a double vote, `votes` has the two conflicting votes. Anybody with the genesis can `verify`
+    a proof. The constructor raises `InvalidInput` for malformed fields.
     """
 
     kind: Kind

@@ -23,8 +23,9 @@ class ProofRequests:
     def wanted(self, statements: Sequence[Statement], sender: int) -> bool:
         """Tell whether to ask `sender` for fraud proofs, and record the request if so.
 
-        A proof is missing when the received `statements` exclude an agent that this agent has not
-        excluded. Only agents with many neighbours ask, and at a limited rate.
+        Each statement names the agents that its author has excluded. If the received `statements`
+        name one that this agent has not excluded, this agent lacks a proof. It asks only in a dense
+        mesh, where proofs are not forwarded unasked, and at a limited rate.
         """
         if not self._context.dense or len(self.asked) == MOST or sender in self.asked:
             return False

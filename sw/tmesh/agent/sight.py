@@ -1,8 +1,8 @@
 """The *sight*: a summary of earlier rounds that statements carry at audit level `sampled`.
 
-The frontier test needs earlier opinions. At level `closure` an agent has all earlier statements,
-but at `sampled` it has few. So each statement carries a summary of the last `horizon` rounds, which
-is recomputed with every update.
+The frontier test needs the earlier opinions of distant agents, whose statements an agent does not
+receive at that audit level. So each statement summarises the statements that it cites, directly or
+indirectly, up to `horizon` rounds back. An audit recomputes the summary along with the update.
 """
 
 from collections.abc import Iterable, Sequence
@@ -17,7 +17,7 @@ HORIZON = 32
 
 
 class Level(NamedTuple):
-    """A summary of all statements that lie a given number of citations behind one statement.
+    """A summary of one earlier round: the statements in it that a later statement depends on.
 
     `low` and `high` have the minimum and maximum of each opinion over these statements, in fixed
     point. `authors` is a bitmask of their authors.
@@ -55,11 +55,13 @@ def joined(levels: Iterable[Level]) -> Level:
 
 
 def frontier(sight: Sight, horizon: int, branchings: int) -> Frontier:
-    """Run the frontier test on a new statement's sight, its summary of earlier rounds.
+    """Run the frontier test on `sight`, a new statement's summary of the rounds before it.
 
-    The test compares the opinions `horizon` citations back. It reports a shared sign only if the
-    last step back adds no author, which shows that no outsider influenced these authors.
-    `branchings` is the number of opinions in a statement.
+    Returns the authors that the statement depends on in the oldest summarised round. For each of
+    the `branchings` opinions, it also returns the sign that these authors shared then, or 0.
+
+    All signs are 0 unless the summary covers `horizon` rounds, and its two oldest rounds have the
+    same authors. Equal sets show that these authors cite only each other.
     """
     last = sight[-1]
     none = (0,) * branchings
@@ -78,10 +80,14 @@ def fields(sight: Sight) -> list[object]:
 
 
 def read(value: object, z: Sequence[int], limit: int) -> Sight:
-    """Validate and build a statement's summary of earlier rounds (its *sight*).
+    """Validate and build a statement's *sight*, its summary of earlier rounds.
 
-    `value` is decoded CBOR or a sequence of `Level`. Each level needs `len(z)` minima and maxima
-    within ±`limit`. Raises `InvalidInput` otherwise.
+    `value` has one row for each earlier round, as decoded CBOR or as a `Level`. A row holds each
+    opinion's minimum, each opinion's maximum, and a bitmask of authors. `z` has the statement's own
+    opinions, and only their number matters here.
+
+    Raises `InvalidInput` for too many rows, a malformed row, or a fixed-point value beyond
+    ±`limit`.
     """
     rows = array("sight", value)
     if len(rows) > HORIZON:

@@ -4,9 +4,8 @@ Byzantine agents could show false statements only to each other, and cite them i
 updates. So an agent follows random walks back from each received statement, and checks each update
 on the way.
 
-A digest in the statement seeds the walks, so its author cannot foresee them. An honest author has
-made the same walks, and can supply every statement on them. An author that fails to do so is
-treated as silent.
+The statement's hash of its citations seeds the walks, so all agents take the same ones. An honest
+author can supply every statement on them. An author that fails to do so is treated as silent.
 """
 
 import hashlib
@@ -30,7 +29,10 @@ class Walk(NamedTuple):
 
 
 class Spots:
-    """Picks earlier updates to audit, by `spot` random walks along each statement's citations."""
+    """Picks earlier statements to audit, by random walks back along the citations of new ones.
+
+    `spot` is the number of walks that start from each new statement.
+    """
 
     def __init__(self, history: History, spot: int) -> None:
         self._history, self._spot = history, spot
@@ -74,7 +76,10 @@ class Spots:
         return [statement for statement, _ in self._walks.values()]
 
     def missing(self) -> Iterator[tuple[int, Statement]]:
-        """Yield (agent to ask, statement) for each spot check paused by missing citations."""
+        """Yield a pair for each spot check that is paused because statements are missing.
+
+        The pair has the agent to ask for them, and the statement that cites them.
+        """
         for statement, walks in self._walks.values():
             yield from ((statement.author, walk.statement) for walk in walks)
 

@@ -8,11 +8,11 @@ from tmesh.finality import Signed, Vote
 
 
 class Spread:
-    """Outgoing queues, one for each drawn neighbour.
+    """Queues an agent's outgoing statements and votes, with one queue for each drawn neighbour.
 
     Each author's messages follow a broadcast tree over the drawn links, so without losses every
-    agent gets each message once. Unlike in Leitão, Pereira and Rodrigues (2007), a broken tree is
-    not repaired: agents request the statements that they miss.
+    agent gets each message once. Agents request any statements that they miss. Unlike the epidemic
+    broadcast trees of Leitão, Pereira and Rodrigues (2007), a broken tree is not repaired.
     """
 
     def __init__(self, me: int, draw: Draw) -> None:
@@ -58,9 +58,10 @@ class Spread:
         ]
 
     def _below(self, author: int) -> list[int]:
-        """Return the neighbours to forward an author's messages to, by its broadcast tree.
+        """Return the neighbours to which this agent forwards the messages of `author`.
 
-        An excluded author has no tree. Its votes still count, so they go to all neighbours.
+        They are this agent's children in the broadcast tree rooted at `author`. An excluded author
+        has no tree, but its votes still count, so they go to all drawn neighbours.
         """
         if author not in self._trees:
             tree = self._members >> author & 1

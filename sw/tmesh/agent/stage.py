@@ -49,14 +49,15 @@ class _Making:
 
 
 class Stage:
-    """One agent's rounds in one epoch and generation, which `place` names.
+    """Runs one agent's rounds in one epoch and generation, which `place` names.
 
-    Each statement takes two calls. `advance` asks the device for new opinions once all cited
-    statements have arrived, and `computed` builds the statement from the results.
+    The agent makes each statement in two steps. `advance` asks the device for new opinions, once
+    the neighbours' previous statements have arrived. `computed` then builds the statement from the
+    results.
 
     - patience: tracks how long neighbours have been silent in this epoch.
     - openings: each author's first statement of round 0, to detect changed evidence.
-    - locked: a callback that tells whether a lock on (outcome, epoch) is known.
+    - locked: a callback that tells whether this agent knows a lock for (outcome, epoch).
     - own: this agent's statements from before a restart.
     """
 
@@ -130,7 +131,11 @@ class Stage:
         self._use(checked)
 
     def retry(self) -> None:
-        """Recheck the waiting statements of round 0, which may cite a newly known lock."""
+        """Recheck the queued statements of round 0, after this agent learns of a new lock.
+
+        Such a statement may start from a locked outcome, and is accepted only once that lock is
+        known.
+        """
         checked = Checked()
         self._checker.retry(checked)
         self._use(checked)
@@ -138,9 +143,9 @@ class Stage:
     def computed(self, name: bytes, results: tuple[int, ...]) -> Statement | None:
         """Handle the device's results for an audit, or for this agent's own update.
 
-        Returns this agent's next statement after its own update, and None after an audit. If the
-        self-check in software finds the device's result wrong, the agent stops and None is
-        returned.
+        `name` identifies the request. Returns this agent's next statement after its own update, and
+        None after an audit. If a recomputation in software contradicts the device, the agent stops
+        making statements, and the result is None too.
         """
         if name != self._making.cites:
             checked = Checked()
@@ -166,11 +171,12 @@ class Stage:
         )
 
     def foreseen(self, statement: Statement) -> int | None:
-        """Return the outcome if the agent's first update already determines it, else None.
+        """Return the outcome if this agent's `statement` of round 1 already fixes it, else None.
 
         If every member averages the initial opinions of all members, they all get the same mean.
-        Later rounds cannot change its sign, so they can be skipped. A Byzantine author could show
-        different opinions to different agents, so the shortcut applies only in epoch 1.
+        Later rounds cannot change its sign, so they can be skipped. A Byzantine author can spoil
+        this by showing different opinions to different agents. The shortcut is therefore tried only
+        in epoch 1, and only if the swarm's parameter `early` is set.
         """
         draw, first = self.history.draw, statement.round == 1 and self.place.epoch == 1
         if not (self._rules.rules.early and first and draw.complete):
@@ -180,14 +186,13 @@ class Stage:
         return self._rules.tree.leaning(statement.opinions.z)
 
     def break_tie(self, statement: Statement) -> int | None:
-        """Return the outcome to attest if an opinion is still zero in the last round, else None.
+        """Return the outcome to vote for if an opinion is still zero in the last round, else None.
 
-        Initial opinions can cancel even when only one side has more than f authors, the fault
-        bound. The shared coin does not apply then, and the opinion would stay zero in every epoch.
-        That side wins, since it includes an honest author.
-
-        This rule changes only votes, so agents of releases without it still accept every statement.
+        A few strong initial opinions can exactly cancel many weak ones. The coin does not apply if
+        only one side has more authors than the fault bound, so the opinion would stay zero forever.
+        This method picks that side, because it must include an honest author.
         """
+        # This rule changes only votes, so releases without it still accept every statement.
         if self.sampled or not self.exhausted:
             return None
         heard = statement.heard(self.history.draw)
@@ -271,12 +276,13 @@ class Stage:
     def lacking(
         self, other: int, heights: tuple[int, ...], doubts: Iterable[tuple[int, int]], most: int
     ) -> list[Statement]:
-        """Return the statements that answer a request from agent `other`.
+        """Return the statements to send in reply to a request from agent `other`.
 
-        `heights` counts the statements that `other` has of each author, and it gets up to `most`
-        later ones. For each (author, round) in `doubts`, it gets the statements cited there. At
-        audit level `sampled`, the later ones are only those of its neighbours, with their
-        citations.
+        - heights: how many statements of each author `other` already has. The reply has up to
+          `most` newer ones. At audit level `sampled`, they are limited to the neighbours of
+          `other`, and the statements that they cite are added.
+        - doubts: (author, round) of statements that `other` cannot check yet. The reply has the
+          statements that these cite.
         """
         lacking = list[Statement]()
         if len(heights) == len(self._context.genesis.keys) and other < len(heights):
@@ -313,10 +319,10 @@ class Stage:
         return {author for author, _ in new}
 
     def _waits(self) -> list[Wait]:
-        """Trace which late statements block this agent's next one, directly or through others.
+        """Find the late authors that hold up this agent's next statement, directly or indirectly.
 
-        Each `Wait` names a waiting agent, and an author that is late although it has all its
-        inputs.
+        Each `Wait` in the result pairs a waiting agent with a late author. An author is blamed only
+        if it is not itself waiting for another agent.
         """
         me, missing = self._context.me, functools.cache(self._missing)
         waits, seen, left = list[Wait](), {me}, [me]
@@ -342,10 +348,11 @@ class Stage:
         ]
 
     def _may_know(self, one: int, other: int) -> bool:
-        """Tell whether agent `one` may already have the statement of `other` for its next round.
+        """Tell whether agent `one` may have received the statement that it needs from `other`.
 
-        At audit level `sampled`, this agent sees few statements, so it assumes yes unless `one` has
-        reported otherwise. At other levels, or if `one` is this agent, the answer is False.
+        If so, this agent does not count `one` as waiting for `other`. At audit level `sampled`,
+        this agent cannot see what others receive, so it assumes yes unless `one` has reported
+        otherwise. At other levels, or if `one` is this agent, the answer is False.
         """
         if not self._rules.sampled or one == self._context.me:
             return False

@@ -46,17 +46,16 @@ class Place(NamedTuple):
 class Statement:
     """The signed opinions of `author` after `round` updates, in one epoch and generation.
 
-    A statement of round 0 has the author's evidence, and cites nothing. If `lock` is not 0, it has
-    instead the outcome that a quorum attested in epoch `lock`. A later statement cites the previous
-    round's statements of its author and of some neighbours.
+    A statement of round 0 cites nothing, and normally has the author's evidence. A later statement
+    cites its inputs: the previous round's statements of its author and of some neighbours.
 
-    - list_: a bitmask of these neighbours. Bit n is the author's n-th drawn neighbour.
+    - list_: a bitmask of the cited neighbours. Bit n is the author's n-th drawn neighbour.
     - cites: one SHA-256 over the ids of all cited statements.
+    - lock: if not 0, the epoch of a lock. Round 0 then has the locked outcome instead of evidence.
     - toss: the statement's use of the shared tie-breaking coin.
     - sight: a summary of earlier rounds, at audit level `sampled`.
 
-    The id is the SHA-256 of the signed body. Raises `InvalidInput` for fields that `decode` would
-    refuse.
+    The constructor raises `InvalidInput` for malformed fields.
     """
 
     place: Place
@@ -151,9 +150,11 @@ class Statement:
         return keys.verify(self.author, DOMAIN + self.body, self.signature)
 
     def heard(self, draw: Draw) -> tuple[int, ...]:
-        """Return the neighbours that the statement cites, ascending; in round 0, all drawn ones.
+        """Return the neighbours whose statements this one cites, in ascending order.
 
-        Raises `InvalidInput` if `list_` marks more agents than were drawn.
+        A statement of round 0 cites nothing, so the result is then all of its author's neighbours
+        in `draw`. Raises `InvalidInput` if the statement refers to a neighbour that `draw` does not
+        have.
         """
         return draw.heard(self.author, self.list_) if self.round else draw.lists[self.author]
 
@@ -167,9 +168,9 @@ def digest(cited: Iterable[bytes]) -> bytes:
 
 
 def mark(draw: Draw, author: int, heard: Iterable[int]) -> int:
-    """Encode the neighbours `heard` as a statement's `list_` field.
+    """Encode the neighbours that an author cites, `heard`, as a statement's bitmask `list_`.
 
-    Bit n of the result stands for the author's n-th drawn neighbour.
+    Bit n of the result stands for the author's n-th neighbour in `draw`.
     """
     drawn = draw.lists[author]
     return sum(1 << drawn.index(agent) for agent in heard)

@@ -17,8 +17,8 @@ from tmesh.genesis import Genesis, SwarmRules
 class PlaceRules:
     """The rules that a statement must keep, in one decision, epoch and generation.
 
-    Authors, checkers and fraud proofs all use these methods. `cited` always has the author's
-    previous statement first, then its neighbours' statements by ascending author.
+    Authors, checkers and fraud proofs all use these methods. Their argument `cited` lists a
+    statement's inputs: its author's previous statement, then the neighbours' by agent number.
     """
 
     genesis: Genesis
@@ -80,9 +80,10 @@ class PlaceRules:
         return None
 
     def step_fault(self, statement: Statement, cited: Sequence[Statement]) -> str | None:
-        """Return how a statement after round 0 breaks the rules, or None.
+        """Describe how a statement after round 0 breaks the rules, or return None if it does not.
 
-        The arithmetic of its update is left to `number_fault`.
+        `cited` has the statements that it cites. This does not recompute the new opinions, which
+        `number_fault` does.
         """
         before, heard = cited[0], cited[1:]
         rules, count = self.rules, statement.round
@@ -125,7 +126,11 @@ class PlaceRules:
     def claims(
         self, statement: Statement, cited: Sequence[Statement]
     ) -> tuple[list[Work], list[int]]:
-        """Return the updates behind a statement, and the results that it claims for them."""
+        """Prepare an audit: return the inputs of a statement's updates, and its claimed results.
+
+        `cited` has the statements that it cites. Both lists have one entry per opinion that had not
+        yet settled.
+        """
         before, *heard = (tossed(citation.opinions, statement.toss) for citation in cited)
         works = updates(before, heard, statement.opinions.amplified, self.rules)
         beta = self.rules.beta
@@ -135,9 +140,10 @@ class PlaceRules:
     def amplified(self, before: int, seen: Frontier, count: int) -> int:
         """Return a bitmask of the opinions that an author amplifies in round `count`.
 
-        `before` is that bitmask for its previous round, and `seen` the result of its frontier test.
-        If the test saw a quorum, an opinion is added once its sign is shared or averaging has
-        ended.
+        The author keeps amplifying the opinions in `before`, the previous round's bitmask. It adds
+        others only if its frontier test, with the result `seen`, covered a quorum of authors. It
+        then adds each opinion on whose sign they all agree. Once the rounds allowed for plain
+        averaging have run out, it adds all opinions.
         """
         if seen.present.bit_count() >= self.decision.quorum:
             limit = self.rules.limit(self.place.epoch)
@@ -149,12 +155,13 @@ class PlaceRules:
     def caught(self, cited: Sequence[Statement], sight: Sight, count: int) -> int:
         """Return a bitmask of the opinions to amplify in round `count`, at audit level `sampled`.
 
-        The author amplifies by its own frontier test on `sight`. It also follows any `cited`
-        statement that amplifies before the limit on averaging rounds. That statement's author
-        passed a frontier test that included this author, so following it is safe.
+        An author runs the frontier test on `sight`, its summary of earlier rounds. It also
+        amplifies any opinion that a `cited` statement amplifies by that test. This is safe because
+        the cited author's test covered this author's opinion too.
         """
         amplified = self.amplified(cited[0].opinions.amplified, self.frontier(sight), count)
         limit = self.rules.limit(self.place.epoch)
+        # From round `limit` on, an author may amplify without having passed the test.
         for citation in cited:
             amplified |= citation.opinions.amplified if citation.round < limit else 0
         return amplified
@@ -177,10 +184,13 @@ class PlaceRules:
 
 
 def _level(statement: Statement, back: int, late: int) -> Level:
-    """Summarise the opinions and authors that lie `back` citations behind a cited statement.
+    """Summarise the statements that `statement` depends on, `back` rounds before it is used.
 
-    An author stops once its opinions settle, so its last statement may be cited `late` rounds after
-    its time. For those rounds, the statement counts as citing only itself.
+    The summary has each opinion's minimum and maximum, and the authors. With `back` = 0 it covers
+    only `statement` itself.
+
+    An author stops once its opinions settle, and others keep using its last statement. `late` is
+    the number of rounds for which they have reused it. In these rounds it depends only on itself.
     """
     if late < back <= late + len(statement.sight):
         return statement.sight[back - late - 1]

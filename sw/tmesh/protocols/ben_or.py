@@ -10,10 +10,12 @@ from tmesh.protocols.protocol import Heard, Protocol
 class BenOr(Protocol):
     """Ben-Or's randomised binary agreement, with a common coin and f < n/5.
 
-    There are n agents, of which f may be Byzantine. In even steps, each agent reports its outcome.
-    In odd steps, it proposes an outcome that more than (n + f)/2 agents reported. It then adopts an
-    outcome with more than f proposals, and decides one with more than (n + f)/2. If no outcome has
-    more than f, the common coin picks its outcome.
+    There are n agents, of which f may be Byzantine. Two steps alternate:
+
+    1. Each agent reports its outcome. An agent that hears one outcome from more than (n + f)/2
+       agents will propose it.
+    2. Each agent sends its proposal. It adopts an outcome with more than f proposals, and decides
+       one with more than (n + f)/2. Without such an outcome, it adopts the common coin's value.
     """
 
     name, source = "Ben-Or", "Ben-Or 1983, with the common coin of Rabin 1983"

@@ -150,10 +150,10 @@ class _Run:
                 self._expire(agent)
 
     def _begin(self, agent: int) -> None:
-        """Start an agent's next step, and set its timeout.
+        """Start an agent's next step of the protocol, and set its timeout.
 
-        In a lockstep protocol the agent pushes its value to its listeners. Otherwise it polls
-        peers.
+        If the protocol runs in lockstep, the agent sends its value unasked to all agents that need
+        it. Otherwise it asks its chosen peers for their values.
         """
         desk, run = self._desks[agent], self._run
         desk.step += 1

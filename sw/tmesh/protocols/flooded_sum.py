@@ -36,9 +36,10 @@ class FloodedSum(Certifying):
         return self.game.neighbours[agents]
 
     def claims(self, lies: IntArray, truth: FloatArray, step: int) -> FloatArray:
-        """Return the answers of Byzantine agents, which claim the outcomes `lies`.
+        """Return the answers of Byzantine agents in a step of the flooded-sum protocol.
 
-        They lie in their votes. While evidence is flooded, only the attack `equivocate` lies.
+        `lies` has the outcome to claim to each asker. All attackers lie while votes are flooded. In
+        the earlier steps, which flood evidence, only the attack `equivocate` lies.
         """
         if step < self._width and self.game.adversary != "equivocate":
             lies = np.zeros_like(lies)
@@ -76,10 +77,10 @@ class FloodedSum(Certifying):
             self.stopped[agents] |= step > 3 * self._width  # no other vote comes
 
     def _state(self, agents: IntArray, step: int, version: IntArray) -> None:
-        """Start a new flood at `step`, in which each of `agents` knows only its own statement.
+        """Start a new flood at `step`, in which each of `agents` knows only its own message.
 
-        `version` gives each statement's content, 0 or 1. For evidence, 0 stands for the true
-        opinion. For a vote, it is the outcome.
+        `version` has a 0 or 1 for each agent. In a flood of votes, it is the outcome voted for. In
+        a flood of evidence, 0 means the agent's true evidence, and 1 its negation.
         """
         known = np.zeros((len(agents), self.game.agents, 2), dtype=np.bool_)
         known[np.arange(len(agents)), agents, version] = True

@@ -26,10 +26,10 @@ NONE = -1
 
 @dataclasses.dataclass
 class Game:
-    """The setup of one run, in which agents choose between outcomes 0 and 1.
+    """The setup of one run of a baseline protocol, in which agents choose outcome 0 or 1.
 
-    - evidence: the opinion of each agent, from −1 for outcome 1 to 1 for outcome 0.
-    - near: a symmetric matrix of the pairs in range of each other.
+    - evidence: each agent's initial opinion, from −1 to 1. A negative one favours outcome 1.
+    - near: a symmetric boolean matrix that marks the pairs of agents in range of each other.
     - byzantine: whether each agent is Byzantine.
     - adversary: the attack that all Byzantine agents run, a key of `KINDS`.
     - faults: the number of Byzantine agents that the protocol expects.

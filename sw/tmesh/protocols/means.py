@@ -30,7 +30,7 @@ class LinearGossip(Protocol):
         return (self.words < 0).astype(np.int64)
 
     def claims(self, lies: IntArray, truth: FloatArray, step: int) -> FloatArray:
-        """Return the Byzantine answers: the extreme value ±1 for each claimed outcome."""
+        """Return the Byzantine agents' answers: +1 to push outcome 0, or −1 to push outcome 1."""
         return super().claims(1 - 2 * lies, truth, step)
 
     def ask(self, agents: IntArray, step: int) -> IntArray:
@@ -57,25 +57,25 @@ class LinearGossip(Protocol):
 
 
 class GeodesicGossip(LinearGossip):
-    """Gossip with the log-Euclidean mean of density matrices, exp(mean(log ρ))/Tr.
+    """A baseline in which agents average density matrices ρ by their log-Euclidean mean.
 
-    Confident opinions weigh more. Values are clipped to `CERTAIN`, as log ρ of a pure state is
-    infinite.
+    That mean is exp(mean(log ρ)), scaled to trace 1, and it gives confident opinions more weight.
+    Opinions are clipped to ±`CERTAIN`, because the logarithm of a fully certain one is infinite.
     """
 
     name, source = "geodesic gossip", "Arsigny, Fillard, Pennec and Ayache 2006"
 
     @staticmethod
     def mix(own: FloatArray, heard: FloatArray, faults: int) -> FloatArray:
-        """Return the log-Euclidean mean of each agent's state and its neighbours' states.
+        """Return the log-Euclidean mean of each agent's opinion and its neighbours' opinions.
 
-        A state is a diagonal density matrix, given by its Bloch component z. Its logarithm has the
-        entries log((1 ± z)/2). The code uses log rather than artanh, which NumPy computes four
-        times more slowly.
+        An opinion z stands for the density matrix diag(1 + z, 1 − z)/2. `own` (m,) has the opinions
+        of m agents, and `heard` (m, k) those of their k neighbours, with NaN for a missing answer.
         """
 
         def logarithm(z: FloatArray) -> FloatArray:
             z = np.clip(z, -CERTAIN, CERTAIN)
+            # This is 2 artanh(z), but NumPy computes log four times faster than artanh.
             return np.log((1 + z) / (1 - z))  # the difference of the entries
 
         return np.tanh(LinearGossip.mix(logarithm(own), logarithm(heard), faults) / 2)

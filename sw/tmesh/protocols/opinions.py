@@ -1,6 +1,7 @@
 """Opinion dynamics, in which each agent holds one outcome and polls a few random neighbours.
 
-They converge, but no agent knows when: here the run ends when all honest agents agree.
+The agents converge, but none of them can tell when that has happened. The simulation therefore
+stops them as soon as all honest agents agree.
 """
 
 import abc

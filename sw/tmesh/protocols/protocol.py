@@ -22,9 +22,11 @@ QUESTION, ANSWER, RELAYED = 56, 124, 72
 
 @dataclasses.dataclass(frozen=True)
 class Heard:
-    """The answers that m agents received in one step.
+    """The answers that m agents received in one step of a baseline protocol.
 
-    `agents` (m,) asked `peers` (m, k), padded with `NONE`. `answers` (m, k) is NaN for no answer.
+    - agents (m,): the agents that asked.
+    - peers (m, k): the up to k peers that each one asked, padded with `NONE`.
+    - answers (m, k): the number that each peer answered, or NaN if no answer came.
     """
 
     agents: IntArray
@@ -63,12 +65,13 @@ class Ending:
 class Protocol(abc.ABC):
     """The base class of baseline protocols. An instance holds all agents' state in one run.
 
-    A subclass sets its `name` and the `source` of its rules. Each array has an entry per agent:
+    In each step, agents ask peers, and each peer answers with one number. A subclass sets its
+    `name`, and cites the protocol's origin in `source`. These arrays have an entry per agent:
 
     - words: the number that the agent currently answers with.
     - decided: its decided outcome, or `NONE`.
-    - stopped: whether it takes no more steps. It still answers with its last word.
-    - relayed: how many statements of other agents its answer carries.
+    - stopped: whether it takes no more steps. It still answers with its last number.
+    - relayed: how many signed messages of other agents its answer carries.
     """
 
     name: ClassVar[str]
@@ -95,7 +98,10 @@ class Protocol(abc.ABC):
 
     @abc.abstractmethod
     def ask(self, agents: IntArray, step: int) -> IntArray:
-        """Return the peers (m, k) that `agents` (m,) ask in a step, padded with `NONE`."""
+        """Choose the peers whose values each of `agents` requests in a step.
+
+        Returns one row of peers for each agent, padded with `NONE`.
+        """
 
     @abc.abstractmethod
     def hear(self, heard: Heard) -> None:
@@ -131,7 +137,11 @@ class Protocol(abc.ABC):
         self.stopped[agents] = True
 
     def told(self, agents: IntArray, peers: IntArray, truth: FloatArray, step: int) -> FloatArray:
-        """Return the answers (m, k) of `peers`: the `truth`, except where a Byzantine peer lies."""
+        """Return the answers that `agents` get from their `peers`, with Byzantine lies applied.
+
+        `peers` has one row for each agent, and `truth` the honest answers in the same shape. NaN in
+        the result means no answer.
+        """
         byzantine = np.append(self.game.byzantine, False)  # the last one stands for `NONE`
         lying = byzantine[peers] & (peers != agents[:, None])
         if not lying.any():

@@ -12,11 +12,11 @@ from tmesh.protocols.protocol import Heard
 
 
 class _Views(Certifying):
-    """The base of protocols that rotate through views, each with one leader, until one decides.
+    """The base of leader-based protocols. Leaders take turns, and each turn is called a view.
 
     An agent locks the outcome that a quorum accepted. It then accepts another outcome only from a
-    leader whose lock is at least as recent. A proposal is encoded as one number: outcome + 2 × the
-    view in which it was locked.
+    leader whose lock is at least as recent. A proposal is encoded as one number: the outcome (0 or
+    1), plus twice the number of the view in which it was locked.
     """
 
     complete = True
@@ -33,7 +33,7 @@ class _Views(Certifying):
         self._locked = np.zeros(game.agents, dtype=np.int64)  # the view, counted from 1; 0: never
 
     def leader(self, step: int) -> int:
-        """Return the leader of the view that contains `step`."""
+        """Return the agent that is the leader at `step`. Leaders change at a fixed interval."""
         return int(self.leaders[step // self.steps % self.game.agents])
 
     def everybody(self, agents: IntArray) -> IntArray:
@@ -41,20 +41,23 @@ class _Views(Certifying):
         return np.tile(np.arange(self.game.agents), (len(agents), 1))
 
     def accept(self, heard: Heard) -> None:
-        """Make each agent accept the leader's proposal, unless it has a newer, conflicting lock."""
+        """Make each agent accept the leader's proposal, unless the agent has a conflicting lock.
+
+        A lock on the other outcome counts only if it is more recent than the leader's lock.
+        """
         agents, proposal = heard.agents, heard.answers[:, 0]
         side, view = np.nan_to_num(proposal) % 2, np.nan_to_num(proposal) // 2
         bound = (self._locked[agents] > view) & (self._outcome[agents] != side)
         self.words[agents] = np.where(np.isnan(proposal) | bound, NONE, side)
 
     def lock(self, agents: IntArray, outcomes: IntArray, step: int) -> None:
-        """Lock `agents` on `outcomes`, in the view that contains `step`."""
+        """Lock `agents` on `outcomes`, and record the view (leader's term) that `step` is in."""
         self._outcome[agents], self._locked[agents] = outcomes, step // self.steps + 1
 
     def propose(self, heard: Heard) -> None:
-        """Run the view change: each agent adopts the most recently locked outcome that it heard of.
+        """Prepare a change of leader: each agent adopts the most recent lock that it has heard of.
 
-        The next leader then proposes the outcome that it adopted.
+        The next leader will propose the outcome of the lock that it adopted.
         """
         agents = heard.agents
         best = np.max(np.nan_to_num(heard.answers, nan=NONE), axis=1, initial=NONE)
@@ -64,7 +67,7 @@ class _Views(Certifying):
         self.show(agents)
 
     def show(self, agents: IntArray) -> None:
-        """Make each agent report its outcome, and the view in which it locked that outcome."""
+        """Set each agent's next answer to its outcome, and the leader's term that locked it."""
         self.words[agents] = self._outcome[agents] + 2 * self._locked[agents]
 
     def work(self, heard: Heard) -> None:
@@ -79,13 +82,14 @@ class _Views(Certifying):
 
     @abc.abstractmethod
     def agree(self, heard: Heard, phase: int) -> None:
-        """Run a voting step, between the proposal and the view change."""
+        """Run one step of voting on the leader's proposal, `phase` steps after it was made."""
 
 
 class Pbft(_Views):
-    """Practical Byzantine fault tolerance: the leader proposes, and all prepare and commit.
+    """Practical Byzantine fault tolerance (PBFT), as a baseline protocol.
 
-    Without a quorum, all agents send their locks, and the next leader proposes.
+    A leader proposes an outcome, and all agents vote on it twice: prepare, then commit. If no
+    quorum commits, the agents exchange their locks, and the next leader proposes.
     """
 
     name, source, steps = "PBFT", "Castro and Liskov 1999", 4
@@ -93,8 +97,8 @@ class Pbft(_Views):
     def ask(self, agents: IntArray, step: int) -> IntArray:
         """Return the peers that each agent listens to in a step of PBFT.
 
-        That is the leader in a view's first step, and all agents in the others. The prepare step
-        omits the leader, whose proposal counts as its vote.
+        In the proposal step, that is the leader alone. In all other steps it is every agent, except
+        that the prepare step omits the leader, whose proposal counts as its vote.
         """
         if step % self.steps == 0:
             return np.full((len(agents), 1), self.leader(step))
@@ -127,9 +131,10 @@ class Pbft(_Views):
 
 
 class HotStuff2(_Views):
-    """HotStuff-2, in which all messages go to or from the leader.
+    """The consensus protocol HotStuff-2, in which all messages go to or from a leader.
 
-    A quorum's votes lock an outcome, and a quorum's votes for the lock decide it.
+    Agents vote twice on the leader's proposal. A quorum in the first vote locks the outcome, and a
+    quorum in the second decides it.
     """
 
     name, source, steps = "HotStuff-2", "Malkhi and Nayak, IACR 2023/397", 6
@@ -147,9 +152,10 @@ class HotStuff2(_Views):
         return peers
 
     def claims(self, lies: IntArray, truth: FloatArray, step: int) -> FloatArray:
-        """Return the answers of Byzantine agents, which claim the outcomes `lies`.
+        """Return the answers of Byzantine agents in a step of HotStuff-2.
 
-        A quorum's certificate cannot be forged, so they tell the `truth` in steps that carry one.
+        They normally claim the outcomes in `lies`. In steps where the leader shows a quorum's
+        signatures, which cannot be forged, they give the honest answers in `truth`.
         """
         return truth if step % self.steps in (2, 4) else super().claims(lies, truth, step)
 
@@ -158,7 +164,11 @@ class HotStuff2(_Views):
         return heard.step % self.steps in (1, 3) and heard.counts().max() >= self._quorum
 
     def agree(self, heard: Heard, phase: int) -> None:
-        """Let the leader count votes in odd phases, and the agents lock or decide in even ones."""
+        """Run one of HotStuff-2's four voting steps, numbered by `phase`.
+
+        In phases 1 and 3, the leader counts votes. If it announces a quorum, the agents lock the
+        outcome in phase 2, and decide it in phase 4.
+        """
         agents = heard.agents
         if phase % 2:
             votes = heard.counts()

@@ -1,4 +1,4 @@
-"""Snowflake and Snowball, with the parameters that avalanchego ships."""
+"""The consensus protocols Snowflake and Snowball, with the default parameters of avalanchego."""
 
 import numpy as np
 
@@ -29,7 +29,10 @@ class Snowflake(Protocol):
         return self.game.sample(agents, K)
 
     def hear(self, heard: Heard) -> None:
-        """Count one poll, and decide after `BETA` consecutive successes for the same outcome."""
+        """Count the answers of one poll, which succeeds if at least `ALPHA` name the same outcome.
+
+        An agent decides an outcome after `BETA` successful polls for it in a row.
+        """
         agents, counts = heard.agents, heard.counts()
         won = np.where(counts.max(axis=1) >= ALPHA, counts.argmax(axis=1), NONE)
         success, again = won != NONE, won == self._last[agents]
@@ -45,7 +48,7 @@ class Snowflake(Protocol):
         return bool(heard.counts().max() >= ALPHA)
 
     def prefer(self, agents: IntArray, sides: IntArray) -> None:
-        """Make `agents` prefer `sides`, the outcomes of their successful polls."""
+        """Make each of `agents` prefer the outcome that just won its poll, given in `sides`."""
         self.words[agents] = sides
 
 
@@ -59,7 +62,10 @@ class Snowball(Snowflake):
         self._polls = np.zeros((game.agents, 2), dtype=np.int64)
 
     def prefer(self, agents: IntArray, sides: IntArray) -> None:
-        """Count a successful poll, and prefer the outcome with more successes so far."""
+        """Record the outcome that won each agent's poll, and prefer the one with most wins so far.
+
+        `sides` has the winning outcome for each of `agents`.
+        """
         self._polls[agents, sides] += 1
         zeros, ones = self._polls[agents].T
         self.words[agents] = np.where(zeros == ones, self.words[agents], ones > zeros)

@@ -30,12 +30,12 @@ class Ending:
     """The summary of one decision in the round model, the fast simulation without messages.
 
     - rounds, epochs, generations: how many of each the decision took in total.
-    - decided: whether enough agents for a certificate settled on one outcome.
+    - decided: whether a quorum of agents settled on one outcome.
     - outcome: the outcome on which most honest agents settled, or −1 for none.
     - split: whether honest agents settled on different outcomes.
     - preferred: the outcome that most honest agents prefer at the start.
-    - stated: the outcome favoured by the mean opening of all agents that are not excluded.
-    - margin: the size of that mean, as a share of the largest opening allowed.
+    - stated: the outcome favoured by the mean initial opinion of all agents that are not excluded.
+    - margin: the magnitude of that mean, divided by the strongest initial opinion allowed.
     - settled: the share of the honest agents that settled on an outcome.
     - joined: whether the mesh connects the honest agents without the Byzantine ones.
     """
@@ -113,9 +113,10 @@ def course(
 
 
 def falls(genesis: Genesis, coin: Coin, signers: Sequence[Signer]) -> int:
-    """Return the result, 1 or −1, of the shared coin that breaks a tie on an outcome's first bit.
+    """Return the result, 1 or −1, of the coin that breaks a tie between two outcomes.
 
-    The signature of the coin's leader determines the result, so the coin must have a leader.
+    The result is derived from the signature of `coin.leader`, which must not be None. `signers` has
+    each agent's signing key.
     """
     assert coin.leader is not None
     return side(coin.sign(signers[coin.leader].within(genesis.id)), 0)

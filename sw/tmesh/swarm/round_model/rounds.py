@@ -4,10 +4,13 @@ It models the drawn links, frontier test, fraud proofs and generations, but no m
 or time. A thousand agents therefore take seconds. Unless agents fall silent, a simulation with
 messages gives the same opinions, bit for bit (tests/sw/swarm/round_model/test_round_model.py).
 
-The model assumes that neighbours detect a false statement at once, and that the proof travels one
-link in each round. So a lie in round r ends the generation at round r + the graph's diameter. The
-rule `level` changes this. With `off`, lies are never detected. With `sampled`, a liar can hide
-behind accomplices that cite it, and agents drop such an accomplice when a spot check catches it.
+The swarm's audit level sets how lies are treated:
+
+- `closure`: neighbours detect a lie at once, and the fraud proof travels one link per round. The
+  generation thus ends as many rounds after the lie as the graph's diameter.
+- `sampled`: likewise, but a liar can also show its statements only to accomplices, which cite them.
+  An agent drops such an accomplice when a spot check catches it.
+- `off`: lies are never detected.
 """
 
 import dataclasses
@@ -55,7 +58,10 @@ class Averaging:
 
 
 def withheld(coin: Coin) -> int:
-    """Return 0, meaning that a tie-breaking coin is not published; the default `Adversary.fall`."""
+    """Return 0 for any coin, which means that it is never published and breaks no tie.
+
+    This is the default for the callback `Adversary.fall`.
+    """
     return 0
 
 
@@ -63,8 +69,10 @@ def withheld(coin: Coin) -> int:
 class Adversary:
     """The attack that the round model simulates.
 
-    kinds: the class of each Byzantine agent. wanted: the outcome that they try to bring about.
-    fall: returns the result of a tie-breaking coin, 1 or −1, or 0 if its leader withholds it.
+    - kinds: the class of each Byzantine agent, by the agent's number.
+    - wanted: the outcome that these agents try to force.
+    - fall: a callback that returns the result of a tie-breaking coin, 1 or −1. It returns 0 if the
+      agent that signs the coin withholds it.
     """
 
     kinds: dict[int, type[Byzantine]] = dataclasses.field(default_factory=dict)
@@ -198,8 +206,8 @@ class _Generation:
     def _merge_known_rounds(self, places: IntArray, there: BoolArray) -> IntArray:
         """Return how recent each agent's knowledge of the others is, after hearing its neighbours.
 
-        Entry (i, j) is the last round of agent j that agent i knows. `places` has each agent's
-        neighbours as a padded array, and `there` masks its valid entries.
+        Entry (i, j) of the result is the latest round of agent j that has reached agent i. Row i of
+        `places` lists the neighbours of agent i, with padding. `there` is False at the padding.
         """
         seen: IntArray = _join_neighbours(np.maximum, self.known, places, there)
         seen[np.arange(len(seen)), np.arange(len(seen))] = self.known.diagonal()
@@ -223,8 +231,9 @@ class _Generation:
     def _find_tossing(self, begun: BoolArray, known: IntArray) -> BoolArray:
         """Return the mask of agents that let the shared coin break a tie in this round.
 
-        `begun` marks the agents that reached the round limit without passing the frontier test;
-        only they can qualify. `known[i, j]` is the last round of agent j that agent i knows.
+        Only the agents in the mask `begun` can qualify. They have used up the rounds allowed for
+        averaging, without passing the frontier test. `known[i, j]` is the latest round of agent j
+        that has reached agent i.
         """
         leader = self.coin.leader
         if not self.side or leader is None or self.count != self.coin.tossed or not begun.any():
@@ -238,17 +247,20 @@ class _Generation:
         return begun & (known[:, leader] >= self.coin.stated) & ~seen & tied
 
     def _apply_coin(self, r: IntArray) -> IntArray:
-        """Copy the Bloch vectors `r` (..., 3), and give each z the sign of the tie-break coin."""
+        """Return a copy of the opinions `r`, with their signs set by the tie-breaking coin.
+
+        `r` holds Bloch vectors (..., 3), whose z components are the opinions.
+        """
         tossed = r.copy()
         tossed[..., 2] = self.side * np.maximum(np.abs(r[..., 2]), 1)
         return tossed
 
     def _test_frontier(self, known: IntArray, open_: BoolArray) -> BoolArray:
-        """Run the frontier test, and record which of the agents in `open_` start to amplify.
+        """Run the frontier test for the unsettled agents, and record which ones start to amplify.
 
-        `open_` marks the agents that have not settled, and `known[i, j]` is the last round of agent
-        j that agent i knows. Returns the mask of agents that failed the test, but start anyway
-        because they reached the round limit.
+        `open_` is the mask of these agents. `known[i, j]` is the latest round of agent j that has
+        reached agent i. Returns the mask of agents that failed the test, but start anyway because
+        they have used up the rounds allowed for averaging.
         """
         untested = np.zeros_like(open_)
         if self._sight is not None:
@@ -316,10 +328,10 @@ class _Generation:
             self.near, self.changed = near, self.count
 
     def _draw_refused(self, near: BoolArray) -> BoolArray:
-        """Draw at random which agents catch a neighbour in this round's spot checks.
+        """Simulate this round's spot checks, which can catch an agent that cites a hidden liar.
 
-        A neighbour is caught if a check of its citations leads to a liar that hides behind it.
-        Entry (i, j) of the result is true if agent i would catch j. `near` is the adjacency matrix.
+        A hidden liar shows its false statements only to accomplices. `near` is the adjacency
+        matrix. Entry (i, j) of the result is True if agent i's random checks would catch agent j.
         """
         # How likely one walk behind an agent's statement is to meet a hidden one. Half of the walks
         # go on behind the first citation; an honest agent's citations have shown everything.
@@ -369,10 +381,10 @@ class _Sight:
         self._authors = [np.packbits(np.eye(len(z), dtype=np.bool_), axis=1)]
 
     def advance(self, near: BoolArray, z: IntArray) -> None:
-        """Merge into each agent's summary those of its neighbours, which extends it by one hop.
+        """Update each agent's summary of earlier rounds, by merging in its neighbours' summaries.
 
-        A summary has the agents heard of, and the range of their opinions. `near` is the adjacency
-        matrix, and `z` has the present opinions.
+        A summary has the agents whose opinions have reached this agent, and the minimum and maximum
+        of these opinions. `near` is the adjacency matrix, and `z` has the current opinions.
         """
         self._low[0] = self._high[0] = z
         places, there = _pad_neighbours(near)
@@ -386,10 +398,11 @@ class _Sight:
         self._authors = [self._authors[0], *authors]
 
     def frontier(self) -> tuple[IntArray, IntArray]:
-        """Return the frontier test's inputs for each agent: a count of agents, and a sign.
+        """Return two arrays for the frontier test, each with one entry per agent.
 
-        The count is of the agents that it has heard of. The sign is that of their opinions. It is 0
-        if the signs differ, or if the agent may not have heard of all reachable agents yet.
+        The first counts the authors whose opinions have reached the agent within `horizon` hops.
+        The second has the sign that these opinions share. That sign is 0 if they differ, or if more
+        distant authors may exist.
         """
         low, high, authors = self._low[-1], self._high[-1], self._authors
         signs = np.where(low > 0, 1, np.where(high < 0, -1, 0))
@@ -401,7 +414,8 @@ class _Sight:
 def _join_neighbours(join: np.ufunc, values: Any, places: IntArray, there: BoolArray) -> Any:
     """Combine each agent's row of `values` with its neighbours' rows by the ufunc `join`.
 
-    `places` has each agent's neighbours as a padded array, and `there` masks its valid entries.
+    Row i of `places` lists the neighbours of agent i, with padding. `there` is False at the
+    padding.
     """
     joined = values.copy()
     for column in range(places.shape[1]):

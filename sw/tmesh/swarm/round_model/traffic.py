@@ -31,8 +31,9 @@ class Traffic:
     """Estimates the bytes and signatures that a decision in the round model would cost.
 
     Pass the method `add` to `course.decide` as its callback `watch`. The attributes are means per
-    agent: `bytes` sent, signatures made (`signed`) and signatures verified (`checked`). With the
-    rule `level` set to `sampled`, `seed` picks a sample of agents and their random spot checks.
+    agent: `bytes` sent, signatures made (`signed`) and signatures verified (`checked`). At audit
+    level `sampled`, the estimate follows a few random agents and their spot checks, which `seed`
+    makes repeatable.
     """
 
     def __init__(self, seed: int) -> None:
@@ -88,10 +89,10 @@ def _estimate_statement_bytes(rules: PlaceRules, count: int) -> int:
 
 
 class _Inbox:
-    """Models which statements one agent receives when the rule `level` is `sampled`.
+    """Models which statements one agent receives at audit level `sampled`, to estimate traffic.
 
-    It gets its neighbours' statements and their citations, and spot-checks older ones as
-    `tmesh.agent.spots` does.
+    The agent gets its neighbours' statements, and the statements that these cite. It also fetches
+    older statements for its random spot checks.
     """
 
     def __init__(self, rules: PlaceRules, ended: Averaging, me: int, rng: random.Random) -> None:
@@ -121,9 +122,9 @@ class _Inbox:
     def _walk(self, walks: list[list[_Name]]) -> Iterator[_Name]:
         """Yield (round, author) of the statements that an agent fetches for its spot checks.
 
-        Each check walks at random from a neighbour's statement back through its citations. `walks`
-        has the starting statements, by neighbour. If the agent lacks any citation of a statement on
-        the way, it receives all of them.
+        Each check starts at a neighbour's statement, and repeatedly steps to a random statement
+        that the current one cites. `walks` has the starting statements, by neighbour. If the agent
+        lacks an input of a visited statement, it fetches all inputs of that statement.
         """
         while any(walks):
             walks = [
