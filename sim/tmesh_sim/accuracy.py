@@ -1,8 +1,8 @@
 """`tmesh measure accuracy`: the integer model's errors against float64, beside their bounds.
 
-The core gives the same bits as the model, so this is the core's accuracy too. The bounds of the
-eigensolver are limits of measured errors, since dozens of rotations have no useful worst case. All
-operands are exactly representable in the format.
+The hardware gives the same bits as the model, so this is its accuracy too. All operands are exactly
+representable in the fixed-point format. The eigensolver's bounds are empirical, because a
+worst-case analysis of its dozens of rotations would be too loose to be useful.
 """
 
 import dataclasses
@@ -33,8 +33,9 @@ class Row:
     """A row of the accuracy table: an operation's largest measured error, and its error bound.
 
     `work` names the operation, and `cases` is the number of random operands tried. Error and bound
-    are in LSB, unless `work` names another unit. Some operations divide by a weight p, which
-    amplifies the error; their error and bound are multiplied by p.
+    are in LSB, unless `work` names another unit. If an operation normalises its result by dividing
+    by a trace, a small trace amplifies the error. Error and bound are then multiplied by that
+    trace.
     """
 
     work: str
@@ -110,7 +111,10 @@ def other_rows(rng: np.random.Generator, n: int, f: int) -> Iterator[Row]:
 
 
 def _meeting_row(rng: np.random.Generator, n: int, f: int) -> Row:
-    """Measure the error of a Bloch component after `pauli.evolve` under random unitaries."""
+    """Measure the fixed-point error of combining two Bloch vectors under random unitaries.
+
+    Returns the accuracy table's row for `pauli.evolve`, from about `n` pairs of vectors in Q(2, f).
+    """
     unit, worst = 1 << f, 0.0
     count = max(1, n // EACH)
     g = rng.normal(size=(count, 4, 4)) + 1j * rng.normal(size=(count, 4, 4))
@@ -126,7 +130,10 @@ def _meeting_row(rng: np.random.Generator, n: int, f: int) -> Row:
 
 
 def round_rows(rng: np.random.Generator, n: int, f: int) -> Iterator[Row]:
-    """Measure the errors of means, swap tests, weighted operators and observations of states."""
+    """Measure the fixed-point errors of the commands UPDATE, INTERFERE, EVOLVE and OBSERVE.
+
+    Yields rows of the accuracy table, each from about `n` random operands in Q(2, f).
+    """
     unit = 1 << f
     own, b = _vectors(rng, (2, n), f)
     others = _vectors(rng, (n, 8), f)
@@ -155,10 +162,11 @@ def round_rows(rng: np.random.Generator, n: int, f: int) -> Iterator[Row]:
 
 
 def _weighted_row(rng: np.random.Generator, n: int, f: int) -> Row:
-    """Measure the error of `fractions.weigh` under random operators of spectral norm 1.
+    """Measure the fixed-point error of combining two states under random non-unitary operators.
 
-    The result is divided by the weight p = Tr U(a⊗b)U†, which amplifies its error. So the returned
-    row has the error times p.
+    That operation, `fractions.weigh`, normalises its result by dividing by a trace. A small trace
+    amplifies the error, so the returned table row has the error multiplied by the trace. The
+    operators have spectral norm 1.
     """
     unit, worst = 1 << f, 0.0
     count = max(1, n // EACH)

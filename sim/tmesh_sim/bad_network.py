@@ -16,10 +16,12 @@ LONGEST_DELAY = 3e-3
 
 
 class BadNetwork:
-    """A `tmesh.link.Transport` of datagrams; each kind of fault has the chance `rate`.
+    """A simulated network to a board that loses, repeats, delays and damages datagrams.
 
-    hertz: the board's clock. `now` is the simulated time. `faults` counts faults by kind; `sent`
-    and `received` list the datagrams of the host.
+    Each of these faults hits a datagram with probability `rate`. `hertz` is the board's clock rate,
+    and `now` the simulated time in seconds. `faults` counts the faults by kind. `sent` and
+    `received` list the datagrams that the host wrote and read. The class implements
+    `tmesh.link.Transport`.
     """
 
     def __init__(

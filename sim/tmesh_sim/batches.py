@@ -51,9 +51,9 @@ def transactions(name: str) -> int:
 
 
 def verilated(dut: Any) -> VerilatedCore:
-    """Build and start a Verilator simulation of the block `dut`, with its real pipelines.
+    """Build and start a Verilator simulation of the block `dut`, with its real pipeline registers.
 
-    The fast simulation of a device replaces those pipelines by plain delays, so it cannot test
+    The `verilator` device replaces such registers by delay lines for speed, and so cannot test
     them.
     """
     text = simulation_verilog(dut, None)
@@ -69,9 +69,11 @@ def check(
 ) -> None:
     """Send test inputs to the Verilated block `core`, and compare its replies with the model's.
 
-    `batch` holds the inputs and the expected replies. It runs with each pair of stall probabilities
-    in `STALLS`, in part with an almost blocked output, and again after resets. Raises
-    ``AssertionError`` for a wrong or surplus reply, and `SimulationError` for a missing one.
+    `batch` holds the inputs and the expected replies. The batch is run several times: with
+    different rates of random stalls, and again after resets. A few of its inputs also run with an
+    output that almost always stalls.
+
+    Raises ``AssertionError`` for a wrong or surplus reply, and `SimulationError` for a missing one.
     """
     inputs, expected = batch
 
@@ -154,10 +156,10 @@ def check_clocks(core: VerilatedCore, name: str, dut: Any, patience: int = PATIE
 
 
 def _check_sweep_clocks(core: VerilatedCore, dut: Any, patience: int) -> None:
-    """Assert that the sweep unit takes its declared interval for each link of the mesh.
+    """Assert that the simulated unit for SWEEP commands takes the expected cycles per mesh link.
 
-    A link that joins the same agents as the previous link must wait for its result, and takes four
-    intervals.
+    A link normally takes `dut.interval` cycles. If it joins the same agents as the previous link,
+    it must wait for that link's result, and takes four times as long.
     """
     for stride, intervals in ((2, 1), (0, 4)):
         pairs = [(stride * link, stride * link + 1) for link in range(4)]

@@ -66,9 +66,10 @@ class WholeTraces(wiring.Component):
 class EchoedSpectra(wiring.Component):
     """A test wrapper around a small `SpectraPort`, with a checksum in place of the eigensolver.
 
-    An input packet is a header word, which holds the number of matrices minus one, and then the
-    matrices. The reply starts with the port's status word, sent twice. A packet with only a header
-    stands for any other command, and its reply repeats the previous status.
+    An input packet has a header word, which holds the number of matrices minus one, and then the
+    matrices. The reply has two copies of a status word, and then the checksums. A packet with only
+    a header imitates a command other than SPECTRA. Its reply is just the previous status word,
+    twice.
     """
 
     def __init__(self, *, f: int) -> None:
@@ -77,10 +78,10 @@ class EchoedSpectra(wiring.Component):
         super().__init__({"i": In(port.o.signature), "o": Out(port.o.signature)})
 
     def model(self, triangles: IntArray) -> IntArray:
-        """Return the results (m, 6) that this wrapper gives for upper triangles (m, 16).
+        """Compute the fake eigensolver results (m, 6) that this test wrapper gives for m matrices.
 
-        A result is five XOR checksums and a stand-in for the saturation flag. The flag is set if
-        the triangle's last number is negative.
+        `triangles` (m, 16) holds the numbers of each matrix's upper triangle. A result is five XOR
+        checksums of them and a fake saturation flag, which is set if the last number is negative.
         """
         sums = np.bitwise_xor.reduce(triangles[:, :-1].reshape(-1, 3, 5), axis=1)
         return np.column_stack([sums ^ triangles[:, -1:], triangles[:, -1] < 0])

@@ -38,8 +38,8 @@ class Recording:
 class BoardTime:
     """The estimated seconds of one device call on an Ethernet board, without network latency.
 
-    A real call takes at most ``board + host``, if board and host never work at the same time. It
-    takes at least `overlapped`, if they work in parallel.
+    `board` and `host` are the times for which each side works. Their sum is an upper bound, reached
+    if the two never work at once. `overlapped` is a lower bound, reached if they work in parallel.
     """
 
     board: float  #: simulated cycles of board and link, at the configuration's clock
@@ -76,10 +76,11 @@ def replay_call(recording: Recording, call: Callable[[Device], object]) -> Board
 
 
 class _TimedDevice(DatagramDevice):
-    """A datagram device that records how long each of its exchanges with the board takes.
+    """A driver for an Ethernet board that records the duration of each request and its replies.
 
-    `meter` is the clock for these durations, and connecting is not counted. The link's session
-    number is always the same, so that one instance accepts the datagrams that another recorded.
+    The durations are measured with the clock function `meter`, and exclude the set-up of the
+    connection. Every instance uses the same session number, so that the board's datagrams can be
+    recorded with one instance and replayed to another.
     """
 
     def __init__(

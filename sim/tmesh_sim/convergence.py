@@ -35,7 +35,10 @@ Score = Callable[[IntArray, int, int | None], FloatArray]
 def eigenvalue_errors(
     x: IntArray, f: int, steps: int | None = None, arithmetic: int = 1
 ) -> FloatArray:
-    """Return the largest error of the unrounded eigenvalues of each matrix, in LSB."""
+    """Return the fixed-point eigensolver's largest eigenvalue error for each matrix in `x`.
+
+    The errors are in LSB, and are taken before the eigenvalues are rounded to Q(2, f).
+    """
     spectrum = jacobi.eigh(x, f, vectors=False, steps=steps, arithmetic=arithmetic)
     assert not spectrum.saturated.any(), "flagged, but in range"
     exact = np.linalg.eigvalsh(_exact(x, f))
@@ -46,9 +49,11 @@ def eigenvalue_errors(
 def vector_errors(
     x: IntArray, f: int, steps: int | None = None, arithmetic: int = 1
 ) -> tuple[FloatArray, FloatArray]:
-    """Return the largest ‖Xv − λv‖₂ and the largest entry of |V†V − I| of each matrix, in LSB.
+    """Return two errors of the fixed-point eigensolver's eigenvectors for each matrix X in `x`.
 
-    The eigenvectors are first rounded to Q(2, f).
+    The first is the largest residual ‖Xv − λv‖₂ of an eigenvector v with eigenvalue λ. The second
+    is the largest entry of |V†V − I|, where V is the matrix of eigenvectors. Both are in LSB, and
+    are taken after the eigenvectors are rounded to Q(2, f).
     """
     spectrum = jacobi.eigh(x, f, vectors=True, steps=steps, arithmetic=arithmetic)
     assert not spectrum.saturated.any(), "flagged, but in range"
@@ -99,10 +104,11 @@ def climb(
     score: Score,
     survivors: int = SURVIVORS,
 ) -> tuple[IntArray, dict[int, float]]:
-    """Search for matrices on which the eigensolver errs most, by hill climbing from `pool`.
+    """Search for the matrices with the largest eigensolver error, by hill climbing from `pool`.
 
-    `score` gives each matrix's error after `steps` Jacobi steps. Early generations select by the
-    error after fewer steps, where rounding does not hide slow convergence.
+    ``score(x, f, steps)`` gives each matrix's error after `steps` Jacobi steps. Early generations
+    are scored after fewer steps, because after all steps the error is mostly rounding noise, which
+    cannot guide the search.
 
     Returns the worst matrices, worst first, and the largest error for each number of steps tried.
     """

@@ -57,10 +57,11 @@ def packet(
 
 
 def bundles(config: CoreConfig, rng: np.random.Generator, count: int) -> IntArray:
-    """Draw `count` random bundles for GOSSIP, as rows of 32-bit integers.
+    """Draw `count` random bundles for a GOSSIP test packet, each as a row of 32-bit integers.
 
-    Three quarters of the slots are valid, and some write both agents. The unused bits are random
-    too, since the engine must ignore them.
+    A bundle has room for one operation per lane. About three quarters of these operations are
+    enabled, and some update both of their agents. The padding bits are random too, since the engine
+    must ignore them.
     """
     lanes, size = config.gossip_lanes, max(packets.bundle_bits(config.gossip_lanes), config.link)
     width, rest = sum(packets.SLOT.values()), random.Random(count)
@@ -253,7 +254,7 @@ def _draw_matrices(
 ) -> Iterator[tuple[int, int, IntArray]]:
     """Draw `count` random MATRIX commands, and one with an opcode that the test engine lacks.
 
-    Every fifth operator U is so small that the weight Tr U(a⊗b)U† is too small to divide by.
+    In every fifth command the operator is nearly zero, so that its result cannot be normalised.
     """
     known = [code for code in Opcode if code.available(config)] or [Opcode.KRON]
     unit, diagonal = 1 << config.f, np.arange(4)
@@ -268,11 +269,11 @@ def _draw_matrices(
 
 
 def sections(config: CoreConfig, rng: np.random.Generator, count: int) -> tuple[IntArray, IntArray]:
-    """Draw an engine's test vectors: rows of input words, and the model's rows of reply words.
+    """Draw an engine's test vectors: rows of input words, and the expected rows of reply words.
 
     The input consists of independent runs of equal length, each of which loads new operators and
-    states. About `count` gossip bundles are divided among the runs. There are four runs for a
-    `count` up to 399, and more for a larger one.
+    states. `count` is the approximate total of gossip bundles in all runs. There are four runs for
+    a `count` up to 399, and more for a larger one.
     """
     model = EngineModel(config, DIGEST)
     sent: list[IntArray] = []

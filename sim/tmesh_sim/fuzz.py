@@ -41,10 +41,10 @@ def damaged(rng: np.random.Generator, wire: bytes) -> bytes:
 
 
 def foreign(rng: np.random.Generator, frame: Frame) -> bytes:
-    """Build a frame with a good CRC that a receiver must ignore while it expects `frame`.
+    """Build a variant of `frame` that has a valid CRC, but that the link's receiver must ignore.
 
-    It has another session, word size or position, an unknown kind, or acknowledges words that were
-    never sent.
+    The variant has a wrong session number, word size, sequence position or frame kind. Or it
+    acknowledges words that were never sent.
     """
     words = rng.integers(0, 1 << 32, (int(rng.integers(1, 4)), WORD // 32), dtype=np.uint32)
     bad = dataclasses.replace(

@@ -18,10 +18,10 @@ NUMBERS = len(spectra.TRIANGLE)
 def draw_bodies(
     config: CoreConfig, rng: np.random.Generator, batch: int
 ) -> Iterator[tuple[int, Records]]:
-    """Yield test cases for SPECTRA: a number of matrices, and a random body (words, link/32).
+    """Yield test cases for the SPECTRA command: a declared number of matrices, and a random body.
 
-    Each body that is too short or too long is followed by two of the right length. The sizes do not
-    depend on `rng`.
+    A body is an array with a row of 32-bit integers for each packet word. Every third body is too
+    short or too long for its declared number. Only the contents depend on `rng`, not the sizes.
     """
     words = spectra.count_words(NUMBERS, config)
     wrong = [(1, -1), (1, 1), (2, -words), (batch, -1), (batch, 2 * words + 1), (3, 1 - 3 * words)]

@@ -16,19 +16,23 @@ Request = tuple[Command, int, IntArray]
 
 
 def sweep_config(f: int) -> CoreConfig:
-    """Return the configuration of a small sweep unit for tests.
+    """Return a small test configuration for the unit that executes SWEEP commands.
 
-    It has so few agents that about half of all random links must wait for an earlier link's result.
+    It has so few agents that random mesh links often share one. About half of the links must then
+    wait for an earlier link's result, which tests the unit's hazard logic.
     """
     return CoreConfig(f=f, lanes=1, agents=13, links=12, rounds=0, cordics=0)
 
 
 def draw_requests(config: CoreConfig, rng: np.random.Generator, scene: int) -> Iterator[Request]:
-    """Yield one test scene for the sweep unit: fill it, send bad commands, sweep, and read back.
+    """Yield the commands of one test of the unit that executes SWEEP commands.
 
-    All scenes have the same number of commands. `scene` modulo 4 selects the operands. They are
-    valid (0), give weights Tr U(a⊗b)U† around the accepted limits (1), just overflow the datapath
-    (2), or are arbitrary (3).
+    They load states and mesh links, try invalid commands, run sweeps, and read the states back.
+    Every test has the same number of commands.
+
+    `scene` modulo 4 selects the kind of operands. With 0 they are valid. With 1, the trace of each
+    result is near the limits that the unit accepts. With 2 they barely overflow the datapath, and
+    with 3 they are arbitrary.
     """
     draw = (_draw_valid, _draw_off_weight, _draw_overflowing, _draw_any)[scene % 4]
     unit = 1 << config.f
@@ -79,7 +83,8 @@ def _request(command: Command, argument: int, *body: int | np.integer) -> Reques
 def _draw_refused(config: CoreConfig, rng: np.random.Generator, sweep: int) -> Iterator[Request]:
     """Draw commands that the sweep unit must refuse, although their numbers fit Q(2, f).
 
-    A unit that wrongly accepted one would compute different sweep results.
+    Each holds a value or an index outside its allowed range. If the unit wrongly accepted one, its
+    later results would differ from the model's.
     """
     unit = 1 << config.f
     high_bit = 1 << int(rng.integers(COUPLINGS.bit_length() - 1, config.f + 1))

@@ -147,10 +147,10 @@ LARGE, NARROW = ("jacobi_2", "jacobi_4", "real_jacobi", "core"), ("microcoded_en
 
 
 def cases(few: Collection[str] = LARGE) -> list[tuple[str, int, int]]:
-    """List the test cases as (block, fraction bits, lanes).
+    """List the hardware test cases, each as (block name, fraction bits, lanes).
 
-    A block runs with 16 and 14 fraction bits, and with 1 and 16 lanes if lanes matter. The slow
-    blocks of `few` run only as (16, 16) and (14, 1).
+    Most blocks are tested with 16 and 14 fraction bits, and with 1 and 16 lanes if they have lanes.
+    The slow blocks named in `few` get only two cases: 16 bits with 16 lanes, and 14 bits with 1.
     """
     both = [(16, 16), (14, 1)]
     return [
@@ -163,7 +163,10 @@ def cases(few: Collection[str] = LARGE) -> list[tuple[str, int, int]]:
 
 
 def share(name: str, dut: Any) -> int:
-    """Return the divisor for a block's number of test transactions: above 1 for slow blocks."""
+    """Return by how much to divide the number of test inputs for the block `name`.
+
+    The divisor is 1, except for blocks that simulate slowly.
+    """
     if name == "jacobi_8":
         return 20
     if name in ("jacobi_4", "real_jacobi") and dut.iterative:
@@ -186,10 +189,11 @@ def integers(rng: np.random.Generator, shape: tuple[int, ...], width: int) -> In
 
 
 def near_tie(rng: np.random.Generator, odd: IntArray, rest: IntArray, shift: IntArray) -> IntArray:
-    """Draw x so that odd·x + rest is at or near a rounding tie for a right shift by `shift`.
+    """Draw integers x that make the rounding of (odd·x + rest) / 2^shift a close call.
 
-    The sum is halfway between two multiples of 2^shift, or off by a power of two, mostly 1. Every
-    bit of the terms then matters to the rounding.
+    `odd` holds odd integers, and `rest` any integers. The numerator is halfway between two
+    multiples of 2^shift, or misses that tie by a power of two, mostly by 1. Such inputs expose
+    errors in the low bits of a multiplier.
     """
     modulus, inverse = 1 << shift, odd
     for _ in range(5):  # Newton's method: twice as many bits are right each time
@@ -202,9 +206,11 @@ def near_tie(rng: np.random.Generator, odd: IntArray, rest: IntArray, shift: Int
 def near_ties(
     rng: np.random.Generator, n: int, count: int, shift: IntArray
 ) -> tuple[IntArray, IntArray]:
-    """Draw complex factors (n, 2) and (n, count, 2) whose products are near rounding ties.
+    """Draw complex integer factors whose products are close calls for rounding.
 
-    The real or the imaginary part of each product is a `near_tie` for `shift` (n,).
+    Returns `n` first factors (n, 2), and `count` second factors for each, (n, count, 2). `shift`
+    (n,) is the number of low bits that rounding removes. In each product, the real or the imaginary
+    part is at or near a rounding tie.
     """
     low, high = -(2 << shift.min()), 2 << shift.min()
     a, b = (rng.integers(low, high, shape) for shape in ((n, 2), (n, count, 2)))
@@ -217,10 +223,11 @@ def near_ties(
 
 
 def at_limits(rng: np.random.Generator, n: int, places: int, f: int) -> tuple[IntArray, IntArray]:
-    """Draw two arrays of factors (n, places) whose products are at the edge of saturation.
+    """Draw two arrays of Q(2, f) factors (n, places) whose products are at the edge of saturation.
 
-    Each row of each array has one nonzero entry. The products lie around the limit of the format,
-    and around the larger limit beyond which clipping sets the overflow flag.
+    Each row has one nonzero entry. The product of two matching rows' entries is chosen near one of
+    two thresholds. Above the first, the format's limit, the hardware clips. Above the second, which
+    is slightly larger, it also sets its overflow flag.
     """
     unit, slack = 1 << f, fixed.SLACK // 2
     rows = np.zeros((2, n, places), dtype=np.int64)
@@ -261,10 +268,11 @@ def operators(rng: np.random.Generator, n: int, f: int) -> IntArray:
 
 
 def eigenvalues(rng: np.random.Generator, count: int, n: int, f: int) -> dict[str, FloatArray]:
-    """Draw `count` sets of n eigenvalues for each named kind of spectrum.
+    """Draw the eigenvalues of `count` n×n test matrices, for each of several kinds of spectrum.
 
-    The kinds include density matrices, and spectra on which Jacobi converges slowly. `spectra`
-    clips them to ±`highest`.
+    Returns arrays (count, n) by the name of the kind. The kinds include spectra of density
+    matrices, and spectra on which the Jacobi method converges slowly. Some values may exceed the
+    eigensolver's range, so the caller must clip them.
     """
     top = highest(n, f)
     edge, row = min(top, 2 - 2.0**-13), np.arange(n)
@@ -314,10 +322,11 @@ def hermitian(x: ComplexArray, f: int) -> IntArray:
 
 
 def spectra(rng: np.random.Generator, count: int, n: int, f: int) -> dict[str, IntArray]:
-    """Draw Hermitian matrices (count, n, n, 2) in Q(2, f), with ‖X‖₂ < 2, by kind of spectrum.
+    """Draw `count` Hermitian n×n test matrices for each of several kinds of spectrum.
 
-    Each kind of `eigenvalues` gets random eigenvectors. The kind "sparse" has entries of few
-    values.
+    Returns arrays (count, n, n, 2) in Q(2, f), by the name of the kind. All spectral norms are
+    below 2. Most kinds combine a spectrum from the function `eigenvalues` with random eigenvectors.
+    The extra kind "sparse" is built from small integer entries, many of them zero, and then scaled.
     """
     g = rng.normal(size=(count, n, n)) + 1j * rng.normal(size=(count, n, n))
     q = np.linalg.qr(g)[0]
@@ -517,7 +526,10 @@ def _real_jacobi(dut: HermitianJacobi, rng: np.random.Generator, count: int) -> 
 def _commands(
     dut: Core | TwoBodyDatapath, rng: np.random.Generator, n: int, opcode: IntArray
 ) -> tuple[IntArray, IntArray, fixed.Reply]:
-    """Draw operands U and X for each core operation in `opcode`; add the model's replies."""
+    """Draw random operand matrices U and X for each entry of `opcode`, to test the block `dut`.
+
+    Returns U, X, and the replies that the block's integer model gives.
+    """
     f = dut.config.f
     # Some operators and states are too large, so one result or another leaves its format.
     scale = np.where(rng.random((2, n)) < 0.2, rng.uniform(1, 1.9, (2, n)), 1)[

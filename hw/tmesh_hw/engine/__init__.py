@@ -13,10 +13,13 @@ __all__ = ["Engine", "component"]
 
 
 def component(config: CoreConfig, digest: int = 0) -> Any:
-    """Build the top component of a configuration. `digest` identifies the build.
+    """Build the top-level hardware component for the configuration `config`.
 
-    A configuration with resident states or links has an `Engine` or a `MicrocodedEngine`, which
-    take packets. Any other has a `Core`, which takes a whole command in one word.
+    If the configuration stores states or mesh links on the chip, this is an `Engine` or a
+    `MicrocodedEngine`, which receive commands as packets. Otherwise it is a `Core`, which receives
+    each command as one wide word.
+
+    `digest` is a 128-bit number by which an engine identifies its build to the host.
     """
     if config.microcoded:
         return MicrocodedEngine(config=config, digest=digest)

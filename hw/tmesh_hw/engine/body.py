@@ -15,9 +15,10 @@ from tmesh_hw.vendor import vendor_of
 
 
 class BodyReader(wiring.Component):
-    """Stores the integers of a packet's body, and checks their count and that each fits Q(2, f).
+    """Reads and checks the body of a command packet whose length is known from its header.
 
-    The last word is checked one cycle after it arrives, and is in `integers` a cycle later.
+    The body consists of 32-bit integers. The reader checks that the right number of them arrived,
+    and that each fits the fixed-point format Q(2, f).
 
     Parameters
     ----------
@@ -25,11 +26,13 @@ class BodyReader(wiring.Component):
 
     Members
     -------
-    start: ``{words, valid: 1}``: a body begins, with one word more than `words`
-    i: stream of words, taken while `reads`
-    complete: the last word is taken, that of the packet or the last expected one
-    whole, fits: in the cycle after: the packet had just those words; all integers fit
-    integers: N × signed(f+2), N those of the longest body; see `last`
+    start: ``{words, valid: 1}``: a body of ``words + 1`` words is expected
+    i: stream of the body's words, accepted while the input `reads` is high
+    complete: the accepted word ends the packet, or is the last expected one
+    whole: one cycle after `complete`, the packet had exactly the expected length
+    fits: one cycle after `complete`, all integers fit the format
+    integers: array of signed(f+2), sized for the longest body. The method `last` selects a shorter
+       body from it.
     """
 
     def __init__(self, *, config: CoreConfig) -> None:
@@ -49,9 +52,10 @@ class BodyReader(wiring.Component):
         )
 
     def last(self, count: int) -> list[Value]:
-        """Return the integers of a packet body that has `count` of them.
+        """Return the signals that hold a received packet body of `count` integers.
 
-        A body is shifted in from the top, so they are the last `count` entries of `integers`.
+        They are the last `count` entries of the output `integers`, because that shift register
+        fills from its end.
         """
         first = len(self.integers) - count
         return [self.integers[first + n] for n in range(count)]
@@ -84,14 +88,16 @@ class BodyReader(wiring.Component):
             m.d.sync += so_far.eq(self.fits)
         with m.If(self.start.valid):
             m.d.sync += [left.eq(self.start.words), so_far.eq(1)]
+        # The last word is checked one cycle after it arrives, and is in `integers` a cycle later.
         self._shift(m, came, Cat(value[: f + 2] for value in integers), platform)
         return m
 
     def _shift(self, m: Module, came: ValueLike, word: Value, platform: Any) -> None:
-        """Add the shift register behind the output `integers`, which collects a packet's body.
+        """Add the shift register that collects a packet's body, and drives the output `integers`.
 
-        Each `word` enters at the top, two cycles after its arrival. came: a word arrived in the
-        last cycle.
+        `word` holds the integers of the current input word. `came` is high if an input word was
+        accepted in the previous cycle. An accepted word enters the top of the register two cycles
+        later.
         """
         low, late = (Signal(len(word), name=name, reset_less=True) for name in ("low", "late"))
         kept = Signal.like(self.integers, reset_less=True)

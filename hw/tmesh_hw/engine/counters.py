@@ -14,13 +14,14 @@ STEP = 3
 
 
 class Counters(wiring.Component):
-    """The counters of `tmesh.isa.packets.Counter`, 64 bits each.
+    """The engine's 64-bit performance counters, one for each `tmesh.isa.packets.Counter`.
 
     Members
     -------
-    steps: by how much each counter grows, by name
-    reset: all counters become 0
-    number: of a counter; count: its value, two cycles later
+    steps: the amount to add to each counter in this cycle, by the counter's name
+    reset: sets all counters to 0
+    number: selects the counter to read
+    count: the selected counter's value, two cycles later
     """
 
     def __init__(self) -> None:

@@ -21,10 +21,11 @@ HEADER = sum(FIELDS.values())
 
 
 def header_layout(config: CoreConfig) -> data.StructLayout:
-    """Return the layout of a decoded and checked header.
+    """Return the signal layout of a command packet's header, after decoding and checking.
 
-    command: one bit for each command that the engine knows, by name. status: OK, or the reason to
-    refuse the packet. ended: the packet has no body. words: in a body of fixed length, less 1.
+    ``command`` is one-hot, with a named bit for each command that the engine supports. ``status``
+    is OK, or the reason to refuse the packet. ``ended`` is set if the packet has no body. For a
+    command with a fixed body length, ``words`` is that length in words, minus 1.
     """
     known = Command.of(config)
     longest = max(command.spec.integers for command in known) * INTEGER // config.link
@@ -41,10 +42,10 @@ def header_layout(config: CoreConfig) -> data.StructLayout:
 
 
 class Decoder(wiring.Component):
-    """Separates headers from bodies, and checks each header before its command has any effect.
+    """Splits command packets into header and body, and checks each header before its command runs.
 
-    The check takes two cycles, while the body is queued. The next header is read once this one is
-    taken.
+    The check takes two cycles. Meanwhile the body waits in a queue. The decoder reads the next
+    packet's header only after the current one has been taken from `o`.
 
     Parameters
     ----------
@@ -111,9 +112,10 @@ class Decoder(wiring.Component):
         return m
 
     def _judge(self, m: Module, header: data.View, whole: ValueLike, ended: ValueLike) -> None:
-        """Decode and check a packet's header, and drive the output's command and status.
+        """Decode a packet's `header`, and drive the output fields ``command`` and ``status``.
 
-        The status takes two cycles. whole: the header is complete. ended: no body follows it.
+        The status says whether the header is valid, and is ready two cycles later. `whole` is high
+        if all words of the header arrived. `ended` is high if the packet has no body.
         """
         o, config = self.o.payload, self.config
         known = Command.of(config)

@@ -46,10 +46,17 @@ class StateParts:
 class Parts:
     """An engine's submodules, and the signals between them and its control FSM.
 
-    status: the current command's status. ended: no word of its packet is left. streams: incoming
-    words go to the lanes as bundles. reads, writes: the command reads or writes a state. arrived:
-    the state being read is valid. asks: the command is offered to `matrices`. skipped: the number
-    of steps that `sweeps` skipped in this command.
+    The signals describe the current command:
+
+    Members
+    -------
+    status: the status for its reply
+    ended: its packet has been read to the end
+    streams: the words of its packet are being passed to the gossip lanes
+    reads, writes: it is reading, or writing, an agent's stored state
+    arrived: the stored state that it reads has arrived from memory
+    asks: it is being offered to the submodule `matrices`
+    skipped: the number of steps that the submodule `sweeps` skipped for it
     """
 
     decoder: Decoder
@@ -72,22 +79,27 @@ class Parts:
 
 
 class Engine(wiring.Component):
-    """Executes the packets of `tmesh.isa` one after another; replies in the same order.
+    """The hardware that executes the host's command packets (`tmesh.isa`), and replies in order.
 
-    `Decoder` takes packets apart. GOSSIP streams bundles through `Resident`, one a cycle where the
-    link is wide enough. Its reply comes when the last result is written. An operator other than the
-    last one used is loaded first, in 96 cycles. Consecutive commands for `Rounds` are pipelined,
-    and so are those for `MatrixPort`. Any other command waits until both are idle, and takes a
-    cycle for each of its words and a few more. A SWEEP lasts until `SweepUnit` has written its last
-    qubit. During a SPECTRA, only `SpectraPort` uses the `MatrixPort`.
+    A GOSSIP command combines stored states, at one bundle per cycle if the input words are wide
+    enough. Its reply follows when the last result is stored. Switching to another operator first
+    costs 96 cycles.
+
+    Two units are pipelined: `Rounds`, for UPDATE and related commands, and `MatrixPort`, for
+    MATRIX. Consecutive commands for the same one overlap. Any other command waits until both are
+    idle, and then needs a cycle for each of its words and a few more.
+
+    A SWEEP command lasts until its last result is stored. A SPECTRA command has exclusive use of
+    `MatrixPort`, which contains the eigensolver.
 
     Parameters
     ----------
-    config: the core configuration. digest: identifies the build, 128 bits.
+    config: the core configuration.
+    digest: a 128-bit number that identifies the build to the host.
 
     Members
     -------
-    i, o: streams of ``{data: link, last: 1}``
+    i, o: streams of command words and reply words, ``{data: config.link, last: 1}``
     """
 
     def __init__(self, *, config: CoreConfig, digest: int = 0) -> None:
@@ -99,7 +111,11 @@ class Engine(wiring.Component):
 
     @property
     def interval(self) -> float:
-        """Cycles per state that GOSSIP updates; in an engine without lanes, per link of a SWEEP."""
+        """The clock cycles per gossip update, at full rate.
+
+        An update is one new state in a GOSSIP command. In an engine without gossip lanes, it is the
+        step along one mesh link in a SWEEP command.
+        """
         lanes = self.config.gossip_lanes
         return 1 / lanes if lanes else SweepUnit.interval
 
@@ -132,7 +148,10 @@ class Engine(wiring.Component):
         return m
 
     def _add_parts(self, m: Module, platform: Any) -> Parts:
-        """Create the units that the configuration has, add them as submodules, and return them."""
+        """Create the submodules that the engine's configuration needs, and add them to `m`.
+
+        Returns them, bundled with the signals that they share.
+        """
         config = self.config
         lanes, rows, states = config.gossip_lanes, config.rows, None
         if lanes:
@@ -166,7 +185,7 @@ class Engine(wiring.Component):
         return parts
 
     def _connect_bundles(self, m: Module, parts: Parts, states: StateParts) -> None:
-        """Route the words of a GOSSIP to the lanes, until the packet ends."""
+        """Route the body of a GOSSIP packet to the lanes, the datapaths that combine states."""
         words, bundles = parts.decoder.body, states.bundles
         wiring.connect(m, bundles.o, states.resident.i)
         m.d.comb += [
@@ -276,7 +295,7 @@ class Engine(wiring.Component):
                     m.next = "START"
 
     def _start(self, m: Module, parts: Parts) -> None:
-        """Add the transitions from the control FSM's START to the first state of each command."""
+        """Add the control FSM's dispatch: go from START to the state that handles each command."""
         header, rounds, command = parts.decoder.o, parts.rounds, parts.decoder.o.payload.command
         if states := parts.states:
             m.d.sync += states.bundles.start.eq(1)
@@ -337,7 +356,7 @@ class Engine(wiring.Component):
             m.next = "REPLY"
 
     def _await_sweeps(self, m: Module, parts: Parts, sweeps: SweepUnit) -> None:
-        """Hand a command to the sweep unit, and wait for its answer."""
+        """Add the FSM states that pass a command to the unit `sweeps`, and wait for its answer."""
         with m.State("ASK_SWEEPS"):
             m.d.comb += sweeps.i.valid.eq(1)
             with m.If(sweeps.i.ready):
@@ -365,10 +384,11 @@ class Engine(wiring.Component):
                 m.next = "REPLY"
 
     def _execute(self, m: Module, parts: Parts) -> None:
-        """Add the logic of the FSM state EXECUTE, which runs a command after its packet is read.
+        """Add the logic of the control FSM's state EXECUTE, which runs a fully received command.
 
-        GOSSIP, SPECTRA and the commands of the `Rounds` unit bypass this state. A MATRIX command is
-        only handed to `MatrixPort` here, which replies later.
+        A MATRIX command is only handed over here, to a unit that replies later. Commands that
+        consume their packet as a stream, such as GOSSIP, SPECTRA and UPDATE, never enter this
+        state.
         """
         command = parts.decoder.o.payload.command
         at_once = [Command.IDENTIFY, Command.COUNTER, Command.RESET]
@@ -397,10 +417,10 @@ class Engine(wiring.Component):
                     m.next = "START"
 
     def _answer(self, m: Module, parts: Parts) -> None:
-        """Assemble the reply to a command that the control FSM executes.
+        """Drive the fields of the reply to the current command: status, flags, tag, value and body.
 
-        The reply's body is valid at most two cycles after the FSM's EXECUTE state. That is in time,
-        because `ReplyWriter` does not read it sooner.
+        This covers the commands for which the engine's control FSM sends the reply. The pipelined
+        units `Rounds` and `MatrixPort` build their replies themselves.
         """
         header, answer = parts.decoder.o.payload, parts.replies.i.payload.reply
         size, flags, count = 4 * INTEGER, Const(0), Const(0)
@@ -441,6 +461,8 @@ class Engine(wiring.Component):
             answers.append(Signal(name=f"answers_{command.name.lower()}", attrs={"keep": 1}))
             wanted = header.command[command.name] & (parts.status == Status.OK)
             m.d.sync += answers[-1].eq(wanted)
+        # The body is valid at most two cycles after the FSM's EXECUTE state. That is in time,
+        # because `ReplyWriter` does not read it sooner.
         m.d.sync += value.eq(onehot_mux(answers, bodies.values()))
         m.d.comb += [
             answer.status.eq(parts.status),

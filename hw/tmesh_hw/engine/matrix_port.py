@@ -24,7 +24,10 @@ def answer_layout(config: CoreConfig) -> data.StructLayout:
 
 
 class MatrixPort(wiring.Component):
-    """Runs MATRIX commands on a `Core`, several at a time, and answers in order with their tags.
+    """The engine's unit for MATRIX commands, which carry their operand matrices in the packet.
+
+    It runs several commands at a time on a `Core`, and answers them in order. Each answer repeats
+    its command's tag, a number by which the host matches the two.
 
     Parameters
     ----------
@@ -32,11 +35,11 @@ class MatrixPort(wiring.Component):
 
     Members
     -------
-    i: stream of ``{tag, command}``, command of `core_layouts`
-    idle: no command is in progress
-    saturates: an answer that saturated is taken
-    o: stream of ``{reply, results: 36 × signed(f+2)}``: eigenvalues and the matrix, see
-       `ReplyWriter`
+    i: stream of ``{tag, command}``; `core_layouts` gives the layout of ``command``
+    idle: high while no command is in progress
+    saturates: high in the cycle in which an answer with a saturated result is taken from `o`
+    o: stream of ``{reply, results: 36 × signed(f+2)}``; the results are four eigenvalues and a
+       complex 4×4 matrix
     """
 
     def __init__(self, *, config: CoreConfig) -> None:
@@ -52,7 +55,10 @@ class MatrixPort(wiring.Component):
         )
 
     def model(self, opcode: Opcode, u: IntArray, x: IntArray) -> fixed.Reply:
-        """Return the hardware's exact reply for integer matrices `u` and `x`, (..., 4, 4, 2)."""
+        """Compute in software the reply that the hardware gives to a MATRIX command, bit for bit.
+
+        `u` and `x` are the command's operands: complex fixed-point matrices (..., 4, 4, 2).
+        """
         return fixed.execute(opcode, u, x, self.config.f, self.config.arithmetic)
 
     def elaborate(self, platform: Any) -> Module:

@@ -16,10 +16,11 @@ COEFFICIENTS = 6 * packets.ROW_LENGTH
 
 
 class Operators(wiring.Component):
-    """The memory of the operators' coefficients.
+    """The engine's memory for the operators that it applies to pairs of states.
 
-    It stores a row, or loads an operator into the lanes, at one coefficient per cycle. At other
-    times the `Rounds` unit may read it.
+    An operator is stored as eight rows of 16 coefficients. This block either stores one row, or
+    copies an operator to the gossip lanes, at one coefficient per cycle. At other times the
+    `Rounds` unit may read single coefficients.
 
     Parameters
     ----------
@@ -27,14 +28,14 @@ class Operators(wiring.Component):
 
     Members
     -------
-    argument: an operator to load, or operator·8 + row to store
-    row: its 16 coefficients, 16 × signed(f+2)
-    stores, loads: one of them is set until `last`
-    last: the last cycle of either
-    holds: the lanes have the operator `argument`, as of the cycle before
-    form: ``{value: signed(f+2), valid: 1}``, see `Resident`
-    shared, address: while `shared`, the place of a coefficient
-    coefficient: the one in that place, `BlockMemory.latency` cycles later
+    argument: the number of the operator to copy; to store a row, 8 × operator + row
+    row: the coefficients to store, 16 × signed(f+2)
+    stores, loads: requests to store a row, or to copy an operator; hold the request until `last`
+    last: high in the last cycle of a request
+    holds: the lanes already have the operator `argument`; this output is one cycle late
+    form: the coefficients for the lanes, ``{value: signed(f+2), valid: 1}``
+    shared: high while the `Rounds` unit reads the memory, at the input `address`
+    coefficient: the value at `address`, `BlockMemory.latency` cycles later
     """
 
     def __init__(self, *, config: CoreConfig) -> None:
@@ -86,12 +87,14 @@ class Operators(wiring.Component):
         return m
 
     def _store(self, m: Module, memory: data.View, count: ValueLike) -> None:
-        """Write the 16 coefficients of the input `row` to `memory`, one per cycle.
+        """Add the logic that writes one row of an operator's coefficients to the port `memory`.
 
-        count: the index of the coefficient. The multiplexer that selects it takes two cycles.
+        It writes one of the 16 coefficients per cycle, and `count` is the index of that
+        coefficient.
         """
         write, chosen = Signal.like(memory), Signal(2)
         column, late = Signal(4), Signal(4)
+        # The multiplexer that selects the coefficient takes two cycles.
         quarters = [Signal.like(self.row[0], name=f"quarter{n}", reset_less=True) for n in range(4)]
         m.d.sync += [
             chosen.eq(Cat(self.stores, chosen)),
@@ -109,8 +112,9 @@ class Operators(wiring.Component):
 
 
 def _reaches(count: ValueLike, last: int) -> Value:
-    """Return whether an up-counter `count` has reached `last`, testing only the 1 bits of `last`.
+    """Return a bit that goes high when the up-counter `count` first reaches the constant `last`.
 
-    The answer is valid only until the counter passes `last`.
+    To save logic, it tests only the bits that are 1 in `last`. It may therefore also be high for
+    larger counts.
     """
     return Cat(count[n] for n in range(last.bit_length()) if last >> n & 1).all()

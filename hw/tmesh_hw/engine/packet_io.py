@@ -1,4 +1,4 @@
-"""Conversion of link words into bundles, and of replies into link words."""
+"""The engine's packet I/O: it parses the bundles of GOSSIP packets, and serialises replies."""
 
 from typing import Any
 
@@ -15,22 +15,25 @@ from tmesh_hw.vendor import vendor_of
 
 
 class BundleReader(wiring.Component):
-    """Assembles link words into bundles, and checks their addresses.
+    """Parses the body of a GOSSIP packet into bundles, and checks the state addresses in them.
 
-    After a bad bundle it drops the rest of the packet.
-
-    Its pipeline never stalls, because it ends in a queue with room for all bundles in flight.
+    A bundle holds one operation for each lane. After a bundle with an invalid address, the reader
+    drops the rest of the packet.
 
     Parameters
     ----------
-    link: bits of a word. lanes: slots of a bundle. rows: vectors of a bank.
+    link: bits of an input word.
+    lanes: the number of lanes.
+    rows: the number of states in each lane's memory bank.
 
     Members
     -------
-    i: stream of words. o: stream of bundles, see `Interlock`
-    start: a packet begins; clear `status` and `count`
-    status, count: OK, or the reason for dropping bundles; the number of bundles passed on
-    empty: the reader held nothing in the cycle before
+    i: stream of the body's words
+    o: stream of valid bundles
+    start: a new packet begins; clears `status` and `count`
+    status: OK, or the reason why bundles were dropped
+    count: the number of this packet's bundles that were valid
+    empty: the reader held no data in the previous cycle
     """
 
     #: Depth of the queue: the bundles in flight, plus a margin for the late count of free entries.
@@ -55,6 +58,7 @@ class BundleReader(wiring.Component):
         words = max(1, packets.bundle_bits(self.lanes) // self.link)
         have, short, left = Signal(range(words)), Signal(), Signal()
         shape = self.o.payload.shape()
+        # The pipeline never stalls, because this queue has room for all bundles in flight.
         m.submodules.queue = queue = Queue(shape, depth=self.DEPTH)
         wiring.connect(m, queue.o, wiring.flipped(self.o))
         # A bundle is complete; its errors are found, then added up.
@@ -112,10 +116,11 @@ class BundleReader(wiring.Component):
         return m
 
     def _fits(self, lane: int, slot: data.View) -> Value:
-        """Check one lane's operation in a bundle, and return four bits that are set if it is legal.
+        """Check the state addresses in `slot`, which is the gossip operation for lane `lane`.
 
-        They say that its two rows and its bank exist, and that an update of both agents stays in
-        bank `lane`. An unused `slot` passes all four checks.
+        Returns four bits, all set if the operation is legal or the slot is unused. Three say that
+        the rows of its two states, and the memory bank that it names, exist. The fourth says that
+        an operation which updates both states names this lane's bank.
         """
         known = Cat(
             slot.own < self.rows,
@@ -127,19 +132,19 @@ class BundleReader(wiring.Component):
 
 
 class ReplyWriter(wiring.Component):
-    """Serialises replies into link words, one per cycle, through an output queue.
+    """Serialises the engine's replies into words for the host, at one word per cycle.
 
-    The reply is held in a wide shift register. The queue's room is known a cycle ahead, so each
-    slice of that register can have a registered enable, which limits fan-out.
+    A long reply, such as that to a MATRIX command, is followed by an array of result integers.
 
     Parameters
     ----------
-    link: bits of a word. results: bits of each integer after a long reply; 0: no long replies.
+    link: bits of an output word.
+    results: bits of each result integer, or 0 if there are no long replies.
 
     Members
     -------
-    i: stream of ``{reply, long: 1, results: RESULTS × signed}``, reply a `reply_layout`; it is
-       never taken in its first valid cycle
+    i: stream of ``{reply, long: 1, results}``; `reply_layout` gives the layout of ``reply``. An
+       input is accepted in its second valid cycle at the earliest.
     o: stream of words of `link` bits
     """
 
@@ -200,6 +205,8 @@ class ReplyWriter(wiring.Component):
                 left.eq(left - 1),
                 last.eq(left == 2),
             ]
+        # The queue's room is known a cycle ahead, so each slice of this wide shift register can
+        # have a registered enable, which limits fan-out.
         self._shift(m, platform, "reply", bits, i.reply.as_value(), self.link, (waits, room))
         if longer:
             results = Signal.like(i.results, reset_less=True)
@@ -221,14 +228,15 @@ class ReplyWriter(wiring.Component):
         step: int,
         when: tuple[Value, Value],
     ) -> None:
-        """Add a shift register `bits` that loads `coming` while idle, then shifts down by `step`.
+        """Make `bits` a shift register that serialises a reply, `step` bits at a time.
 
-        when: whether it loads, and whether it shifts, in the next cycle. Each slice has separate
-        enable registers, to limit fan-out.
+        `when` is a pair of control bits for the next cycle. The first loads the value `coming` into
+        the register. The second shifts the register towards bit 0.
         """
         following = Cat(bits[step:], C(0, step))
         parts = [slice(n, n + PART) for n in range(0, len(bits), PART)]
         waits, moves = when
+        # Each slice has separate enable registers, to limit fan-out.
         free, changes = (
             vendor_of(platform).duplicate_register(
                 m, value, len(parts), name=f"{name}_{what}", init=1

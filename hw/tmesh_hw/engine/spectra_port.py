@@ -18,29 +18,33 @@ MAX_REPLIES = 16
 
 
 class SpectraPort(wiring.Component):
-    """Unpacks the records of `tmesh.isa.spectra`, and appends their results to the reply.
+    """The engine's unit for SPECTRA, the command that finds the eigenvalues of many matrices.
 
-    A reply starts with its status, which depends on the length of the packet. So the results wait
-    in a block memory until the packet has ended, and those of a bad packet are discarded. The next
-    command may start while the results leave.
+    It unpacks the packet's matrices for the eigensolver, and appends the results to the reply. The
+    results are buffered until the packet ends, because the reply must begin by saying whether the
+    packet had the right length. If it had not, they are discarded. The next command may start while
+    the results are being sent.
+
+    A matrix takes one cycle for each of its words, plus one. Replies are delayed by one cycle.
 
     Parameters
     ----------
-    config: the core configuration. batch: the most matrices of a packet.
+    config: the core configuration.
+    batch: the largest number of matrices in a packet.
 
     Members
     -------
-    start: ``{last, valid: 1}``: a body of ``last + 1`` matrices begins; not while `busy`.
-    busy: High from the cycle after `start` until the verdict is taken.
+    start: ``{last, valid: 1}``. A body of ``last + 1`` matrices begins. Not allowed while `busy`.
+    busy: High from the cycle after `start` until `o_verdict` is taken.
     i: Stream of the body's words. All words up to the end of the packet are taken.
-    o_matrices: Stream of 16 × signed(f+2), in the order of `tmesh.isa.spectra.TRIANGLE`.
-    i_results: Stream of ``{numbers: 5 × signed(f+2), saturated: 1}``, one for each matrix.
-    o_verdict: Stream of ``{whole: 1, saturated: 1}``: the length was right; a result saturated.
-       The next reply that is queued belongs to this command.
-    queued: A reply starts its way to `i_replies`. High for one cycle, and never while `busy`.
-    i_replies, o: Streams of the words of all replies, without and with the results.
-
-    Timing: a matrix takes a cycle for each of its words and one more. Replies pass in one cycle.
+    o_matrices: Stream to the eigensolver, 16 × signed(f+2) in the order of
+       `tmesh.isa.spectra.TRIANGLE`.
+    i_results: Stream from the eigensolver, ``{numbers: 5 × signed(f+2), saturated: 1}``.
+    o_verdict: Stream of ``{whole: 1, saturated: 1}``: whether the packet had the right length, and
+       whether any result saturated. The engine's next reply must be the one to this packet.
+    queued: High for one cycle when the engine issues a reply. Not allowed while `busy`.
+    i_replies: Stream of the words of all the engine's replies.
+    o: The same stream, with the results appended to each SPECTRA reply.
     """
 
     def __init__(self, *, config: CoreConfig, batch: int = spectra.BATCH) -> None:
@@ -118,8 +122,9 @@ class SpectraPort(wiring.Component):
     def _read_matrices(self, m: Module, turn: Signal, offered: Signal, last: Signal) -> None:
         """Add the FSM states that read a SPECTRA packet and offer each matrix to the eigensolver.
 
-        They go to the state SETTLE when the packet ends. turn: selects the matrix's next word,
-        one-hot. offered: counts the matrices. last: the index of the last expected matrix.
+        The one-hot register `turn` says which word of the current matrix arrives next. `offered`
+        counts the matrices passed on so far, and `last` is the index of the last expected one. When
+        the packet ends, the FSM goes to the state SETTLE.
         """
         word, is_last, ended = self.i.payload, Signal(), Signal()
         with m.State("READ"):
@@ -168,10 +173,13 @@ class SpectraPort(wiring.Component):
                 m.d.sync += self.o_verdict.payload.saturated.eq(1)
 
     def _append_results(self, m: Module, store: SyncFIFOBuffered, unsent: Signal) -> Value:
-        """Forward the engine's replies, and append the results in `store` to a SPECTRA's reply.
+        """Forward the engine's replies, and append the eigensolver's results to a SPECTRA reply.
 
-        unsent: the number of results to append to the next reply that ends. Return the number of
-        replies that the engine has queued and that have not passed through here yet.
+        The results wait in the FIFO `store`. The register `unsent` says how many of them to append
+        when the next reply ends.
+
+        Returns a signal that counts the replies which the engine has issued, but which have not
+        been forwarded yet.
         """
         m.submodules.queue = queue = Queue(self.o.payload.shape(), depth=8)
         wiring.connect(m, queue.o, wiring.flipped(self.o))

@@ -15,25 +15,26 @@ LATENCY = 3
 
 
 class Batcher(wiring.Component):
-    """Holds replies and acknowledgements back until a datagram is full.
+    """Decides when the board sends its next UDP datagram, and how many reply words go into it.
 
-    Each datagram costs the host time, whatever its size. A datagram that is not full therefore
-    leaves only if the engine is idle, the host has no more room, or `LINGER` cycles have passed.
+    Each datagram costs the host time, whatever its size, so the batcher waits for a full one. It
+    sends a smaller one only if the engine is idle, the host has no room for more words, or `LINGER`
+    cycles have passed.
 
     Parameters
     ----------
-    most: words of a full datagram.
+    most: the number of words in a full datagram.
 
     Members
     -------
-    waiting: Words that wait to be sent.
-    room: Words that the host has room for.
-    owes: The host needs an acknowledgement. High for one cycle.
+    waiting: The number of reply words that wait to be sent.
+    room: The number of words that the host has room for.
+    owes: Pulses when the host needs an acknowledgement.
     busy: A command is on its way to the engine, or has no complete reply yet.
     starts: A datagram begins.
-    count: Words for the next datagram.
-    due: That datagram should leave now.
-    holds: A word or an acknowledgement waits.
+    count: The number of words for the next datagram.
+    due: That datagram should be sent now.
+    holds: A word or an acknowledgement is being held back.
     """
 
     def __init__(self, *, most: int) -> None:

@@ -25,23 +25,25 @@ from tmesh_hw.link.receiver import fits
 
 
 class DatagramLink(wiring.Component):
-    """Reliable, ordered transfer of commands and replies over UDP, like `tmesh_hw.link.Link`.
+    """The FPGA's end of a reliable, ordered connection to the host over UDP.
 
-    Datagrams may be lost, repeated or reordered. Replies go to the address and port from which the
-    session was begun. Damaged datagrams and those of other sessions are ignored. Any host's RESET
-    is answered with the current session number. See `tmesh.isa.datagrams`.
+    It tolerates lost, repeated and reordered datagrams, and ignores damaged ones. A host opens a
+    session with a RESET datagram. Replies then go to that host's address and port, and datagrams of
+    other sessions are ignored. A RESET from any host is answered with the current session's number.
+    `tmesh.isa.datagrams` defines the protocol.
 
     Parameters
     ----------
-    link: bits of a word, 64 or 128. depth: words that are kept each way, a power of two; by default
-    a window.
+    link: bits of a command or reply word, 64 or 128.
+    depth: the size of the send queue and of the receive queue, in words; a power of two. By default
+       each holds `datagrams.WINDOW` bytes.
 
     Members
     -------
-    socket: `SOCKET`.
+    socket: The interface to the UDP core, see `SOCKET`.
     commands, replies: Streams of words, to and from the engine.
-    reset: Restarts the engine. High for one cycle; replies in the next two are ignored too.
-    busy: The link may send more without a further datagram. A simulator pauses on it.
+    reset: A one-cycle pulse that restarts the engine. Replies in the next two cycles are dropped.
+    busy: High while the link may still send without new input. A simulator may pause if it is low.
     """
 
     def __init__(self, *, link: int, depth: int | None = None) -> None:
@@ -86,9 +88,11 @@ class DatagramLink(wiring.Component):
         return m
 
     def _receive_words(self, m: Module, session: Signal, limit: Signal) -> None:
-        """Queue the command words of incoming datagrams that match `session` and are in sequence.
+        """Add the logic that queues the command words of incoming datagrams for the engine.
 
-        Also record the host's acknowledgement, and in `limit` the end of its receive window.
+        It accepts only words that are in sequence, from datagrams with the number in `session`. It
+        also records how many reply words the host has acknowledged. The register `limit` gets the
+        position up to which the host has room for replies.
         """
         receiver, inward, outward = self._receiver, self._inward, self._outward
         header, scheduler = receiver.header, self._scheduler
@@ -120,10 +124,13 @@ class DatagramLink(wiring.Component):
             m.d.sync += limit.eq(header.limit)
 
     def _change_session(self, m: Module, session: Signal, limit: Signal) -> None:
-        """Answer each RESET datagram, and start a new session if it quotes the current `session`.
+        """Add the logic that answers a host's RESET datagram, which asks for a new session.
 
-        A new session clears the send queue, which must not happen while a datagram is being sent. A
-        RESET at such a time is only answered, and the host repeats it.
+        The new session starts only if the RESET quotes the current session's number, `session`. The
+        register `limit` then gets the position up to which that host has room for replies.
+
+        While a datagram is being sent, the session cannot change, because that would clear the send
+        queue. The RESET is then only answered, and the host repeats it.
         """
         receiver, scheduler, header = self._receiver, self._scheduler, self._receiver.header
         source, asker, host = Signal(PEER), Signal(PEER), Signal(PEER)
@@ -154,10 +161,11 @@ class DatagramLink(wiring.Component):
             m.d.sync += self.socket.destination.eq(Mux(is_hello, asker, host))
 
     def _batch(self, m: Module, limit: Signal, clear: Signal) -> None:
-        """Give the `Batcher` the counts from which it decides when to send a datagram.
+        """Drive the inputs of the `Batcher`, which decides when to send the next datagram.
 
-        They are the reply words that wait, the host's room up to position `limit`, and whether a
-        command is unanswered.
+        It needs to know how many reply words wait, how many the host has room for, and whether a
+        command is unanswered. `limit` is the position at which the host's room ends, and `clear`
+        resets the counts.
         """
         commands, replies, batch = self.commands, self.replies, self._batcher
         written, unanswered = Signal(POSITION_BITS), Signal(16)
@@ -208,7 +216,10 @@ class DatagramLink(wiring.Component):
 
 
 def _is_after(position: Value, other: Value) -> Value:
-    """Return whether `position` follows `other`, modulo the range of positions."""
+    """Return a bit that is high if the sequence number `position` is later than `other`.
+
+    The comparison allows for sequence numbers that wrap around.
+    """
     return (position - other)[:POSITION_BITS].as_signed() > 0
 
 
@@ -217,12 +228,14 @@ class DatagramEngine(wiring.Component):
 
     Parameters
     ----------
-    config: the core configuration. digest: identifies the build, 128 bits.
+    config: the core configuration.
+    digest: a 128-bit number that identifies the build to the host.
 
     Members
     -------
-    socket, busy: Those of the link.
-    reset: Restarts everything, as after power-up; for three cycles at least.
+    socket: The interface to the UDP core, see `SOCKET`.
+    busy: High while the design may still send without new input.
+    reset: Restarts everything, as after power-up. Hold it for at least three cycles.
     """
 
     def __init__(self, *, config: CoreConfig, digest: int = 0) -> None:

@@ -12,22 +12,22 @@ from tmesh_hw.layouts import word_layout
 
 
 class DatagramReceiver(wiring.Component):
-    """Parses datagrams into a header and words, at one beat per cycle.
+    """Parses the host's UDP payloads into a header and data words, at 32 bits per cycle.
 
     Words are output before the CRC is checked. The consumer must discard them unless `whole` is
     high at the datagram's end.
 
     Parameters
     ----------
-    link: bits of a word, 64 or more.
+    link: bits of a data word, 64 or more.
 
     Members
     -------
-    i: Stream of beats. It waits for two cycles after each datagram.
-    o: Stream of words, without back pressure.
-    header: The header of this datagram. Its `position` is that of the word at `o`, and at the end
-       that of the word after the last one.
-    ends: A datagram has ended. High for one cycle.
+    i: Stream of the payload's 32-bit beats. It stalls for two cycles after each datagram.
+    o: Stream of data words, without back pressure.
+    header: The current datagram's header. Its field `position` counts along: it is the sequence
+       number of the word at `o`, and finally that of the next word.
+    ends: Pulses at the end of a datagram.
     whole: That datagram had the right length and CRC.
     """
 

@@ -13,20 +13,21 @@ from tmesh_hw.layouts import word_layout
 
 
 class DatagramSender(wiring.Component):
-    """Builds datagrams of a header, words and a CRC, at one beat per cycle.
+    """Builds the board's UDP payloads from a header, data words and a CRC, at 32 bits per cycle.
 
     It must keep that rate, because an Ethernet MAC cannot pause within a frame.
 
     Parameters
     ----------
-    link: bits of a word, 64 or more.
+    link: bits of a data word, 64 or more.
 
     Members
     -------
-    start: Stream of headers; ready when no datagram is in progress.
-    i: Stream of words. All that a header counts must follow it, at least one every other cycle.
-    o: Stream of beats.
-    length: Bytes of the datagram at `o`.
+    start: Stream of headers, each of which starts a datagram. Ready when none is in progress.
+    i: Stream of data words. It must supply as many as the header announces, at least one every
+       other cycle.
+    o: Stream of the datagram's 32-bit beats.
+    length: The length of the datagram at `o`, in bytes.
     """
 
     def __init__(self, *, link: int) -> None:

@@ -154,10 +154,10 @@ def generate_verilog(hertz: float) -> str:
 
 
 def _add_ping(top: Any, ip: Any, address: Any) -> None:
-    """Add LiteEth's ping responder to the Migen module `top`, behind a register.
+    """Add LiteEth's ping responder to the Migen module `top`, with a pipeline register before it.
 
-    Without that register, the responder's check of a length decides in the same cycle whether
-    every earlier stage of the receiver moves. That path was the longest of the whole board.
+    The register cuts the combinational ready path from the responder back through the whole receive
+    pipeline. Without it, that path is the board's longest.
     """
     from liteeth.common import icmp_protocol
     from liteeth.core import icmp

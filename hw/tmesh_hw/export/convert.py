@@ -26,8 +26,11 @@ _SIMULATION = Simulation()
 
 @contextlib.contextmanager
 def _without_garbage_collection() -> Iterator[None]:
-    """Pause the garbage collector, which would spend a third of the time on Amaranth's millions of
-    long-lived objects."""
+    """Pause Python's garbage collector during a ``with`` block that converts a design.
+
+    Amaranth creates millions of long-lived objects, and scanning them would take a third of the
+    time.
+    """
     enabled = gc.isenabled()
     gc.disable()
     try:

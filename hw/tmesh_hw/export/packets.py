@@ -61,22 +61,26 @@ def numbers(layout: Any, name: str = "", start: int = 0) -> list[Number]:
 
 
 class Packets(wiring.Component):
-    """Wraps a stream `component`, so that operands and results travel as packets of 32-bit words.
+    """Wraps a streaming `component`, so that its inputs and outputs are packets of 32-bit words.
 
-    A number takes one sign-extended word, or several if it is wider, the lowest first. Numbers of
-    one bit are flags: they are `user`, in the last beat of an operand, and in each beat of a
-    result. An operand begins with a new beat.
+    An operand is one input payload of the component, and a result is one output payload. A packet
+    holds any number of operands, and its reply packet holds their results. Each operand starts with
+    a new beat, that is, a new transfer of the stream.
 
-    A packet holds any number of operands, and its reply holds their results. A number beyond its
-    format is clipped, and the next result has the flag `saturated`. A packet that is shorter than
-    one operand is dropped. An incomplete last operand after complete ones is replaced by zeros and
-    sets that flag. Its result then ends the reply packet.
+    Each numeric field takes one sign-extended word, or several, the lowest first. One-bit fields
+    are flags, and travel in the side channel `user`. They are read from an operand's last beat, and
+    sent with every beat of a result.
+
+    An input number that does not fit its field is clipped, and the next result has the flag
+    `saturated`. If a packet's last operand is incomplete, it is replaced by zeros, and its result
+    has that flag too. A packet without any complete operand is dropped.
 
     Parameters
     ----------
-    component: with streams `i` and `o`. If only some of its operands have a result, its method
-    ``has_result(payload)`` tells which. beat: bits of a beat; 0: the whole payload in one.
-    flag_word: the flags are one more word behind the numbers, and there is no `user`.
+    component: a block with streams `i` and `o`. If only some of its operands have a result, its
+       method ``has_result(payload)`` tells which.
+    beat: bits of a beat, or 0 for a whole operand or result in one beat.
+    flag_word: send the flags in an extra word after the numbers, instead of in `user`.
 
     Members
     -------
@@ -106,11 +110,11 @@ class Packets(wiring.Component):
         )
 
     def flags(self, side: str) -> list[Number]:
-        """List the flags of side "i" or "o", from bit 0."""
+        """List the one-bit fields of the input (`side` "i") or output ("o"), lowest bit first."""
         return [number for number in self.numbers[side] if number.is_flag]
 
     def has_flag_word(self, side: str) -> bool:
-        """Return whether a word of flags follows the numbers of side "i" or "o"."""
+        """Return whether an operand (`side` "i") or a result ("o") ends with a word of flags."""
         return self.flag_word and bool(self.flags(side))
 
     def count_words(self, side: str) -> int:
@@ -129,8 +133,8 @@ class Packets(wiring.Component):
     def _gather(self, m: Module, notes: SyncFIFOBuffered) -> None:
         """Collect input beats into one operand, and hold it until the wrapped component takes it.
 
-        notes: a queue that tells the output side, for each result, whether it ends the packet or
-        saturated.
+        For each expected result, an entry goes into the FIFO `notes`. It tells the output logic
+        whether that result ends its packet, and whether its input was clipped or incomplete.
         """
         i, into, beats = self.i, self.component.i, self.beats["i"]
         words = Signal(beats * len(i.payload.data), reset_less=True)
@@ -222,7 +226,10 @@ class Packets(wiring.Component):
 
 
 def _clip(words: Value, number: Number) -> tuple[Value, Value]:
-    """Clip signed words to the range of `number`; also return whether they were beyond it."""
+    """Clip the signed integer `words` to the range of the payload field `number`.
+
+    Returns the clipped value, and a bit that is high if the integer was out of range.
+    """
     if number.signed or number.width == len(words):
         return saturate(words.as_signed(), number.width)
     negative, excess = words[-1], words[number.width :].any()

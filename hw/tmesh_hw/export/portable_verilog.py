@@ -77,11 +77,11 @@ def portable_verilog(rtlil: str, top: str, name: str) -> str:
 
 
 def _shorten_initialisers(verilog: str) -> str:
-    """Shorten memory initialisers: clear all-zero memories by a loop, and only in simulation.
+    """Rewrite the ``initial`` blocks of memories in `verilog`, so that tools read them faster.
 
-    Some synthesis tools take minutes to read a line per word, or to unroll the loop. They need
-    neither, because an FPGA's block memory starts with zeros. Other memories are initialised in
-    parts.
+    Some synthesis tools take minutes to read one assignment per word. An all-zero memory therefore
+    gets a loop instead. The loop is hidden from synthesis, since an FPGA's block RAM starts with
+    zeros anyway. For any other memory, the assignments are split into several short blocks.
     """
     loops = itertools.count(1)
 

@@ -12,13 +12,14 @@ from tmesh_hw.export.packets import Packets
 
 
 class StreamTop(Elaboratable):
-    """A minimal top that names a component's streams ``s_axis_*`` and ``m_axis_*``.
+    """A minimal top module that gives a component's streams AXI4-Stream port names.
 
-    It adds only ``aclk`` and ``aresetn``, and serves simulators and cell counts. For the rules of
-    AXI, use `AxiStreamTop`.
+    The input becomes ``s_axis_*`` and the output ``m_axis_*``, with clock ``aclk`` and reset
+    ``aresetn``. It is meant for simulation and for counting cells. It does not enforce AXI's
+    handshake rules, as `AxiStreamTop` does.
 
-    TDATA is the payload, lowest member in the lowest bits, padded with zeros to whole bytes. A
-    component without back pressure ignores m_axis_tready.
+    TDATA is the payload, with its first member in the lowest bits, padded with zeros to whole
+    bytes. A component without back pressure ignores m_axis_tready.
     """
 
     def __init__(self, component: wiring.Component) -> None:
@@ -63,11 +64,12 @@ class StreamTop(Elaboratable):
 
 
 class AxiStreamTop(StreamTop):
-    """A `StreamTop` that obeys the rules of AXI4-Stream (IHI 0051).
+    """A top module that gives a streaming component fully compliant AXI4-Stream ports (IHI 0051).
 
-    No output depends on an input of the same clock. VALID and its payload wait for READY. VALID is
-    low during a reset. A queue on each side ensures this for every component, so a transaction
-    takes `LATENCY` clocks longer than in the component. `Packets` have TUSER and TLAST, too.
+    No output depends combinationally on an input. VALID and its payload stay stable until READY,
+    and VALID is low during a reset. A queue on each side ensures this for any component, and the
+    two add `LATENCY` cycles. If the component is a `Packets` wrapper, the ports include TUSER and
+    TLAST.
 
     Raises ``ValueError`` for a component whose output cannot stall.
     """

@@ -26,11 +26,15 @@ def block_design(
     hertz: float = 1e8,
     flag_word: bool = False,
 ) -> Design:
-    """Return the `Design` of a block behind AXI4-Stream packets.
+    """Prepare the block `component` for export as a Verilog module with AXI4-Stream ports.
 
-    made_of: the user's text for the block. name: the module's name, by default with a digest. beat:
-    bits of a beat, or 0 for a whole operand per beat. hertz: the clock for the constraints.
-    flag_word: flags travel in TDATA, and the module has no TUSER.
+    Parameters
+    ----------
+    made_of: the text by which the user chose the block, for the module's documentation.
+    name: the module's name; by default one is generated, with a digest of the circuit.
+    beat: the width of TDATA in bits, or 0 for a whole operand per transfer.
+    hertz: the clock rate for the timing constraints.
+    flag_word: send one-bit fields in an extra word of TDATA, instead of in TUSER.
     """
     packets = Packets(component, beat, flag_word)
     text = verilog(packets, name or None)

@@ -28,10 +28,11 @@ class Port:
 
 @dataclasses.dataclass(frozen=True)
 class Design:
-    """An exported Verilog module with AXI ports, and the facts that its companion files need.
+    """An exported Verilog module with AXI ports, and the facts needed to document and integrate it.
 
-    made_of: the block or configuration. hertz: the clock that the constraints ask for. packets: the
-    packet wrapper, if the module is a single block.
+    `made_of` names the block or engine configuration in the module. `hertz` is the clock rate for
+    its timing constraints. `packets` describes the packet format of a single block, and is None for
+    an engine.
     """
 
     name: str
@@ -195,7 +196,10 @@ def _padding(packets: Packets, side: str) -> int:
 
 
 def _members(design: Design, side: str) -> Iterator[tuple[str, int]]:
-    """Yield the name and word count of each top-level payload member, in packet order."""
+    """Yield the name and size in words of each numeric member of an exported block's payload.
+
+    `side` is "i" for the input payload, or "o" for the output. The order is that of the packet.
+    """
     assert design.packets is not None
     counts: dict[str, int] = {}
     for number in design.packets.numbers[side]:

@@ -11,8 +11,11 @@ OPINIONS, SQUARINGS = 9, 2
 
 
 class Pace(NamedTuple):
-    """A block begins an operation every `interval` cycles, and `latency` cycles later it has the
-    result. `operands` counts the transactions that an operation needs."""
+    """The timing of a hardware block, in clock cycles.
+
+    The block can start an operation every `interval` cycles, and has its result `latency` cycles
+    later. One operation consumes `operands` input transfers.
+    """
 
     interval: float
     latency: int
@@ -20,9 +23,10 @@ class Pace(NamedTuple):
 
 
 def pace(component: Any) -> Pace:
-    """Return a block's initiation interval and latency.
+    """Return a hardware block's initiation interval and latency, in clock cycles.
 
-    For an `Auditor`, one operation is the check of a statement that cites `OPINIONS` opinions.
+    The timing of an `Auditor` depends on its input. Its figures are for checking one typical
+    statement, which cites `OPINIONS` opinions.
     """
     interval, latency = component.interval, component.latency
     match component:

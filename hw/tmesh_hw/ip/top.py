@@ -54,13 +54,15 @@ def ports(config: CoreConfig) -> list[Port]:
 
 
 class IpTop(Elaboratable):
-    """An engine with AXI ports: commands on ``s_axis_*``, replies on ``m_axis_*``, and `REGISTERS`
-    on ``s_axil_*``. The packets are those of `tmesh.isa.packets`.
+    """The top module of the exported engine, with AXI ports.
 
-    While software holds the engine in reset, incoming words are discarded. A partly offered reply
-    is ended with one zero word. A reply whose last word was already offered is still delivered. The
-    status registers count neither reply, and the engine stays in reset until that last word is
-    taken.
+    Command packets (`tmesh.isa.packets`) enter on ``s_axis_*``, and replies leave on ``m_axis_*``.
+    The control and status registers are on ``s_axil_*``.
+
+    Software can hold the engine in reset through the control register. Incoming words are then
+    discarded. A reply in progress still ends properly, since AXI forbids withdrawing a word. If its
+    last word was not yet offered, a zero word ends it early. The engine stays in reset until that
+    reply has been taken, and the status registers do not count it.
     """
 
     def __init__(self, engine: Engine | MicrocodedEngine) -> None:

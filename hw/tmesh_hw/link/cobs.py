@@ -1,8 +1,12 @@
-"""Consistent overhead byte stuffing: frames without zero bytes, and a zero byte after each.
+"""Consistent overhead byte stuffing (COBS), which marks the ends of frames in a byte stream.
+
+COBS removes all zero bytes from a frame, so that a zero byte can end it. An encoded frame is a
+sequence of blocks. Each block is a code byte c, from 1 to 255, followed by c − 1 nonzero data
+bytes. The decoder inserts a zero after each block, unless c is 255 or the block is the frame's
+last.
 
 S. Cheshire, M. Baker, "Consistent Overhead Byte Stuffing", IEEE/ACM Transactions on Networking 7
-(1999). A block is a code, 1 to 255, and code − 1 bytes that are not zero. After every block but the
-last of a frame comes a zero, unless its code is 255.
+(1999).
 """
 
 from typing import Any
@@ -19,15 +23,13 @@ LONGEST = 254
 
 
 class CobsDecoder(wiring.Component):
-    """Decodes COBS bytes from a line into frames, one byte per cycle, with one register.
-
-    Parameters: none.
+    """Decodes a stream of COBS-encoded frames, at one byte per cycle and one cycle of latency.
 
     Members
     -------
-    i: stream of bytes, always ready
-    o: stream of ``{data: 8, end: 1, bad: 1}`` without back pressure. With `end` there is no data:
-       the frame is over, and it is `bad` if its last block was not complete.
+    i: stream of encoded bytes, always ready
+    o: stream of ``{data: 8, end: 1, bad: 1}`` without back pressure. A transfer with `end` set
+       marks the end of a frame, and carries no data. `bad` then says that the frame was truncated.
     """
 
     def __init__(self) -> None:
@@ -67,10 +69,10 @@ class CobsDecoder(wiring.Component):
 
 
 class CobsEncoder(wiring.Component):
-    """Encodes frames with COBS for a line, and ends each with a zero byte.
+    """Encodes frames with COBS byte stuffing, and ends each with a zero byte.
 
-    A block is kept until its code is known, then sent: 2 n + 2 cycles for one of n bytes. One block
-    memory.
+    COBS prefixes each run of nonzero bytes with its length. The encoder therefore buffers a run in
+    a block RAM before it sends it. A run of n bytes takes 2n + 2 cycles.
 
     Members
     -------

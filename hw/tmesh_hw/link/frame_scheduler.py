@@ -12,22 +12,24 @@ SETTLES = 6
 
 
 class FrameScheduler(wiring.Component):
-    """Decides when the link sends its next frame to the host, and of which kind.
+    """Decides when the FPGA sends its next frame to the host, and of which kind.
 
-    The host's acknowledgements are applied to `ReplayQueue` first, and only between frames. A
-    rewind of that queue thus never breaks the sequence of words within a frame.
+    It also decides when the send queue, a `ReplayQueue`, acts on the host's acknowledgements and
+    requests to resend. That happens only between frames, so the words within a frame are always
+    consecutive.
 
     Members
     -------
-    due: ``{answer, again, hello: 1}``. Each flag requests a frame. That of `again` asks the host
-       for lost words, and that of `hello` confirms a reset.
-    news: The host acknowledged words.
-    rewind: The host asks for words again.
-    forget: A new session makes earlier news void.
-    words: A word waits for a frame.
-    paused: No frame starts in this cycle.
-    o: Stream of the kind of a frame.
-    update: ``{valid, rewind: 1}``. `ReplayQueue` forgets acknowledged words, or also goes back.
+    due: ``{answer, again, hello: 1}``. `answer` requests a frame, and `again` makes that frame ask
+       the host to resend lost words. `hello` requests a frame that confirms a reset.
+    news: The host has sent an acknowledgement.
+    rewind: The host has asked for words to be resent.
+    forget: A new session begins, so a pending `news` or `rewind` is dropped.
+    words: Data waits to be sent.
+    paused: No frame may start in this cycle.
+    o: Stream with the kind of each frame to send.
+    update: ``{valid, rewind: 1}``. Tells the send queue to drop the acknowledged words. With
+       `rewind`, it also resends the others.
     """
 
     def __init__(self) -> None:

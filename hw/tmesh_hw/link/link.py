@@ -18,15 +18,17 @@ from tmesh_hw.link.wire import BYTE
 
 
 class Link(wiring.Component):
-    """Delivers commands from frames in order and exactly once, and resends replies until the host
-    acknowledges them. See `tmesh.isa.frames`.
+    """The FPGA's end of a reliable connection to the host, over a byte stream that may have errors.
 
-    It has no timer. A lost word is sent again when the host asks, or when a later frame shows that
-    it is missing. A frame that is damaged changes nothing. Two queues of `depth` words.
+    It delivers the host's commands in order and exactly once, and keeps each reply until the host
+    acknowledges it. Damaged frames are discarded. The link has no timer: it resends words when the
+    host asks. It asks the host to resend when a frame is damaged or reveals a gap.
+    `tmesh.isa.frames` defines the protocol.
 
     Parameters
     ----------
-    link: bits of a word. depth: words that are kept each way, a power of two.
+    link: bits of a command or reply word.
+    depth: the size of the send queue and of the receive queue, in words; a power of two.
 
     Members
     -------
@@ -116,10 +118,11 @@ class Link(wiring.Component):
         return m
 
     def _add_news_of_room(self, m: Module, limit: ValueLike, starts: ValueLike) -> Signal:
-        """Return a bit that requests a frame to tell the host of new room in the receive queue.
+        """Return a bit that requests a flow-control frame, which lets the host send more words.
 
-        It is high once `limit`, the end of the receive window, is a quarter of the queue beyond the
-        last reported value. starts: a frame starts, and reports `limit`.
+        `limit` is the position up to which the receive queue has room. Every outgoing frame reports
+        it to the host, and `starts` is high when such a frame starts. The returned bit is high once
+        `limit` has advanced by a quarter of the queue's size since the last report.
         """
         told, gap = Signal(POSITION_BITS), Signal(POSITION_BITS)
         started, freed = Signal(), Signal()

@@ -38,24 +38,28 @@ def add_engine(
 def connect_engine(
     m: Module, link: wiring.Component, commands: StreamRegister, engine: wiring.Component
 ) -> None:
-    """Connect the link's word streams to the engine and the register from `add_engine`."""
+    """Wire an `engine` to the host `link`: commands flow to the engine, and replies back.
+
+    The commands pass through the pipeline register `commands`, which `add_engine` returns.
+    """
     wiring.connect(m, link.commands, commands.i)
     wiring.connect(m, commands.o, engine.i)
     wiring.connect(m, engine.o, link.replies)
 
 
 class LinkedEngine(wiring.Component):
-    """An engine and its `Link`, for any transport of bytes.
+    """An engine together with the `Link` that connects it reliably to the host over a byte stream.
 
     Parameters
     ----------
-    config: the core configuration. depth: words that the link keeps each way, a power of two.
-    digest: identifies the build, 128 bits.
+    config: the core configuration.
+    depth: the size of the link's send queue and receive queue, in words; a power of two.
+    digest: a 128-bit number that identifies the build to the host.
 
     Members
     -------
     i, o: streams of bytes, from and to the host
-    reset: restart, as after power-up; for three cycles at least
+    reset: restarts everything, as after power-up; hold it for at least three cycles
     """
 
     def __init__(self, *, config: CoreConfig, depth: int = 512, digest: int = 0) -> None:

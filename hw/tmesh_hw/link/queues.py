@@ -1,7 +1,8 @@
-"""The link's receive and send queues. Positions count words since the last reset.
+"""The receive and send queues of the link to the host.
 
-Both queues keep `depth` words in a block memory. A word that is written, or committed, arrives two
-cycles later; then one leaves every other cycle.
+Each queue keeps its words in a block RAM. A word's position is its sequence number, counted from
+the last reset. A word reaches the output two cycles after it is written to the send queue, or
+committed in the receive queue. Each queue outputs at most one word every other cycle.
 """
 
 import operator
@@ -27,22 +28,26 @@ def _check_depth(depth: int) -> int:
 
 
 class CommitQueue(wiring.Component):
-    """A receive queue that releases words only after a commit, so that a bad frame can be undone.
+    """A receive queue that holds new words back until a commit, so that a bad frame can be undone.
+
+    A word's position is its sequence number, counted from the last `clear`.
 
     Parameters
     ----------
-    link: bits of a word. depth: words, a power of two. position_bits: bits of a position.
+    link: bits of a word.
+    depth: the queue's size in words, a power of two.
+    position_bits: bits of a position.
 
     Members
     -------
-    i: stream of words; one every other cycle, and not ready when full
-    o: stream of words
-    commit, discard: keep or drop the uncommitted words. A discard includes a word of this cycle; no
-       word may be written in the cycle of a commit.
-    clear: empty the queue, and restart positions at 0
+    i: stream of words; accepts one every other cycle, unless the queue is full
+    o: stream of the committed words
+    commit: releases the uncommitted words to `o`; no word may be written in the same cycle
+    discard: drops the uncommitted words, including one written in the same cycle
+    clear: empties the queue
     written: position of the next word to be written
     committed: position of the first uncommitted word
-    limit: position of the first word that has no room
+    limit: position of the first word for which the queue has no room
     """
 
     def __init__(self, *, link: int, depth: int, position_bits: int = POSITION_BITS) -> None:
@@ -101,18 +106,23 @@ class CommitQueue(wiring.Component):
 class ReplayQueue(wiring.Component):
     """A send queue that keeps words until they are acknowledged, and can send them again.
 
+    A word's position is its sequence number, counted from the last `clear`.
+
     Parameters
     ----------
-    link: bits of a word. depth: words, a power of two. position_bits: bits of a position.
+    link: bits of a word.
+    depth: the queue's size in words, a power of two.
+    position_bits: bits of a position.
 
     Members
     -------
     i, o: streams of words
-    update: drop the words before position `acknowledged`, and with `rewind` resend from there. A
-       position beyond the stored words is ignored. No word may be taken in this cycle, and the
-       output pauses for four cycles, or five with a rewind.
-    clear: empty the queue, and restart positions at 0
-    position: position of the word at `o`, or of the next word
+    acknowledged: position of the first word that the receiver has not confirmed
+    update: drops the words before `acknowledged`, unless that position is beyond the stored words.
+       No word may be taken from `o` in the same cycle. The output then pauses for four cycles.
+    rewind: makes an `update` also resend the remaining words, after a pause of five cycles
+    clear: empties the queue
+    position: position of the word at `o`, or of the next word to appear there
     """
 
     def __init__(self, *, link: int, depth: int, position_bits: int = POSITION_BITS) -> None:

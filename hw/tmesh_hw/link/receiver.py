@@ -24,22 +24,25 @@ def header_layout() -> data.StructLayout:
 
 
 class FrameReceiver(wiring.Component):
-    """Parses COBS frames into a header and words, at one byte per cycle, and checks their CRC.
+    """Parses the host's COBS-encoded frames into a header and data words, and checks their CRC.
 
-    A word leaves three cycles after its last byte. The consumer must discard a frame's words unless
-    `good` pulses at its end.
+    It accepts one byte per cycle, and outputs a word three cycles after that word's last byte.
+    Words therefore leave before the CRC is known. The consumer must discard them unless `good`
+    pulses at the end of their frame.
 
     Parameters
     ----------
-    link: bits of a word.
+    link: bits of a data word.
 
     Members
     -------
     i: stream of bytes, always ready
-    o: stream of words, without back pressure
-    header: this frame's header, valid with its words and at its end. `position` is that of the word
-       at `o`, and at the end that of the word after the last one.
-    good, bad: one-cycle pulses at the end of a frame; an empty frame gives neither
+    o: stream of data words, without back pressure
+    header: the current frame's header, valid with its words and at its end. Its field `position`
+       counts along: it is the sequence number of the word at `o`, and finally that of the next
+       word.
+    good, bad: one-cycle pulses at the end of a valid or a damaged frame; an empty frame gives
+       neither
     """
 
     def __init__(self, *, link: int) -> None:

@@ -16,18 +16,19 @@ from tmesh_hw.link.wire import BYTE
 
 
 class FrameSender(wiring.Component):
-    """Builds COBS frames of a header, up to `frames.words_per_frame` waiting words, and a CRC.
+    """Builds the frames that the FPGA sends to the host, and encodes them as bytes with COBS.
 
-    It outputs one byte in three cycles.
+    A frame has a header, up to `frames.words_per_frame` data words, and a CRC. The sender outputs
+    one byte every three cycles.
 
     Parameters
     ----------
-    link: bits of a word.
+    link: bits of a data word.
 
     Members
     -------
-    start: stream of headers; ready when no frame is in progress
-    i: stream of words; the frame ends when none waits
+    start: stream of headers, each of which starts a frame; ready when no frame is in progress
+    i: stream of data words; the frame ends as soon as none is available
     o: stream of bytes
     """
 

@@ -15,8 +15,8 @@ from tmesh_hw.link.wire import BYTE
 class SessionReceiver(wiring.Component):
     """Parses the host's frames, and passes on only the current session's words, in sequence.
 
-    The checks take two cycles after the last byte. The next frame cannot overwrite the header in
-    that time, because its first byte is a COBS code, which `CobsDecoder` removes.
+    A session lasts from one reset of the link to the next. A word's position is its sequence number
+    in the session.
 
     Parameters
     ----------
@@ -25,16 +25,16 @@ class SessionReceiver(wiring.Component):
     Members
     -------
     i: Stream of bytes, always ready.
-    session: Frames are accepted if they carry this number.
-    expected: Position of the next word that has not come yet.
+    session: The current session's number, which a frame must carry to be accepted.
+    expected: Position of the next word in sequence.
     o: Stream of words, without back pressure. Words at other positions than `expected` are dropped.
     header: The header of the last frame.
-    accepted: A frame of this session has ended. Like the next two, it is high for one cycle.
-    resets: A frame that begins a new session has ended.
-    damaged: A frame with an error has ended.
-    has_words: The accepted frame has words.
+    accepted: Pulses at the end of a valid frame of this session.
+    resets: Pulses at the end of a frame that requests a reset.
+    damaged: Pulses at the end of a frame with an error.
+    has_words: The accepted frame carried words.
     misses_words: Words before the accepted frame were lost.
-    asks: The accepted frame asks for words again.
+    asks: The accepted frame asks the FPGA to resend words.
     """
 
     def __init__(self, *, link: int) -> None:
@@ -62,6 +62,8 @@ class SessionReceiver(wiring.Component):
             m.d.sync += payload.eq(receiver.o.payload)
 
         # Two stages: properties of the header, then what they mean for a word or for the frame.
+        # The next frame cannot overwrite the header in these two cycles, because its first byte is
+        # a COBS code, which `CobsDecoder` removes.
         word, ends, bad = Signal(), Signal(), Signal()
         belongs, is_next, is_later, word_came = Signal(), Signal(), Signal(), Signal()
         distance = (header.position - self.expected)[:POSITION_BITS].as_signed()

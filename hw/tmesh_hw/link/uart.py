@@ -27,7 +27,8 @@ def _check_divisor(divisor: int) -> int:
 class UartReceiver(wiring.Component):
     """Receives bytes from a serial line. It samples mid-bit, timed from the start bit's edge.
 
-    A byte without a stop bit is dropped. A byte is valid half a bit before its end, for one cycle.
+    Each byte is output for one cycle, in the middle of its stop bit. A byte without a valid stop
+    bit is dropped.
 
     Parameters
     ----------
@@ -35,7 +36,7 @@ class UartReceiver(wiring.Component):
 
     Members
     -------
-    rx: the line, not synchronous
+    rx: the serial line, which may be asynchronous to the clock
     o: stream of bytes, without back pressure
     """
 

@@ -32,10 +32,11 @@ class Instruction:
 
 
 class Assembler:
-    """Collects instructions and labels.
+    """Assembles a program for the microcoded engine from instructions and labels.
 
-    Raises ``ValueError`` for a duplicate or missing label, an immediate that does not fit, and an
-    instruction that needs two immediates.
+    An instruction has one immediate field, which holds a constant, an address or a jump target.
+    Raises ``ValueError`` if an instruction needs two immediates or one that does not fit, and for a
+    duplicate or missing label.
     """
 
     def __init__(self) -> None:
@@ -66,10 +67,13 @@ class Assembler:
         to: str | None = None,
         repeat: int | None = None,
     ) -> None:
-        """Append one instruction. At most one of its arguments may need the immediate.
+        """Append one instruction to the microcode program.
 
-        operand: an `Operand`, or a number for the immediate. at: the `Page` word to access. to: the
-        label of a jump. repeat: the count of a loop.
+        `operand` is an `Operand` or an integer constant. `at` is the `Page` offset of a variable to
+        read or write. `to` is the label of a jump, and `repeat` the count of a loop.
+
+        A constant, `at`, `to` and `repeat` all use the instruction's one immediate field, so at
+        most one of them may be given.
         """
         wanted: list[int | str] = [value for value in (at, to, repeat) if value is not None]
         if not isinstance(operand, Operand):
@@ -113,9 +117,10 @@ class Assembler:
             self.emit(operation)
 
     def branch(self, flow: Flow, to: str | None = None) -> None:
-        """Emit an instruction that only controls the flow.
+        """Emit a control-flow instruction of the kind `flow`, such as a jump to the label `to`.
 
-        A test for zero gets a no-op before it, because the zero flag is one instruction late.
+        A branch that tests the accumulator for zero gets a no-op before it, because the hardware's
+        zero flag lags by one instruction.
         """
         if flow in (Flow.IF_ZERO, Flow.IF_NOT_ZERO):
             self.emit()
@@ -130,16 +135,18 @@ class Assembler:
         self.emit(access=Access.WRITE_AT, at=at)
 
     def words(self) -> list[int]:
-        """Return the encoded instruction words, with products scheduled and labels resolved."""
+        """Return the program as machine words, adjusted for the multiplier's one-cycle delay."""
         scheduled, addresses = self._scheduled()
         return [_encode(instruction, addresses) for instruction in scheduled]
 
     def _scheduled(self) -> tuple[list[Instruction], dict[str, int]]:
-        """Return the instructions rearranged for the multiplier's delay, and the labels' addresses.
+        """Adjust the program to the multiplier, whose product arrives one cycle after its factors.
 
-        A product is ready one instruction word after its factors, so its accumulation moves to the
-        next word. It shares that word with the next instruction, unless that instruction needs the
-        accumulator.
+        Each multiply-accumulate instruction is split in two: the first selects the factors, and the
+        second adds the product to the accumulator. Where possible, the second is merged with the
+        program's next instruction.
+
+        Returns the new instructions, and the address of each label among them.
         """
         labels: dict[int, list[str]] = {}
         for name, place in self._labels.items():
@@ -188,9 +195,10 @@ _BLIND = (Flow.JUMP, Flow.CALL, Flow.RETURN, Flow.LOOP, Flow.IF_LAST, Flow.IF_NO
 
 
 def _can_share_word(source: Instruction) -> bool:
-    """Return whether instruction `source` can be merged with the previous one's accumulation.
+    """Return whether instruction `source` may run while an earlier product is being accumulated.
 
-    The multiplier's delay moves each accumulation into the next instruction word.
+    A product arrives one cycle after its factors. The assembler saves a cycle by accumulating it
+    during the next instruction, provided that this instruction does not need the accumulator.
     """
     if source.access in (Access.WRITE_NEXT, Access.WRITE_AT):
         return False

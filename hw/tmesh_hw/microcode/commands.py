@@ -1,4 +1,4 @@
-"""Microcode that receives packets, replies, and executes the commands without arithmetic."""
+"""Microcode for receiving packets, for sending replies, and for the non-arithmetic commands."""
 
 from tmesh.isa import packets
 from tmesh.isa.commands import Argument, Command
@@ -11,11 +11,14 @@ from tmesh_hw.microcode.macros import OTHER, READ, WRITE, Macros, entry, reading
 
 
 class Commands(Macros):
-    """Routines that receive packets, reply, and execute the commands without arithmetic."""
+    """The microcode for receiving packets, sending replies, and the non-arithmetic commands."""
 
     def _start(self) -> None:
-        """Emit the start-up code. It clears states and operators at power-up, but not at a
-        reset."""
+        """Emit the microcode that runs at start-up, and that of the command RESET.
+
+        Both clear the performance counters. The stored states and operators are cleared only at
+        power-up.
+        """
         p = self._p
         p.branch(Flow.IF_WARM, "restart")
         self._constant(self._layout.used)
@@ -145,8 +148,8 @@ class Commands(Macros):
     def _gather(self) -> None:
         """Emit the routine that reads a packet's body into the scratch array `Page.LIST`.
 
-        The loop counter L gives the expected number of integers. A wrong length or value refuses
-        the packet.
+        Its caller puts the expected number of integers into the loop counter L. The routine refuses
+        the packet if the body has another length, or an integer outside the fixed-point format.
         """
         p = self._p
         p.label("gather")
@@ -213,10 +216,7 @@ class Commands(Macros):
             p.branch(Flow.RETURN)
 
     def _write_operator(self) -> None:
-        """Emit the command WRITE_OPERATOR, which stores one row of an operator's coefficients.
-
-        The first four coefficients are stored last, in the order in which the microcode reads them.
-        """
+        """Emit the microcode of WRITE_OPERATOR, which stores a row of operator coefficients."""
         p = self._p
         self._command(Command.WRITE_OPERATOR)
         self._constant(self._layout.operators)
@@ -229,6 +229,8 @@ class Commands(Macros):
         p.branch(Flow.CALL, "gather")
         p.load(Register.PLACE)
         p.do(Operation.POINT)
+        # The first four coefficients are stored last, in the order in which the microcode reads
+        # them.
         for n in (*range(4, layout.ROW), *range(4)):
             p.read(Page.LIST + n)
             p.set(Operand.MEMORY)

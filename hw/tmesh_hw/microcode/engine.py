@@ -16,21 +16,23 @@ from tmesh_hw.microcode.sequencer import LINK, Sequencer
 
 
 class MicrocodedEngine(wiring.Component):
-    """Executes the packets of `tmesh.isa` one after another, with the replies of
-    `tmesh_hw.engine.Engine`. Only its counters HELD, STARVED and WAITED stay 0.
+    """An engine for small FPGAs, which runs its commands as microcode on one 16×16 multiplier.
 
-    A program on one 16×16 multiplier: meetings, swap tests, weighted operators, means,
-    purification, eigenvalues and entropy of resident states. There are no matrices in packets.
-    After configuration it clears its memory, in as many cycles as that has words; a reset keeps
-    states and operators.
+    It executes the command packets of `tmesh.isa` that work on stored states, but none that carry
+    matrices. Its replies equal those of `tmesh_hw.engine.Engine`, except that the stall counters
+    HELD, STARVED and WAITED stay 0.
+
+    At power-up it clears its memory, at one word per cycle. A later reset keeps the stored states
+    and operators.
 
     Parameters
     ----------
-    config: a configuration that is `microcoded`. digest: identifies the build, 128 bits.
+    config: a configuration with `microcoded` set.
+    digest: a 128-bit number that identifies the build to the host.
 
     Members
     -------
-    i, o: streams of ``{data: 32, last: 1}``
+    i, o: streams of command words and reply words, ``{data: 32, last: 1}``
     """
 
     def __init__(self, *, config: CoreConfig, digest: int = 0) -> None:

@@ -1,8 +1,9 @@
-"""Instructions of the microcoded engine: one horizontal word, its fields and their effects.
+"""The instruction set of the microcoded engine.
 
-All fields of a word take effect in one cycle, and read the registers' earlier values. The product,
-however, is that of the previous word's operand and register; `assembler` allows for this. The
-registers are:
+An instruction is one word, with fields for arithmetic, memory access and control flow. All fields
+act in the same cycle, on the values that the registers had before it. Only the multiplier is late:
+an instruction sees the product of the factors that the previous instruction selected. The assembler
+allows for this. The registers are:
 
 ====================  ==============================================================================
 register              holds
@@ -10,11 +11,11 @@ register              holds
 A, 40 bits            the accumulator
 B, 40 bits            a divisor, a sum
 Q, 24 bits            the digits of a quotient or root
-N, 16 bits            what is left of a radicand
-L, 16 bits            what is left of a loop
+N, 16 bits            the remaining digits of a radicand
+L, 16 bits            the loop counter
 P                     an address in the memory
-M, 16 bits            what was last read there
-W, 32 bits            the last word of the command, and whether it is the last one
+M, 16 bits            the word last read from the memory
+W, 32 bits            the latest input word, and whether it ends its packet
 registers, 16 bits    `Register`; the first three are constants
 ====================  ==============================================================================
 """

@@ -24,9 +24,10 @@ PART = 14
 
 
 class Page(enum.IntEnum):
-    """The microcode's variables, as offsets into the last `PAGE` words of the memory.
+    """The addresses of the microcode's variables, relative to the start of the variable area.
 
-    An instruction's immediate can address these words directly.
+    That area is the last `PAGE` words of the engine's memory. An instruction can address it
+    directly, without the address register.
     """
 
     LIST = 0  #: a packet's body, or the addresses of a round's states
@@ -50,7 +51,7 @@ class Page(enum.IntEnum):
 
 @dataclasses.dataclass(frozen=True)
 class Layout:
-    """The memory map of a configuration: states, then operators, and the `Page` at the end."""
+    """The microcoded engine's memory map: agents' states, then operators, and variables last."""
 
     config: CoreConfig
 
@@ -101,7 +102,10 @@ def table(config: CoreConfig, digest: int) -> list[int]:
 
 
 def _parts(value: int) -> tuple[int, int]:
-    """Split a non-negative constant into its low `PART` bits and the rest."""
+    """Split a non-negative constant that is too wide for one word of the microcode's table.
+
+    Returns its low `PART` bits, and its remaining high bits.
+    """
     return value & ((1 << PART) - 1), value >> PART
 
 

@@ -20,15 +20,18 @@ WRITE: dict[str, Any] = {"access": Access.WRITE_NEXT}
 
 
 def reading(at: int) -> dict[str, Any]:
-    """Return arguments for `Assembler.emit` that also read the variable `at`, a `Page` offset."""
+    """Return the keyword arguments that add a memory read to an instruction in `Assembler.emit`.
+
+    The instruction then also reads the microcode variable at `Page` offset `at`.
+    """
     return {"access": Access.READ_AT, "at": at}
 
 
 class Macros:
-    """An assembler with macros for sequences that occur more than once.
+    """The base class of the microcode generators, with macros for common instruction sequences.
 
-    A vector takes three 16-bit words of memory: x, y and z. A value wider than 16 bits is saved in
-    two words, both of them signed.
+    The macros store a Bloch vector as three 16-bit words of memory: x, y and z. They store a value
+    wider than 16 bits as two signed words.
     """
 
     def __init__(self, config: CoreConfig) -> None:
@@ -103,11 +106,14 @@ class Macros:
             p.emit(**WRITE)
 
     def _command(self, *commands: Command) -> None:
-        """Emit the entry point of `commands`, which must agree in their argument and body rules.
+        """Emit the entry point for the microcode of `commands`, with the checks of their header.
 
-        The code refuses a packet with a wrong argument, or with a missing or superfluous body. If
-        the argument names an agent, the accumulator then holds the address of that agent's state.
-        Otherwise the accumulator is undefined.
+        Commands that share an entry point must take the same kind of argument, and all have a body
+        or all have none. The emitted code refuses a packet with an invalid argument, or with a
+        missing or unexpected body.
+
+        If the argument names an agent, the code leaves the address of that agent's state in the
+        accumulator. Otherwise the accumulator is undefined.
         """
         p, spec = self._p, commands[0].spec
         for command in commands:
@@ -146,7 +152,10 @@ class Macros:
         p.branch(Flow.IF_NOT_NEGATIVE, "bad address")
 
     def _dispatch(self, commands: dict[Command, str]) -> None:
-        """Emit a jump to the label of the current command; other commands fall through."""
+        """Emit a switch on the command being executed; `commands` maps commands to jump labels.
+
+        For a command that is not in the map, execution continues after the switch.
+        """
         p, before = self._p, 0
         p.load(Register.COMMAND)
         for command, label in commands.items():

@@ -11,8 +11,10 @@ from tmesh_hw.microcode.macros import LEFT, READ, Macros, reading
 
 
 class Meetings(Macros):
-    """Routines of the GOSSIP command: decoding bundles, and the arithmetic of
-    `tmesh.golden.pauli`."""
+    """The microcode of the GOSSIP command, which combines pairs of stored states.
+
+    Its results equal those of the integer model in `tmesh.golden.pauli`.
+    """
 
     def _gossip(self) -> None:
         p = self._p
@@ -88,10 +90,10 @@ class Meetings(Macros):
         p.branch(Flow.JUMP, "reply")
 
     def _vector(self) -> None:
-        """Emit the routine that computes one agent's new Bloch vector, as `pauli.evolve` does.
+        """Emit the routine that computes an agent's new Bloch vector from its old one and a peer's.
 
-        The address register P must point at the operator's coefficients. The routine also
-        increments the counter EVENTS.
+        The routine applies the gossip operator at which the address register P points, exactly as
+        `pauli.evolve` does. It also increments the performance counter EVENTS.
         """
         p = self._p
         p.label("vector")
@@ -106,10 +108,14 @@ class Meetings(Macros):
         p.branch(Flow.JUMP, "note")
 
     def _row(self) -> None:
-        """Emit the routine that applies one row C of an operator to two Bloch vectors.
+        """Emit the routine that computes one component of the result of combining two states.
 
-        It leaves Σ C_jk (1, own)_j (1, other)_k in the accumulator, with 2f + 1 fraction bits. The
-        address register P points at the row, and advances to the next one.
+        The component is the bilinear form Σ C_jk a_j b_k. Here a and b are the Bloch vectors of the
+        agent and of its peer, each with a 1 prepended. C is the block of 16 operator coefficients
+        at which the address register P points.
+
+        The routine leaves the sum in the accumulator, with 2f + 1 fraction bits for the format Q(2,
+        f). It advances P to the next block.
         """
         p = self._p
         p.label("row")

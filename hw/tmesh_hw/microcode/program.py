@@ -10,10 +10,11 @@ from tmesh_hw.microcode.spectra import Spectra
 
 
 class Program(Commands, Meetings, Rounds, Spectra):
-    """Assembles the microcode for all commands of a configuration; equals `tmesh.golden.engine`.
+    """The complete microcode program of an engine with the configuration `config`.
 
-    Raises ``ValueError`` for any format but Q(2, 14), because the microcode has that format's loop
-    counts, shifts and thresholds built in.
+    The program's replies equal those of the software model in `tmesh.golden.engine`. Raises
+    ``ValueError`` for any format but Q(2, 14), because the microcode has that format's loop counts,
+    shifts and thresholds built in.
     """
 
     #: Fraction bits.

@@ -12,19 +12,24 @@ from tmesh_hw.microcode.macros import OTHER, WRITE, Macros, reading
 
 
 class Rounds(Macros):
-    """Routines of UPDATE, INTERFERE, EVOLVE and AUDIT, as in `tmesh.golden.fractions`."""
+    """The microcode of the commands UPDATE, INTERFERE, EVOLVE and AUDIT.
+
+    Its results equal those of the integer model in `tmesh.golden.fractions`.
+    """
 
     def _round(self) -> None:
-        """Emit the packet parser and the reply code that UPDATE, INTERFERE and EVOLVE share.
+        """Emit the packet parser and the reply code shared by UPDATE, INTERFERE and EVOLVE.
 
-        The register BITS gets the packet's options. From bit 0, they are ``squarings`` (two bits),
-        the flags ``dephase`` and ``both``, and the low four bits of the operator's number.
+        The parser leaves the packet's option bits in the register BITS, and jumps to the code of
+        the specific command.
         """
         p = self._p
         self._command(Command.UPDATE, Command.INTERFERE, Command.EVOLVE)
         p.store(Register.PLACE)
         p.write(Page.LIST)
         p.branch(Flow.GET)
+        # From bit 0, BITS gets `squarings` (two bits), the flags `dephase` and `both`, and the low
+        # four bits of the operator's number.
         p.branch(Flow.CALL, "asked")
         self._dispatch({Command.UPDATE: "others"})
         p.load(Register.COUNT)
@@ -81,9 +86,10 @@ class Rounds(Macros):
         p.branch(Flow.JUMP, "reply")
 
     def _audit(self) -> None:
-        """Emit the command AUDIT, which recomputes an update and compares it with a claimed result.
+        """Emit the microcode of AUDIT, which checks an agent's claimed update of its opinion.
 
-        The update is the purified mean of the opinions in the packet.
+        The code averages the opinions in the packet and purifies the mean. Its reply says whether
+        the result equals the claim.
         """
         p = self._p
         self._command(Command.AUDIT)
@@ -172,7 +178,8 @@ class Rounds(Macros):
     def _settle(self) -> None:
         """Emit the routine that purifies the Bloch vector in `Page.RESULT`, and limits its length.
 
-        The result equals that of `fractions.settle`.
+        Purifying replaces the state ρ by ρ²/Tr ρ², as often as the register SQUARINGS says. The
+        result equals that of the integer model, `fractions.settle`.
         """
         p = self._p
         p.label("settle")
@@ -265,9 +272,10 @@ class Rounds(Macros):
         p.branch(Flow.JUMP, "quotient")
 
     def _interfere(self) -> None:
-        """Emit the command INTERFERE, a swap test of two states, as in `fractions.interfere`.
+        """Emit the microcode of INTERFERE, which merges two stored states by a swap test.
 
-        The denominator of its result is at least 2.
+        For their Bloch vectors a and b, the result is 2(a + b)/(3 + a·b), exactly as in
+        `fractions.interfere`.
         """
         p = self._p
         p.label("interfere")
@@ -277,6 +285,7 @@ class Rounds(Macros):
         p.add(Operand.MEMORY, Register.Y, **reading(Page.OWN + 2))
         p.add(Operand.MEMORY, Register.Z)
         p.add(Operand.UNIT, Register.UNIT)
+        # Clamp 1 + a·b at 0, so that the denominator 3 + a·b is at least 2.
         p.branch(Flow.IF_NOT_NEGATIVE, "enough")
         p.set(0)
         p.label("enough")
@@ -307,13 +316,15 @@ class Rounds(Macros):
         p.branch(Flow.JUMP, "answer")
 
     def _evolve(self) -> None:
-        """Emit the command EVOLVE, which applies an operator to two states and normalises them.
+        """Emit the microcode of EVOLVE, which applies any operator, unitary or not, to two states.
 
-        It follows `fractions.weigh`. If both agents are updated, the second is computed first. Its
-        trace decides whether the command fails with the status VANISHED.
+        Each new state is divided by its trace, exactly as in `fractions.weigh`. If the trace is too
+        small to divide by, the command fails with the status VANISHED.
         """
         p = self._p
         p.label("evolve")
+        # If both agents are updated, the second is computed first. Its trace alone decides whether
+        # the command fails.
         self._if_both("both")
         p.branch(Flow.JUMP, "first")
         p.label("both")
@@ -363,10 +374,11 @@ class Rounds(Macros):
         p.branch(Flow.RETURN)
 
     def _least_weight(self, operation: Operation) -> None:
-        """Emit an accumulator `operation` with the smallest trace that EVOLVE may divide by.
+        """Emit an instruction that adds or subtracts the smallest divisor that EVOLVE accepts.
 
-        The instruction forms that threshold, `fractions.least_weight`, as the product of the
-        constants UNIT and OPERATOR. Raises `InvalidInput` if that product has another value.
+        `operation` says which of the two is done to the accumulator. The divisor is
+        `fractions.least_weight`. Raises `InvalidInput` if it differs from the constant that the
+        microcode can form.
         """
         product = (1 << self._config.f) * layout.OPERATOR
         if fractions.least_weight(self._config.f) != product:
@@ -381,7 +393,10 @@ class Rounds(Macros):
         self._p.branch(Flow.IF_ODD, label)
 
     def _form(self, row: int) -> None:
-        """Emit code that points the address register P at `row` of the command's operator."""
+        """Emit code that points the address register P at coefficients of an EVOLVE's operator.
+
+        `row` selects one of the operator's eight rows of coefficients.
+        """
         self._p.load(Register.FORM)
         self._p.add(row * layout.ROW)
         self._p.do(Operation.POINT)

@@ -56,16 +56,19 @@ class _State:
 
 
 class Sequencer(wiring.Component):
-    """Runs a program of `tmesh_hw.microcode.instruction`, one instruction a cycle.
+    """The processor of the microcoded engine, which runs one instruction per cycle.
 
-    The next instruction is fetched while the current one executes. A jump tests the accumulator as
-    it was before the current instruction, or one instruction earlier for a zero test. So the engine
-    needs no stalls and no delay slots.
+    It fetches the next instruction while the current one executes. To need no stalls or delay
+    slots, a conditional jump tests an earlier value of the accumulator. That is the value before
+    the jump instruction, or, in a test for zero, the value one instruction before that.
 
     Parameters
     ----------
-    f: fraction bits, at most 14. program: instruction words. table: constants, 16 bits each. depth:
-    words of memory. operator: words of an operator.
+    f: fraction bits of the number format, at most 14.
+    program: the encoded instructions, see `tmesh_hw.microcode.instruction`.
+    table: the 16-bit constants that the program can read.
+    depth: the size of the data memory, in words.
+    operator: the size of one gossip operator in that memory, in words.
 
     Members
     -------

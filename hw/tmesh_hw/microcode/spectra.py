@@ -9,13 +9,16 @@ from tmesh_hw.microcode.macros import READ, Macros, reading
 
 
 class Spectra(Macros):
-    """Routines of OBSERVE and of the entropy, as in `tmesh.golden.entropy`."""
+    """The microcode of the command OBSERVE, which finds a state's eigenvalues and entropy.
+
+    Its entropy equals that of the integer model in `tmesh.golden.entropy`.
+    """
 
     def _observe(self) -> None:
-        """Emit the command OBSERVE, which measures one stored state ρ.
+        """Emit the microcode of OBSERVE, which reports properties of a stored 2×2 density matrix.
 
-        The reply's body has both eigenvalues, the entropy and the purity. Its field ``value`` is
-        ρ₀₀.
+        The reply's body holds both eigenvalues, the entropy and the purity. The reply's field
+        ``value`` holds the matrix's first diagonal entry.
         """
         p = self._p
         self._command(Command.OBSERVE)
@@ -60,9 +63,11 @@ class Spectra(Macros):
         p.branch(Flow.JUMP, "reply")
 
     def _eigenvalue(self, n: int) -> None:
-        """Emit code that loads eigenvalue `n` (0 or 1) of a 2×2 state into the accumulator.
+        """Emit code that loads eigenvalue `n` of a 2×2 density matrix into the accumulator.
 
-        That is ½(1 ∓ |r|) for the state's Bloch vector r, with f + 6 fraction bits.
+        The variable `Page.LENGTH` must hold the length r of the matrix's Bloch vector. Eigenvalue 0
+        is (1 − r)/2, and eigenvalue 1 is (1 + r)/2. The result has six more fraction bits than the
+        engine's format.
         """
         self._unstash(Page.LENGTH)
         if n == 0:
@@ -161,10 +166,10 @@ class Spectra(Macros):
         p.branch(Flow.RETURN)
 
     def _split(self, upper: Register, lower: Register) -> None:
-        """Emit code that splits the accumulator at bit `layout.PART` into `upper` and `lower`.
+        """Emit code that splits the accumulator's wide value over two 16-bit registers.
 
-        Register B must hold a copy of the accumulator. Afterwards the accumulator holds the lower
-        part.
+        `lower` gets the low `layout.PART` bits, and `upper` the remaining high bits. Register B
+        must hold a copy of the accumulator beforehand. Afterwards the accumulator equals `lower`.
         """
         p = self._p
         p.do(Operation.DOUBLE, Operation.FLOOR)

@@ -28,10 +28,10 @@ def ecp5_cells(
 
 
 def counted(component: wiring.Component) -> dict[str, int]:
-    """Return the ECP5 resources of `component`: lut, ff, dsp and bram.
+    """Synthesise `component` for ECP5, and count its LUTs, flip-flops, DSPs and block RAMs.
 
-    A carry cell CCU2C counts as two LUTs. A distributed RAM TRELLIS_DPR16X4 counts as six: four,
-    and two for control.
+    The keys are lut, ff, dsp and bram. A carry cell CCU2C counts as two LUTs. A distributed RAM
+    TRELLIS_DPR16X4 counts as six LUTs: four for storage, and two for control.
     """
     cells = ecp5_cells(component)
     luts = cells.get(LUT, 0) + 2 * cells.get("CCU2C", 0) + 6 * cells.get("TRELLIS_DPR16X4", 0)
@@ -52,7 +52,11 @@ def report() -> list[dict[str, Any]]:
 
 
 def components() -> Iterator[tuple[str, wiring.Component]]:
-    """Yield named components: datapaths, every configuration, and an engine without rounds."""
+    """Yield the name and component of each design whose FPGA area is measured.
+
+    These are four variants of the two-body datapath, every named configuration, and one engine
+    without its `Rounds` unit.
+    """
     for f, lanes in ((16, 1), (16, 4), (16, 16), (14, 1)):
         core = TwoBodyDatapath(config=CoreConfig(f=f, lanes=lanes))
         yield f"two-body datapath, Q(2,{f}), {lanes} lane{'s' if lanes > 1 else ''}", core

@@ -125,9 +125,10 @@ def place(
 
 @dataclasses.dataclass(frozen=True)
 class Design:
-    """A design to route. `component` builds it, and `figures` gives its interval and latency.
+    """A design to place and route on the FPGA `device`, for measuring its clock rate.
 
-    Both figures are in cycles. large: see `place`.
+    `component()` builds it. `figures(component)` returns its initiation interval and latency in
+    cycles. If `large` is set, its multipliers and memories get fixed sites before placement.
     """
 
     name: str
@@ -186,7 +187,10 @@ def measure(design: Design, seeds: Sequence[int]) -> dict[str, Any]:
 
 
 def tables(rows: list[dict[str, Any]]) -> Iterator[str]:
-    """Yield the report's Markdown: a table of cells, then one of the slowest seed's rates."""
+    """Yield the lines of two Markdown tables about routed designs: their area, and their speed.
+
+    Each design was placed with several seeds, and its speed is that of the slowest placement.
+    """
     yield "| design | device | LUT | FF | DSP | BRAM |\n|---|---|--:|--:|--:|--:|"
     for row in rows:
         cells = " | ".join(f"{row[name]:,}" for name in ("lut", "ff", "dsp", "bram"))
@@ -225,10 +229,11 @@ def draw(rows: list[dict[str, Any]], path: Path) -> None:
 
 
 def update(report: Path, picture: Path, only: str, seeds: int, *, missing: bool) -> None:
-    """Route designs, then print and draw the report, which `tmesh measure bench` reads too.
+    """Place and route designs, store the results in the JSON file `report`, and print them.
 
-    only: route designs whose name and device contain this text. missing: skip designs that the
-    report already has. seeds: how many placements; 0 routes nothing.
+    A plot of the results goes to `picture`. Each design is placed with `seeds` different seeds, so
+    0 only shows the stored results. A design is routed only if its name or device contains the text
+    `only`. With `missing`, designs that are already in the report are skipped.
     """
     rows = {(row["design"], row["device"]): row for row in json.loads(report.read_text("utf-8"))}
     for design in designs():

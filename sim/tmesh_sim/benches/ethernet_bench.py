@@ -169,8 +169,8 @@ async def pings_in_a_row_are_answered_unless_they_are_too_long(dut: Any) -> None
 async def full_datagrams_pass_at_the_rate_of_the_wire(dut: Any) -> None:
     """Check that the board echoes ten full datagrams in less time than twelve take on the wire.
 
-    The echo overlaps with the sending, so the way back adds only one datagram's time. The board's
-    own delay must add less than another.
+    Sending the ten takes ten datagram times, and the last echo takes one more. That leaves less
+    than one datagram time for the board's latency.
     """
     host, count = Host(dut), 10
     await host.plug_in()

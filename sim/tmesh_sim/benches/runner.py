@@ -103,7 +103,11 @@ def simulate(
     touched: list[str] | None,
     make: str,
 ) -> None:
-    """Build the Verilog `text` in `folder` and run the bench `module`: see `built` and `tested`."""
+    """Build the Verilog `text` in `folder`, and run the cocotb tests of `module` on it.
+
+    `variables` are the tests' environment variables. `touched` lists the signals that cocotb can
+    access, or is None for all. `make` holds variables for Verilator's makefile.
+    """
     tested(built(text, folder, touched, make), module, folder, variables)
 
 
