@@ -1,4 +1,4 @@
-"""Devices: the same calls on float64, on the integer model, and on the core itself."""
+"""Devices: one interface to the core's operations, in float64, integers, simulation or an FPGA."""
 
 from collections.abc import Callable
 from os import PathLike
@@ -48,10 +48,11 @@ def device_name(name: str) -> str:
 
 
 def choose_config(name: str, config: str, arithmetic: int) -> str | CoreConfig:
-    """Return the configuration for opening the device `name` in a swarm's arithmetic version.
+    """Return the configuration with which to open the device `name` for a swarm.
 
-    For a simulated device, that is `config` changed to the version `arithmetic`. A board's version
-    is fixed by its bitstream, so `config` is returned unchanged.
+    `arithmetic` is the version of the core's arithmetic that the swarm uses. A simulated device
+    gets `config` changed to that version. A board's version is fixed by its bitstream, so it gets
+    `config` unchanged.
     """
     is_simulated = name.partition(":")[0] in DEVICES
     return core_config(config).with_arithmetic(arithmetic) if is_simulated else config

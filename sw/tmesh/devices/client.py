@@ -32,10 +32,10 @@ ABSENT = np.iinfo(np.int32).min
 class EngineClient:
     """A client that sends the commands of `tmesh.isa` in batches, and decodes their replies.
 
-    exchange: a function that sends words (n, link/32) with their end-of-packet flags (n,), waits
-    for the given number of reply words, and returns them.
-    distance: how many bundles after an event its result can be read without a stall. It affects
-    only the speed.
+    exchange: a function that sends an array of link words with their end-of-packet flags. It waits
+    for a given number of reply words, and returns them.
+    distance: how many bundles must pass before the engine can read a newly written state without
+    stalling. A wrong value only costs speed.
 
     All numbers are integers of Q(2, f). A refused command raises `EngineError`.
     """
@@ -58,8 +58,9 @@ class EngineClient:
     def identify(self, digest: int | None = None, *, any_arithmetic: bool = False) -> int:
         """Check the engine's identity, and return the digest of its build.
 
-        Raises `EngineError` unless it is a build of this configuration, and of `digest` if given.
-        With `any_arithmetic`, `config` takes the engine's version of the arithmetic.
+        Raises `EngineError` unless the engine was built for the client's `config`, and has the
+        build `digest` if one is given. With `any_arithmetic`, the engine may have any known version
+        of the arithmetic, and the client's `config` is changed to match.
         """
         *stated, build = self._send(Command.IDENTIFY, np.arange(PARTS), None)["identity"]
         arithmetic = 1 + (int(stated[0][FIELDS.index("f")]) >> ARITHMETIC_SHIFT)
@@ -115,15 +116,19 @@ class EngineClient:
         return np.asarray(replies["status"] == Status.VANISHED)
 
     def interfere(self, pairs: IntArray) -> IntArray:
-        """Swap-test `pairs` (m, 2), update the first of each, and return the visibilities (m,)."""
+        """Apply the swap test to the states of `pairs` (m, 2) of agents, one pair after another.
+
+        The first agent of each pair takes the resulting state. Returns each test's success
+        probability, (m,).
+        """
         return self._rounds(Command.INTERFERE, pairs)["visibility"].astype(np.int64)
 
     def update(self, members: IntArray, squarings: int, dephase: bool) -> tuple[IntArray, IntArray]:
         """Replace the state of the first agent in each row of `members` (m, n) by the row's mean.
 
-        −1 in a row means no agent. The mean is purified by applying ρ → ρ²/Tr ρ² `squarings` times,
-        and `dephase` keeps only its diagonal. Returns the entropy S(diag ρ) and the likelier
-        outcome of each new state.
+        −1 in a row means no agent. With `dephase`, the mean keeps only its z component. The mean ρ
+        is then purified by applying ρ → ρ²/Tr ρ² `squarings` times. For each new state, returns the
+        entropy of its two outcome probabilities, and the likelier outcome.
         """
         replies = self._rounds(Command.UPDATE, members, squarings=squarings, dephase=dephase)
         return replies["entropy"].astype(np.int64), replies["outcome"].astype(np.int64)
@@ -140,8 +145,8 @@ class EngineClient:
         """Have the engine average each opinion of `own` (m,) with its row of `heard` (m, k).
 
         An opinion is the z component of a Bloch vector, and `ABSENT` marks a missing one. Each mean
-        is purified by `squarings` squarings. Returns the new opinions (m,), and whether each equals
-        `claimed`.
+        ρ is purified by applying ρ → ρ²/Tr ρ² `squarings` times. Returns the new opinions (m,), and
+        whether each equals its entry of `claimed`.
         """
         cited, others = _present_first(heard, heard != ABSENT)
         body = np.zeros((len(own), heard.shape[1] + 2), dtype=np.int32)
@@ -171,7 +176,8 @@ class EngineClient:
     def _rounds(self, command: Command, members: IntArray, **asked: int) -> Replies:
         """Send `command` once for each row of agents in `members` (m, n); return the replies.
 
-        A row's first agent is the command's argument. The others go into its body, except for −1.
+        The first agent of a row is the one to update, and the others are its partners. An entry of
+        −1 means no agent. Keyword arguments set the command's options, such as `squarings`.
         """
         ordered, count = _present_first(members, members >= 0)
         body = self._address(np.maximum(ordered, 0)).astype(np.uint32)
@@ -186,7 +192,11 @@ class EngineClient:
         body: npt.NDArray[np.generic],
         lengths: IntArray,
     ) -> Replies:
-        """Send a packet for each of `arguments`, at most `EVENTS` at a time to bound the memory."""
+        """Send one packet of `command` for each of `arguments`, and return the replies.
+
+        Packet i carries the first `lengths[i]` integers of `body[i]`. At most `EVENTS` packets are
+        sent at a time, to bound the memory.
+        """
         parts = [
             self._send(command, arguments[part], body[part], lengths[part])
             for part in (slice(n, n + EVENTS) for n in range(0, len(arguments), EVENTS))
@@ -233,8 +243,8 @@ class EngineClient:
     def send_requests(self, requests: Sequence[Request]) -> list[tuple[Replies, Words]]:
         """Send the packets of all `requests` at once, so that the engine never waits for the host.
 
-        Returns a pair for each request: its decoded replies, and the result integers that follow
-        them.
+        Returns a pair of arrays for each request. The first holds its decoded replies. The second
+        holds any data that follows each reply, such as a result matrix.
         """
         words, last = zip(*(each.encode_packets(self._parts) for each in requests), strict=True)
         ends = [0, *itertools.accumulate(each.count_answers(self._parts) for each in requests)]
@@ -263,7 +273,10 @@ def _join(arrays: Sequence[npt.NDArray[Any]]) -> npt.NDArray[Any]:
 
 
 def _present_first(values: IntArray, present: BoolArray) -> tuple[IntArray, IntArray]:
-    """Move the `values` (m, k) that `present` marks to the front of each row; count them too."""
+    """Move the entries of `values` (m, k) that `present` marks to the front of each row.
+
+    Returns the reordered array, and the number of marked entries in each row.
+    """
     order = np.argsort(~present, axis=1, kind="stable")
     return np.take_along_axis(values, order, axis=1), np.count_nonzero(present, axis=1)
 
@@ -271,6 +284,11 @@ def _present_first(values: IntArray, present: BoolArray) -> tuple[IntArray, IntA
 def _slot(
     own: IntArray, other: IntArray, bank: IntArray, second: npt.ArrayLike, double: npt.ArrayLike
 ) -> npt.NDArray[np.uint64]:
-    """Encode each gossip operation of a lane as one integer, in the layout `packets.SLOT`."""
+    """Encode lane operations, each combining two stored states, as integers in `packets.SLOT`.
+
+    `own` is the row of the state to update, and `other` and `bank` locate its partner. `second`
+    marks the update of a pair's second agent. `double` makes one lane update both agents, if they
+    share a bank.
+    """
     values = {"own": own, "other": other, "bank": bank, "second": second, "double": double}
     return packets.packed(packets.SLOT, {**values, "valid": 1})

@@ -29,7 +29,8 @@ def device_info(device: str, config: CoreConfig, clock_hz: float | None, digest:
 class CoreDevice(Device):
     """A device that rounds operands to Q(2, f), runs integer commands, and converts the replies.
 
-    `saturations` counts the matrix results and the resident vectors that saturated.
+    `saturations` counts the results so far, matrices or Bloch vectors, that overflowed and were
+    clipped.
     """
 
     saturations = 0

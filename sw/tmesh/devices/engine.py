@@ -22,7 +22,8 @@ from tmesh.numeric import BoolArray, ComplexArray, FloatArray, IntArray
 class EngineDevice(CoreDevice):
     """A device that rounds operands to Q(2, f) and sends them through an `EngineClient`.
 
-    A subclass creates `_client`, whose exchange function must add its clocks to `_cycles`.
+    A subclass must create that client as `_client`. Whenever it exchanges words with the engine, it
+    must add the elapsed clock cycles to `_cycles`.
     """
 
     _client: EngineClient
@@ -38,7 +39,7 @@ class EngineDevice(CoreDevice):
         return self._cycles
 
     def counters(self) -> dict[Counter, int]:
-        """Read all counters of the engine, without adding to `cycles`."""
+        """Read all performance counters of the engine. The read is not counted in `cycles`."""
         cycles = self._cycles
         counted = {counter: self._client.counter(counter) for counter in Counter}
         self._cycles = cycles
@@ -130,9 +131,11 @@ class EngineDevice(CoreDevice):
     def _recompute(
         self, own: FloatArray, heard: FloatArray, claims: IntArray | int, kappa: int
     ) -> tuple[IntArray, BoolArray]:
-        """Round opinions from −1 to 1, have the engine update them, and compare with `claims`.
+        """Have the engine average each opinion in `own` with its row of `heard`, then purify it.
 
-        NaN in `heard` marks a missing opinion. Returns the results of `EngineClient.recompute`.
+        An opinion is a Bloch z component between −1 and 1, and NaN marks a missing one. `kappa` is
+        the exponent of the purification. Returns the new opinions as integers of Q(2, f), and
+        whether each equals its entry of `claims`.
         """
         q, present = self.config.q, ~np.isnan(heard)
         cited = np.full(heard.shape, ABSENT, dtype=np.int64)
@@ -160,7 +163,7 @@ class EngineDevice(CoreDevice):
             self.saturations += self._saturations_read - before
 
     def _read_saturations(self) -> int:
-        """Read the engine's counter of saturations, without adding to `cycles`."""
+        """Read how many results the engine has clipped. The read is not counted in `cycles`."""
         cycles = self._cycles
         count, self._cycles = self._client.counter(Counter.SATURATIONS), cycles
         return count

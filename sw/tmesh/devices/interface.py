@@ -28,12 +28,13 @@ KAPPAS = (1, 2, 4, 8)
 
 @dataclasses.dataclass(frozen=True)
 class DeviceInfo:
-    """The description of a device.
+    """A device's name, configuration and capabilities.
 
-    arithmetic: how states are combined. ``float64`` is the reference, ``matrix`` the 4×4 datapath,
-    and ``pauli`` real forms on resident Bloch vectors; ``pauli+matrix`` has both.
-    lanes: the gossip lanes if there are any, else the multipliers of the MAC.
-    capacity: the most resident states.
+    arithmetic: how the device combines states. ``float64`` is floating point, ``matrix`` the core's
+    4×4 matrix datapath, and ``pauli`` its lanes for Bloch vectors; ``pauli+matrix`` has both.
+    lanes: the number of lanes for Bloch vectors or, without any, of the matrix datapath's
+    multipliers.
+    capacity: the most states that the device can store.
     clock_hz: the clock rate for converting cycles into time; None without a core.
     digest: the digest of the core's build; empty without a core.
     """
@@ -137,9 +138,11 @@ class Device(abc.ABC):
     ) -> tuple[ComplexArray, ComplexArray] | tuple[ComplexArray, ComplexArray, FloatArray]:
         """Apply U (..., 4, 4) to the states `a` and `b` (..., 2, 2); return both new states.
 
-        They are Tr₂ and Tr₁ of U(a⊗b)U†/p. With ``weight``, a third result is p = Tr U(a⊗b)U†.
-        Raises ``ValueError`` if p is below 2⁻⁸. As ‖U‖₂ ≤ 1, p is a probability. Rounding may lift
-        the norm above 1 by up to 4 LSB, and p then exceeds 1 slightly too.
+        The new states are the two partial traces of U(a⊗b)U†, divided by its trace p. With
+        ``weight``, p is returned as a third result. Raises ``ValueError`` if p is below 2⁻⁸.
+
+        U must have a spectral norm of at most 1, so p is a probability. The check tolerates 4 LSB
+        of rounding, so p may exceed 1 slightly.
         """
         weighed = checks.flag("weight", weight)
         operator = operands.contraction("u", u, self._q)
@@ -155,18 +158,19 @@ class Device(abc.ABC):
         return new_first, new_second, np.maximum(p, MINIMUM_WEIGHT).reshape(lead)
 
     def interfere(self, a: npt.ArrayLike, b: npt.ArrayLike) -> tuple[ComplexArray, FloatArray]:
-        """Return the swap-test interference of the states `a` and `b`, and its visibility p.
+        """Apply the swap test to the states `a` and `b` (..., 2, 2); return the new state and p.
 
-        States are (..., 2, 2), and the result is Tr₂(P(a⊗b)P)/p with P = ½(I + SWAP).
-        On Bloch vectors r' = 2(a+b)/(3+a·b) and p = (3+a·b)/4.
+        The test projects a ⊗ b onto the symmetric subspace, and p is its success probability, or
+        visibility. For Bloch vectors a and b, the new state is 2(a + b)/(3 + a·b), and
+        p = (3 + a·b)/4.
         """
         state, _, visibility = self.evolve(SYMMETRIC, a, b, weight=True)
         return state, np.clip(visibility, 0.5, 1)
 
     def purify(self, a: npt.ArrayLike, kappa: int) -> ComplexArray:
-        """Return ρ^κ/Tr ρ^κ of density matrices (..., 2, 2), for κ = 1, 2, 4 or 8.
+        """Make density matrices ρ = `a` (..., 2, 2) purer: return ρ^κ/Tr ρ^κ, for κ = 1, 2, 4 or 8.
 
-        The Bloch vector keeps its direction and grows: artanh|r'| = κ·artanh|r|.
+        The Bloch vector keeps its direction, and its length grows from r to tanh(κ·artanh r).
         """
         order = checks.choice("kappa", kappa, KAPPAS)
         (flat,), lead = _broadcast(operands.density_matrix("a", a, self._q, 2))
@@ -211,11 +215,12 @@ class Device(abc.ABC):
         return False
 
     def run_command(self, opcode: Opcode, u: IntArray | None, x: IntArray) -> fixed.Reply:
-        """Run one command of the core on each of a batch of integer operands.
+        """Run one command of the core on a batch of raw integer operands.
 
-        U and X are (m, 4, 4, 2) in Q(2, f), as in `tmesh.golden.fixed`; U is None for a command
-        without an operator. No norm or trace is checked, so no floating point decides whether the
-        call succeeds. Raises `NotSupported` unless the device has the command.
+        The operators `u` and the matrices `x` are (m, 4, 4, 2) in Q(2, f), as in
+        `tmesh.golden.fixed`. `u` is None for a command without an operator. Norms and traces are
+        not checked, because such floating-point checks could differ between machines. Raises
+        `NotSupported` unless the device has the command.
         """
         raise NotSupported(f"the {self.name} device has no integer commands")
 
@@ -288,15 +293,15 @@ class Device(abc.ABC):
     def gossip(
         self, pairs: npt.ArrayLike, u: npt.ArrayLike, write: Literal["first", "both"] = "first"
     ) -> None:
-        """Combine resident states, one pair of `pairs` (m, 2) after another.
+        """Combine the stored states of `pairs` (m, 2) of agents under the 4×4 operator U = `u`.
 
-        The first agent of a pair takes its reduced state of U(a⊗b)U†; with ``write="both"`` the
-        second takes its own, too. The result is that of the order given, though independent pairs
-        overlap.
+        For a pair with the states a and b, the first agent takes its normalised partial trace of
+        U(a⊗b)U†. With ``write="both"``, the second agent takes the other partial trace. The result
+        is as if the pairs ran one after another.
 
-        U is any operator with ‖U‖₂ ≤ 1. One that is not unitary to within 4 LSB takes longer. A
-        pair whose weight Tr U(a⊗b)U† is below 2⁻⁸ keeps its states, and once all others are
-        combined `InvalidInput` names it.
+        U may be any operator with ‖U‖₂ ≤ 1, but one that is not unitary to within 4 LSB is slower.
+        A pair keeps its states if the trace of U(a⊗b)U† is below 2⁻⁸. The other pairs are still
+        combined, and `InvalidInput` then names the first such pair.
         """
         self._capacity()
         both = checks.choice("write", write, ("first", "both")) == "both"
@@ -312,10 +317,10 @@ class Device(abc.ABC):
             raise InvalidInput(f"u: the weight of the pair ({a}, {b}) is below 2⁻⁸")
 
     def swap_test(self, pairs: npt.ArrayLike) -> FloatArray:
-        """Apply the swap test to `pairs` (m, 2) of resident agents, one pair after another.
+        """Apply the swap test to the stored states of `pairs` (m, 2) of agents, in order.
 
-        The first agent of a pair takes r' = 2(a+b)/(3+a·b). Returns the visibilities (3+a·b)/4,
-        (m,).
+        For a pair with the Bloch vectors a and b, the first agent takes the state
+        2(a + b)/(3 + a·b). Returns each test's success probability (3 + a·b)/4, in an array (m,).
         """
         self._need_rounds()
         visibilities = self._swap_test(operands.pairs("pairs", pairs, self._resident))
@@ -329,13 +334,14 @@ class Device(abc.ABC):
         *,
         dephase: bool = True,
     ) -> tuple[FloatArray, IntArray]:
-        """Average each of `agents` (m,) with its `neighbours` (m, k), and purify the mean.
+        """Replace the stored state of each of `agents` (m,) by its mean with its `neighbours`.
 
-        The resident states change one agent after another. −1 marks a missing neighbour, and the
-        purification is ρ^κ/Tr ρ^κ.
+        `neighbours` is (m, k), with −1 for none. The agents are updated one after another. With
+        `dephase`, a mean keeps only its z component. Each mean ρ is then purified to ρ^κ/Tr ρ^κ,
+        with κ = `kappa`.
 
-        With `dephase` only the diagonals count. Returns S(diag ρ) in nats of each new state, and
-        its likelier outcome, both (m,).
+        Returns two arrays (m,): the entropy in nats of each new state's outcome probabilities, and
+        its likelier outcome.
         """
         self._need_rounds()
         order, only_z = checks.choice("kappa", kappa, KAPPAS), checks.flag("dephase", dephase)
@@ -347,14 +353,14 @@ class Device(abc.ABC):
     def advance(
         self, own: npt.ArrayLike, heard: npt.ArrayLike, kappa: int = 1, *, amplify: str = "purify"
     ) -> FloatArray:
-        """Return the updated opinions (m,) of agents whose states are not resident.
+        """Compute m agents' next opinions, from their `own` (m,) and those that they `heard`.
 
-        An opinion is the z component of a Bloch vector. `own` (m,) holds the agents' opinions, and
-        `heard` (m, k) the opinions that they cite, with NaN for none.
+        An opinion is the z component of a Bloch vector. `heard` is (m, k), with NaN for none. The
+        states stored on the device do not change.
 
-        An update takes the mean of all. With `amplify` "purify", the result is ρ^κ/Tr ρ^κ of the
-        mean. With "interfere", the agent's own state interferes with the mean. The resident states
-        do not change.
+        Each agent's opinion is averaged with those that it heard. If `amplify` is "purify", the
+        result is that mean ρ purified to ρ^κ/Tr ρ^κ, with κ = `kappa`. If it is "interfere", the
+        result is the swap test of the agent's state with the mean.
         """
         return self._advance(*self._check_opinions(own, heard, kappa, amplify))
 
@@ -410,8 +416,9 @@ class Device(abc.ABC):
     ) -> FloatArray:
         """Compute updated opinions for a batch small enough to fit the device's state memory.
 
-        Each of the `own` opinions is loaded twice. If `how` is "interfere", one copy becomes the
-        mean, and the other interferes with it.
+        Each opinion in `own` is averaged with its row of `heard`. If `how` is "purify", the mean is
+        purified with the exponent `kappa`. Otherwise the result is the swap test of the opinion
+        with the mean. The stored states are overwritten.
         """
         present = ~np.isnan(heard)
         count = len(own)
@@ -518,15 +525,23 @@ class Device(abc.ABC):
 
     @abc.abstractmethod
     def _gossip(self, pairs: IntArray, c: FloatArray, both: bool) -> None:
-        """Combine `pairs` (m, 2) under a unitary operator, given as its rows `c` (8, 16)."""
+        """Combine the stored states of `pairs` (m, 2) of agents under a unitary operator.
+
+        `c` (8, 16) is the operator, from `tmesh.golden.pauli.rows`. The first agent of a pair is
+        updated, and with `both` the second too.
+        """
 
     @abc.abstractmethod
     def _gossip_weighted(self, pairs: IntArray, c: FloatArray, both: bool) -> BoolArray:
-        """Combine `pairs` (m, 2) under any operator; flag the pairs whose weight vanished."""
+        """Combine the stored states of `pairs` (m, 2) of agents under any operator, unitary or not.
+
+        Returns a mask of the pairs left unchanged, because their result's trace was too small to
+        divide by.
+        """
 
     @abc.abstractmethod
     def _swap_test(self, pairs: IntArray) -> FloatArray:
-        """Swap-test `pairs` (m, 2), and return the visibilities (m,)."""
+        """Apply the swap test to `pairs` (m, 2) of agents; return the success probabilities."""
 
     @abc.abstractmethod
     def _update(
@@ -534,7 +549,8 @@ class Device(abc.ABC):
     ) -> tuple[FloatArray, IntArray]:
         """Set the first agent in each row of `members` (m, n) to the row's purified mean state.
 
-        Returns the entropy S(diag ρ) and the likelier outcome of each new state.
+        For each new state, returns the entropy of its two outcome probabilities, and the likelier
+        outcome.
         """
 
     @abc.abstractmethod

@@ -1,4 +1,4 @@
-"""The integer model as a device: the core's bits without the core."""
+"""A device that runs the integer model in software, and gives the same bits as the core."""
 
 from collections.abc import Iterator
 

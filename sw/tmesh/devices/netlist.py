@@ -12,11 +12,11 @@ if TYPE_CHECKING:
 
 
 class NetlistDevice(VerilatorDevice):
-    """The core after Yosys, with models of the vendor's cells; built at first use and cached.
+    """A device that simulates the core's synthesised netlist, with models of the FPGA's cells.
 
-    A large configuration takes long to build. vendor: its name in `tmesh_hw.vendor.VENDORS`, or an
-    object. `verilog` replaces the netlist: the tests use it to show that a fault of synthesis is
-    noticed.
+    The simulator is built at first use and cached; a large configuration takes long to build.
+    `vendor` is a name in `tmesh_hw.vendor.VENDORS`, or a `Vendor` object. `verilog` replaces the
+    netlist, so that tests can check that a faulty netlist is noticed.
     """
 
     name = "netlist"

@@ -1,7 +1,8 @@
-"""Norms of many small matrices, for the checks of operands.
+"""Fast norms of many small matrices, to validate a device's operands.
 
-LAPACK takes longer for a 4×4 matrix than the core does. So cheap proofs accept valid operands, and
-LAPACK only judges those that are refused, or within `MARGIN` of a limit.
+Computing a spectral norm with LAPACK takes longer than the core's operation itself. Cheap upper
+bounds therefore accept most operands. LAPACK runs only for matrices that exceed a limit, or come
+within `MARGIN` of it.
 """
 
 import numpy as np
@@ -28,9 +29,10 @@ def spectral_2x2(array: ComplexArray) -> FloatArray:
 
 
 def is_positive_definite(array: ComplexArray) -> BoolArray:
-    """Tell for each Hermitian matrix (..., n, n) whether its eigenvalues exceed `MARGIN`.
+    """Tell for each Hermitian matrix (..., n, n) whether it is safely positive definite.
 
-    That holds if Gaussian elimination meets only positive pivots. Each step takes the whole batch.
+    The test runs Gaussian elimination on the whole batch at once, and requires positive pivots.
+    Eigenvalues must exceed `MARGIN`, which leaves room for rounding errors.
     """
     n = array.shape[-1]
     upper = np.moveaxis(array.reshape(-1, n, n), 0, -1).copy()

@@ -1,8 +1,8 @@
 """Validation and rounding of a device's operands.
 
-A device rounds its operands to the grid, the multiples of one LSB, so the limits apply to the
-rounded values. `reference` computes without rounding, but refuses the same operands. A failed check
-raises `InvalidInput` with the argument's `name`.
+A device rounds its operands to multiples of one LSB, so the limits apply to the rounded values. The
+float64 device computes without rounding, but refuses the same operands. A failed check raises
+`InvalidInput` with the argument's `name`.
 """
 
 import numpy as np
@@ -51,7 +51,10 @@ def bounded(name: str, array: ComplexArray, q: Q) -> ComplexArray:
 
 
 def check_norm(name: str, rounded: ComplexArray) -> None:
-    """Refuse a spectral norm of 2 or more. Below that, every entry fits the format."""
+    """Raise `InvalidInput` if a matrix in `rounded` has a spectral norm of 2 or more.
+
+    A smaller norm guarantees that every entry fits the core's number format.
+    """
     norm = norms.largest_beyond(rounded, 2)
     if not norm < 2:
         raise InvalidInput(f"{name} must have a spectral norm below 2, not {norm:.6g}")
@@ -118,7 +121,8 @@ def is_unitary(array: ComplexArray, lsb: float) -> bool:
 def bloch_vectors(name: str, value: object, q: Q) -> FloatArray:
     """Validate `value` as Bloch vectors (n, 3) of length at most 1 + 4 LSB.
 
-    A vector longer than 1 by more than 2 LSB is shortened radially, as a device shortens its own.
+    Returns them as an array. Any vector that exceeds length 1 by more than 2 LSB is scaled back to
+    about 1.
     """
     array = checks.reals(name, value)
     if array.ndim != 2 or array.shape[1] != 3:
@@ -172,7 +176,10 @@ def agents(name: str, value: object, loaded: int) -> IntArray:
 
 
 def neighbours(name: str, value: object, count: int, loaded: int) -> IntArray:
-    """Validate `value` as resident agents (count, k), −1 for none; k ≤ `MOST_NEIGHBOURS`."""
+    """Validate `value` as the neighbours of `count` agents: agent numbers of shape (count, k).
+
+    Each number must be below `loaded`, or −1 for no neighbour. k is at most `MOST_NEIGHBOURS`.
+    """
     form = f" ({count}, k), −1 for none"
     array = checks.integers(name, value, form)
     if array.shape == (0,) and count == 0 and isinstance(value, list | tuple):
@@ -201,11 +208,14 @@ def form(c: FloatArray, q: Q) -> IntArray:
 
 
 def length(array: ComplexArray) -> FloatArray:
-    """Return the Bloch length |r| of Hermitian matrices (..., 2, 2): their eigenvalues' gap."""
+    """Return the Bloch vector's length for each Hermitian matrix (..., 2, 2).
+
+    It equals the difference between the matrix's two eigenvalues.
+    """
     z = array[..., 0, 0].real - array[..., 1, 1].real
     return np.asarray(np.hypot(z, 2 * np.abs(array[..., 0, 1])))
 
 
 def _parts(array: ComplexArray) -> FloatArray:
-    """View complex numbers as real and imaginary parts, (..., 2); copy them only if scattered."""
+    """View complex numbers as (real, imaginary) pairs, (..., 2), without a copy if possible."""
     return np.ascontiguousarray(array, dtype=np.complex128)[..., None].view(np.float64)

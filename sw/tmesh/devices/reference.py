@@ -153,13 +153,13 @@ class ReferenceDevice(Device):
 
 
 def _mark_borderline(p: FloatArray, q: Q) -> BoolArray:
-    """Flag the weights `p` so close to the minimum 2⁻⁸ that the core may round them across it.
+    """Flag the traces `p` so near 2⁻⁸ that the core's rounding could put them on either side.
 
-    The caller lets the integer model judge these, so that all devices refuse the same pairs.
-
-    The margin covers the core's error, `bounds.WEIGHT`, and as much again from rounding the
-    operands. It is capped at half the minimum. That matters only in formats below 11 bits, where
-    the core's weight is too coarse to trust.
+    A device refuses to normalise a state whose trace is below 2⁻⁸. For the flagged traces, the
+    float64 device asks the integer model, so that all devices refuse the same inputs. `q` is the
+    core's number format.
     """
+    # The margin covers the core's error and the rounding of the operands. The cap matters only in
+    # formats below 11 bits, where the core's weight is too coarse to trust.
     margin = min(4 * bounds.WEIGHT * q.lsb, MINIMUM_WEIGHT / 2)
     return np.abs(p - MINIMUM_WEIGHT) <= margin

@@ -7,10 +7,11 @@ from tmesh.numeric import ComplexArray, FloatArray, Q
 
 
 def states(rho: ComplexArray, q: Q) -> ComplexArray:
-    """Return the computed states (..., 2, 2) with trace 1 and a diagonal between 0 and 1.
+    """Correct computed density matrices `rho` (..., 2, 2) for rounding, so that they are valid.
 
-    Rounding may push a pure state out of the Bloch ball, and a small weight magnifies that. A state
-    that a device would refuse as input is shortened radially, rounding towards zero.
+    The results have trace 1 and a diagonal between 0 and 1. Rounding may also leave a Bloch vector
+    so far above length 1 that a device would refuse it as input. Such a vector is scaled to length
+    1, rounding towards zero in the format `q`.
     """
     half = (rho[..., 0, 0].real - rho[..., 1, 1].real) / 2
     across, long = rho[..., 0, 1], length(rho)

@@ -1,9 +1,9 @@
-"""The scheduler that packs events on resident states into bundles for the core's lanes.
+"""The scheduler that packs gossip events into bundles, so that the core's lanes run in parallel.
 
-The result equals that of one event after another. An event reads its two agents and writes the
-first, or both. Other events may overlap or overtake it, unless one of them writes a state that the
-other reads or writes. A read and a later write of the same agent may share a cycle: the core reads
-before it writes.
+An event reads the stored states of two agents, and writes the first or both. The schedule gives the
+same result as running the events one by one. Two events may overlap or change order, unless one
+writes a state that the other reads or writes. A read and a later write of one state may share a
+cycle, because the core reads before it writes.
 """
 
 import numpy as np
@@ -16,12 +16,12 @@ from tmesh.numeric import BoolArray, IntArray
 def bundles(pairs: IntArray, both: bool, agents: int, lanes: int, distance: int) -> IntArray:
     """Schedule the gossip of `pairs` (m, 2) of agents; return each pair's bundle number (m,).
 
-    A bundle has one operation for each of the core's `lanes`, and lane i mod `lanes` writes agent
-    i. A written state can be read `distance` cycles later.
+    A pair updates its first agent, and with `both` the second too. The core has `lanes` lanes, and
+    only lane i mod `lanes` can update agent i. A written state can be read `distance` cycles later.
 
-    A pair occupies the lane of its first agent. With `both`, it also occupies the second agent's
-    lane; if that is the same lane, in its next free cycle. Each pair gets the earliest cycle in
-    which its operands are ready. Idle cycles get no bundle, because the core stalls by itself.
+    Each pair gets the earliest cycle in which its states are ready and its lanes are free. If one
+    lane must update both agents, it also uses its next free cycle. Cycles without work get no
+    bundle, because the core stalls by itself.
     """
     agents, lanes = checks.integer("agents", agents), checks.integer("lanes", lanes, least=1)
     distance = checks.integer("distance", distance, least=1)

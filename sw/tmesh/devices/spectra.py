@@ -1,7 +1,7 @@
 """The host's client for SPECTRA, the command that finds the eigenvalues of many 4×4 matrices.
 
-NumPy needs a dozen passes over a batch to check, round and pack it, which takes longer than the
-board needs for the eigenvalues. So one compiled loop does all three.
+The matrices must be checked, rounded and packed before they are sent. In NumPy, that would take
+longer than the board needs for the eigenvalues, so one compiled loop does all three.
 """
 
 import numpy as np
@@ -58,7 +58,10 @@ class SpectraClient:
         return numbers
 
     def run_command(self, x: IntArray) -> fixed.Reply:
-        """Run the operation EIGENVALUES_4 by SPECTRA, for m ≥ 1 integer matrices (m, 4, 4, 2)."""
+        """Compute eigenvalues and entropy of m ≥ 1 integer matrices (m, 4, 4, 2), by SPECTRA.
+
+        The reply has the same form as that of the matrix operation EIGENVALUES_4.
+        """
         numbers = self.solve_records(pack_records(x[:, *_TRIANGLE.T], self._config))
         return fixed.Reply(
             y=np.zeros(x.shape, dtype=np.int64),

@@ -22,10 +22,10 @@ if TYPE_CHECKING:
 
 
 class VerilatorDevice(EngineDevice):
-    """The Verilated core; built at first use and cached.
+    """A device that simulates the core with Verilator, which builds it at first use and caches it.
 
-    `trace` names a waveform file (.vcd or .fst). `verilog` replaces the generated Verilog: the
-    tests use it to show that a changed core is noticed.
+    `trace` names a waveform file to write (.vcd or .fst). `verilog` replaces the generated Verilog,
+    so that tests can check that a faulty core is noticed.
     """
 
     name = "verilator"

@@ -110,7 +110,7 @@ class Decision:
         return quorum(self.agents.bit_count(), self.faults)
 
     def is_of_all(self, agents: int, faults: int) -> bool:
-        """Return whether the deciders are agents 0 to `agents` − 1, with the bound `faults`."""
+        """Return whether agents 0 to `agents` − 1 decide, and tolerate `faults` Byzantine ones."""
         return (self.agents, self.faults) == ((1 << agents) - 1, faults)
 
     def body(self, vote: Vote) -> bytes:
@@ -131,7 +131,10 @@ class Decision:
         return signer.sign(self.body(vote))
 
     def holding(self, keys: KeySet, vote: Vote, signed: Mapping[int, bytes]) -> dict[int, bytes]:
-        """Return the entries of `signed` that are valid signatures of `vote` by deciders."""
+        """Verify the signatures of `vote` in `signed`, and return the valid ones by author.
+
+        A signature is valid only if its author is one of this decision's agents.
+        """
         try:
             body = self.body(vote)
         except InvalidInput:
@@ -324,13 +327,15 @@ class Certificate:
 
 @dataclasses.dataclass(frozen=True)
 class ValueCertificate(Certificate):
-    """A certificate of *sections*, as nodes hand it out: a quorum signed `slot` and `verdict`.
+    """The certificate that a node returns in the protocol *sections*.
 
-    For a choice, `decision.labels` are the caller's labels and the winner, and `outcome` is the
-    winner's place among them. The signatures cover neither the other labels nor the deciders, so
-    check the deciders with `tmesh.node.members.Swarm.verify`.
+    It proves that a quorum signed `verdict` as the value of `slot`. The signatures do not cover the
+    list of deciders, so check that with `tmesh.node.members.Swarm.verify`.
 
-    The fields after `verdict` describe the call that returned it, and are not in its bytes.
+    For a choice, `decision.labels` holds the winning label and the labels that the caller asked
+    about. `outcome` is the winner's index there. Only the winner is signed.
+
+    The fields after `verdict` describe the call that returned the certificate, and are not encoded.
     """
 
     verdict: Value
@@ -358,7 +363,10 @@ class ValueCertificate(Certificate):
         return cls(labelled, vote._replace(outcome=outcome), signers, signatures, verdict)
 
     def with_labels(self, labels: Iterable[str]) -> Self:
-        """Return a copy whose decision lists `labels` and the winner. Signatures stay valid."""
+        """Return a copy of a choice's certificate that lists `labels` besides the winning label.
+
+        Only the winning label is signed, so the signatures stay valid.
+        """
         placed, outcome = _place_winner(self.slot, self.verdict, labels)
         decision = dataclasses.replace(self.decision, labels=placed)
         vote = self.vote._replace(outcome=outcome)
@@ -373,7 +381,7 @@ class ValueCertificate(Certificate):
 
     @property
     def value(self) -> Any:
-        """The label, array, Rotation, or dict of Rotations by agent; None if inconclusive."""
+        """The result: a label, array, Rotation, or Rotations by agent; None if inconclusive."""
         return self.verdict.result
 
     @cached_property
@@ -410,10 +418,11 @@ def _read_first_certificate(parts: list[Any], data: bytes) -> Certificate:
 
 
 def _place_winner(slot: Slot, verdict: Value, labels: Iterable[str]) -> tuple[tuple[str, ...], int]:
-    """Return a certificate's sorted labels, including the winner, and the winner's index.
+    """Return the sorted labels for a choice's certificate, and the index of the winning label.
 
-    The winner is the label that `verdict` chose. For kinds other than choice there are no labels. A
-    slot that changes the members always gives ("no", "yes") and 1.
+    The winner, which `verdict` names, is added to `labels` if it is missing. A verdict that is not
+    a choice gives no labels and index 0. A decision on a change of members always gives
+    ("no", "yes") and index 1.
     """
     if verdict.kind != "choice":
         return (), 0

@@ -1,13 +1,16 @@
 """The voting rules of the protocol *sections*: `Rules`, with Tendermint's locking rule.
 
-In `Rules`, an agent that has committed attests its highest lock as soon as an epoch begins (the
-rule *Keep*). A Byzantine agent can exploit that: it completes locks in private and shows them late,
-so honest agents never attest one value together. Here an agent attests only when its caller passes
-`Collapsed`: its own value in epoch 1, and the epoch's proposal afterwards. An honest proposer
-therefore brings all honest agents to one value.
+In `Rules`, an agent that has committed attests its highest lock as soon as an epoch begins
+(the rule *Keep*). A Byzantine agent can exploit that: it completes locks in private and reveals
+them late, so honest agents keep attesting different values.
 
-The safety argument of `Rules` stands. An agent that committed v attests w ≠ v only with a lock of w
-after its commit, so it cannot help to make the first such lock.
+Here an agent attests only the value that its caller passes in `Collapsed`. That is the agent's own
+result in epoch 1, and the proposer's value in later epochs. An honest proposer therefore brings all
+honest agents to one value.
+
+The safety argument of `Rules` still holds. An agent that committed to a value attests a different
+one only after seeing a later lock of it. It therefore cannot help to form the first lock of a
+different value.
 """
 
 from tmesh.finality.rules import Act, Reply, Rules, State
@@ -37,7 +40,10 @@ class ProposalRules(Rules):
         return state
 
     def _advance(self, state: State, replies: list[Reply]) -> State:
-        """Advance as `Rules` does, and also leave epoch 1 once no outcome can reach a quorum."""
+        """Enter epoch 2 if the attestations of epoch 1 are too split to reach a quorum.
+
+        Otherwise act like `Rules`: record new locks, and catch up with agents in later epochs.
+        """
         if state.epoch == 1 and self._is_divided(state):
             return self._enter(state, 2, replies)
         return super()._advance(state, replies)

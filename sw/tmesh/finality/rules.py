@@ -1,16 +1,20 @@
 """The rules that make a decision final, as a pure state machine: one agent, one decision.
 
 `Rules.step` takes a state and a message and returns a new state and messages. It has no clock, no
-input or output and no randomness, so that every schedule can be tried. The signers of a vote are a
-bitmask, in which bit a stands for agent a.
+input or output and no randomness, so that a model checker can try every order of events. The
+signers of a vote are a bitmask, in which bit a stands for agent a.
 
-Safety, in any schedule, while at most f of n > 3f agents are Byzantine. Two quorums of q = ⌊(n +
-f)/2⌋ + 1 agents share an honest one. Let q commits of epoch e for v exist. Let w ≠ v be locked in
-some epoch from e on, and take the first such lock, of epoch e′. An honest agent both committed in e
-and attested w in e′. If e′ = e, two outcomes were locked in e, though an agent attests one an
-epoch. Let e′ > e. An agent commits only in its current epoch, so it committed before it attested w.
-It was then bound to v or to a later lock. That lock was for v, since e′ is the first epoch with a
-lock for another outcome. So it attested v in e′, a contradiction.
+The rules are safe: once a quorum commits to outcome v in epoch e, no other outcome is locked from e
+on. This holds while at most f of the n > 3f agents are Byzantine. Any two quorums of
+⌊(n + f)/2⌋ + 1 agents then share an honest one.
+
+Proof: suppose that epoch e′ is the first from e on with a lock of another outcome, w. Some honest
+agent both committed to v in e and attested w in e′. If e′ = e, both outcomes were locked in e,
+although an honest agent attests only once in an epoch.
+
+So e′ > e. An agent commits only in its current epoch, so this one committed before it attested w.
+It could then attest only v, or the outcome of a later lock. By the choice of e′, any such lock was
+for v too. So it attested v in e′, a contradiction.
 """
 
 import dataclasses
@@ -103,7 +107,7 @@ class Sign:
 class Start:
     """Request to the caller: start an epoch's timer, and report its end with `Expired`.
 
-    Later epochs must last longer.
+    The caller must give each epoch a longer timeout than the one before.
     """
 
     epoch: int
@@ -111,9 +115,10 @@ class Start:
 
 @dataclasses.dataclass(frozen=True)
 class Begin:
-    """Notice that an epoch begins, with the locked `outcomes` that the agent may adopt.
+    """Notice to the caller that `epoch` begins, with the locked `outcomes` the agent may adopt.
 
-    If there is exactly one, the agent's opinion starts from it; otherwise from its evidence.
+    If exactly one outcome is listed, the agent starts the epoch certain of that outcome. Otherwise
+    it starts from its own evidence.
     """
 
     epoch: int
@@ -140,9 +145,10 @@ class State:
     - tallies: each known vote, with the bitmask of its signers.
     - timed: whether the current epoch's timer has started.
 
-    The tallies hold at most 5 (2 `HORIZON` + 1) + 2 votes of one author. For each epoch, they keep
-    two commits and two attestations, or three if one has a quorum. They also keep the author's last
-    enter vote, and its attestation of the highest lock.
+    The size of `tallies` is bounded. It covers the epochs within `HORIZON` of the current one. For
+    each author and epoch, it keeps two commits and two attestations, or three if one has a quorum.
+    It also keeps the author's last enter vote, and its attestation of the highest lock. That makes
+    at most 5 (2 `HORIZON` + 1) + 2 votes of one author.
     """
 
     epoch: int = 1
@@ -267,7 +273,8 @@ class Rules:
     def _advance(self, state: State, replies: list[Reply]) -> State:
         """Record new locks, and catch up to a later epoch if there is proof that it has begun.
 
-        The proof is a lock of that epoch, or more agents in or beyond it than can be Byzantine.
+        Either of two things proves that: a lock of that epoch, or `faults` + 1 agents that have
+        reached it. At least one of those agents must be honest.
         """
         seen = {lock.outcome: lock.epoch for lock in state.locks}
         known = [Lock(vote.epoch, vote.outcome) for vote in self._locked(state)]
@@ -298,7 +305,10 @@ class Rules:
         return self._sign(state, Vote(Act.ATTEST, state.epoch, held), replies)
 
     def _clock(self, state: State, replies: list[Reply]) -> State:
-        """Start the epoch's timer once n − f agents have reached this epoch or a later one."""
+        """Request the current epoch's timer, once enough agents have reached this epoch.
+
+        Enough means all deciders but `faults`. An agent that is in a later epoch counts too.
+        """
         here = state.epoch <= self._reached(state, self.agents.bit_count() - self.faults)
         if state.timed or not here:
             return state
@@ -315,7 +325,8 @@ class Rules:
     def _held(self, state: State) -> int | None:
         """Return the only outcome that the agent may attest, or None if it has never committed.
 
-        That is the outcome of the highest lock after its last commit, or else of that commit.
+        This is the outcome of the agent's last commit. If the agent has seen locks from later
+        epochs, it is the outcome of the latest lock instead.
         """
         if state.bound is None:
             return None
@@ -357,7 +368,11 @@ class Rules:
         return self._count(state, vote, 1 << self.me)
 
     def _count(self, state: State, vote: Vote, signers: int) -> State:
-        """Add signers to a vote's tally. Return `state` itself if none is new and useful."""
+        """Return a voting state that also records the agents in `signers` as signers of `vote`.
+
+        If that adds nothing, `state` itself is returned. That happens if the votes are known or
+        outdated, or if their authors have already signed two conflicting ones.
+        """
         rivals = [
             voters
             for other, voters in state.tallies
@@ -391,8 +406,9 @@ class Rules:
     def _trimmed(self, state: State) -> State:
         """Bound the state's memory by dropping votes over `HORIZON` epochs from the current one.
 
-        Enter votes and the commits that made the decision final stay. So do the attestations of the
-        highest lock, because agents that committed to an older lock need to see them.
+        Three kinds of vote are always kept: enter votes, the commits that made the decision final,
+        and the attestations of the highest lock. Agents that committed to an older lock need those
+        attestations before they may change their vote.
         """
         last = max(state.locks, default=None)
         tallies = tuple(

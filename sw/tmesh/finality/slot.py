@@ -44,7 +44,11 @@ class Slot:
         return hashlib.sha256(cbor2.dumps(["tmesh slot 1", self.resource, self.number])).digest()
 
     def build_signed_bytes(self, form: int, epoch: int, body_hash: bytes) -> bytes:
-        """Return the bytes to sign for an item in this slot. The signer prepends the swarm id."""
+        """Return the bytes to sign for an item of this slot, such as a vote or an opening.
+
+        `form` is the item's type code, and `body_hash` the hash of its content. The swarm id is not
+        included, because the signer prepends it.
+        """
         return b"tmesh item 1" + self.id + bytes([form]) + epoch.to_bytes(4) + body_hash
 
     def normalise(self) -> "Slot":

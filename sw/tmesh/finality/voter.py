@@ -1,13 +1,15 @@
 """One agent's voting in one decision: `Rules` with keys, signatures and a journal.
 
-Memory is bounded. A voter keeps the votes within `HORIZON` epochs of its own, and of those two
-attestations and two commits for each author and epoch: two already prove a lie. It also keeps one
-more attestation that arrived in a quorum, each author's latest enter vote, and the highest lock. A
-vote of a far later epoch counts as an enter vote. So a liar adds at most 167 votes.
+A Byzantine agent can make a voter store at most 167 votes. The voter keeps only the votes within
+`HORIZON` epochs of its current epoch. For each author and epoch, it keeps two attestations and two
+commits, as two already prove a lie. It also keeps a third attestation that is part of a quorum,
+each author's latest enter vote, and the highest lock. A vote beyond the horizon only shows that its
+author has entered that epoch.
 
-These limits cost no progress. A quorum that arrives together counts in any epoch, unless another
-outcome has one there, and old locks travel as a whole. An agent that is far behind enters the last
-epoch that f + 1 have reached, and the next exchange brings the votes that it left out.
+These limits do not block progress. A whole quorum of votes in one message counts in any epoch,
+unless another outcome has a quorum there. Old locks are therefore sent whole. An agent that is far
+behind jumps to the latest epoch that an honest agent has provably reached. Its neighbours then
+resend the votes that it dropped.
 """
 
 import dataclasses
@@ -66,9 +68,11 @@ Signed = Mapping[Vote, Mapping[int, bytes]]
 
 
 def pack(votes: Signed) -> bytes:
-    """Encode votes for sending: ascending, each with a bitmask of authors and their signatures.
+    """Encode signed votes as CBOR for sending.
 
-    Raises `InvalidInput` for votes that `unpack` would refuse.
+    `votes` maps each vote to its signatures by author. The encoding lists the votes in sorted
+    order, each with a bitmask of its authors and their signatures. Raises `InvalidInput` for votes
+    that `unpack` would refuse.
     """
     if not votes:
         return NO_VOTES
@@ -176,16 +180,16 @@ class Summary:
 
 
 class Voter:
-    """Runs `Rules` for the agent of `signer`: signs its votes, and verifies and stores others'.
+    """One agent's voting in one decision: it signs votes, verifies others', and applies `Rules`.
 
-    The caller acts on the `Begin`, `Start` and `Final` that collect in `replies`. The agent's own
-    signatures reach the `journal` before any other agent can get them. After a restart with the
-    same journal, the agent has all its votes and the proof of its last commit. Each decision needs
-    a separate journal.
+    The voter appends `Begin`, `Start` and `Final` messages to `replies`, and the caller must act on
+    them. The agent's signatures are written to `journal` before they can be sent. After a restart
+    with the same journal, the agent has all its votes and the lock behind its last commit. Each
+    decision needs a separate journal.
 
-    Each call computes its changes, writes them as one record, and only then applies them. After an
-    ``OSError`` the voter is unchanged, and the call can be retried. `hear` takes one such step for
-    every 32 distinct votes, and a retry continues after the last completed step.
+    Each call writes its changes as one journal record before it applies them. After an ``OSError``
+    the voter is therefore unchanged, and the call can be retried. Only `hear` may write several
+    records, one for every 32 distinct votes; a retry continues after the last one written.
     """
 
     def __init__(
@@ -235,11 +239,11 @@ class Voter:
 
     @property
     def divided(self) -> bool:
-        """Whether epoch 1 is split: n − f agents have attested, but not all the same outcome.
+        """Whether the agents disagree in epoch 1, so that the caller may end that epoch early.
 
-        Here n agents decide, and up to f are Byzantine. The caller may then end the epoch early. In
-        later epochs this is always False, as one contrary vote could otherwise end each of them
-        before a slow honest agent completes the quorum.
+        True if all deciders but `faults` have attested, and not all for the same outcome. Always
+        False after epoch 1. Otherwise one Byzantine vote could cut every epoch short, before a slow
+        honest agent completes the quorum.
         """
         if self.epoch > 1:
             return False
@@ -327,13 +331,13 @@ class Voter:
     def lacking(self, summary: Summary, limit: int | None = None) -> Signed:
         """Select the signatures to send to a neighbour, given the `summary` of those that it has.
 
-        At most `limit` are returned. Signatures that show an agent in a later epoch than the
-        neighbour knows come first. Then nearer epochs precede farther ones, and this agent's
-        signatures precede the others'.
+        At most `limit` signatures are returned. Priority goes to those that show the neighbour that
+        an agent has reached a later epoch. After that, votes nearer to the current epoch come
+        first, and this agent's signature precedes the others'.
 
-        Two cases ignore `limit`. An old lock is sent whole, because an agent far from its epoch
-        counts no part of it. Once the decision is final, only the certificate's missing signatures
-        are sent.
+        Two cases ignore `limit`. A lock from a much earlier epoch is sent whole, because the
+        neighbour would drop its votes if they arrived singly. Once the decision is final, the
+        result is all signatures of the certificate that the neighbour lacks.
         """
         if self.certificate is not None:
             return self._select_final_proof(self.certificate, summary)
@@ -379,10 +383,11 @@ class Voter:
         return {certificate.vote: missing} if missing else {}
 
     def _select_old_proof(self, summary: Summary) -> dict[Vote, dict[int, bytes]]:
-        """Return all signatures of this agent's highest lock, if a neighbour needs them together.
+        """Return all signatures of this agent's highest lock if it is old and a neighbour lacks it.
 
-        It does if the lock is at least `HORIZON` / 2 epochs old, and the neighbour's `summary`
-        shows no lock as high. Otherwise the result is empty.
+        Agents drop single votes of distant epochs, so an old lock must be sent whole. Old means at
+        least `HORIZON` / 2 epochs ago. The result is empty for a newer lock, or if the neighbour's
+        `summary` shows a lock at least as high.
         """
         last = max(self.state.locks, default=None)
         if last is None or last.epoch > self.epoch - HORIZON // 2:

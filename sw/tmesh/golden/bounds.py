@@ -1,20 +1,22 @@
 """Error bounds of the fixed-point model against exact mathematics, in LSB of Q(2, f).
 
 The bounds assume operands that the format represents exactly, and tests check them. The
-eigensolver's bounds are limits of measured errors. The others are derived worst cases. They hold
-for the real and the imaginary part of every entry of a result, to first order in the LSB except
-where a division amplifies the error.
+eigensolver's bounds are limits of measured errors, and the others are derived worst cases. They
+hold for the real and the imaginary part of every entry of a result. Terms of second order in the
+LSB are ignored, except where a division amplifies them.
 
-The derivations use the names of `tmesh.golden.fixed`: K = a ⊗ b, T = U K and the weight p. Both K
-and T are rounded to steps of h = ½ LSB, so an entry errs by at most h/√2. An entry of exactly 1 is
-clipped by h. The error E_K is Hermitian, so ‖E_K‖_F² ≤ (3·¼ + 1 + 12·½) h² and ‖E_K‖_F ≤ 2.78 h.
-Each row of E_T has a norm of at most √2 h.
+The derivations follow `tmesh.golden.fixed`, which applies an operator U to two states a and b. It
+computes K = a ⊗ b, then T = U K, and finally divides by the weight p = Tr T U†.
 """
 
 import math
 
 from tmesh import checks
 from tmesh.numeric import MULTIPLIER_WIDTH
+
+# K and T are rounded to steps of h = ½ LSB, so an entry errs by at most h/√2. An entry of exactly 1
+# is clipped by h. The error E_K of K is Hermitian, so ‖E_K‖_F² ≤ (3·¼ + 1 + 12·½) h² and ‖E_K‖_F ≤
+# 2.78 h. Each row of the error E_T of T has a norm of at most √2 h.
 
 #: The error of a Kronecker product, which is rounded once.
 KRON = 0.5
@@ -49,10 +51,11 @@ WEIGHTED = 2 * (0.5 * (1 + 3**0.5) ** 2 + 0.25 * 3**0.5) + SWAP_TEST
 def agent_round(kappa: int) -> float:
     """Return the error bound, in LSB, of a Bloch component after averaging and purifying.
 
-    Purifying computes ρ^κ/Tr ρ^κ by repeated squaring, and κ = `kappa` is a power of two. Rounding
-    the mean moves the Bloch vector by at most √3/2 LSB. Each squaring doubles the error and adds
-    √3/2 again. Shortening a result that is longer than 1 adds 1.5 LSB.
+    Purifying a state ρ computes ρ^κ/Tr ρ^κ by repeated squaring. The exponent κ = `kappa` must be a
+    power of two.
     """
+    # Rounding the mean moves the Bloch vector by at most √3/2 LSB. Each squaring doubles the error
+    # and adds √3/2 again. Shortening a result that is longer than 1 adds 1.5 LSB.
     return 0.5 * 3**0.5 * (2 * checks.power_of_two("kappa", kappa) - 1) + 1.5
 
 
@@ -81,52 +84,51 @@ ORTHOGONALITY = {2: 3.0, 4: 4.0, 8: 7.0}
 
 
 def entropy(f: int) -> float:
-    """Return the error bound of the entropy of a 4×4 matrix in nats, for the format Q(2, f).
+    """Return the error bound, in nats, of the entropy that the core computes for a 4×4 matrix.
 
-    Each of three zero eigenvalues that errs by δ adds δ − δ ln δ. The logarithm's table, the
-    product and the rounding of the result add the rest.
-
-    Interpolating ln m in 64 segments costs at most 64⁻²/8 = 3·10⁻⁵. With the logarithm's truncation
-    to 2⁻¹⁴, that is at most 10⁻⁴.
+    `f` is the number of fraction bits of the core's format. The worst case is a pure state, because
+    the entropy is most sensitive to errors in eigenvalues near zero.
     """
     f = checks.integer("f", f, least=2, most=MULTIPLIER_WIDTH - 2)
     delta = INNER_EIGENVALUE[4] * 2.0**-f
+    # Each of three zero eigenvalues that errs by δ adds δ − δ ln δ. Interpolating the logarithm in
+    # 64 segments costs at most 64⁻²/8 = 3·10⁻⁵, and with its truncation to 2⁻¹⁴ at most 10⁻⁴.
+    # Rounding the result adds ½ LSB.
     return 3 * delta * (1 - math.log(delta)) + 1e-4 + 2.0 ** -(f + 1)
 
 
 def evolve(p: float, f: int) -> float:
     """Return the error bound, in LSB, of both density matrices that `fixed.evolve` computes.
 
-    `p` is the weight Tr U(a⊗b)U†, by which the results are divided. The bound holds for any
-    operator with ‖U‖₂ ≤ 1. It is infinite if the weight's error δp may reach the weight itself
-    (f < 11).
-
-    Derivation: E_K and E_T are the errors from rounding K = a ⊗ b and T = U K to steps of h = ½
-    LSB. Let A be σ_k ⊗ I or I ⊗ σ_k. A Bloch component r errs by Re Tr((A − r) E)/p to first order,
-    where E = U E_K U† + E_T U†.
-
-    Since ‖U†(A − r)U‖_F ≤ 2√2 and ‖E_K‖_F ≤ 2.78 h, the first term is at most 7.87 h. The core
-    takes the upper triangle of T U†. The rows that weigh E_T then have norms of at most 3, 3, 1 and
-    1, so the second term is at most 8√2 h = 11.3 h.
-
-    The density matrix has half of that error, 4.8/p LSB. The factor 1/(1 − δp/p) covers the higher
-    orders.
+    That function applies an operator U with ‖U‖₂ ≤ 1 to the states a and b, and divides by the
+    weight `p` = Tr U(a⊗b)U†. A smaller weight therefore gives a larger bound. The bound is infinite
+    if the rounding error of the weight can reach `p` itself, as it can with `f` < 11 fraction bits.
     """
     p, f = checks.positive("p", p), checks.integer("f", f, least=2, most=MULTIPLIER_WIDTH - 2)
+    # E_K and E_T are the errors from rounding K = a ⊗ b and T = U K to steps of h = ½ LSB. Let A be
+    # σ_k ⊗ I or I ⊗ σ_k. A Bloch component r errs by Re Tr((A − r) E)/p to first order, where E = U
+    # E_K U† + E_T U†.
+    #
+    # Since ‖U†(A − r)U‖_F ≤ 2√2 and ‖E_K‖_F ≤ 2.78 h, the first term is at most 7.87 h. The core
+    # takes the upper triangle of T U†. The rows that weigh E_T then have norms of at most 3, 3, 1
+    # and 1, so the second term is at most 8√2 h = 11.3 h.
+    #
+    # The density matrix has half of that error, 4.8/p LSB. The factor 1/(1 − share) covers the
+    # higher orders.
     share = WEIGHT * 2.0**-f / p
     return 4.8 / p / (1 - share) + NORMALISE if share < 1 else float("inf")
 
 
 def purify(kappa: int) -> float:
-    """Return the error bound, in LSB, of ρ^κ/Tr ρ^κ computed by repeated squaring.
+    """Return the error bound, in LSB, of purifying a state ρ to ρ^κ/Tr ρ^κ, with κ = `kappa`.
 
-    Each squaring at most doubles the error of its input. Its only rounding is the division by the
-    trace, which adds `NORMALISE` to each component. A later squaring can move error between the
-    three components, so earlier roundings count √3 times.
+    The core squares and normalises the state log₂ κ times. Each squaring at most doubles the error
+    so far, and adds the rounding error of one division.
     """
     bound, earlier, kappa = 0.0, 0.0, checks.power_of_two("kappa", kappa)
     while kappa > 1:
         bound = 2 * earlier + NORMALISE
+        # A later squaring can move error between the three components, hence the factor √3.
         earlier = 2 * earlier + 3**0.5 * NORMALISE
         kappa //= 2
     return bound

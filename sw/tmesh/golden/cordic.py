@@ -1,9 +1,11 @@
 """CORDIC in integers, equal to the gateware bit for bit (Volder 1959; Walther 1971).
 
-Angles count half turns: 1.0 stands for π and wraps at ±1, so sums of angles need no care.
-Vectoring gives the principal value, atan(y/x) in [−½, ½], and the length with the sign of x: then
-(x, y) = length · (cos, sin) for every input, and no angle leaves the range of the iterations. For
-(0, 0), where every angle is right, it is 0.555.
+CORDIC has two modes. *Rotation* turns a vector (x, y) by an angle, and *vectoring* finds its length
+and angle. Angles are in half turns: 1.0 stands for π, and they wrap around at ±1.
+
+Vectoring returns the angle atan(y/x), which is in [−½, ½], and a length with the sign of x. So
+(x, y) = length · (cos, sin) holds in all four quadrants. The angle of (0, 0) is arbitrary, and
+comes out as 0.555.
 """
 
 import dataclasses
@@ -21,10 +23,11 @@ from tmesh.numeric import IntArray
 
 @dataclasses.dataclass(frozen=True)
 class CordicFormat:
-    """Word lengths derived from the format Q(2, f) of operands and results.
+    """The CORDIC's internal word lengths, for operands and results with `f` fraction bits.
 
-    Coordinates are Q(4, fraction) with six guard bits, because every iteration truncates twice
-    and a solver chains dozens of rotations; angles are Q(1, angle).
+    Coordinates have 4 integer bits and f + 6 fraction bits. The six extra bits absorb rounding
+    errors, as the eigensolver chains dozens of rotations. Angles are in half turns, with a sign bit
+    and f + 8 fraction bits.
     """
 
     f: int
@@ -39,7 +42,10 @@ class CordicFormat:
 
     @property
     def width(self) -> int:
-        """The bits of a CORDIC coordinate. Four are integer bits, to hold 2·√2 times the gain."""
+        """The total bits of a CORDIC coordinate: its fraction bits and four integer bits.
+
+        The integer bits hold the longest input vector, 2√2, multiplied by the CORDIC gain.
+        """
         return self.fraction + 4
 
     @property
@@ -49,7 +55,7 @@ class CordicFormat:
 
     @property
     def iterations(self) -> int:
-        """The number of micro-rotations by atan 2⁻ⁱ; the last one resolves 2^-(f+2) rad."""
+        """The number of CORDIC iterations, enough to resolve an angle to 2^-(f+2) radians."""
         return self.f + 3
 
     @functools.cached_property
@@ -113,6 +119,7 @@ def _transform(
             near = (1 << i) >> 1  # rounds to the nearest, halves up
             right, up = (x + near) >> i, (y + near) >> i
             x, y, z = x - ((up ^ d) - d), y + ((right ^ d) - d), z - ((angles[i] ^ d) - d)
+        # A sum of shifted, truncated copies undoes the gain. It rounds to nearest, halves down.
         long, high = HALF, HALF
         for digit in range(TERMS):
             long += digits[digit, 0] * ((x << GUARD) >> digits[digit, 1])
@@ -126,9 +133,10 @@ def transform(
 ) -> tuple[IntArray, IntArray, IntArray]:
     """Run CORDIC vectoring or rotation on arrays that broadcast, and return the new (x, y, z).
 
-    Vectoring returns the length, the residual y and the angle. Rotation returns the rotated x and
-    y, and the residual angle. A sum of eight shifted and truncated copies undoes the CORDIC gain.
-    That sum is rounded to nearest, halves down.
+    Vectoring turns (x, y) onto the x axis. It returns the signed length, the remaining y near zero,
+    and the vector's angle. Rotation turns (x, y) by the angle z. It returns the new x and y, and
+    the remaining angle near zero. Angles are in half turns, and the CORDIC gain is already divided
+    out.
     """
     operands = [checks.integers(*named) for named in (("x", x), ("y", y), ("z", z))]
     try:

@@ -224,9 +224,11 @@ class EngineModel:
         return Status.OK
 
     def _settle_and_count(self, fraction: fractions.Fraction, squarings: int) -> IntArray:
-        """Divide and purify `fraction` to get a new Bloch vector (1, 3), and return that vector.
+        """Finish an update of a state: divide `fraction` out, and return the Bloch vector (1, 3).
 
-        Also counts the operation, and any saturation, in the engine's counters.
+        `fraction` holds the vector's numerator and denominator. After the division, the state is
+        purified by applying ρ → ρ²/Tr ρ² `squarings` times. The engine's counters record the
+        operation and any saturation.
         """
         r, saturated = fractions.settle(fraction, squarings, self.config.f)
         self.counters[Counter.ROUNDS] += 1
@@ -235,7 +237,12 @@ class EngineModel:
         return r
 
     def _audit(self, asked: dict[str, int], body: Words, reply: npt.NDArray[np.void]) -> Status:
-        """Answer an AUDIT: average and purify the opinions, and compare with the claimed result."""
+        """Execute AUDIT: recompute an agent's updated opinion, and compare it with its claim.
+
+        `body` holds the agent's opinion, the opinions that it cited, and the claimed result. The
+        update averages the opinions and purifies the mean. The result and the comparison go into
+        `reply`.
+        """
         count, parts = asked["others"] + 2, self.config.link // 32
         z = body[:count].view(np.int32).astype(np.int64)
         if np.any((z < self.config.q.min) | (z > self.config.q.max)):

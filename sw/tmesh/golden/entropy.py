@@ -1,7 +1,8 @@
 """The von Neumann entropy −Σ λ ln λ in integers, equal to the gateware bit for bit.
 
-With λ = m·2⁻ˢ and m in [1, 2), −λ ln λ = 2⁻ˢ·m·(s ln 2 − ln m): ln m by linear interpolation in a
-table, then one multiplication. An eigenvalue is clipped to [0, 1] first.
+Each eigenvalue λ is clipped to [0, 1], and written as m·2⁻ˢ with a mantissa m in [1, 2). Then −λ ln
+λ = 2⁻ˢ·m·(s ln 2 − ln m). This takes one multiplication, once ln m has been interpolated linearly
+from a table.
 """
 
 import itertools
@@ -36,7 +37,10 @@ def logarithms() -> tuple[list[int], list[int]]:
 
 
 def doublings(f: int) -> list[int]:
-    """Tabulate s·ln 2 for each left shift s that can bring an eigenvalue into [1, 2)."""
+    """Tabulate s·ln 2 in fixed point, for the logarithm of an eigenvalue λ = m·2⁻ˢ.
+
+    The table has one entry for each shift s that can bring the mantissa m into [1, 2).
+    """
     steps = CordicFormat(f).fraction + 1
     return [round(s * math.log(2) * (1 << LOG_FRACTION)) for s in range(steps)]
 

@@ -1,8 +1,12 @@
 """The core's arithmetic in integer NumPy, equal to the gateware bit for bit.
 
 A complex integer matrix is one int64 array with a last axis of 2 (real, imaginary part). A 2×2
-matrix is (..., 2, 2, 2), a 4×4 one (..., 4, 4, 2). With the core's format Q(2, f) of width w = f +
-2, the steps of the two-body datapath and each place where a value is rounded are:
+matrix is (..., 2, 2, 2), a 4×4 one (..., 4, 4, 2). The format Q(i, f) has i integer bits, including
+the sign, and f fraction bits.
+
+The main operation applies a 4×4 operator U to two qubit states a and b. It computes Y = U(a⊗b)U†,
+takes both partial traces Tr_i, and divides them by the weight p = Tr Y. Before the division,
+numerators and p are shifted left by s bits. The table shows where values are rounded:
 
 ===========  =====================  =======================================  ==================
 value        format                 rounded                                  overflow
@@ -17,8 +21,8 @@ numerators   Q(1, f+1), scaled      once, after scaling by 2^s (½ ≤ 2^s p)   
 results      Q(2, f)                once, from the full product              cannot
 ===========  =====================  =======================================  ==================
 
-Numerators are the Bloch components times the weight (Y₀₀ − Y₁₁ and 2Y₀₁ of the reduced matrix),
-so an error in them counts half in the density matrix.
+The numerators are a result's Bloch components before the division by p. A density matrix holds half
+of each Bloch component, so it gets half of their error.
 """
 
 import dataclasses
@@ -93,12 +97,14 @@ def kron(a: IntArray, b: IntArray, f: int, fine: bool) -> tuple[IntArray, BoolAr
 def operator_mac(
     left: IntArray, x: IntArray, right: IntArray, f: int, hermitian: bool
 ) -> tuple[IntArray, BoolArray]:
-    """Return Y = L X R† at full width, and an overflow flag for each product.
+    """Multiply three 4×4 matrices to Y = L X R†; return Y unrounded, and its overflow flags.
 
-    All matrices are (..., 4, 4, 2). L and R are in Q(2, f), and X in any format of f+2 bits.
+    L = `left` and R = `right` are in Q(2, f), and X = `x` is in any format of f + 2 bits. All have
+    the shape (..., 4, 4, 2). The intermediate product L X is rounded to the format of X, and may
+    overflow.
 
-    The intermediate T = L X is rounded to the format of X. With `hermitian` the upper triangle is
-    mirrored and the diagonal made real, which is exact for L = R and Hermitian X.
+    With `hermitian`, Y is made Hermitian by mirroring its upper triangle and keeping the real part
+    of its diagonal. Use this if L = R and X is Hermitian.
     """
     t, flag = saturate(round_shift(matmul(left, x), f), f + 2, SLACK)
     y = matmul(t, dagger(right))
@@ -118,18 +124,19 @@ def partial_trace(x: IntArray, keep: int) -> IntArray:
 
 
 def reciprocal(p: IntArray, f: int) -> IntArray:
-    """Return ⌊2^(2f+7) / p⌋, clipped to f+3 bits, for p of f+5 bits with its top bit set.
+    """Return 1/p in fixed point with f + 2 fraction bits, rounded down and clipped to below 2.
 
-    With p read as a number in [½, 1) this is 1/p in (1, 2] with f+2 fraction bits.
+    `p` is a number in [½, 1) with f + 5 fraction bits.
     """
     return np.minimum((1 << (2 * f + 7)) // p, (1 << (f + 3)) - 1)
 
 
 def normalise(y: IntArray, f: int) -> Normalised:
-    """Divide Hermitian matrices (..., states, 2, 2, 2) by their common trace, the weight.
+    """Divide groups of Hermitian 2×2 matrices by their trace, to get density matrices in Q(2, f).
 
-    Inputs have 2f+1 fraction bits. A weight below 2^-8 sets `vanished` and gives maximally mixed
-    states; one of 2 or more saturates.
+    `y` is (..., states, 2, 2, 2) with 2f + 1 fraction bits, and the states of a group have the same
+    trace. A trace below 2⁻⁸ sets the result's flag `vanished`, and gives maximally mixed states. A
+    trace of 2 or more sets `saturated`.
     """
     full = 2 * f + 2
     p = y[..., 0, 0, 0, 0] + y[..., 0, 1, 1, 0]
@@ -168,13 +175,14 @@ def evolve(u: IntArray, a: IntArray, b: IntArray, f: int) -> Normalised:
 
 
 def square(a: IntArray, f: int) -> Normalised:
-    """Return ρ²/Tr ρ² of the qubit state ρ = `a`, computed on the datapath of `evolve`.
+    """Purify the qubit state ρ = `a` to ρ²/Tr ρ², with the same bits as the core.
 
-    That datapath computes L X R†, here with L = I, X = ρ ⊗ |0⟩⟨0| and R = ρ ⊗ I. The product ρ² ⊗
-    |0⟩⟨0| is exact, so only the division by the trace rounds. State 0 of the result is ρ²/Tr ρ²,
-    and state 1 is |0⟩⟨0|.
+    The core reuses its datapath for two qubits, so the result holds two states. The first is
+    ρ²/Tr ρ², and the second is always |0⟩⟨0|. The square is exact, and only the division by the
+    trace rounds.
     """
     eye = identity(2, f)
+    # The datapath computes L X R†, here with L = I, X = ρ ⊗ |0⟩⟨0| and R = ρ ⊗ I.
     zero_state = eye * np.array([[1, 0], [0, 0]])[..., None]
     k, clipped = kron(a, zero_state, f, fine=True)
     right, _ = kron(a, eye, f, fine=False)  # these two are exact
@@ -217,8 +225,9 @@ def block_diagonal(a: IntArray, b: IntArray) -> IntArray:
 def execute(opcode: Opcode, u: IntArray, x: IntArray, f: int, arithmetic: int = 1) -> Reply:
     """Execute one matrix operation of the core on a batch of operands (..., 4, 4, 2).
 
-    Operations on two states take a and b from the diagonal blocks of `x`. `arithmetic` is the
-    version of the eigensolver. Raises ``ValueError`` for operands that are not integers of Q(2, f).
+    `u` is the operator, and `x` the matrix to work on. An operation on two qubit states finds them
+    in the two diagonal 2×2 blocks of `x`. `arithmetic` is the version of the eigensolver. Raises
+    ``ValueError`` for operands that are not integers of Q(2, f).
     """
     u, x = _check_operand("u", u, f), _check_operand("x", x, f)
     a, b = x[..., :2, :2, :], x[..., 2:, 2:, :]

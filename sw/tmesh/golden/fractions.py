@@ -1,17 +1,20 @@
 """An integer model of the core's operations on Bloch vectors that end in a division.
 
-Each result is the exact quotient of a vector and a number, rounded once to Q(2, f):
+Each result is the exact quotient of a vector and a number, rounded once to Q(2, f). In the table,
+r, a and b are Bloch vectors, and ρ is the density matrix of r.
 
-==================  =============================  =================================
-round               numerator / denominator        source
-==================  =============================  =================================
-mean of own and k   Σ r / (k + 1)                  hyper-gossip
-interference        2 (a + b) / (3 + a·b)          swap test
-any operator, ‖U‖≤1 C_i(a, b) / C_0(a, b)          `tmesh.golden.pauli.transfer`, weight
-ρ²/Tr ρ²            2 r / (1 + |r|²)               repeated log₂ κ times: ρ^κ/Tr ρ^κ
-==================  =============================  =================================
+=================================  =======================
+operation                          numerator / denominator
+=================================  =======================
+mean of a vector and k others      Σ r / (k + 1)
+swap test                          2 (a + b) / (3 + a·b)
+any operator U with ‖U‖ ≤ 1        C_i(a, b) / C_0(a, b)
+a step of purifying, ρ²/Tr ρ²      2 r / (1 + |r|²)
+=================================  =======================
 
-If the length of a result exceeds 1 by k ≥ ½ LSB, a last step scales the vector by 1 − k·2⁻ᶠ.
+C_i and C_0 are bilinear forms of U, from `tmesh.golden.pauli`. They give component i of the result,
+and the weight Tr U(a⊗b)U†. If a result's length exceeds 1 by e ≥ ½ LSB, a last step scales it by
+1 − e·2⁻ᶠ.
 """
 
 import dataclasses
@@ -57,8 +60,8 @@ class Observation:
 def mean(own: IntArray, others: IntArray, there: BoolArray, dephase: bool, f: int) -> Fraction:
     """Average each Bloch vector of `own` (m, 3) with its `others` (m, k, 3), equally weighted.
 
-    The mask `there` (m, k) selects the others that count. `dephase` keeps only z, the component
-    that decides outcomes.
+    The mask `there` (m, k) selects the others that count. With `dephase`, the x and y components
+    are set to zero. The mean is returned as a sum and a count, which `settle` divides.
     """
     total = own + np.sum(others * there[..., None], axis=1)
     if dephase:
@@ -67,9 +70,10 @@ def mean(own: IntArray, others: IntArray, there: BoolArray, dephase: bool, f: in
 
 
 def interfere(a: IntArray, b: IntArray, f: int) -> Fraction:
-    """Return the swap-test interference 2(a + b)/(3 + a·b) of Bloch vectors (m, 3), undivided.
+    """Return the state after a swap test of the Bloch vectors `a` and `b` (m, 3), as a fraction.
 
-    The test's success probability, or visibility, is a quarter of the denominator, and at least ½.
+    That state is 2(a + b)/(3 + a·b). Numerator and denominator are returned separately, and
+    `settle` divides them. The test's success probability is a quarter of the denominator.
     """
     denominator = np.maximum((3 << (2 * f)) + np.sum(a * b, axis=1), 2 << (2 * f))
     return _fraction((a + b) << (f + 1), denominator)
@@ -78,9 +82,10 @@ def interfere(a: IntArray, b: IntArray, f: int) -> Fraction:
 def weigh(c: IntArray, own: IntArray, other: IntArray, f: int) -> Fraction:
     """Combine the Bloch vectors `own` and `other` (m, 3) under any operator, unitary or not.
 
-    `c` (4, 4, 4) holds the operator's bilinear forms for x, y, z and the weight p = Tr U(a⊗b)U†.
-    Returns the new `own` before its division by p, with 2f + 1 fraction bits. Intermediate values
-    are rounded as in `tmesh.golden.pauli`.
+    `c` (4, 4, 4) describes the operator as four bilinear forms of the two vectors, from
+    `tmesh.golden.pauli.forms`. Three give the new x, y and z of `own`. The fourth gives the weight,
+    the trace by which these must be divided. Returns both as an undivided `Fraction`, with 2f + 1
+    fraction bits.
     """
     moved = np.einsum("ijk,mk->mij", c[..., 1:], other) + (c[..., 0] << f)
     fine, outside = saturate(round_shift(moved[..., 1:], f - 1), f + 2, pauli.SLACK)
@@ -95,7 +100,7 @@ def weigh(c: IntArray, own: IntArray, other: IntArray, f: int) -> Fraction:
 
 
 def least_weight(f: int) -> int:
-    """Return 2⁻⁸, the smallest weight by which the core divides, with 2f + 1 fraction bits."""
+    """Return the smallest trace by which the core divides, 2⁻⁸, with 2f + 1 fraction bits."""
     return 1 << (2 * f + 1 - WEIGHT_BITS)
 
 
@@ -131,10 +136,11 @@ def _fraction(numerator: IntArray, denominator: IntArray) -> Fraction:
 
 
 def longest(f: int) -> int:
-    """Return the largest correction, in LSB, with which `settle` shortens a too long Bloch vector.
+    """Return the largest correction, in LSB, to the length of a Bloch vector after a division.
 
-    It is a quarter of the unit length. Dividing by a weight as small as 2⁻⁸ amplifies earlier
-    rounding errors, so a vector can exceed length 1 by many LSB.
+    Rounding can leave a vector longer than 1, and `settle` then shortens it by up to a quarter. The
+    limit is this large because dividing by a trace as small as 2⁻⁸ amplifies earlier rounding
+    errors.
     """
     return 1 << (f - 2)
 
@@ -151,9 +157,10 @@ def quotient(n: IntArray, d: IntArray, f: int) -> tuple[IntArray, BoolArray]:
 
 
 def outcome_entropy(r: IntArray, f: int) -> IntArray:
-    """Return the entropy S(diag ρ) of Bloch vectors (m, 3), in nats and in Q(2, f).
+    """Return the entropy of the two outcome probabilities of each Bloch vector in `r` (m, 3).
 
-    An opinion has collapsed once this entropy is low.
+    The probabilities are ½(1 ± z). The result is in nats, in Q(2, f). It is low if the state is
+    nearly certain of one outcome.
     """
     return _entropy(np.abs(r[:, 2]) << (CordicFormat(f).fraction - f - 1), f)
 

@@ -1,20 +1,17 @@
 """The Hermitian eigensolver in integers, equal to the gateware bit for bit.
 
-Cyclic Jacobi in parallel order (Brent, Luk 1985) on complex Hermitian matrices. A step treats n/2
-disjoint pairs at once, and n−1 steps make a sweep. Each pair has a pivot c = m·exp(iπφ). A CORDIC
-vectoring gives m and φ. A second one gives the angle t = 2θ/π and half the distance r of the
-eigenvalues of [[a, m], [m, b]]. A block between two pairs is multiplied by the phases, which are
-three rotations, and then from both sides by plane rotations. Its part (α + βJ) turns by ψ − θ and
-its part (γ + δJ)Z by −(θ + ψ): two rotations each for real and imaginary parts instead of four.
+It uses the cyclic Jacobi method in parallel order (Brent, Luk 1985), on complex n×n matrices. A
+*step* splits the indices into n/2 pairs, and zeroes each pair's off-diagonal entry, its *pivot*.
+One CORDIC operation finds the phase that makes the pivot real. A second finds the plane rotation
+that zeroes it. Both are then applied to the rest of the matrix. A *sweep* of n − 1 steps treats
+every pair once.
 
-Clusters of close eigenvalues slow the sweeps down. While entries of size ε couple two clusters, the
-pivots inside a cluster have the size ε², and the differences of its diagonal values have that size
-too. The rotation of such a pair can have any angle. It mixes entries that the sweep has removed
-with entries that the sweep has not reached. So ε shrinks by a constant factor a sweep instead of
-cubically. Late sweeps therefore spare pairs with small pivots (`SPARED`).
+Clusters of close eigenvalues slow the convergence from cubic to linear. Inside a cluster, even a
+tiny pivot can need a large rotation, which refills entries that the sweep has already zeroed. Late
+sweeps therefore skip pairs with small pivots (`SPARED`).
 
-Negative angles and conjugates are complemented: ~x is −x less one unit, far below an LSB of the
-result. In gates that is free; a negation would be a second carry chain.
+To negate a number x, the solver takes its bitwise complement ~x, which needs no carry chain in
+hardware. That is off by one internal unit, far below an LSB of the result.
 
 This is version 1 of the arithmetic. `tmesh.golden.real_jacobi` has version 2, and `eigh` runs both.
 """
@@ -53,10 +50,11 @@ RANGE = 3
 
 
 def order(n: int) -> list[int]:
-    """Return the permutation of the n indices between two Jacobi steps.
+    """Return the permutation that gives the Jacobi eigensolver new pairs of indices after a step.
 
-    Position ``i`` receives the index that was at position ``order[i]``. This is a round-robin
-    tournament: in n−1 steps, every two indices share a pair (2k, 2k+1) once.
+    A step works on the pairs at positions (0, 1), (2, 3) and so on. Position i then receives the
+    index from position ``order(n)[i]``. As in a round-robin tournament, every two of the n indices
+    are paired once in n − 1 steps.
     """
     top, bottom = list(range(0, n, 2)), list(range(1, n, 2))
     if n == 2:
@@ -67,21 +65,22 @@ def order(n: int) -> list[int]:
 
 
 def spared_bits(n: int, fmt: CordicFormat) -> list[tuple[int, int]]:
-    """List the sizes below which late Jacobi steps leave an off-diagonal pivot unrotated.
+    """List the thresholds below which late Jacobi steps skip an off-diagonal entry.
 
-    An entry ``(step, b)`` applies from `step` on, to pivots whose integer value is from −2ᵇ to 2ᵇ −
-    1. Rotating such small pivots would slow the convergence for clustered eigenvalues.
+    A pair ``(step, b)`` means: from `step` on, do not rotate away an entry whose integer value is
+    in [−2ᵇ, 2ᵇ). Rotating such small entries would slow the convergence for clustered eigenvalues.
     """
     return [(step, max(SPARED_BITS, fmt.fraction + exponent)) for step, exponent in SPARED[n]]
 
 
 @dataclasses.dataclass(frozen=True)
 class Spectrum:
-    """The result of `eigh`, with the CORDIC's fraction bits.
+    """Eigenvalues and eigenvectors from `eigh`, with ``CordicFormat(f).fraction`` fraction bits.
 
     `values` (..., n) are the ascending eigenvalues. `vectors` (..., n, n, 2) has the eigenvectors
-    in its columns, or is None. `saturated` marks a matrix in which a diagonal value (in version 2,
-    any operand) reached ±3; its results are zero.
+    in its columns, or is None. `saturated` flags each matrix that left the solver's range of ±3;
+    the results for such a matrix are zero. Solver version 1 checks that range on the diagonal, and
+    version 2 on every operand.
     """
 
     values: IntArray
@@ -189,8 +188,9 @@ def _solve_pairs(
 ) -> tuple[IntArray, IntArray]:
     """Start a Jacobi step: diagonalise each 2×2 block on the diagonal of `matrix`, in place.
 
-    A block whose off-diagonal entry has at most `spared` bits is not rotated. Returns the phase of
-    each block's off-diagonal entry and twice its rotation angle, each (..., n/2) in half turns.
+    Returns two arrays (..., n/2) of angles in half turns: the phase of each block's off-diagonal
+    entry, and twice the block's rotation angle. Unless `spared` is None, a block is not rotated if
+    that entry's magnitude is below 2^`spared`.
     """
     re, im = matrix[..., 0], matrix[..., 1]
     p = np.arange(0, re.shape[-1], 2)
@@ -200,6 +200,8 @@ def _solve_pairs(
     r, turns = cordic.vector((a - b) >> 1, m, fmt)
     upper, pivot = ((a + b) >> 1) + r, np.zeros_like(m)
     if spared is not None:
+        # While entries of size ε couple two clusters, the pivots and diagonal gaps inside a cluster
+        # have size ε². Rotating those would shrink ε only by a constant factor a sweep.
         small = (m >> spared == 0) | (m >> spared == -1)
         turns[small], upper[small], pivot[small] = 0, a[small], m[small]
     re[..., p, p], re[..., q, q] = upper, a + b - upper
@@ -212,14 +214,17 @@ def _turn_block(
 ) -> None:
     """Apply a Jacobi step's rotations to one off-diagonal 2×2 block of `matrix`, in place.
 
-    The block has the rows 2j, 2j + 1 and the columns 2k, 2k + 1. `phases` and `turns` are the
-    angles that `_solve_pairs` returned.
+    The block has the rows 2j, 2j + 1 and the columns 2k, 2k + 1. `phases` holds the step's phase
+    for each pair of indices, and `turns` twice its rotation angle, both in half turns.
     """
     a, b, c, d = (matrix[..., 2 * j + row, 2 * k + col, :] for row in (0, 1) for col in (0, 1))
     phi_j, phi_k = phases[..., j], phases[..., k]
     for entry, phase in ((b, ~phi_k), (c, phi_j), (d, phi_j - phi_k)):
         entry[..., 0], entry[..., 1] = cordic.rotate(entry[..., 0], entry[..., 1], phase, fmt)
     t_j, t_k = turns[..., j, None], turns[..., k, None]
+    # With the quarter turn J and Z = diag(1, −1), the block is (α + βJ) + (γ + δJ)Z. Rotating it by
+    # θ and ψ from both sides turns these parts by ψ − θ and −(θ + ψ). That takes two rotations each
+    # for real and imaginary parts instead of four.
     alpha, beta = cordic.rotate((a + d) >> 1, (c - b) >> 1, (t_k - t_j) >> 1, fmt)
     gamma, delta = cordic.rotate((a - d) >> 1, (b + c) >> 1, ~((t_j + t_k) >> 1), fmt)
     a[...], b[...], c[...], d[...] = alpha + gamma, delta - beta, delta + beta, alpha - gamma

@@ -1,8 +1,8 @@
-"""Dependency levels: batches of events that can run at once and still give the sequential result.
+"""Grouping gossip events into levels: batches that can run at once without changing the result.
 
-An event reads the states of its members, and writes the first one or two. Two events may be
-reordered if neither reads or writes a state that the other writes. A read and a later write of one
-agent may share a level, because all reads of a level precede its writes.
+An event reads the states of several agents, and writes the first one or two of them. Two events may
+be reordered if neither reads or writes a state that the other writes. A read and a later write of
+one state may share a level, because all reads of a level precede its writes.
 """
 
 from collections.abc import Iterator
@@ -19,11 +19,12 @@ CHUNK = 8192
 
 
 def levels(members: IntArray, both: bool, agents: int) -> IntArray:
-    """Return the earliest level (m,) at which each event of `members` (m, n) can run.
+    """Assign each gossip event to the earliest batch, or level, in which it can run; return (m,).
 
-    The events of one level are independent, and running the levels in order gives the sequential
-    result. An event reads all its members except −1. It writes the first, and with `both` the
-    second too. Raises `InvalidInput` for a member that is not below `agents`.
+    Row i of `members` (m, n) lists the agents whose states event i reads, with −1 for none. The
+    event writes the first agent, and with `both` the second too. Running the levels in order gives
+    the same result as running the events one by one. Raises `InvalidInput` for an agent number that
+    is not below `agents`.
     """
     agents = checks.integer("agents", agents, least=0)
     return _levels(_check_events("members", members, both, agents), both, agents)
@@ -52,9 +53,11 @@ def _levels(members: IntArray, both: bool, agents: int) -> IntArray:
 
 
 def in_levels(members: IntArray, both: bool, agents: int) -> Iterator[tuple[IntArray, IntArray]]:
-    """Yield the events of `members` (m, n) level by level, in batches of at most `CHUNK`.
+    """Split gossip events into batches that can each run at once, and yield them in order.
 
-    Each batch is a pair: the indices of its events, and their members.
+    Each row of `members` (m, n) lists the agents of one event. It writes the first agent, and with
+    `both` the second too. A batch has at most `CHUNK` events, and is yielded as their indices and
+    their rows.
     """
     level = levels(members, both, agents)
     order = np.argsort(level, kind="stable")
@@ -70,7 +73,8 @@ def in_levels(members: IntArray, both: bool, agents: int) -> Iterator[tuple[IntA
 def _check_events(name: str, value: IntArray, both: bool, agents: int) -> IntArray:
     """Validate `value` (m, n) as the agent numbers of m gossip events, and return it as an array.
 
-    An agent that an event only reads may be −1, for none. The compiled scheduler checks no indices.
+    An event writes the first agent of its row, and with `both` the second too. These must be valid
+    numbers below `agents`. The other entries may also be −1, for no agent.
     """
     members = checks.integers(name, value, " (m, n)")
     written = 1 + both
@@ -78,6 +82,7 @@ def _check_events(name: str, value: IntArray, both: bool, agents: int) -> IntArr
         raise InvalidInput(
             f"{name} must be integers (m, n), n at least {written}, not of shape {members.shape}"
         )
+    # The compiled scheduler checks no indices.
     checks.numbered(name, members[:, :written], agents, "agents")
     checks.numbered(name, members[:, written:], agents, "agents", least=-1)
     return members

@@ -1,12 +1,14 @@
 """Gossip on Bloch vectors: the core's Pauli-transfer arithmetic in integers, bit for bit.
 
-With r = (1, own) and t = (1, other), an operator U acts on a pair of Bloch vectors. Each component
-of the result is a real form (the Pauli transfer matrix of ρ → Tr_j U(ρ⊗ρ')U†)::
+A 4×4 operator U combines an agent's Bloch vector, `own`, with its partner's, `other`. Write
+r = (1, own) and t = (1, other), and σ for the Pauli matrices with σ_0 = I. Each component of the
+agent's new vector is a real bilinear form of r and t::
 
     own'_i = Σ_jk C_ijk r_j t_k,   C_ijk = ¼ Tr[(σ_i⊗I) U (σ_j⊗σ_k) U†]
 
-For the second agent, own and other change places. A unitary has C_i00 = 0, so a result takes 45
-multiplications: 36 contract t away, 9 remain. With the core's format Q(2, f):
+The partner's new vector has the same form, with own and other exchanged. For a unitary U, a new
+vector takes 45 multiplications: 36 for the sums M over t, and 9 for those over r. The table shows
+where values are rounded, for the core's format Q(2, f):
 
 ===========================  ================  ===============================  ================
 value                        format            rounded                          overflow
@@ -18,8 +20,9 @@ own'_i = M_i0 + Σ_j M_ij r_j Q(2, f)           once, from the full sum         
 renormalised own'            Q(2, f)           the correction, to the grid      cannot
 ===========================  ================  ===============================  ================
 
-If a vector's length exceeds 1 by k ≥ ½ LSB, it is scaled by 1 − k·2⁻ᶠ, with k rounded and at
-most 15. That suffices for all roundings above, and needs no multiplier.
+Rounding can leave a vector longer than 1. If the excess is e ≥ ½ LSB, the vector is scaled by
+1 − e·2⁻ᶠ, with e rounded and at most 15. That limit covers all roundings above, and so small a
+factor needs no multiplier.
 
 The integers are held in float64, which is exact below 2⁵³ and which NumPy multiplies much faster.
 """
@@ -50,9 +53,11 @@ _PAIRS = np.einsum("jab,kcd->jkacbd", _SIGMA, _SIGMA).reshape(4, 4, 4, 4)
 
 
 def transfer(u: ComplexArray) -> FloatArray:
-    """Return the Pauli transfer coefficients C, (..., 2, 3, 4, 4), of operators (..., 4, 4).
+    """Express the action of operators (..., 4, 4) on two Bloch vectors as real bilinear forms.
 
-    The axes are: first and second agent; components x, y, z of the result; (1, own); (1, other).
+    The result has the shape (..., 2, 3, 4, 4). Entry [n, i] is the 4×4 form that gives component i
+    of the new vector of agent n, the first or second. Its rows multiply that agent's old vector as
+    (1, x, y, z), and its columns the partner's.
     """
     moved = reference.conjugate(u[..., None, None, :, :], _PAIRS)
     first = np.einsum("iab,...jkba->...ijk", _PAIRS[1:, 0], moved).real / 4
@@ -74,15 +79,18 @@ def weights(u: ComplexArray) -> FloatArray:
 def rows(u: ComplexArray) -> FloatArray:
     """Convert an operator (4, 4) to the coefficients (8, 16) that the engine stores.
 
-    The rows are x, y, z of the first agent, x, y, z of the second, and the weight for each.
+    Each row is a flattened 4×4 bilinear form of two agents' Bloch vectors. Rows 0 to 2 give the
+    first agent's new x, y and z, and rows 3 to 5 the second's. Rows 6 and 7 give the trace by which
+    the first and the second result are divided.
     """
     return np.concatenate([transfer(u).reshape(6, 16), weights(u).reshape(2, 16)])
 
 
 def forms(rows: npt.NDArray[_Number]) -> npt.NDArray[_Number]:
-    """Regroup an operator's `rows` (8, 16) into bilinear forms (2, 4, 4, 4).
+    """Regroup the coefficients (8, 16) that the engine stores for an operator as (2, 4, 4, 4).
 
-    Each of the two agents has four forms: x, y, z and the weight.
+    Each of the two combined agents gets four 4×4 bilinear forms of the two Bloch vectors. They give
+    its new x, y and z, and the trace by which these are divided.
     """
     split = rows.reshape(8, 4, 4)
     return np.stack([split[[0, 1, 2, 6]], split[[3, 4, 5, 7]]])
@@ -91,10 +99,11 @@ def forms(rows: npt.NDArray[_Number]) -> npt.NDArray[_Number]:
 def evolve(
     c: FloatArray, own: FloatArray, other: FloatArray, f: int
 ) -> tuple[FloatArray, BoolArray]:
-    """Combine the Bloch vectors `own` and `other` (3, m) under the coefficients `c` (3, 4, 4).
+    """Combine the Bloch vectors `own` and `other` (3, m) under a unitary, as a lane does.
 
-    Returns the new `own` (3, m) and its saturation flags (m,). All numbers are integers, held in
-    float64.
+    `c` (3, 4, 4) describes the unitary by one bilinear form for each of x, y and z, from
+    `transfer`. Returns the new `own` (3, m) and its saturation flags (m,). All numbers are integers
+    of Q(2, f), held in float64.
     """
     moved = c[..., 1:].reshape(12, 3) @ other
     moved = moved.reshape(3, 4, -1) + c[..., :1] * 2.0**f
@@ -112,7 +121,10 @@ def _round_and_clip(x: FloatArray, f: int, slack: int) -> tuple[FloatArray, Bool
 
 
 def renormalise(r: FloatArray, f: int, longest: int = LONGEST) -> FloatArray:
-    """Shorten the vectors (3, m) that exceed length 1 by ½ LSB or more, by up to `longest` LSB."""
+    """Shorten the Bloch vectors `r` (3, m) that rounding has left longer than 1.
+
+    An excess below ½ LSB is ignored, and no vector is shortened by more than `longest` LSB.
+    """
     excess = np.sum(r * r, axis=0) - 2.0 ** (2 * f)
     k = np.clip(np.floor((excess + 2.0**f) * 2.0 ** -(f + 1)), 0, longest)
     return np.asarray(r - np.rint(k * r * 2.0**-f))

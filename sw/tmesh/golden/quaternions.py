@@ -56,7 +56,7 @@ def invert(rotations: IntArray) -> IntArray:
 
 
 def to_left_matrix(rotations: IntArray) -> IntArray:
-    """Return the orthogonal matrices L(a), (..., 4, 4), with L(a) b = a b."""
+    """Return the matrices (..., 4, 4) that multiply a quaternion by `rotations` from the left."""
     return rotations[..., _COMPONENTS] * _SIGNS
 
 
@@ -72,9 +72,10 @@ def rotate_vectors(rotations: IntArray, vectors: IntArray) -> IntArray:
 
 
 def to_overlap(angle: int) -> int:
-    """Return |a · b| of two rotations that lie `angle` hundredths of a degree apart.
+    """Convert an angle, in hundredths of a degree, to a threshold for comparing two rotations.
 
-    That overlap is cos(angle/2), with 2 `BITS` fraction bits. It is 0 from a half turn on.
+    Two unit quaternions whose rotations differ by `angle` have the absolute dot product
+    cos(angle/2). That is returned, with 2 · `BITS` fraction bits. Angles of 180° or more give 0.
     """
     if angle >= series.HALF_TURN:
         return 0

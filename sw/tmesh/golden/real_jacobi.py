@@ -5,9 +5,9 @@ Phases and real plane rotations turn a Hermitian 4×4 matrix into a real tridiag
 where a complex one takes 11. Eigenvectors stay real during the steps, and 48 operations undo the
 reduction on them.
 
-The algorithm is written once, for any `Units`. `IntegerUnits` compute its bits, and
-`tmesh_hw.eigen.operations` records its operations for the gateware. As in `tmesh.golden.jacobi`,
-the complement ~x stands for −x.
+The algorithm is written once, against the three operations of the interface `Units`. `IntegerUnits`
+carries them out on integers, and `tmesh_hw.eigen.operations` records them as a program for the
+gateware. Numbers are negated by the bitwise complement ~x, which is cheaper in hardware.
 """
 
 import dataclasses
@@ -50,7 +50,7 @@ class Units(Protocol[W]):
         """Rotate (x, y) by the sum of one or two angles, or by half of that sum."""
 
     def butterfly(self, a: W, b: W, *, halve: bool = False) -> tuple[W, W]:
-        """Return a + b and a − b, or their halves."""
+        """Return a + b and a − b; with `halve`, return half of each."""
 
 
 class IntegerUnits:
@@ -95,7 +95,8 @@ class IntegerUnits:
 class _Turn(Generic[W]):
     """One unitary step in making a Hermitian matrix real and tridiagonal.
 
-    With one index, it turns that index's phase by `angle`. With two, it is a plane rotation.
+    If `indices` has one entry, the step shifts the complex phase of that row and column by `angle`.
+    If it has two, the step rotates those two rows and columns by `angle`.
     """
 
     indices: tuple[int, ...]
@@ -162,15 +163,15 @@ def _reduce(
 def _diagonalise(
     units: Units[W], diagonal: list[W], beside: list[W], steps: int
 ) -> tuple[list[W], list[list[W]]]:
-    """Run Jacobi steps on a real tridiagonal 4×4 matrix, whose superdiagonal is `beside`.
+    """Run `steps` Jacobi steps on a real symmetric tridiagonal 4×4 matrix.
 
-    Returns the final diagonal, and the two rotation angles of each step. The steps are those of
-    `tmesh.golden.jacobi` without phases.
-
-    To save operations, the diagonal is kept as centre ± offset ± half_gaps. The off-diagonal block
-    [[a, b], [c, d]] is kept as β = (c − b)/2 and δ = (c + b)/2. Its entries a and d are zero at the
-    start of a step, because the previous step has eliminated them.
+    The matrix is given by its `diagonal` and its superdiagonal, `beside`. Each step applies two
+    plane rotations. Returns the final diagonal, which holds the eigenvalues, and twice the angle of
+    each rotation, step by step.
     """
+    # The steps are those of `tmesh.golden.jacobi` without phases. To save operations, the diagonal
+    # is kept as centre ± offset ± half_gaps. The off-diagonal block [[a, b], [c, d]] is kept as β =
+    # (c − b)/2 and δ = (c + b)/2. The previous step has zeroed its entries a and d.
     means, half_gaps = zip(
         *(units.butterfly(diagonal[k], diagonal[k + 1], halve=True) for k in (0, 2)), strict=True
     )
@@ -195,7 +196,10 @@ def _diagonalise(
 
 
 def _accumulate(units: Units[W], angles: list[list[W]], n: int) -> list[list[W]]:
-    """Multiply the Jacobi rotations by `angles`; return the columns, the real eigenvectors."""
+    """Compute the real eigenvectors, by applying the Jacobi rotations to an n×n identity matrix.
+
+    `angles` lists, for each Jacobi step, twice the angle of each of its rotations.
+    """
     columns = [[units.one if i == j else units.zero for i in range(n)] for j in range(n)]
     for step, pair_angles in enumerate(angles):
         if step:

@@ -1,8 +1,8 @@
-"""The mathematics in float64 NumPy, on arrays (..., 2, 2) and (..., 4, 4) of complex128.
+"""The core's operations in float64 NumPy, as the reference for the fixed-point model.
 
-Every function broadcasts over leading axes. These are the exact oracles of the fixed-point model.
-There is no limit to norms. Operands that are not finite, and results beyond float64, are refused:
-``ValueError`` names the argument.
+Matrices are complex128 arrays (..., 2, 2) or (..., 4, 4), and the functions broadcast over leading
+axes. Unlike the core, they accept operands of any norm. An operand that is not finite, or a result
+that overflows, raises a ``ValueError`` that names the argument.
 """
 
 import numpy as np
@@ -58,7 +58,10 @@ def partial_trace(x: ComplexArray, keep: int) -> ComplexArray:
 def evolve(
     u: ComplexArray, a: ComplexArray, b: ComplexArray
 ) -> tuple[ComplexArray, ComplexArray, FloatArray]:
-    """Return both reduced states of U(a⊗b)U†/p, and the weight p = Tr U(a⊗b)U†."""
+    """Apply the operator `u` to the qubit states `a` and `b`; return both new states and p.
+
+    The new states are the partial traces of U(a⊗b)U†, divided by its trace p.
+    """
     joint = conjugate(u, kron(a, b))
     p = trace(joint).real
     joint = _divide_by_trace("u", joint)
@@ -68,8 +71,9 @@ def evolve(
 def meet(c: FloatArray, own: FloatArray, other: FloatArray) -> FloatArray:
     """Evaluate bilinear forms `c` (n, 4, 4) on the Bloch vectors `own` and `other` (3, m).
 
-    The result (n, m) is Σ_jk c_ijk (1, own)_j (1, other)_k. With the forms of `tmesh.golden.pauli`,
-    that is one agent's state after an evolve.
+    Each vector is extended to (1, x, y, z), and the result has the shape (n, m). If `c` holds an
+    operator's forms from `tmesh.golden.pauli`, the result is `own` after it was combined with
+    `other`.
     """
     c, own, other = (checks.reals(*named) for named in (("c", c), ("own", own), ("other", other)))
     if c.shape[1:] != (4, 4) or own.shape != other.shape or own.shape[:1] != (3,):
@@ -82,7 +86,7 @@ def meet(c: FloatArray, own: FloatArray, other: FloatArray) -> FloatArray:
 
 
 def unchecked_meet(c: FloatArray, own: FloatArray, other: FloatArray) -> FloatArray:
-    """Compute `meet` without validating the arrays."""
+    """Evaluate bilinear forms `c` on Bloch vectors like `meet`, without validating the arrays."""
     moved = c[..., 1:].reshape(-1, 3) @ other + c[..., 0].reshape(-1, 1)
     moved = moved.reshape(len(c), 4, -1)
     return np.asarray(moved[:, 0] + np.sum(moved[:, 1:] * own, axis=1))
@@ -91,10 +95,11 @@ def unchecked_meet(c: FloatArray, own: FloatArray, other: FloatArray) -> FloatAr
 def meet_in_order(
     r: FloatArray, pairs: IntArray, c: FloatArray, both: bool, longest: float
 ) -> None:
-    """Combine each of `pairs` (m, 2) in order, updating the Bloch vectors `r` (n, 3) in place.
+    """Combine the Bloch vectors `r` (n, 3) of each of `pairs` (m, 2) of agents, in order, in place.
 
-    `c` (2, 3, 4, 4) holds the forms of the first and the second agent. The second is written only
-    with `both`. A result longer than `longest` is scaled to length 1.
+    `c` (2, 3, 4, 4) describes the operator, as `tmesh.golden.pauli.transfer` returns it. The first
+    agent of a pair is updated, and with `both` the second too. A result longer than `longest` is
+    scaled to length 1.
     """
     # Compiled code would write beyond `r` for an agent out of range.
     checked_pairs = checks.numbered("pairs", checks.rows("pairs", pairs, 2), len(r), "agents")

@@ -16,24 +16,28 @@ from tmesh.numeric import BoolArray, IntArray, round_shift
 
 
 def count_window_bits(f: int) -> int:
-    """Return n such that the sweep unit can divide by any weight p within 2ⁿ LSB of 1.
+    """Return n such that the sweep unit can normalise a state whose trace is within 2ⁿ LSB of 1.
 
-    The unit has no divider, and multiplies by 2 − p instead. That close to 1, 2 − p and 1/p
-    truncate to the same bits. LSB are those of Q(2, f).
+    The unit has no divider. Instead of dividing by the trace p, it multiplies by 2 − p. Within this
+    range, 2 − p and 1/p truncate to the same bits. An LSB is 2⁻ᶠ.
     """
     return (f - 6) // 2
 
 
 def fits_qubit(qubits: IntArray, f: int) -> bool:
-    """Tell whether the sweep unit can store packed `qubits` (..., 3): all must lie in [−1, 1)."""
+    """Tell whether the sweep unit can store `qubits` (..., 3), as `pack_qubits` returns them.
+
+    It can if all their numbers, read with `f` fraction bits, lie in [−1, 1).
+    """
     return bool(np.all((qubits >= -(1 << f)) & (qubits < 1 << f)))
 
 
 def mark_skipped(exchange: IntArray, u: IntArray, a: IntArray, b: IntArray, f: int) -> BoolArray:
-    """Flag the pairs of states `a` and `b` (m, 2, 2, 2) that the sweep unit leaves unchanged.
+    """Flag the pairs of states `a` and `b` (m, 2, 2, 2) that the sweep unit cannot evolve exactly.
 
-    `u` (4, 4, 2) is one link's operator, built from its rotated swap `exchange`. The unit skips a
-    pair if a value overflows, or if the weight Tr U(a⊗b)U† is too far from 1.
+    The unit leaves such a pair unchanged. That happens if an intermediate value overflows, or if
+    the trace of U(a⊗b)U† is too far from 1. U = `u` is the 4×4 operator of one mesh link.
+    `exchange` is the link's swap operator, from which U was built; it can overflow too.
     """
     products = fixed.complex_multiply(a[:, :, None, :, None], b[:, None, :, None, :])
     k = round_shift(products.reshape(-1, 4, 4, 2), f - 1)

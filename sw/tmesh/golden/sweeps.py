@@ -1,6 +1,7 @@
-"""Sweeps of the gossip equation along links that carry a rotation.
+"""Sweeps: combining the qubits of neighbouring agents along every link of a mesh in turn.
 
-A link (i, j) has the unitary u that turns qubits of j's frame into i's. Its two ends meet under
+Each agent holds its qubits in its own frame. A link (i, j) has a 2×2 unitary u that rotates a qubit
+from j's frame into i's. A sweep applies to the two ends of each link a partial swap by the angle η:
 
     U = cos η · I − i sin η · G,    G = F† SWAP F = (u ⊗ u†) SWAP,    F = I ⊗ u.
 
@@ -45,7 +46,11 @@ def build_exchanges(rotations: IntArray, f: int) -> IntArray:
 
 
 def build_operators(exchanges: IntArray, cosine: int, sine: int, f: int) -> IntArray:
-    """Return U = cos η · I − i sin η · G for `exchanges` G (m, 4, 4, 2), all in Q(2, f)."""
+    """Build each link's partial swap U = cos η · I − i sin η · G, (m, 4, 4, 2), in Q(2, f).
+
+    G is the link's full swap operator in `exchanges`. The angle η, given by its `cosine` and
+    `sine`, sets how strongly U mixes the qubits at the link's two ends.
+    """
     scaled = round_shift(sine * exchanges, f)
     return np.stack([cosine * np.eye(4, dtype=np.int64) + scaled[..., 1], -scaled[..., 0]], axis=-1)
 
@@ -66,10 +71,11 @@ def unpack_qubits(qubits: IntArray, f: int) -> IntArray:
 def run_sweeps(
     states: IntArray, links: ColouredLinks, couplings: IntArray, f: int
 ) -> tuple[IntArray, int]:
-    """Evolve the qubits at both ends of every link, once for each (cos η, sin η) of `couplings`.
+    """Combine the qubits at both ends of every link, in one sweep for each row of `couplings`.
 
-    This is the integer model of `tmesh.Device.run_sweeps`. `states` is (agents, qubits, 2, 2, 2).
-    Returns the new states and the number of steps that saturated.
+    A row holds the cosine and sine of that sweep's partial-swap angle. `states` has the shape
+    (agents, qubits, 2, 2, 2). Returns the new states, and how many combinations saturated. This is
+    the integer model of `tmesh.Device.run_sweeps`.
     """
     states, pairs = states.copy(), np.ascontiguousarray(links.pairs)
     exchanges = build_exchanges(links.rotations, f)

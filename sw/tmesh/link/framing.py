@@ -36,10 +36,11 @@ _RESIDUE = zlib.crc32(bytes(frames.CRC_BYTES))
 
 @dataclasses.dataclass(frozen=True)
 class Frame:
-    """One frame of the link; `tmesh.isa.frames` describes the header's fields.
+    """One frame of the link between host and board: a header and a run of data words.
 
-    `words` is (n, link/32), and `last` (n,) marks the words that end a packet. `link` is the word
-    size in bits. Only a RESET may have another `version` than ours.
+    `tmesh.isa.frames` describes the header's fields. `link` is the word size in bits, `words` has
+    the shape (n, link/32), and `last` (n,) marks the words that end a packet. `version` must be
+    this release's version of the link protocol, except in a RESET frame.
 
     Raises `InvalidInput` for invalid fields. The rules are the same for sent and received frames.
     """
@@ -82,7 +83,7 @@ class Frame:
 
 
 class Header(NamedTuple):
-    """The fields before a frame's words, unchecked; see `tmesh.isa.frames`."""
+    """The header fields of a link frame, without validation; `tmesh.isa.frames` describes them."""
 
     kind: Kind
     session: int
@@ -112,11 +113,13 @@ def encode(frame: Frame) -> bytes:
 def encode_burst(header: Header, words: Words, last: Bools, per_frame: int) -> bytes:
     """Encode `words` as consecutive link frames of at most `per_frame` words each.
 
-    The first frame has `header`, and the others are DATA frames. No words give one empty frame. All
-    words are laid out in one pass, because NumPy calls for each frame would dominate the time.
+    `last` marks the words that end a packet. The first frame has `header`, and the others are DATA
+    frames that continue from its position. If `words` is empty, the result is one frame without
+    payload.
     """
     kind, session, position, acknowledged, limit, link, version = header
     size = link // 8 + 1
+    # Lay out all words in one pass: NumPy calls for each frame would dominate the time.
     groups = np.empty((len(words), size), dtype=np.uint8)
     groups[:, :-1] = np.ascontiguousarray(words, dtype="<u4").view(np.uint8)
     groups[:, -1] = last
@@ -142,9 +145,10 @@ def has_good_crc(frame: bytes) -> bool:
 
 @functools.cache
 def read_first_byte(first: int, link: int) -> tuple[Kind, int, int] | None:
-    """Decode a header's first byte into kind, word size and version.
+    """Decode a link frame's first byte into the frame's kind, word size and protocol version.
 
-    Returns None if a receiver with words of `link` bits must drop the frame.
+    Returns None if the frame must be dropped: its kind is unknown, its version differs, or its
+    words do not have `link` bits. A RESET frame may have any version and word size.
     """
     kind, code, version = fields(frames.KIND, first).values()
     if kind not in list(Kind):
@@ -155,10 +159,11 @@ def read_first_byte(first: int, link: int) -> tuple[Kind, int, int] | None:
 
 
 def read_content(stuffed: bytes, link: int) -> Content | None:
-    """Unstuff and check one frame, given without its closing zero; return header and body.
+    """Decode one COBS-encoded link frame and check its CRC; return its header and payload bytes.
 
-    Returns None for a damaged frame, or one of another version or word size. A RESET is accepted
-    with any version and word size.
+    `stuffed` is the frame without its closing zero, and `link` the expected word size in bits.
+    Returns None for a damaged frame, or one of another protocol version or word size. A RESET frame
+    may have any version and word size.
     """
     if len(stuffed) > LONGEST:
         return None
@@ -185,7 +190,11 @@ def split_words(body: bytes, link: int) -> tuple[Words, Bools]:
 
 
 def decode(stuffed: bytes, link: int) -> Frame | None:
-    """Decode one frame, given without its closing zero; return None if it is damaged or foreign."""
+    """Decode one COBS-encoded link frame, given without its closing zero.
+
+    Returns None if the frame is damaged, or if it has another protocol version or a word size other
+    than `link` bits. A RESET frame may have any version and word size.
+    """
     if (content := read_content(stuffed, link)) is None:
         return None
     header, body = content
@@ -205,7 +214,7 @@ class Decoder:
             yield decode(piece, self.link)
 
     def split(self, data: bytes) -> list[bytes]:
-        """Add received bytes, and return the frames that they complete, still stuffed."""
+        """Add received bytes, and return the link frames that they complete, still COBS-encoded."""
         *pieces, self._rest = (self._rest + data).split(b"\0")
         self._rest = self._rest[-LONGEST - 1 :]  # one more, so that it is known to be too long
         return [piece for piece in pieces if piece]

@@ -1,4 +1,7 @@
-"""The host's end of the link: a sliding window with retransmission. Only the host has a timer."""
+"""The host's end of the link to a board: a sliding-window protocol with retransmission.
+
+The board has no timer, so the host handles all timeouts.
+"""
 
 import secrets
 import time
@@ -41,13 +44,14 @@ class Link:
     """A reliable connection to a board's engine, which delivers each word once and in order.
 
     name: the board's name in error messages.
-    transport: a function that opens the transport.
+    transport: a function that opens the serial port or socket, and returns it as a `Transport`.
     bits: the word size.
     timeout: seconds without progress before the link gives up.
-    patience: seconds of silence before the link asks for missing words. The wait doubles with each
-    failed request, and is longest while only useless bytes arrive.
+    patience: seconds of silence before the link asks the board to resend. The wait doubles with
+    each failed request, up to `PATIENCE` times this value. If bytes arrive but bring no progress,
+    the link asks after that longest wait.
     clock: a function that returns the time in seconds.
-    draw: a function that returns a random integer below its argument, to choose a session.
+    draw: a function that returns a random integer below its argument, to choose a session number.
     """
 
     #: Positions and sessions count modulo this; the most words in flight to the board.
@@ -105,7 +109,7 @@ class Link:
 
     @property
     def carried(self) -> tuple[int, int]:
-        """The payload bytes since connecting: (sent and acknowledged by the board, received)."""
+        """The payload bytes since connecting, as a pair: delivered to the board, and received."""
         return self._kept * self.bits // 8, self._expected * self.bits // 8
 
     def _choose_sizes(self) -> tuple[int, int, int]:
@@ -153,7 +157,7 @@ class Link:
         raise LinkError(f"{self.name}: no answer within {self._timeout:g} s")
 
     def _await_resets(self, transport: Transport) -> Iterator[Header]:
-        """Yield the header of each RESET reply from the board, until the retry timeout."""
+        """Yield the header of each RESET frame from the board, for twice `patience` seconds."""
         again = self._clock() + 2 * self._patience
         while self._clock() < again:
             for content in self._receive(transport.read()):
@@ -240,7 +244,8 @@ class Link:
     def _take(self, header: Header, body: bytes, received: list[bytes]) -> tuple[bool, bool]:
         """Process a frame from the board: note its acknowledgement, add new words to `received`.
 
-        Returns whether the board asks for a retransmission, and whether the host has missed words.
+        Returns two flags. The first says that the board asks for a retransmission. The second says
+        that this frame reveals a gap: earlier words from the board were lost.
         """
         acknowledged = self._nearest(self._kept, header.acknowledged)
         if self._kept <= acknowledged <= self._end:
@@ -255,7 +260,11 @@ class Link:
         return header.kind == Kind.AGAIN, fresh < 0
 
     def _nearest(self, reference: int, position: int) -> int:
-        """Unwrap a frame's modular `position` to the absolute word count nearest to `reference`."""
+        """Recover a full word count from `position`, a frame's counter that wraps around.
+
+        Of all counts that wrap to `position`, the one nearest to the known count `reference` is
+        returned.
+        """
         half = self._turn // 2
         return reference + (position - reference + half) % self._turn - half
 

@@ -1,4 +1,4 @@
-"""The link over UDP: the socket, the datagrams of `tmesh.isa.datagrams`, and the reset."""
+"""The link between host and board over UDP: datagram encoding, sessions, and the socket."""
 
 import errno
 import functools
@@ -36,7 +36,8 @@ _LONGEST = 2048
 def encode_datagrams(header: Header, words: Words, last: Bools) -> list[bytes]:
     """Encode `words` as consecutive datagrams of the link; `last` marks the ends of packets.
 
-    The first datagram has `header`, and the others are DATA. No words give one empty datagram.
+    The first datagram has `header`, and the others are DATA datagrams. If `words` is empty, the
+    result is one datagram without payload.
     """
     kind, session, position, acknowledged, limit, link, version = header
     most, size = datagrams.words_per_datagram(link), link // 8

@@ -95,14 +95,15 @@ class SectionAgent:
             self._restore(entry)
 
     def start(self) -> list[SectionEffect]:
-        """Resume the open slots of the journal; a new agent has none."""
+        """Start the agent, and return the effects that resume the open slots in its journal."""
         return self._take_effects()
 
     def believe(self, slot: Slot, evidence: Evidence | None) -> list[SectionEffect]:
-        """Store evidence for a slot, to be signed once another agent opens that slot.
+        """Store this agent's evidence for a slot, without asking the swarm to decide the slot.
 
-        None abstains. Until the evidence is signed, a later call replaces it. Raises `InvalidInput`
-        like `open`.
+        The agent signs the evidence once another agent opens the slot. Until then, a later call
+        replaces it. `evidence=None` abstains. Raises `InvalidInput` for bad evidence, or if the
+        slot belongs to a team without this agent.
         """
         return self._state_evidence(slot, evidence, Content.BELIEF)
 
@@ -122,7 +123,11 @@ class SectionAgent:
         return self._take_effects()
 
     def receive(self, message: bytes, source: int) -> list[SectionEffect]:
-        """Handle a message. The host vouches that it came from the member `source`."""
+        """Handle a network message, and return the effects for the host to carry out.
+
+        The host must have verified that the member `source` sent it. An invalid message raises
+        nothing, and is counted in `refused`.
+        """
         try:
             if self._scope.station is None:
                 self._hear(source, Gossip.decode(message, len(self.genesis.keys)))
@@ -158,7 +163,10 @@ class SectionAgent:
         return self._take_effects()
 
     def connect(self, neighbours: int) -> list[SectionEffect]:
-        """Set the bitmask of the agents in range, which by default are the genesis's links."""
+        """Tell the agent which agents it can reach now, as the bitmask `neighbours`.
+
+        Until the first call, it uses the links that the genesis lists.
+        """
         self._scope.neighbours = neighbours
         for instance in self.instances.values():
             instance.relay.update_peers()
@@ -166,7 +174,11 @@ class SectionAgent:
         return self._take_effects()
 
     def note_lag(self, seconds: float) -> None:
-        """Tell the agent how long inputs wait for the host's processor, so that it backs off."""
+        """Tell the agent by how many seconds its host is behind with messages and timers.
+
+        The agent lengthens its timeouts accordingly, so that it does not resend messages that are
+        only waiting in a queue.
+        """
         self._scope.lag = seconds
 
     def list_unanswered(self) -> list[Asked]:
@@ -422,10 +434,10 @@ class SectionAgent:
         self._queue.remove(slot)
 
     def _take_effects(self) -> list[SectionEffect]:
-        """End an input: return the effects queued for the host, and clear that queue.
+        """Return the effects that the current call has queued for the host, and clear the queue.
 
-        First, the agent offers its queued slots to the swarm, up to the limit on simultaneous
-        offers. It also starts the timer that rotates these offers.
+        Before that, the agent offers the swarm its waiting slots, as many as `OFFERED_SLOTS`
+        allows. It also starts the timer after which old offers give way to slots that still wait.
         """
         scope = self._scope
         while (slot := self._queue.offer_next()) is not None:

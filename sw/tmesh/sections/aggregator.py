@@ -80,7 +80,10 @@ class Aggregator:
             self._start_tree_timer()
 
     def hear_notes(self, source: int, notes: Iterable[bytes]) -> None:
-        """Handle a neighbour's notes: tallies and quorums of votes. Raises `InvalidInput`."""
+        """Handle a neighbour's notes, each a partial sum of votes or a complete quorum.
+
+        Raises `InvalidInput` for a malformed note, a signer that is no decider, or a forged quorum.
+        """
         for data in notes:
             if not self.is_running or source in self._forgers:
                 return
@@ -152,11 +155,13 @@ class Aggregator:
         self._send_tally()
 
     def _send_tally(self, *, insists: bool = False) -> None:
-        """Sum the votes of this agent's subtree, and send the tally to the neighbours that need it.
+        """Sum the votes of this agent's subtree, and send that tally to the neighbours needing it.
 
-        These are the parent if the tally changed, neighbours that asked, and all if the route
-        changed. With `insists`, the parent gets even an unchanged tally and must answer. A sum that
-        reaches a quorum is announced as a quorum instead.
+        The agent's parent gets the tally if it has changed, and so does any neighbour that asked
+        for it. All neighbours get it if the agent's place in the tree has changed. With `insists`,
+        the parent gets even an unchanged tally, and is asked to acknowledge it.
+
+        If the sum reaches a quorum, the agent announces the quorum instead of a tally.
         """
         tree, old, form = self._tree, self._sent, self._form
         tree.choose_parent()
@@ -184,9 +189,10 @@ class Aggregator:
         self._schedule_retry()
 
     def _repeat_farewell(self, parent: int, times: int) -> None:
-        """Resend the tally `times` times to a former parent, so that it drops this subtree.
+        """Tell a former parent in the vote tree, `times` times, that this agent has left it.
 
-        Otherwise two branches would hold the same votes, and their sums could not be added.
+        The agent resends its latest tally, which no longer names that parent. If the former parent
+        kept the agent's votes, two branches would hold them, and overlapping sums cannot be added.
         """
 
         def repeat() -> None:
@@ -200,8 +206,8 @@ class Aggregator:
     def _has_receipt(self) -> bool:
         """Return whether the agent's parent in the vote tree has acknowledged its last tally.
 
-        It has if the parent's tally includes all votes that the agent sent. If these are for two
-        values, only the first is compared.
+        A tally counts as acknowledged once the parent's own tally includes all its votes. If the
+        tally has sums for two different values, only its first sum is checked.
         """
         sent, relayed = self._trace_votes()
         return sent == relayed
@@ -254,7 +260,8 @@ class Aggregator:
     def _add_votes(self) -> tuple[Aggregate, ...]:
         """Sum and verify the votes of this agent's subtree, giving one aggregate for each value.
 
-        At most two values are kept: first the one that the agent voted for, then the most popular.
+        If the votes are for many values, only two values are kept. The value that this agent voted
+        for has priority, followed by the values with the most votes.
         """
         parts = defaultdict[bytes, Parts](list)
         if self._own_vote is not None:

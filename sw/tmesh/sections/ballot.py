@@ -92,7 +92,7 @@ class Ballot:
         self._recount_outcome(outcome)
 
     def end_epoch(self, epoch: int) -> None:
-        """Handle the end of an epoch's timer."""
+        """Handle the timeout of voting epoch `epoch`: if the agent is in it, enter the next."""
         self._step(Expired(epoch))
 
     def _store_value(self, value: Value) -> int:
@@ -147,10 +147,10 @@ class Ballot:
             self._step(Heard(vote, signers))
 
     def _can_wait(self, vote: Vote) -> bool:
-        """Return whether a vote can be counted later, as it cannot change the agent's state yet.
+        """Return whether counting `vote` can be put off, because it cannot trigger a voting rule.
 
-        That holds in epoch 1, while all votes are for one value and too few to form a quorum or to
-        start the epoch's timer.
+        That holds only in epoch 1, while all known votes are for the same value. The voters must
+        also be too few to form a quorum or to start the epoch's timer.
         """
         if vote.epoch > 1 or self.state.epoch > 1:
             return False

@@ -45,13 +45,19 @@ class BaseRelay(abc.ABC):
 
     @abc.abstractmethod
     def spread(self) -> None:
-        """Send or schedule the messages that neighbours need; the agent calls it after inputs."""
+        """Send the neighbours the items that they need, now or by a timer.
+
+        The agent calls this after it has handled an input for the slot.
+        """
 
     @abc.abstractmethod
     def finish(self) -> None:
         """Send the last messages of a slot that has become final."""
 
     def _index_openings(self) -> dict[bytes, Item]:
-        """Return the slot's openings by hash of author and report, for set reconciliation."""
+        """Return the slot's openings, each keyed by a hash of its author and report.
+
+        Two neighbours compare these keys to find the openings that only one of them holds.
+        """
         openings = self._pool.select(OPENINGS)
         return {hash_body(item.author.to_bytes(4) + item.body): item for item in openings}

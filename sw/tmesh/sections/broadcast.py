@@ -1,9 +1,12 @@
 """Relaying the items of one slot by radio, where every neighbour hears every frame.
 
-An agent has one turn in each beat, at a random time. It sends the items that neighbours ordered
-from it, its own orders (`tmesh.sections.orders`), and its status. Without news it repeats the
-status after pauses that double, as in Trickle (RFC 6206). Unlike in Trickle, no frame of a
-neighbour makes it hold back an ordered item, so a liar cannot silence it.
+Time is divided into periods called beats, and an agent has one turn to send in each, at a random
+time. In its turn, it sends the items that neighbours requested, its own requests
+(`tmesh.sections.orders`), and the list of its items.
+
+While nothing changes, it repeats that list after pauses that double, as in Trickle (RFC 6206).
+Unlike in Trickle, overhearing a neighbour never suppresses a requested item, so a liar cannot
+silence the agent.
 """
 
 from typing import Any
@@ -72,9 +75,10 @@ class BroadcastRelay(BaseRelay):
         self._has_news, self._pause = True, PATIENCE
 
     def hear(self, source: int, gossip: Gossip) -> None:
-        """Record a neighbour's status, orders and requests from a broadcast message.
+        """Record which items the neighbour `source` holds and requests, from its radio message.
 
-        Raises `InvalidInput` if the message has malformed data for set reconciliation.
+        Raises `InvalidInput` if the message asks to compare openings, and that request is
+        malformed.
         """
         neighbour = self._neighbours.get(source) or self._neighbours.setdefault(source, Neighbour())
         if gossip.span:
@@ -174,8 +178,9 @@ class BroadcastRelay(BaseRelay):
     def _take_unasked(self) -> dict[str, Any]:
         """Collect the data to broadcast without being asked, and mark it as sent.
 
-        Returns fields of a `Gossip` message: the items that this agent newly signed, its queued
-        notes, and a new aggregate lock or certificate if that is small.
+        Returns keyword arguments for a `Gossip` message. They hold the items that this agent has
+        newly signed, and its queued notes about summed votes. A new lock or certificate is included
+        if it is small and has an aggregate signature.
         """
         scope, best, lock = self._scope, self._ballot.best, b""
         own = {topic for topic, mask in self._pool.listed.items() if mask >> scope.me & 1}
@@ -221,8 +226,8 @@ class BroadcastRelay(BaseRelay):
     def _repeat_status(self) -> None:
         """Broadcast the agent's unchanged status again, and back off before the next repeat.
 
-        The interval doubles up to `LONGEST_PAUSE`, and jumps there if all neighbours are up to
-        date.
+        The pause between repeats doubles each time, up to `LONGEST_PAUSE` turns. If no neighbour
+        lacks anything that this agent holds, the longest pause applies at once.
         """
         self._pause = LONGEST_PAUSE if self._do_all_agree() else min(2 * self._pause, LONGEST_PAUSE)
         self._send_status(self._compare_openings() if self._final_at is None else {})
@@ -274,10 +279,11 @@ class BroadcastRelay(BaseRelay):
         return [agent for agent, neighbour in self._neighbours.items() if neighbour.rank > rank]
 
     def _ask_for_lock(self) -> dict[str, Any]:
-        """Request a lock from a neighbour that has a higher one; return the message fields.
+        """Build a request for a neighbour's lock, if that is of a later epoch than this agent's.
 
-        The result is empty if no request is due. Repeated requests back off, and none is made while
-        single votes keep arriving, since they may complete the lock anyway.
+        Returns keyword arguments for a `Gossip` message, or an empty dict if no request is due.
+        Repeated requests back off. The agent also waits while missing votes keep arriving, because
+        it may then complete the lock from those votes.
         """
         ahead, listed = self._list_ahead(), self._pool.listed
         grew = any(

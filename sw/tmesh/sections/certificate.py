@@ -25,10 +25,13 @@ DOMAIN = "tmesh slot certificate 1"
 
 @dataclasses.dataclass(frozen=True)
 class SlotCertificate:
-    """A quorum's votes for the `verdict` of a slot. Commits make it final, attestations a lock.
+    """A proof that a quorum voted for `verdict`, the value of a slot.
 
-    `signers` is a bitmask, and `signatures` has 64 bytes for each of them, in order, or is one
-    aggregate of 96 bytes. A certificate names no deciders: `verify` takes them from the genesis.
+    If the votes are commits, the value is final. If they are attestations, this is only a lock.
+
+    `signers` is a bitmask of agents. `signatures` holds 64 bytes for each signer, in order, or one
+    BLS aggregate of 96 bytes. The certificate does not say which agents may vote: `verify` looks
+    that up in the genesis.
     """
 
     slot: Slot
@@ -46,7 +49,10 @@ class SlotCertificate:
         signed: Mapping[int, bytes],
         keys: VoteKeys | None = None,
     ) -> Self:
-        """Make a certificate from signatures by author. With vote keys, it holds their sum."""
+        """Build a certificate from `signed`, which maps each voter to its signature.
+
+        If the swarm's BLS `keys` are given, the signatures are added into one aggregate.
+        """
         ordered = [signed[author] for author in sorted(signed)]
         signatures = b"".join(ordered) if keys is None else keys.scheme.add_signatures(ordered)
         return cls(slot, topic, verdict, bitmap(signed), signatures)

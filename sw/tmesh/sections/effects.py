@@ -18,8 +18,9 @@ from tmesh.sections.items import Item
 class Collapse:
     """Effect that asks the host to fuse `reports` with `tmesh.fusion.collapse`.
 
-    The host must use a bit-exact device. It then passes `token` and the result's `verdict` to the
-    agent's `computed`. Equal tokens have equal results.
+    The host must use a device with the core's fixed-point arithmetic, so that all agents get the
+    same bits. It then calls `SectionAgent.computed` with `token` and the result's `verdict`. The
+    token identifies the slot and the reports, so equal tokens have equal results.
     """
 
     token: bytes
@@ -60,7 +61,7 @@ class Provisional:
 
     @property
     def value(self) -> Any:
-        """The label, array, rotation or frames; None if inconclusive."""
+        """The preliminary result: a label, array, rotation or frames; None if inconclusive."""
         return self.verdict.result
 
 

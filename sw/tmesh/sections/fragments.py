@@ -1,7 +1,8 @@
 """Fragmentation and reassembly of frames that are too long for the radio.
 
-Fragments are not acknowledged. The receiver asks for the content again instead, from any
-neighbour, and the fragments of all attempts add up. A hash names the content, and checks it.
+Each fragment carries a hash of its whole frame, which identifies the frame and verifies its
+reassembly. Fragments are not acknowledged. A receiver that misses one requests the data again, from
+any neighbour, and combines the fragments from all attempts.
 """
 
 import hashlib
@@ -73,11 +74,11 @@ class Reassembly:
         return frame
 
     def _join(self, name: _Name, own: dict[int, bytes]) -> bytes | None:
-        """Try to reassemble the frame that `name`, its hash and fragment count, identifies.
+        """Try to reassemble a long radio frame from its stored fragments; return it, or None.
 
-        Returns None if fragments are missing or the hash does not match. `own` holds the fragments
-        of the latest sender. Other senders' fragments fill its gaps, unless an earlier attempt at
-        this frame gave a wrong hash.
+        `name` is the frame's hash and its number of fragments. `own` holds the fragments from the
+        neighbour that was just heard, and fragments from other neighbours fill the gaps. If such a
+        mix has failed the hash check before, only `own` is used.
         """
         digest, count = name
         sources = [own] if name in self._spoiled else list(self._pieces[name].values())

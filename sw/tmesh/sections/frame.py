@@ -57,8 +57,9 @@ class _Coding(enum.IntEnum):
 def encode_frames(gossip: Gossip, agents: int, frame_bytes: int) -> list[bytes]:
     """Encode a `Gossip` message as radio frames of at most `frame_bytes`, where possible.
 
-    A single item or certificate that is too large gets an oversized frame, which the caller
-    fragments. The sender's status comes last, so that it tells neighbours that the turn is over.
+    A single item or certificate that is too large gets an oversized frame, which the caller must
+    fragment. The sender's status is encoded last, because neighbours take it as the end of the
+    sender's turn.
     """
     head = FRAME_TAG + _encode_field(gossip.slot.resource) + encode_varint(gossip.slot.number)
     room, frames = frame_bytes - len(head), [bytearray()]
@@ -104,7 +105,8 @@ def _encode_numbers(*numbers: int) -> bytes:
 def _encode_item(item: Item, previous: Item | None) -> bytes:
     """Encode an item for a radio frame, omitting what it repeats from the `previous` item.
 
-    The topic is omitted if it is the same, and then so is an equal body.
+    If both items have the same topic, the topic is omitted. If their bodies are equal as well, the
+    body is omitted too.
     """
     topic, body = b"", _encode_number(len(item.body) + 1) + item.body
     if previous is None or previous.topic != item.topic:
@@ -131,10 +133,10 @@ def _encode_hints(gossip: Gossip, agents: int, room: int) -> Iterator[bytes]:
 
 
 def _encode_status(gossip: Gossip, first: int, width: int, room: int) -> Iterator[bytes]:
-    """Encode the sender's status, its lock's epoch and its items, as parts of radio frames.
+    """Yield the parts of a radio frame that list the sender's items and its lock's epoch.
 
-    The status covers `width` authors, starting at `first`. If it exceeds `room` bytes, that range
-    is halved recursively, and each half gives a separate part.
+    The list covers the items of `width` authors, starting with author `first`. If it takes more
+    than `room` bytes, the range of authors is halved recursively, and each half gives one part.
     """
     part = _encode_numbers(_Part.STATUS, (gossip.rank + 1) % (FINAL + 1), first, width)
     part += _encode_inventory(gossip.inventory, first, width)

@@ -1,4 +1,4 @@
-"""One agent's run of the protocol in one slot: from openings over collapse to a certificate."""
+"""One agent's work on one slot: collect the openings, fuse them, and vote until it is final."""
 
 from collections.abc import Callable, Iterable, Sequence
 from functools import partial
@@ -62,11 +62,11 @@ class Instance:
         return authors.bit_count() > faults or self.ballot.best is not None
 
     def take_openings(self, gossip: Gossip) -> Gossip | None:
-        """Try a fast path for a radio message that brings nothing new but a few openings.
+        """Store a radio message's new openings by a fast path, if it has no other news.
 
-        If these cannot advance the protocol, store them and return None. Otherwise return the
-        message for full processing, without known items and outdated locks. Raises `InvalidInput`
-        for an invalid opening or lock.
+        The fast path applies if the openings are too few to let the agent vote, and returns None.
+        Otherwise the message is returned for full processing, stripped of known items and outdated
+        locks. Raises `InvalidInput` for an invalid opening or lock.
         """
         items = self.scope.pool.drop_known(gossip.items) if gossip.items else []
         best, lock = self.ballot.best, gossip.certificate
@@ -114,7 +114,7 @@ class Instance:
             self._aggregator.hear_notes(source, notes)
 
     def request_provisional(self) -> None:
-        """Collapse the openings at hand, and report the value as `Provisional`."""
+        """Have the host fuse the openings received so far; emit the result as `Provisional`."""
         collapse = build_collapse(self.scope, self.section.items)
 
         def report(value: Value) -> None:
@@ -125,13 +125,20 @@ class Instance:
         self._collapse(collapse, report)
 
     def take_value(self, token: bytes, value: Value) -> None:
-        """Pass the `value` that the host computed to the callbacks that await this `Collapse`."""
+        """Deliver a fused `value` from the host to the callbacks that wait for it.
+
+        `token` identifies the `Collapse` effect that requested the value.
+        """
         self._last_collapse = {token: value}
         for callback in self._collapsing.pop(token, ()):
             callback(value)
 
     def advance(self) -> None:
-        """Advance the slot as far as its openings and votes allow: close, collapse and attest."""
+        """Take every protocol step that the slot's openings and votes now allow.
+
+        The steps are to stop waiting for openings, have them fused, attest a value, and start the
+        epoch's timers.
+        """
         section, ballot = self.section, self.ballot
         is_voting = ballot.state.epoch > 1 or ballot.best or self._find_inherited()
         if not section.window_started and (section.has_enough_witnesses or is_voting):
@@ -165,8 +172,9 @@ class Instance:
     def _attest_early(self) -> None:
         """Attest a value without waiting for more openings, if they could not change it.
 
-        That holds for a value locked under an earlier genesis, and for a choice in which all but
-        the tolerated number of Byzantine agents already favour one label.
+        There are two such cases. In one, the slot's value was locked before a change of members. In
+        the other, the slot is a choice, and n − f of its n deciders favour one label. Here f is the
+        tolerated number of Byzantine agents.
         """
         if value := self._find_inherited() or self.section.find_early_value():
             self.ballot.attest(1, value)
@@ -204,8 +212,9 @@ class Instance:
     def _judge_proposal(self, epoch: int) -> None:
         """Check the proposal of an epoch, and attest its value if it is acceptable.
 
-        A proposed lock is acceptable. A proposed section must include every author that this agent
-        had when it stopped waiting for openings. The voting rules may still forbid the attestation.
+        A proposal is a lock or a section. A lock is always acceptable. A section must cover every
+        author whose opening this agent held when it stopped waiting for openings. The voting rules
+        may still forbid the attestation.
         """
         items = self.scope.pool.select(Topic(Form.PROPOSAL, epoch))
         if not items or self._judged_epoch == epoch:

@@ -22,8 +22,8 @@ class Mandate:
     def find_inherited(self, slot: Slot) -> Value | None:
         """Return the value that a slot had locked before a change of members, or None.
 
-        That is the value of the slot's highest lock under any earlier genesis. The agent uses it
-        instead of fusing evidence. It attests only that value, or one that is locked under the
-        current genesis.
+        If the slot was locked under earlier members, this is the value of the highest such lock.
+        The agent then uses it instead of fusing evidence. It attests another value only if the
+        current members have locked that value.
         """
         return None

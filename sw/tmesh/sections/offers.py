@@ -1,8 +1,9 @@
 """Offers and quotas, which limit the slots that one member can make the others keep in memory.
 
-With a fixed quota alone, slots that still wait for evidence would block all newer ones. So a member
-takes turns among its undecided slots. It numbers its offers, and a newer offer evicts its oldest
-one from a full quota.
+Each agent holds a limited number of slots for each member: that member's quota. Slots that wait
+long for evidence could fill the quota and block all newer ones. To prevent that, a member offers
+its undecided slots in rotation, and numbers its offers. In a full quota, a new offer evicts the
+slot with the oldest offer.
 """
 
 import itertools
@@ -98,8 +99,8 @@ class OfferQueue:
     def rotate(self) -> list[Slot]:
         """Withdraw old offers to make room for queued slots, and return the withdrawn slots.
 
-        An offer is old if it was already there at the previous call. At most one is withdrawn for
-        each queued slot, and it goes to the back of the queue.
+        An offer is old if it was made before the previous call of this method. No more offers are
+        withdrawn than slots are waiting. A withdrawn slot goes to the back of the queue.
         """
         aged = (slot for slot, rotations in self.offered.items() if rotations)
         leaving = list(itertools.islice(aged, len(self._line)))

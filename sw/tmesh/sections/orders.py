@@ -1,8 +1,8 @@
-"""The receiving half of the broadcast relay: which neighbour to ask for which missing items.
+"""Choosing which radio neighbour to ask for each item that an agent is missing.
 
-An agent orders each missing item from one neighbour. All in range overhear the answer, so most
-items arrive without an order. An item counts as delivered only once the agent has verified and
-stored it, whatever a neighbour claims.
+An agent requests each missing item from just one neighbour. All agents in range overhear the
+answer, so they get most items without a request. An item counts as delivered only once the agent
+has verified and stored it, whatever a neighbour claims.
 """
 
 import dataclasses
@@ -54,7 +54,11 @@ class Orders:
         self.missing: Inventory = {}
 
     def overhear(self, orders: Mapping[int, Mapping[Topic, int]], turn: int) -> None:
-        """Record another agent's orders, so that this agent awaits those items without asking."""
+        """Note the items that another agent requested by radio, to avoid requesting them too.
+
+        This agent waits to overhear the answer instead. `orders` maps each neighbour that was asked
+        to the requested items, and `turn` is the number of this agent's current turn.
+        """
         for agent, ordered in orders.items():
             provider = self._neighbours.get(agent)
             if provider is None or provider.strikes > 1:
@@ -120,10 +124,11 @@ class Orders:
     def _reorder_failed(
         self, free: Mapping[int, Neighbour], unordered: Inventory
     ) -> dict[int, Inventory]:
-        """Request again the items whose earlier orders failed; return the orders by neighbour.
+        """Request again the items that a neighbour failed to deliver; return them by neighbour.
 
-        Of the available neighbours `free`, those asked least often come first, so that a Byzantine
-        one cannot withhold an item for ever. The failed items are removed from `unordered`.
+        `free` holds the neighbours that may be asked now. The ones asked least often come first, so
+        that a Byzantine neighbour cannot withhold an item for ever. The undelivered items are
+        removed from `unordered`, the missing items that still need a request.
         """
         orders, failed = dict[int, Inventory](), _intersect(self._failed, unordered)
         for agent in sorted(free, key=lambda agent: free[agent].draws) if failed else ():
@@ -137,10 +142,11 @@ class Orders:
     def _order_greedily(
         self, free: Mapping[int, Neighbour], unordered: Inventory, orders: dict[int, Inventory]
     ) -> None:
-        """Assign the missing items in `unordered` to neighbours in `free`, adding to `orders`.
+        """Choose a neighbour to ask for each missing item in `unordered`, and add it to `orders`.
 
-        Reliable neighbours come first, and then those with the most items, so that answers fill
-        whole radio frames.
+        `free` holds the neighbours that may be asked now. Neighbours with the fewest failed
+        deliveries come first. Among those, the one holding the most missing items wins, so that its
+        answer fills whole radio frames.
         """
         offers: dict[int, Mapping[Topic, int]] = {agent: n.holds for agent, n in free.items()}
         while offers := {a: o for a, held in offers.items() if (o := _intersect(unordered, held))}:

@@ -32,7 +32,8 @@ class Pool:
     def listed(self) -> dict[Topic, int]:
         """The items that the agent announces to its neighbours, as author bitmasks by topic.
 
-        Topics in `withheld` are left out, because their votes travel as sums.
+        The topics in `withheld` are left out. Their votes are summed along a tree instead of being
+        relayed one by one.
         """
         if not self.withheld:
             return self.authors
@@ -81,7 +82,11 @@ class Pool:
         self.authors[topic] = self.authors.get(topic, 0) | author_bit
 
     def enter_epoch(self, epoch: int) -> None:
-        """Move to `epoch`, and drop attestations, commits and proposals over `NEAR_EPOCHS` away."""
+        """Set the current epoch, and drop the items of distant epochs to bound the memory.
+
+        Attestations, commits and proposals are dropped if their epoch differs from `epoch` by more
+        than `NEAR_EPOCHS`.
+        """
         self._epoch = epoch
         for topic in [topic for topic in self.authors if self._is_far(topic)]:
             self._remove(topic, -1)

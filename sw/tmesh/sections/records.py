@@ -13,7 +13,7 @@ from tmesh.wire.encoding import array, loaded, octets
 
 
 class Content(enum.IntEnum):
-    """The type code of a journal entry. Lower codes belong to the protocol *rounds*."""
+    """The type code of an entry in an agent's journal. Codes below 16 belong to *rounds*."""
 
     BELIEF = 16  # a report, to sign once another agent opens the slot
     CALL = 17  # a report, to sign once the agent has room to offer the slot
@@ -48,7 +48,7 @@ class JournalEntry(NamedTuple):
         return is_offer or self.content in (Content.BELIEF, Content.CALL)
 
     def read_items(self) -> tuple[Item, ...]:
-        """Return the signed item of an `ITEM` entry in a tuple; other entries give an empty one."""
+        """Return a tuple with the signed item that this entry records, or () if it records none."""
         return unpack_items(loaded(self.body, BYTES)) if self.content == Content.ITEM else ()
 
     def encode(self) -> bytes:

@@ -1,10 +1,11 @@
 """Relaying the items of one slot by unicast, so that each agent receives each item about once.
 
-Flooding would send every item over every link. Here an agent subscribes to an author's items at the
-first neighbour that announces one of them. The openings thus build a tree for each author, and its
-votes follow that tree without a request. If an announced item is still missing at the next periodic
-check, the agent requests it from one more neighbour. This repairs losses and bypasses silent
-neighbours.
+Flooding would send every item over every link. Instead, an agent subscribes to each author's items
+at one neighbour: the first that announces an item of that author. The subscriptions form a tree for
+each author. They are made while the openings spread, so the later votes need no requests.
+
+If an announced item is still missing at the next periodic check, the agent requests it from one
+more neighbour. This repairs losses and bypasses silent neighbours.
 """
 
 import dataclasses
@@ -70,7 +71,8 @@ class Relay(BaseRelay):
     def update_peers(self) -> None:
         """Update the relay's neighbours after the set of agents in range has changed.
 
-        Authors whose items came through a lost neighbour are marked as needing a new subscription.
+        The agent gets a distant author's items by subscribing at one neighbour. If that neighbour
+        is gone, the author is marked as needing a new subscription.
         """
         scope = self._scope
         others = scope.deciders.members & ~(1 << scope.me)
@@ -118,10 +120,11 @@ class Relay(BaseRelay):
             self._schedule_beat(1.0)
 
     def finish(self) -> None:
-        """Send the last items of a slot that is now final, and tell dependent neighbours so.
+        """Send the neighbours their remaining items of a slot that has become final.
 
-        These are the neighbours that rely on this agent for forwarding, or have announced no items.
-        Any other neighbour gets the commits elsewhere, or asks for the certificate later.
+        Two kinds of neighbour get a message even if no items remain, to learn that the slot is
+        final. One kind relies on this agent to forward items, and the other has announced no items
+        yet. Any other neighbour gets the commits elsewhere, or asks for the certificate later.
         """
         for peer in self._peers.values():
             peer.due = bool(peer.last.subscribed or peer.last.unrouted) or not peer.last.inventory
@@ -142,8 +145,8 @@ class Relay(BaseRelay):
     def _find_owed(self, peer: _Peer) -> Inventory:
         """Return the items to send to a neighbour, as author bitmasks by topic.
 
-        These are the items that it lacks, if this agent signed them or it subscribed to their
-        author.
+        A neighbour gets the items that it lacks from two sources: this agent, and the authors to
+        which the neighbour has subscribed here.
         """
         wanted = 0 if peer.last.rank == FINAL else peer.last.subscribed | 1 << self._scope.me
         return {
@@ -217,8 +220,9 @@ class Relay(BaseRelay):
     def _beat(self) -> None:
         """Run the relay's periodic check for lost messages, and schedule the next check.
 
-        It requests overdue items and locks, and sends the list of this agent's items to each
-        neighbour that got no message since the last check. Without news, the interval grows.
+        The check requests overdue items and locks. It also sends the list of this agent's items to
+        each neighbour that got no message since the last check. While nothing changes, the time
+        between checks grows.
         """
         self._beats += 1
         if self._beats == YOUNG_BEATS:
@@ -265,10 +269,11 @@ class Relay(BaseRelay):
             self._send(self._draw_peer(ahead), asks=True)
 
     def _compare_openings(self) -> bytes:
-        """Return a hash of this agent's openings, and reconcile them with a neighbour's if needed.
+        """Look for an author that signed two different openings; return a hash of all openings.
 
-        A neighbour with the same authors but another hash shows that an author signed two different
-        openings. Set reconciliation with that neighbour then finds both.
+        Agents send each other this hash. If a neighbour has openings of the same authors but
+        another hash, some author has signed two. This agent then starts a set reconciliation with
+        that neighbour, to obtain both.
         """
         openings = self._index_openings()
         fingerprint = hash_body(b"".join(openings))[:FINGERPRINT_BYTES]

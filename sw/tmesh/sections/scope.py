@@ -82,8 +82,8 @@ class AgentScope:
     def remember_entry(self, entry: JournalEntry) -> None:
         """Add an entry to the in-memory copy of the journal.
 
-        An offer, or evidence that is not signed yet, replaces the slot's earlier entry of that
-        type.
+        An entry with an offer replaces the same slot's earlier offer. Likewise, an entry with
+        unsigned evidence replaces the slot's earlier one of that type.
         """
         entries = self.journal.setdefault(entry.slot.id, [])
         if entry.is_replaceable:
@@ -156,8 +156,8 @@ class SlotScope:
         """Validate a received item, and raise `InvalidInput` if it must be refused.
 
         The item must be signed by an agent that decides this slot. An opening must also be well
-        formed, and admitted by the host. A valid item shows that its author is active, so the
-        author is taken off the list of absent members.
+        formed, and allowed by the host's `Mandate`. As a side effect, a valid item clears its
+        author's mark of having been silent in an earlier slot.
         """
         keys = self.agent.genesis.keys
         if not self.deciders.members >> item.author & 1:

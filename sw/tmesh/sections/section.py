@@ -59,10 +59,10 @@ class Section:
 
     @property
     def has_enough_witnesses(self) -> bool:
-        """Whether enough authors have evidence for the agent to start its window.
+        """Whether enough authors have sent evidence for the agent to start the slot's timeouts.
 
-        The swarm's rule `witnesses` sets the number. It is capped at the number of deciders minus
-        the tolerated Byzantine ones, so that a small team can reach it.
+        The swarm's setting `witnesses` says how many are enough. It is capped at the number of
+        deciders minus the tolerated Byzantine ones, so that a small team can reach it.
         """
         needed, deciders = self._scope.agent.rules.witnesses, self._scope.deciders
         return self.witnesses.bit_count() >= min(needed, deciders.size - deciders.faults)
@@ -91,9 +91,10 @@ class Section:
             self._scope.agent.effects.append(Excluded(self._scope.slot, entry))
 
     def is_unmoved_by(self, items: Sequence[Item]) -> bool:
-        """Return whether `items` are only openings, and too few to advance the protocol.
+        """Return whether `items` are only openings, and too few to let the agent vote.
 
-        If so, they can neither close the section nor settle a choice early.
+        If so, storing them can neither end the wait for openings nor decide a choice early. The
+        caller may then skip the other protocol steps.
         """
         deciders, witnesses = self._scope.deciders, self.witnesses.bit_count()
         is_established = witnesses > deciders.faults
@@ -121,10 +122,11 @@ class Section:
         return early_value(dict(enumerate(self.reports.values())), deciders.size, deciders.faults)
 
     def start_window(self) -> None:
-        """Start the timeouts for evidence in this slot.
+        """Start the timeouts that limit how long this slot waits for evidence.
 
-        When the window ends, the agent abstains unless it has signed evidence. Somewhat later, it
-        stops waiting for other agents' openings; sooner for members that missed an earlier slot.
+        After the window, the agent abstains unless it has signed evidence. It waits 2Δ longer for
+        the other agents' openings, where Δ is the assumed bound on a message's delay. For members
+        that were silent in an earlier slot, it waits only 2Δ in all.
         """
         scope, rules = self._scope, self._scope.agent.rules
         self.window_started = True

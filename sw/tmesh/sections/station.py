@@ -22,8 +22,9 @@ MAX_REPLIES = 64
 class Station:
     """An agent's radio interface: it turns messages into frames of at most `frame_bytes`, and back.
 
-    `replies` queues, by slot id, the agent's answers about slots that it does not have open. They
-    are sent after a random delay, as all neighbours would otherwise answer at once and collide.
+    `replies` holds messages that wait to be broadcast, by slot id. They answer neighbours about
+    slots that are not open at this agent, such as final ones. They are sent after a random delay,
+    because all receivers of a question would otherwise answer at once and collide.
     """
 
     def __init__(self, signer: Signer, agents: int, frame_bytes: int) -> None:

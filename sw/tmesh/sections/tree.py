@@ -1,7 +1,8 @@
 """Routing in the tree that sums votes: each agent picks a parent from its neighbours' tallies.
 
-Depths grow along each branch, as in distance-vector routing. An agent keeps its parent while it
-can. After a change, both parents may hold its votes, and sums with common signers cannot be added.
+Each tally states its sender's depth, the hops to the root, and an agent prefers a parent of small
+depth. It then keeps that parent for as long as possible. After a switch, both the old and the new
+parent may hold its votes, and overlapping sums cannot be added.
 """
 
 from tmesh.sections.notes import Tally
@@ -49,8 +50,9 @@ class Tree:
     def needs_route(self) -> bool:
         """Return whether the agent should look for a new parent in the vote tree.
 
-        It should if it has no usable parent that is nearer to the root than itself. The root never
-        does, nor does an agent that has given up on this tree.
+        It should unless it has a usable parent that is nearer to the root than itself. The answer
+        is always False for the root, and for an agent that has left the tree after too many
+        detours.
         """
         if self._root == self._me or self._detours > MAX_DETOURS:
             return False

@@ -1,8 +1,8 @@
-"""Sheaves on graphs of agents: whether local statements fit one whole, and which ones do not.
+"""Consistency checks on a graph of agents: do their reports fit together, and which do not?
 
-`cocycle` and `cycles` check links that carry rotations, in integers; a collapse of frames uses
-them. `CellularSheaf` measures the disagreement of vectors in floating point. It needs SciPy, and is
-therefore imported on first use.
+The modules `cocycle` and `cycles` check the relative rotations that agents report for their links,
+in integers. The fusion of frames uses them. `CellularSheaf` measures the disagreement of vectors in
+floating point. It needs SciPy, and is therefore imported on first use.
 """
 
 import importlib
@@ -18,7 +18,7 @@ _MODULES = {"CellularSheaf": "cellular", "Incidence": "incidence"}
 
 
 def __getattr__(name: str) -> object:
-    """Import a public name (PEP 562)."""
+    """Import `CellularSheaf` or `Incidence` on first use, so that SciPy loads only if needed."""
     if name not in _MODULES:
         raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
     return getattr(importlib.import_module(f"{__name__}.{_MODULES[name]}"), name)

@@ -1,13 +1,14 @@
-"""Cellular sheaves: whether local reports can be parts of one whole, and which agents prevent it.
+"""Cellular sheaves: a tool to measure how far agents' reports are from being consistent.
 
-A sheaf puts a vector space (a stalk) on every cell of a complex. It has a linear map from each cell
-to each cell that it bounds. A cochain is a vector for every cell of one dimension. The coboundary δ
-measures how much the vectors on the boundary of a cell disagree (Curry 2014; Hansen, Ghrist 2019).
+The cells of a graph or complex are its nodes, edges and faces. A sheaf gives each cell a vector
+space, its stalk, and a linear map into each cell that it bounds. A k-cochain is one vector for
+every cell of dimension k. The coboundary δ measures how much the vectors on the boundary of a cell
+disagree (Curry 2014; Hansen, Ghrist 2019).
 
-dim H¹ of a graph depends on the graph and the maps, never on data, so "H¹ = 0" is no test of
-reports. This module measures residuals ‖(δx)_e‖ of statements x about agents. For claims b about
-edges it measures their class in C¹/im δ, which is zero exactly if some assignment explains all of
-them.
+This module checks two kinds of report. For vectors x on the nodes, it measures the disagreement
+‖(δx)_e‖ across each edge e. For differences b claimed on the edges, it measures how far b is from
+δx for the best x. The cohomology H¹ would be no such check, as it depends only on the graph and the
+maps.
 """
 
 from collections.abc import Sequence
@@ -44,13 +45,14 @@ FITS, EXPLAINED = 30, 1e-6
 
 
 class CellularSheaf:
-    """A cellular sheaf on a graph or on a two-dimensional complex.
+    """Vector spaces on the nodes, edges and faces of a complex, with linear maps between them.
 
-    `stalks` has one array (cells,) for nodes, one for edges, and optionally one for faces, with the
-    dimension of each cell's stalk. `incidences` maps nodes to edges, and edges to faces.
+    Each cell's vector space is called its stalk. `stalks` gives their dimensions, as one array for
+    the nodes, one for the edges, and optionally one for the faces. `incidences` holds the maps from
+    nodes to edges, and optionally from edges to faces.
 
     Raises `InvalidInput` for an unknown cell, an edge without two nodes, or a map that does not fit
-    its stalks. It also does if the maps do not commute around a face (δδ ≠ 0).
+    its stalks. It is also raised if the maps do not commute around a face.
     """
 
     def __init__(self, stalks: Sequence[npt.ArrayLike], incidences: Sequence[Incidence]) -> None:
@@ -78,10 +80,11 @@ class CellularSheaf:
     def on_graph(
         cls, nodes: int, edges: npt.ArrayLike, *, dim: int = 3, maps: npt.ArrayLike | None = None
     ) -> Self:
-        """Build a sheaf on a graph of `nodes` and `edges` (m, 2), with node stalks of size `dim`.
+        """Build a sheaf on a graph with `nodes` nodes and `edges` (m, 2), to compare node vectors.
 
-        `maps` (m, 2, d, dim) holds F_ue and F_ve of each edge e = (u, v), by default identities.
-        The coboundary is (δx)_e = F_ve x_v − F_ue x_u.
+        Each node u holds a vector x_u of size `dim`. For each edge (u, v), `maps` (m, 2, d, dim)
+        has two matrices F_u and F_v, by default identities. The disagreement across that edge is
+        F_v x_v − F_u x_u.
         """
         nodes, dim = checks.integer("nodes", nodes, least=0), checks.integer("dim", dim, least=1)
         pairs = checked_cells("edges", edges, 2, nodes)
@@ -107,11 +110,11 @@ class CellularSheaf:
         dim: int = 3,
         frames: npt.ArrayLike | None = None,
     ) -> Self:
-        """Build a sheaf on the bipartite graph that joins each hyperedge to its member agents.
+        """Build a sheaf that compares the vectors of agents within groups, the `hyperedges`.
 
-        The nodes are the agents, followed by the hyperedges. An edge measures the hyperedge's state
-        minus the member's. `frames` (agents, dim, dim) first maps each member's state out of its
-        own frame.
+        The graph has one node for each agent, followed by one for each group. An edge joins each
+        group to each of its members, and measures the group's vector minus the member's. If given,
+        `frames` (agents, dim, dim) first maps each member's vector into common coordinates.
         """
         agents, dim = checks.integer("agents", agents, least=0), checks.integer("dim", dim, least=1)
         members = [
@@ -138,10 +141,10 @@ class CellularSheaf:
     def on_complex(
         cls, nodes: int, edges: npt.ArrayLike, triangles: npt.ArrayLike, *, dim: int = 1
     ) -> Self:
-        """Build the constant sheaf on a complex with `edges` (m, 2) and `triangles` (t, 3).
+        """Build a sheaf whose maps are all identities, on `edges` (m, 2) and `triangles` (t, 3).
 
-        Both list nodes, and each side of a triangle must be an edge. For maps other than
-        identities, call the constructor.
+        Both arrays hold node numbers, and each side of a triangle must be an edge. Every node, edge
+        and triangle gets a vector space of size `dim`. For other maps, call the constructor.
         """
         nodes, dim = checks.integer("nodes", nodes, least=0), checks.integer("dim", dim, least=1)
         pairs, corners = (
@@ -200,7 +203,10 @@ class CellularSheaf:
         return rescaled("x", self._measure_edges(self._coboundaries[0] @ parts), exponent)
 
     def consistency_radius(self, x: npt.ArrayLike, weights: npt.ArrayLike | None = None) -> float:
-        """Return the largest edge residual of `x`, after any `weights` (edges,) (Robinson 2017)."""
+        """Return the largest disagreement of the node vectors `x` across any edge (Robinson 2017).
+
+        If `weights` (edges,) is given, each edge's disagreement is first multiplied by its weight.
+        """
         residuals = self.residuals(x)
         if weights is not None:
             factors = checks.reals("weights", weights)
@@ -214,10 +220,10 @@ class CellularSheaf:
         return float(np.max(residuals, initial=0.0))
 
     def filtration(self, x: npt.ArrayLike) -> FloatArray:
-        """Return the ascending thresholds at which groups of nodes merge, as tolerance grows.
+        """Cluster the nodes by single linkage, and return the ascending thresholds of the merges.
 
-        An edge connects its two nodes once the threshold reaches their disagreement under the node
-        vectors `x`. A connected graph has nodes − 1 such thresholds.
+        The distance across an edge is the disagreement between the vectors `x` of its two nodes. A
+        connected graph has nodes − 1 such thresholds.
         """
         nodes, residuals = len(self.stalks[0]), self.residuals(x)
         # Of edges between the same two nodes, the one that agrees best; a 0 would be no edge.
@@ -230,16 +236,21 @@ class CellularSheaf:
         return np.asarray(np.sort(minimum_spanning_tree(graph).data) - 1)
 
     def weights(self, x: npt.ArrayLike, tau: float) -> FloatArray:
-        """Return each edge's trust weight 1/(1 + (residual/τ)²): a heuristic, never a proof."""
+        """Return a heuristic trust weight from 0 to 1 for each edge, given the node vectors `x`.
+
+        An edge whose ends disagree by r has the weight 1/(1 + (r/`tau`)²). A low weight does not
+        prove a lie.
+        """
         scale = checks.positive("tau", tau)
         with np.errstate(over="ignore"):  # an edge that is far beyond τ has weight 0
             return np.asarray(1 / (1 + (self.residuals(x) / scale) ** 2))
 
     def obstruction(self, b: npt.ArrayLike) -> tuple[float, FloatArray]:
-        """Measure the part of the edge claims `b` that no assignment of node vectors explains.
+        """Measure how far the differences `b` claimed on the edges are from being consistent.
 
-        `b` has the shape (edges, dim), or is flat. Returns ‖b − δδ⁺b‖, and the norm of that part on
-        each edge. A contradiction spreads over its whole cycle; `explain` localises it.
+        `b` has the shape (edges, dim), or is flat. Node vectors are fitted to it by least squares.
+        Returns the norm of the whole residual, and its norm on each edge. One false claim leaves a
+        residual all round its cycles, so use `explain` to locate it.
         """
         claims, exponent = scaled(self._check_cochain("b", b, 1))
         rest = self._fit_residual(claims, None)
@@ -247,11 +258,11 @@ class CellularSheaf:
         return float(norms[-1]), norms[:-1]
 
     def explain(self, b: npt.ArrayLike) -> FloatArray:
-        """Locate false edges: fit node vectors to the edge claims `b`, and return the residuals.
+        """Locate false edges, given the difference `b` that each edge claims between its nodes.
 
-        The result is one norm for each edge. The fit minimises Σ_e ‖(b − δx)_e‖ by reweighted least
-        squares, which concentrates the error on few edges. It cannot single out a false edge whose
-        ends have only one other edge each.
+        Fits node vectors to `b`, and returns the norm of each edge's residual. The fit minimises
+        the sum of these norms, not of their squares, which concentrates the error on few edges. It
+        cannot single out a false edge whose ends have only one other edge each.
         """
         claims, exponent = scaled(self._check_cochain("b", b, 1))
         if not np.any(claims):
@@ -264,8 +275,8 @@ class CellularSheaf:
     def localise(self, x: npt.ArrayLike, tau: float, faults: int) -> IntArray:
         """Return the nodes that disagree by more than `tau` with more than `faults` neighbours.
 
-        If honest agents agree to within τ and none has more than `faults` faulty neighbours, no
-        honest one is named.
+        `x` holds the nodes' vectors. No honest agent is returned, provided that honest agents agree
+        within `tau` and each has at most `faults` faulty neighbours.
         """
         tau, faults = checks.real("tau", tau, least=0), checks.integer("faults", faults, least=0)
         ends = self._list_ends()[self.residuals(x) > tau]
@@ -316,7 +327,10 @@ class CellularSheaf:
         return self.incidences[0].face[order].reshape(-1, 2)
 
     def _check_cochain(self, name: str, value: npt.ArrayLike, k: int) -> FloatArray:
-        """Check a k-cochain and flatten it. It may have a row per cell if stalks are equal."""
+        """Validate `value` as one vector for each cell of dimension `k`, and return it flattened.
+
+        It may be flat already, or have one row for each cell if all these vectors have one size.
+        """
         array = checks.reals(f"{name}: a cochain", value)
         size, dims = int(self._starts[k][-1]), self.stalks[k][self.stalks[k] > 0]
         rows = array.ndim == 2 and len(array) == len(dims) and bool(np.all(dims == array.shape[1]))
@@ -331,7 +345,10 @@ class CellularSheaf:
         return np.sqrt(np.bincount(edge, weights=y**2, minlength=len(self.stalks[1])))
 
     def _fit_residual(self, b: FloatArray, weights: FloatArray | None) -> FloatArray:
-        """Return the residual b − δx of the least-squares fit x, with optional edge weights."""
+        """Fit node vectors to the edge differences `b` by least squares; return the residual.
+
+        `weights`, unless None, has one weight for each edge.
+        """
         delta = scaled_matrix(self._coboundaries[0])
         scale = np.ones(len(b)) if weights is None else np.repeat(weights, self.stalks[1])
         weighted = sparse.diags(scale) @ delta

@@ -35,7 +35,7 @@ class Cocycle:
         return Graph(len(self.agents), self.pairs)
 
     def list_links(self) -> tuple[tuple[int, int], ...]:
-        """List the ends of each link by their numbers in the swarm."""
+        """List each link as a pair of agents, by their numbers in the swarm."""
         return tuple((low, high) for low, high in self.agents[self.pairs].tolist())
 
     def select_links(self, selected: BoolArray) -> "Cocycle":
@@ -72,18 +72,15 @@ def match_ends(
     one_sided: bool,
     compose: Compose,
 ) -> tuple[Cocycle, BoolArray]:
-    """Merge the statements about each link, and check that its two ends agree.
+    """Merge the agents' reports of each link's rotation, and check that its two ends agree.
 
-    Parameters
-    ----------
-    statements, rotations
-        One or more distinct pairs (author, neighbour), and the rotation (s, 4) that each states.
-    one_sided
-        Whether a link passes if only one end states it.
+    `statements` lists one or more distinct pairs (author, neighbour). `rotations` has one
+    quaternion for each pair: the rotation that the author reports for that link. A link passes if
+    its two reports agree within `tolerance`, in hundredths of a degree. A link that only one end
+    reports passes if `one_sided` is set. `compose` multiplies quaternions.
 
-    Returns
-    -------
-    All stated links, each with the mean of its statements, and a mask (m,) of the matched ones.
+    Returns all reported links, each with the mean of its reports, and a mask of the links that
+    pass.
     """
     # Both statements of a link in one direction: from the higher agent's frame into the lower's.
     from_below = np.array([author < neighbour for author, neighbour in statements])

@@ -1,9 +1,10 @@
-"""The cycle check: prune links until the rotations round every cycle compose to the identity.
+"""The cycle check: prune links until the rotations around every cycle compose to the identity.
 
-Frames that explain all links exist exactly if the rotations round each cycle compose to the
-identity: then the cocycle's class in H¹ is trivial. A cycle that stays open has a false link, but
-does not show which. The check therefore searches for the frames that put the fewest *agents* under
-suspicion. Counting links would favour colluders: they can invent links but not agents.
+Each link carries the reported rotation between the frames of two agents. If the rotations around a
+cycle do not compose to the identity, one of its links is false, but the cycle does not show which.
+The check therefore searches for a frame for each agent, such that the mismatched links involve the
+fewest *agents*. Counting links instead would favour colluders: they can invent links but not
+agents.
 """
 
 import hashlib
@@ -29,10 +30,12 @@ _TRIANGLES_PER_BATCH = 4096
 def check_cycles(cocycle: Cocycle, tolerance: int, compose: Compose) -> tuple[IntArray, BoolArray]:
     """Find the links whose rotations are consistent around the cycles of a connected mesh.
 
-    Returns a rough frame for each agent, (n, 4), and a mask (m,) of the links to keep. A link is
-    kept if it matches the frames within the tolerance τ, in hundredths of a degree. Honest noise
-    adds up along a cycle, so any other link may be off by τ √(L/2). L is the length of its shortest
-    cycle through matching links.
+    Returns a rough frame for each agent, as quaternions (n, 4), and a mask (m,) of the links to
+    keep. A link is kept if it matches these frames within `tolerance`, in hundredths of a degree.
+
+    Honest noise adds up along a cycle, so the other links get a second test. Let L be the length of
+    a link's shortest cycle through matching links. The link is kept if it is within `tolerance` ·
+    √(L/2).
     """
     frames = _find_best_frames(cocycle, tolerance, compose)
     fit = cocycle.measure_fit(frames, compose)
@@ -58,11 +61,11 @@ def _find_best_frames(cocycle: Cocycle, tolerance: int, compose: Compose) -> Int
 
 
 def _score_suspicion(unexplained: IntArray) -> int:
-    """Score how many agents a set of inconsistent links (u, 2) puts under suspicion.
+    """Score how many agents a list of inconsistent links puts under suspicion; lower is better.
 
-    The score is the number of agents on these links, plus the size of a greedy vertex cover. The
-    cover estimates how few liars could account for all the links. Without it, one agent that
-    deceives ten neighbours would score like eleven liars.
+    `unexplained` has one pair of agents for each link. The score is the number of agents on these
+    links, plus an estimate of the fewest liars that explain them, a greedy vertex cover. Without
+    that second term, one agent that deceives ten neighbours would score like eleven liars.
     """
     score = len(np.unique(unexplained))
     while len(unexplained):

@@ -1,4 +1,4 @@
-"""The cells of a complex, the maps between their stalks, and the checks of both."""
+"""The maps of a sheaf from nodes to edges and from edges to faces, and their validation."""
 
 import dataclasses
 from collections.abc import Sequence
@@ -16,10 +16,11 @@ LARGEST = 1e100
 
 @dataclasses.dataclass(frozen=True)
 class Incidence:
-    """The boundary relation between cells of one dimension (faces) and of the next (cofaces).
+    """A sheaf's maps from the cells of one dimension to those of the next, such as nodes to edges.
 
-    Entry n says that `face[n]` bounds `coface[n]` with `sign[n]` (±1). `maps[n]` takes the stalk of
-    the face to the stalk of the coface.
+    Entry n says that the lower cell `face[n]` is on the boundary of the higher cell `coface[n]`,
+    with the orientation `sign[n]` (±1). The matrix `maps[n]` maps the lower cell's vectors to the
+    higher cell's.
     """
 
     coface: IntArray
@@ -29,7 +30,10 @@ class Incidence:
 
 
 def checked_cells(name: str, value: npt.ArrayLike, corners: int, nodes: int) -> IntArray:
-    """Return cells (m, corners), each of distinct nodes below `nodes`, or raise `InvalidInput`."""
+    """Validate and return `value` as m edges or triangles: node numbers of shape (m, `corners`).
+
+    Raises `InvalidInput` unless the nodes in each row are distinct and below `nodes`.
+    """
     cells = checks.numbered(name, checks.rows(name, value, corners), nodes, "nodes")
     twice = np.any(np.diff(np.sort(cells, axis=1), axis=1) == 0, axis=1)
     if np.any(twice):
@@ -39,7 +43,10 @@ def checked_cells(name: str, value: npt.ArrayLike, corners: int, nodes: int) -> 
 
 
 def stalk_dimensions(k: int, value: npt.ArrayLike) -> IntArray:
-    """Return a copy (cells,) of the k-cells' stalk dimensions. Raises `InvalidInput`."""
+    """Validate and copy `value`, the vector size of each cell of dimension `k` in a sheaf.
+
+    Raises `InvalidInput` for a bad value.
+    """
     dims = checks.column(f"stalks[{k}]", value)
     if np.any(dims < 0):
         raise InvalidInput(f"stalks[{k}]: a dimension must not be negative, not {dims.min()}")
@@ -47,9 +54,10 @@ def stalk_dimensions(k: int, value: npt.ArrayLike) -> IntArray:
 
 
 def checked_incidence(k: int, given: Incidence, faces: int, cofaces: int) -> Incidence:
-    """Validate and copy an incidence from `faces` k-cells to `cofaces` (k + 1)-cells.
+    """Validate and copy `given`, a sheaf's maps from cells of dimension `k` to the next higher.
 
-    Raises `InvalidInput` for an unknown cell, a bad sign or map, or an edge without two nodes.
+    `faces` is the number of lower cells, and `cofaces` of higher ones. Raises `InvalidInput` for an
+    unknown cell, a bad sign or map, or an edge without two nodes.
     """
     name = f"incidences[{k}]"
     if not isinstance(given, Incidence):

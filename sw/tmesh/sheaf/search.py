@@ -54,7 +54,11 @@ class FrameSearch:
         return np.array([frames[agent] for agent in sorted(frames)], dtype=np.int64)
 
     def join_frames(self, links: Iterable[int]) -> IntArray:
-        """Assign frames by merging groups of agents along `links`, in order, as Kruskal does."""
+        """Compute a frame (n, 4) for each agent, by merging groups as in Kruskal's algorithm.
+
+        `links` lists link indices, the most trusted first. When a link joins two groups of agents,
+        all frames of the smaller group are rotated to fit the larger group.
+        """
         frames: list[_Quaternion] = [IDENTITY] * len(self._outward)
         groups = [[agent] for agent in range(len(frames))]
 
@@ -95,7 +99,11 @@ class _Proposals:
 
     @property
     def lead(self) -> int:
-        """The margin of the best candidate frame: the candidates that agree, minus all others."""
+        """How clearly one candidate for the agent's frame wins.
+
+        This is the number of candidates that agree with the best-supported one, minus the number
+        that disagree with it.
+        """
         return 2 * max(self._support) - len(self._frames)
 
     def add_frame(self, frame: _Quaternion) -> None:
