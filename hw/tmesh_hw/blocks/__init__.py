@@ -1,9 +1,10 @@
-"""Arithmetic blocks, queues and memories, each a component for any design.
+"""Arithmetic blocks, queues and memories, as components that any design can use.
 
-A block takes one transaction on stream `i` and answers on stream `o`, in order. Either side may
-stall. It passes `carry`, data of any shape, unchanged beside the result. Every block is `Timed`: it
-says its latency and its interval in cycles. `model()` gives the same result as integers.
-`BlockMemory` has ports instead of streams, and only a latency.
+A block takes inputs on stream `i`, and gives their results in order on stream `o`. Either side may
+stall. An input's field `carry` is the caller's data, which comes out unchanged beside the result.
+Every block declares its `latency` and the `interval` between inputs, in cycles. Its `model()`
+computes the same result in software. `BlockMemory` has plain ports instead of streams, and only a
+latency.
 """
 
 from .block_memory import BlockMemory

@@ -15,11 +15,10 @@ from tmesh_hw.vendor import MULTIPLY_LATENCY, vendor_of
 
 
 class ComplexMultiply(wiring.Component):
-    """``o.p = i.a * i.b``, or ``i.a * conj(i.b)`` with ``i.conjugate``; equals NumPy's ``a * b``.
+    """Multiplies complex integers exactly: ``o.p = i.a * i.b``.
 
-    Format: operands ``signed(width)``, result ``signed(2*width + 1)``, exact. The result has one
-    bit to spare, so nothing rounds or overflows. Four products, then their sums; one multiplication
-    per cycle; 4 multipliers, registered macros on ECP5.
+    With ``i.conjugate``, b is conjugated first. The result is wide enough that nothing rounds or
+    overflows. The block takes one product per cycle, and uses 4 real multipliers.
 
     Parameters
     ----------

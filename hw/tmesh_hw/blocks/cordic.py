@@ -1,4 +1,4 @@
-"""CORDIC: vectoring and rotation, pipelined or iterative from one description."""
+"""A CORDIC unit, pipelined or iterative, that rotates vectors or finds their length and angle."""
 
 from typing import Any
 
@@ -14,15 +14,19 @@ from tmesh_hw.vendor import vendor_of
 
 
 class Cordic(wiring.Component):
-    """Vectoring: ``o.x·exp(iπ·o.z) = i.x + i·i.y``; rotation: ``o.x + i·o.y`` is the input turned
-    by ``exp(iπ·i.z)``; NumPy: ``np.abs``, ``np.angle``, and a product with ``np.exp``.
+    """A CORDIC unit: rotates a vector (x, y) by the angle z, or finds its length and angle.
 
-    In vectoring the length carries the sign of x and the angle is atan(y/x) in [−½, ½]. The gain is
-    compensated: eight signed powers of two, added in three levels. Format: coordinates Q(4, f+6),
-    angles Q(1, f+8) in half turns, of any size in rotation; |(x, y)| below 4.8, or the result
-    wraps. Error of a component: 0.95 LSB of Q(2, f) at most while |(x, y)| ≤ 2; of a length, 0.2.
-    Latency f + 8: two to fold, f + 3 micro-rotations, three of compensation. One operation a cycle,
-    or one per ``latency`` cycles if iterative. No multipliers.
+    Angles are in half turns, so 1 means 180°. With ``i.vectoring`` low, the output is the input
+    vector rotated by ``i.z``, which may be any angle. With it high, ``o.x`` is the vector's length
+    with the sign of x, and ``o.z`` is the angle atan(y/x). The CORDIC gain is compensated in both
+    modes.
+
+    Coordinates are in Q(4, f+6), and angles in Q(1, f+8). The vector must be shorter than 4.8, or
+    the result wraps. Up to a length of 2, a rotated coordinate is off by at most 0.95 LSB of
+    Q(2, f), and a length by 0.2 LSB.
+
+    The latency is f + 8 cycles. The unit takes one operation per cycle, or one at a time if it is
+    iterative. It uses no multipliers.
 
     Parameters
     ----------
@@ -49,8 +53,11 @@ class Cordic(wiring.Component):
 
     @property
     def latency(self) -> int:
-        """Cycles from input to result: two to load and fold, one per micro-rotation, three to
-        compensate the gain."""
+        """Cycles from input to result.
+
+        Two load the input and bring it into the range in which CORDIC converges. Each
+        micro-rotation takes one more, and three compensate the CORDIC gain.
+        """
         return 2 + self.format.iterations + 3
 
     @property
@@ -79,10 +86,10 @@ class Cordic(wiring.Component):
         return Signal(layout, name=name, reset_less=True, attrs={"keep": 1})
 
     def _read_input(self) -> dict[str, Any]:
-        """Return the input's fields, and a flag `negative` if the input needs a half turn.
+        """Return the input's fields by name, plus a flag `negative`.
 
-        CORDIC converges only in the right half plane, so `_fold` negates a flagged vector. The flag
-        has a high fan-out.
+        The flag marks an input outside the range in which CORDIC converges: a vector with x < 0, or
+        a rotation beyond ±90°. The next stage turns such an input by 180°.
         """
         i, top = self.i.payload, self.format.angle
         negative = Mux(i.vectoring, i.x[-1], i.z[top] ^ i.z[top - 1])
@@ -90,10 +97,10 @@ class Cordic(wiring.Component):
         return {**words, "vectoring": i.vectoring, "negative": negative}
 
     def _fold(self, state: data.View) -> dict[str, Any]:
-        """Return `state` moved into the range in which CORDIC converges, by a half turn if needed.
+        """Return the CORDIC's x, y, z and flags, turned by 180° if needed for convergence.
 
-        Vectoring needs a vector in the right half plane. Rotation needs an angle in [−½, ½) half
-        turns.
+        Measuring a vector's angle converges only for x ≥ 0. Rotating a vector converges only for
+        angles within ±90°.
         """
         top, negative = self.format.angle, state.negative
         flip = negative.replicate(self.format.width)
@@ -113,8 +120,8 @@ class Cordic(wiring.Component):
     ) -> dict[str, Any]:
         """Return the CORDIC's x, y, z and flags after one micro-rotation by ±`angle`.
 
-        The direction of the next micro-rotation is decided here too. It drives all three adders of
-        the next stage, so x, y and z each get a copy of it.
+        The flags include the direction of the next micro-rotation. It is stored three times, once
+        each for the adders of x, y and z, to limit fan-out.
         """
         x_sign, y_sign, z_sign = state.positive
         vendor = vendor_of(platform)

@@ -21,24 +21,26 @@ from tmesh_hw.vendor import MULTIPLY_LATENCY, vendor_of
 
 
 class Normalise(wiring.Component):
-    """``o.states[s] = i.y[s] / trace(i.y[0])`` for Hermitian 2×2 matrices of one trace p.
+    """Divides Hermitian 2×2 matrices by their common trace, which gives density matrices.
 
-    The weight p in [2^-8, 2) is scaled to [½, 1) by a shift, which also scales the numerators
-    (Bloch components times p) before their one rounding to f+2 bits. Each is multiplied by 1/p from
-    `Reciprocal` and rounded half to even to Q(2, f). The result has trace exactly 1. A weight below
-    2^-8 sets ``vanished`` and gives I/2; p >= 2 saturates. Elements go one after another through
-    one shifter and one multiplier: a transaction per ``max(3·states + 1, interval)``.
+    All matrices of an input must have the same trace p, which is output as ``weight``. The results
+    are rounded half to even to Q(2, f), and have trace exactly 1. If p < 2^-8, ``vanished`` is set
+    and each result is I/2. If p ≥ 2, ``saturated`` is set.
+
+    The block shifts p into [½, 1) and takes its `Reciprocal`. It shifts each matrix's three
+    independent numbers equally, rounds them to f+2 bits, and multiplies them by that reciprocal.
+    They share one multiplier, so inputs are up to ``max(3·states + 1, interval)`` cycles apart.
 
     Parameters
     ----------
     f: fraction bits of Q(2, f); inputs have 2f+1 fraction bits.
-    width: bits of the input's parts.
-    states: matrices per transaction.
-    interval: cycles between transactions that the reciprocal must sustain, at least 3.
+    width: bits of each real and imaginary part of the input.
+    states: matrices per input.
+    interval: cycles between inputs that the reciprocal must sustain, at least 3.
 
     Members
     -------
-    i: stream of ``{y: states × 2×2 Complex(width), saturated: 1}``, the flag of earlier steps
+    i: stream of ``{y: states × 2×2 Complex(width), saturated: 1}``; `saturated` is forwarded
     o: stream of ``{states: states × 2×2 Complex(f+2), weight: signed(f+2), saturated: 1,
        vanished: 1}``
     """
@@ -70,16 +72,16 @@ class Normalise(wiring.Component):
 
     @property
     def latency(self) -> int:
-        """Cycles from input to result: those of scaling, of the reciprocal, and of multiplying.
+        """Cycles from input to result.
 
-        Scaling and multiplying each take one cycle per Bloch component, three per state. The
-        remaining cycles are fixed pipeline stages.
+        The block scales the input, takes the reciprocal of its trace, and multiplies by that.
+        Scaling and multiplying each take three cycles per matrix, plus a fixed pipeline delay.
         """
         return (5 + 3 * self.states) + self._reciprocal.latency + (7 + 3 * self.states)
 
     @property
     def interval(self) -> int:
-        """Cycles between inputs: three per state plus one, or the reciprocal's, if longer."""
+        """Cycles between inputs: three per matrix plus one, unless computing 1/trace is slower."""
         return max(3 * self.states + 1, self._reciprocal.interval)
 
     def model(self, y: IntArray) -> fixed.Normalised:
@@ -104,9 +106,10 @@ class Normalise(wiring.Component):
         return (ahead == 0) | ((ahead == 1) & register.i.ready)
 
     def _scale(self, m: Module) -> None:
-        """Add the first stage, which shifts the input's trace into [½, 1) for the reciprocal.
+        """Add the first stage of dividing by the trace, which shifts the trace into [½, 1).
 
-        The Bloch components to be divided are shifted equally, and travel beside the trace.
+        `Reciprocal` needs that range. The matrices' entries are shifted equally, so the quotients
+        do not change.
         """
         f, elements = self.f, 3 * self.states
         m.submodules.scaled = scaled = StreamRegister(self._reciprocal.i.payload.shape())
@@ -171,10 +174,10 @@ class Normalise(wiring.Component):
     def _measure(
         self, m: Module, free: ValueLike, begins: ValueLike
     ) -> tuple[Signal, data.View, Signal]:
-        """Find the left shift that brings the input's trace into [½, 1).
+        """Find the left shift that brings the input matrix's trace into [½, 1).
 
-        Return the shift, a record of the rounded trace and its range flags, and the shifted trace.
-        The shifted trace is valid one cycle after the shift.
+        Return three signals: the shift; the rounded trace, with flags for too small and too large;
+        and the shifted trace. The shifted trace is valid one cycle after the shift.
         """
         f, full = self.f, 2 * self.f + 2
         p = Signal(signed(self.width + 1), reset_less=True)

@@ -82,9 +82,10 @@ class Queue(wiring.Component):
     def _add_pointers(
         self, m: Module, name: str, moves: ValueLike, count: int, platform: Any
     ) -> list[Value]:
-        """Add a queue pointer that advances on `moves`, and return it for each of `count` slices.
+        """Add a FIFO read or write pointer that advances whenever `moves` is high.
 
-        The wide memory is cut into slices, which may get copies of the pointer to limit fan-out.
+        The FIFO's wide memory is cut into `count` slices. Return a list with the pointer for each
+        slice; on some devices these are separate registers, to limit fan-out.
         """
         apart = vendor_of(platform).duplicates(count)
         turns = [

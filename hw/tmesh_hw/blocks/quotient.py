@@ -1,4 +1,4 @@
-"""Division of a Bloch vector by its denominator, followed by purification."""
+"""Division of a Bloch vector by a scalar, followed by purification towards a pure state."""
 
 import dataclasses
 import itertools
@@ -22,7 +22,10 @@ from tmesh_hw.vendor import MULTIPLY_LATENCY, vendor_of
 
 @dataclasses.dataclass(frozen=True)
 class _Stages:
-    """The registers of `Quotient`'s pipeline. A vector's x, y and z are in consecutive stages."""
+    """The pipeline registers that the methods of the divider `Quotient` share.
+
+    A vector's components x, y and z pass through the pipeline in consecutive cycles.
+    """
 
     valid: Signal  #: one bit per stage: it holds a component
     tags: list[data.View]  #: the tag of each stage
@@ -31,24 +34,27 @@ class _Stages:
 
 
 class Quotient(wiring.Component):
-    """Divides a Bloch vector, ``r = i.n * 2**f / i.d``, and purifies it `squarings` times by
-    ``r = 2 r / (1 + |r|²)``. A result longer than 1 is shortened.
+    """Divides three numerators by one denominator to get a Bloch vector r, and then purifies r.
 
-    That is ρ^κ/Tr ρ^κ, κ = 2^squarings, of any ρ that is given by a fraction: see
-    `tmesh.golden.fractions`. The pipeline does non-restoring division, one bit per stage, and
-    components enter one after another. A vector loops through it once per division, and occupies
-    three cycles each time. Each quotient is exact, rounded half to even, and clipped to ±(2^(f+1) −
-    1) with a flag. Two multipliers. Results keep the order of the inputs.
+    The division is ``r = i.n * 2**f / i.d``. Purifying moves a state towards the nearest pure one,
+    by ρ → ρ²/Tr ρ², or ``r = 2 r / (1 + |r|²)``. It is repeated ``i.squarings`` times. A result
+    longer than 1 is scaled back. `tmesh.golden.fractions` is the software model.
+
+    One pipelined non-restoring divider does all divisions, and takes one component per cycle. Each
+    quotient is rounded half to even. Beyond ±(2^(f+1) − 1) it is clipped, and ``saturated`` is set.
+    Results keep the order of the inputs. The block uses two multipliers.
 
     Parameters
     ----------
-    f: fraction bits of Q(2, f). vectors: vectors that may be in progress at once, 1 to 16. carry:
-    shape of data forwarded with the result.
+    f: fraction bits of Q(2, f).
+    vectors: vectors that may be in progress at once, 1 to 16.
+    carry: shape of data forwarded with the result.
 
     Members
     -------
-    i: stream of ``{n: 3 × signed(2f+8), d: unsigned(2f+7), squarings: 2, saturated: 1, carry}``;
-    n must not be the most negative number, and saturated is forwarded
+    i: stream of ``{n: 3 × signed(2f+8), d: unsigned(2f+7), squarings: 2, saturated: 1, carry}``; n
+       must not be the most negative number, and `saturated` is forwarded
+    o: stream of ``{r: 3 × signed(f+2), saturated: 1, carry}``
     """
 
     def __init__(self, *, f: int, vectors: int = 4, carry: ShapeLike = 0) -> None:
@@ -77,16 +83,18 @@ class Quotient(wiring.Component):
         self._last = self._around + MULTIPLY_LATENCY + 2
 
     def latency(self, squarings: int = 0) -> int:
-        """Return the cycles from input to result for a vector that is purified `squarings` times.
+        """Return the cycles from input to result, for an input with the given `squarings`.
 
-        The vector passes the divider once, and once more per purification.
+        A vector passes through the divider once, and once more for each squaring ρ → ρ²/Tr ρ² of
+        its density matrix.
         """
         return squarings * self._around + self._last + 4
 
     def interval(self, squarings: int = 0) -> float:
-        """Return the cycles between input vectors that are purified `squarings` times.
+        """Return the mean cycles between input vectors at full throughput.
 
-        Each division takes three cycles, unless the limit on vectors in progress lowers the rate.
+        A vector needs 1 + `squarings` divisions, and each occupies the divider for three cycles.
+        The rate is lower if the limit `vectors`, on vectors in progress, is reached.
         """
         return max(3 * (squarings + 1), (self.latency(squarings) + 2) / self.vectors)
 
@@ -123,10 +131,11 @@ class Quotient(wiring.Component):
         return m
 
     def _enter(self, m: Module, stages: "_Stages", into: Signal) -> tuple[Signal, Signal]:
-        """Feed the divider's first stage, and return its dividend and divisor registers.
+        """Feed the pipelined divider, and return its dividend and divisor registers.
 
-        A vector that returns for another division has priority over a new input. into: the address
-        at which a new vector's result will be stored.
+        A vector that loops back for another division has priority over a new input.
+
+        into: the address in the output's reorder buffer that the next new vector gets.
         """
         f, i, tags, vectors = self.f, self.i.payload, stages.tags, self.vectors
         value = Signal(signed(2 * f + 8), reset_less=True)
@@ -180,7 +189,9 @@ class Quotient(wiring.Component):
     def _keep(self, m: Module, stages: "_Stages", into: Signal) -> None:
         """Add the reorder buffer, which outputs finished vectors in the order of their inputs.
 
-        Each input's carry and saturation flag wait there too. into: the address for the next input.
+        The input fields ``carry`` and ``saturated`` bypass the divider, and wait in this buffer.
+
+        into: driven with the buffer address that the next input gets.
         """
         i, tags, vectors = self.i.payload, stages.tags, self.vectors
         enters, leaves = self.i.valid & self.i.ready, self.o.valid & self.o.ready
@@ -284,9 +295,9 @@ class Quotient(wiring.Component):
                 m.d.sync += stages.tags[self._rounded].saturated.eq(1)
 
     def _measure(self, m: Module, platform: Any, stages: "_Stages") -> None:
-        """Accumulate |r|² − 1 in ``stages.excess``, for the vector r that leaves the divider.
+        """Accumulate |r|² − 1 in ``stages.excess``, for the Bloch vector r that leaves the divider.
 
-        The sum is complete in time for that vector's next division, or for its shortening.
+        Later stages need it for the next divisor, 1 + |r|², or to scale r back to length 1.
         """
         first = stages.r[self._rounded]
         product = vendor_of(platform).multiply(m, first, first)
@@ -298,7 +309,7 @@ class Quotient(wiring.Component):
             )
 
     def _shorten(self, m: Module, platform: Any, stages: "_Stages") -> None:
-        """Shorten vectors longer than 1 after their last division."""
+        """Add the last stages, which scale a Bloch vector back if it has come out longer than 1."""
         f, r = self.f, stages.r
         max_excess = fractions.longest(f)
         longer = Signal(range(max_excess + 1), reset_less=True)

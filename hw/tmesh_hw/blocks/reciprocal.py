@@ -52,11 +52,14 @@ class _Stage(wiring.Component):
 
 
 class Reciprocal(wiring.Component):
-    """``o.g = min(2**(2f+7) // i.p, 2**(f+3) - 1)`` for p of f+5 bits with its top bit set.
+    """Computes g = 1/p for p in [½, 1), by restoring division without multipliers.
 
-    With p read as a number in [½, 1), g is 1/p in (1, 2] with f+2 fraction bits, truncated: the
-    error is in [0, 1) LSB of g. Restoring division, one bit per cycle and stage; as many stages as
-    keep one result per `interval` cycles. No multipliers.
+    The input p has f+5 fraction bits, and its top bit must be set. The result has f+2 fraction
+    bits, is rounded down, and stays below 2. In integers,
+    ``o.g = min(2**(2f+7) // i.p, 2**(f+3) - 1)``.
+
+    Each divider stage finds one bit per cycle. The block has enough stages to give a result every
+    `interval` cycles.
 
     Parameters
     ----------

@@ -16,11 +16,11 @@ from tmesh_hw.numbers import Complex, round_shift, saturate
 
 
 class RoundedProduct(wiring.Component):
-    """``o.p = i.a * i.b``: an entry of a Kronecker product, say.
+    """Multiplies two complex numbers in Q(2, f), and rounds the product to their width.
 
-    Format: operands Q(2, f). The product is rounded half to even once, to Q(1, f+1) with ``i.fine``
-    (entries of density matrices do not exceed 1) or to Q(2, f) without. Overflow clips and sets
-    ``o.saturated``. One product per cycle; 4 multipliers.
+    The product is rounded half to even, to Q(2, f). With ``i.fine`` it is rounded to Q(1, f+1)
+    instead, which suits entries of density matrices since they do not exceed 1. Overflow clips and
+    sets ``o.saturated``. The block takes one product per cycle, and uses 4 multipliers.
 
     Parameters
     ----------

@@ -17,13 +17,14 @@ PART = 64
 class StreamRegister(wiring.Component):
     """Registers a stream, so that no combinational path joins ``i`` and ``o``. Latency 1.
 
-    This cuts long wires, and saves a simulator work. For one payload per cycle, use `Queue`.
+    This breaks long timing paths, and makes simulation faster. It passes a payload only every
+    second or third cycle; for one per cycle, use `Queue`.
 
     Parameters
     ----------
     shape: shape of the payload.
-    every: cycles between transactions, 2 or 3. With 3, the driver of `o.ready` may be far from the
-       registers that it enables.
+    every: cycles between payloads, 2 or 3. With 3, `o.ready` does not feed the enables of the
+       payload's registers directly, which eases timing.
 
     Members
     -------

@@ -1,4 +1,4 @@
-"""Eigenvalues, eigenvectors and entropy, as one command each."""
+"""The core's commands for a matrix's eigenvalues, eigenvectors and entropy."""
 
 from typing import Any
 
@@ -89,7 +89,7 @@ class Eigensystem(wiring.Component):
         return m
 
     def _add_solver(self, m: Module) -> HermitianJacobi:
-        """Add the solver, feed it the input commands, and return it."""
+        """Add the Jacobi eigensolver, connect the stream of commands to it, and return it."""
         config = self.config
         m.submodules.solver = solver = HermitianJacobi(
             f=config.f,

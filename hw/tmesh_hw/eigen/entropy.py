@@ -42,9 +42,10 @@ def _count_leading_zeros(value: Value) -> tuple[Value, Value]:
 def _add_stage_registers(
     m: Module, tags: list[Any], name: str, shape: ShapeLike, first: int, last: int
 ) -> dict[int, Signal]:
-    """Add pipeline registers that carry a value from stage `first` to stage `last` + 1.
+    """Add a chain of registers that carries a value down a pipeline; return them by stage number.
 
-    Return them by stage number. The caller drives the register of stage `first` + 1.
+    There is a register for each stage from `first` + 1 to `last` + 1, and the caller drives the
+    earliest. A value moves on from stage k only while ``tags[k].valid`` is high.
     """
     registers = {
         k: Signal(shape, name=f"{name}{k}", reset_less=True) for k in range(first + 1, last + 2)
@@ -56,13 +57,14 @@ def _add_stage_registers(
 
 
 class Entropy(wiring.Component):
-    """``o.entropy = -sum(l * log(l))`` over ``i.values``, in nats.
+    """Computes the von Neumann entropy −Σ λ ln λ, in nats, from a matrix's eigenvalues λ.
 
-    Each eigenvalue is clipped to [0, 1], so values outside do not count. The logarithm of its
-    mantissa comes from a table of 64 segments with linear interpolation. Format: values Q(4, f+6),
-    result Q(2, f), rounded half to even. Error: 1e-4 nat and half an LSB at most for eigenvalues
-    that sum to 1. Latency n + 13; one matrix per n cycles; 2 multipliers. Results wait in an output
-    queue, so the pipeline never stalls.
+    Each eigenvalue is first clipped to [0, 1]. Its logarithm is interpolated linearly in a table of
+    64 segments. Eigenvalues are in Q(4, f+6), and the result is rounded half to even to Q(2, f).
+    For eigenvalues that sum to 1, the error is at most 1e-4 nat plus half an LSB.
+
+    The block takes one matrix every n cycles, has a latency of n + 13 cycles, and uses 2
+    multipliers. Results wait in an output queue, so the pipeline never stalls.
 
     Parameters
     ----------
@@ -92,7 +94,7 @@ class Entropy(wiring.Component):
 
     @property
     def interval(self) -> int:
-        """Cycles between matrices."""
+        """Cycles between two inputs at full throughput: one per eigenvalue."""
         return self.n
 
     @property
@@ -151,9 +153,11 @@ class Entropy(wiring.Component):
     def _issue(self, m: Module, tag: data.View, leaves: ValueLike) -> Value:
         """Feed the input's eigenvalues into the pipeline, one per cycle; return the current one.
 
-        An input is accepted only if the output queue will have room for its entropy. tag: driven
-        with the current eigenvalue's valid, first and last flags. leaves: high when a result leaves
-        the queue.
+        An input is accepted only if the output queue will have room for its entropy.
+
+        tag: an output that marks the current eigenvalue as valid, and as its matrix's first or
+           last.
+        leaves: an input that is high when a result leaves the output queue.
         """
         n = self.n
         values = Signal(self.i.payload.shape()["values"].shape, reset_less=True)
@@ -186,9 +190,10 @@ class Entropy(wiring.Component):
     def _multiply(
         self, m: Module, platform: Any, tags: list[Any], mantissa: Signal, shift: Signal
     ) -> Value:
-        """Add pipeline stages 3 to 8, and return −ln λ times the mantissa of an eigenvalue λ.
+        """Add the stages that compute an eigenvalue λ's entropy term, and return −λ ln λ · 2^shift.
 
-        λ is the normalised `mantissa` shifted right by `shift`.
+        λ arrives in floating point, as (1 + `mantissa`) · 2^−shift with `mantissa` in [0, 1). The
+        caller shifts the result right by `shift` to get −λ ln λ.
         """
         fraction = self.format.fraction
         start, rise = (Array(C(v, LOG_FRACTION) for v in t) for t in entropy.logarithms())

@@ -27,9 +27,11 @@ Key = tuple[str, int, int]
 
 
 class JacobiStep:
-    """Builds the circuit of one Jacobi step of `tmesh.golden.jacobi`, on a fixed schedule.
+    """Builds the circuit of one step of the Jacobi eigenvalue algorithm (`tmesh.golden.jacobi`).
 
-    The methods add circuits to a module: `operate` first, then `after`.
+    A step rotates the matrix so that the 2×2 blocks on its diagonal become diagonal. CORDIC units
+    do the rotations, on a fixed schedule. Call `operate` first to connect those units, and then
+    `after` to get the rotated matrix.
     """
 
     def __init__(
@@ -48,9 +50,11 @@ class JacobiStep:
     def operate(
         self, m: Module, platform: Any, cordics: Sequence[Cordic], *, chosen_late: bool
     ) -> None:
-        """Connect each scheduled operation's operands to its CORDIC unit, and record its results.
+        """Wire the operands of each operation of a Jacobi step to the CORDIC unit that executes it.
 
-        chosen_late: select operands in two cycles instead of one.
+        The units' results go into delay lines, from which later operations read them.
+
+        chosen_late: give the operand multiplexers two cycles instead of one.
         """
         schedule, line = self._schedule, self._line
         issues: list[dict[int, Any]] = [{} for _ in cordics]
@@ -91,7 +95,8 @@ class JacobiStep:
     def after(self, m: Module) -> dict[Key, Any]:
         """Return the matrix and eigenvector entries that result from this Jacobi step.
 
-        They are valid in the step's last cycle. This also drives the saturation flag.
+        They are valid in the step's last cycle. This also drives the flag that reports a diagonal
+        entry out of range.
         """
         return {**self._update_diagonals(m), **self._assemble_blocks(), **self._collect_vectors()}
 
@@ -143,14 +148,16 @@ class JacobiStep:
         return words[name, i, 2 * k].at(time), turned.at(time), ~(angle("angle", k) >> 1)
 
     def _find(self, kind: str, *index: int) -> Operation:
-        """Return the scheduled operation with this kind and index."""
+        """Return the CORDIC operation of this Jacobi step that has the given `kind` and `index`."""
         return next(o for o in self._results if o.kind == kind and o.index == index)
 
     def _block(self, j: int, k: int, part: int) -> list[Word]:
-        """Return the four entries of the 2×2 block at rows 2j, 2j+1 and columns 2k, 2k+1.
+        """Return the four entries of the matrix's 2×2 block at rows 2j, 2j+1 and columns 2k, 2k+1.
 
-        The entries are those after the Jacobi step's phase rotations. part: 0 for their real parts,
-        1 for their imaginary parts.
+        A Jacobi step first multiplies rows and columns by complex phases, and then applies real
+        rotations. These are the entries between those two parts.
+
+        part: 0 for their real parts, 1 for their imaginary parts.
         """
         p, q = 2 * j, 2 * k
         name, word = (("re", "x"), ("im", "y"))[part]
@@ -196,10 +203,11 @@ class JacobiStep:
         return after
 
     def _assemble_blocks(self) -> dict[Key, Any]:
-        """Return the entries of the off-diagonal 2×2 blocks after this Jacobi step.
+        """Return the entries of the matrix's off-diagonal 2×2 blocks after this Jacobi step.
 
-        Rotating a block from both sides takes two CORDIC operations, ``even`` and ``odd``. Each
-        entry is a sum or difference of their results.
+        The step multiplies each block by a rotation from the left and another from the right. Two
+        CORDIC operations compute that for the block's real part, and two for its imaginary part.
+        Each new entry is a sum or difference of their results.
         """
         line, width, last = self._line, self._format.width, self._schedule.step - 1
         after: dict[Key, Any] = {}
@@ -235,9 +243,10 @@ class JacobiStep:
 
 
 def _choose_in_groups(m: Module, turns: list[tuple[Any, Any]]) -> Value:
-    """Add a registered one-hot multiplexer over (select, value) pairs, and return its output.
+    """Add a one-hot multiplexer with a latency of one cycle, and return its output.
 
-    Each group of `GROUP` pairs has a register, and the output is the OR of those registers.
+    `turns` lists the inputs as (select bit, value) pairs. To shorten the logic path, every `GROUP`
+    inputs get a separate multiplexer and register, and the output is the OR of those registers.
     """
     registers = []
     for first in range(0, len(turns), GROUP):

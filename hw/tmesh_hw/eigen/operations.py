@@ -1,4 +1,7 @@
-"""The operations of `tmesh.golden.real_jacobi`, recorded while the hardware is generated."""
+"""Records the CORDIC and adder operations of the eigensolver, so that they can be scheduled.
+
+The algorithm is `tmesh.golden.real_jacobi`. It is recorded once, when the gateware is generated.
+"""
 
 import dataclasses
 from collections.abc import Sequence
@@ -9,11 +12,12 @@ from tmesh.golden import real_jacobi
 
 @dataclasses.dataclass(frozen=True)
 class Operand:
-    """An operand of a recorded operation of the eigensolver.
+    """Says where an operation of the eigensolver's CORDIC or adder gets one of its inputs.
 
-    source: the memory bank that holds it, or the constant ``zero`` or ``one``. number: the index of
-    the operation that computes it, or its position in the bank ``input``. inverted: use its bitwise
-    complement.
+    source: the name of the memory bank that holds the value, or ``zero`` or ``one`` for a constant.
+    number: the index of the operation that computes the value. In the bank ``input``, which holds
+       the input matrix, it is the value's position instead.
+    inverted: use the value's bitwise complement.
     """
 
     source: str
@@ -26,9 +30,12 @@ class Operand:
 
 @dataclasses.dataclass(frozen=True)
 class UnitOperation:
-    """One recorded operation of the eigensolver, for the ``cordic`` unit or the ``adder``.
+    """One operation in the eigensolver's program, such as a CORDIC rotation or an addition.
 
-    It has its operands by port name, and the control bits that it sets.
+    unit: ``cordic`` or ``adder``; ``value`` or ``entry`` outputs an eigenvalue or part of an
+       eigenvector instead.
+    operands: the inputs, by the name of the unit's port.
+    flags: the unit's control bits, by name.
     """
 
     unit: str
@@ -37,16 +44,17 @@ class UnitOperation:
 
 
 class Recording:
-    """The operations that diagonalise one n×n matrix, recorded in dependency order.
+    """The list of CORDIC and adder operations that diagonalise one n×n matrix.
 
-    It implements `tmesh.golden.real_jacobi.Units`, and records each call that the golden model's
-    algorithm makes to those units.
+    The constructor runs the algorithm `tmesh.golden.real_jacobi` with this object in place of the
+    arithmetic units. Each call to a unit is recorded instead of computed.
 
     Attributes
     ----------
-    operations: All operations.
-    values: The eigenvalues, unsorted.
-    columns: The eigenvector of each, as real and imaginary parts; empty without `vectors`.
+    operations: All operations, in dependency order.
+    values: The `Operand` that holds each eigenvalue, unsorted.
+    columns: The operands that hold each eigenvector's real and imaginary parts; empty without
+       `vectors`.
     """
 
     zero, one = Operand("zero"), Operand("one")

@@ -1,4 +1,4 @@
-"""The ports that both versions of the eigensolver share."""
+"""The stream ports that both implementations of the eigensolver share."""
 
 from amaranth import signed
 from amaranth.hdl import ShapeLike
@@ -10,7 +10,10 @@ from tmesh_hw.numbers import matrix
 
 
 def solver_ports(fmt: CordicFormat, n: int, vectors: bool, carry: ShapeLike) -> dict[str, Member]:
-    """Return the members ``i`` and ``o`` of `tmesh_hw.eigen.HermitianJacobi`."""
+    """Return the eigensolver's port declarations: input stream ``i`` and output stream ``o``.
+
+    `tmesh_hw.eigen.HermitianJacobi` describes their fields.
+    """
     command = {"x": matrix(n, fmt.f + 2), "small": 1, "vectors": 1, "carry": carry}
     result = {"values": data.ArrayLayout(signed(fmt.width), n)}
     if vectors:

@@ -1,9 +1,9 @@
-"""The control words of the eigensolver for arithmetic version 2, computed at generation time.
+"""Compiles the microcode of the eigensolver for arithmetic version 2 (`real_jacobi`).
 
-A tick is one step of the solver's datapath. A matrix enters every `interval` ticks, and each of its
-operations has a fixed tick after that. The operations of all matrices in flight therefore repeat
-with the interval, and one control word for each tick of the interval drives them all (modulo
-scheduling; Rau, Glaeser 1981).
+The solver's datapath has one CORDIC and one adder. It executes one control word per enabled clock
+cycle, called a tick. A new matrix enters after a fixed number of ticks, called the interval. Each
+operation on a matrix has a fixed delay after that entry. One loop of control words, an interval
+long, therefore drives all matrices in flight (modulo scheduling; Rau, Glaeser 1981).
 
 Each output of the CORDIC and the adder is stored in a separate memory bank. All addresses advance
 by one per interval, so that the matrices in flight do not overwrite each other.
@@ -39,17 +39,19 @@ Row = dict[str, int]
 
 
 class Program:
-    """A modulo schedule of a `Recording`'s operations on an adder and a CORDIC of `latency` ticks.
+    """The eigensolver's microcode: a repeating schedule of the operations on each matrix.
 
-    A tick is one step of the datapath. Eigenvalues and eigenvectors are read out through the
-    adder's port ``a``. They occupy the output register from tick `claim` to tick `done`, for less
-    than an interval.
+    The operations come from a `Recording`, and run on one CORDIC and one adder. Time is counted in
+    ticks, the cycles in which that datapath is enabled; the CORDIC takes `latency` ticks. Several
+    matrices are in flight at once (modulo scheduling).
 
     Attributes
     ----------
-    interval: Ticks between matrices.
-    issues: Each operation with its tick; those that store the result come last.
-    written: The tick in which each word is written to its bank.
+    interval: Ticks between two matrices.
+    issues: Each operation with its start tick. Operations that output the result come last.
+    written: The tick in which each intermediate value is written to memory.
+    claim, done: The first and last tick in which a matrix's result occupies the output register.
+       They are less than `interval` apart.
     """
 
     def __init__(self, recording: Recording, latency: int) -> None:
@@ -61,10 +63,10 @@ class Program:
             self.interval += 1
 
     def _place_operations(self) -> bool:
-        """Schedule each operation at the first time when its operands and its unit are free.
+        """Schedule each operation as soon as its operands and its CORDIC or adder are available.
 
-        Return whether the writes to the output register also fit at the current initiation
-        interval.
+        Then schedule the output of the results. Return False if that does not fit into `interval`,
+        the time between two matrices; the caller then retries with a longer one.
         """
         self.written = {("input", word.number): 1 + word.number for word in self._recording.inputs}
         self.issues: list[tuple[int, UnitOperation]] = []
@@ -77,10 +79,12 @@ class Program:
         return self._place_stores(taken["adder"])
 
     def _place_stores(self, taken: set[int]) -> bool:
-        """Schedule the writes of eigenvalues, then eigenvectors, to the output register.
+        """Schedule the writes of eigenvalues, then eigenvectors, to the solver's output register.
 
-        Return whether they finish before the next matrix needs that register. taken: the time slots
-        in which the adder, whose input port they share, is busy.
+        Return whether they finish before the next matrix needs that register.
+
+        taken: the time slots in which the adder is busy. The writes must avoid them, because they
+           read memory through one of the adder's operand ports.
         """
         recording = self._recording
         values = [UnitOperation("value", {"a": word}, {}) for word in recording.values]
@@ -107,7 +111,7 @@ class Program:
         return False
 
     def _find_earliest(self, operation: UnitOperation) -> int:
-        """Return the earliest time, in schedule ticks, at which `operation` has all operands."""
+        """Return the first time step at which `operation` can start with all operands fetched."""
         return max(
             self.written.get((word.source, word.number), 0) + 1 + READ + PORTS[port]
             for port, word in operation.operands.items()
@@ -119,7 +123,7 @@ class Program:
         return tick
 
     def list_reads(self) -> list[tuple[int, str, Operand]]:
-        """Return (schedule tick, input port, operand) for each read by the CORDIC or the adder."""
+        """List every operand fetch of the schedule, as (time step, name of the port, operand)."""
         return [
             (tick - PORTS[port], port, word)
             for tick, operation in self.issues
@@ -129,9 +133,9 @@ class Program:
     def allocate_bank(self, bank: str, depth: int) -> dict[Key, int] | None:
         """Assign addresses to the intermediate values in memory `bank`, which has `depth` words.
 
-        Return the addresses, or None if the bank is too small. Matrix number m stores a value at
-        its address plus m, modulo `depth`. The use of a location thus repeats every `depth`
-        matrices, and lifetimes must not overlap modulo that period.
+        Return the addresses, or None if the bank is too small. Several matrices are in flight, so
+        the m-th matrix stores a value at the assigned address plus m, modulo `depth`. The addresses
+        are chosen so that no matrix overwrites a value that is still needed.
         """
         lifetimes: dict[Key, int] = {}
         for tick, _, word in sorted(self.list_reads(), key=lambda read: read[0]):
@@ -154,7 +158,7 @@ class Program:
         return addresses
 
     def assemble_rows(self, depths: dict[str, int]) -> list[Row]:
-        """Return the control words of the repeating schedule, one per time slot.
+        """Return the eigensolver's microcode: a control word for each time step of its loop.
 
         depths: the number of words in each memory bank, which must suffice for this program.
         """

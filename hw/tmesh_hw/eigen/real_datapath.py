@@ -14,22 +14,28 @@ from tmesh_hw.numbers import onehot_mux
 
 
 class RealDatapath(wiring.Component):
-    """A CORDIC unit and an adder that follow the control words of `tmesh_hw.eigen.program`.
+    """The arithmetic of the microcoded eigensolver: a CORDIC, an adder and their memory banks.
 
-    Each stored x or y value has an extra top bit, which is set if the value depends on an operand
-    out of range. An overflow thus marks only its matrix, not the others in flight.
+    In each enabled cycle, a control word from `tmesh_hw.eigen.program` selects operands from the
+    banks and says where results go. Operations on several matrices are interleaved. Each computed
+    value, except an angle, has a flag that says whether it depends on an operand out of range. An
+    overflow thus marks only its matrix.
 
     Parameters
     ----------
-    cordic: the unit. layout: of a control word. depths: words of each bank.
+    cordic: the CORDIC unit to use.
+    layout: the layout of a control word.
+    depths: the number of words in each memory bank, by name.
 
     Members
     -------
-    tick: clock enable. An iterative unit needs its latency between two ticks.
-    row: the control word of this tick
-    rotation: the count of intervals, which is added to every address
-    entry: the matrix element that is written to the bank ``input``, in Q(2, f)
-    stored, saturated: the word at port ``a``; whether it or an operand before it is out of range
+    tick: clock enable. With an iterative CORDIC, its pulses must be the CORDIC's latency apart.
+    row: the current control word
+    rotation: an offset for all memory addresses. The caller increments it once per pass of the
+       microcode, so that each matrix gets different addresses.
+    entry: a number of the input matrix, in Q(2, f), to be written to memory
+    stored: the value that is being read out as a result
+    saturated: `stored` is out of range, or depends on a value that was
     """
 
     def __init__(
@@ -78,7 +84,7 @@ class RealDatapath(wiring.Component):
         return register
 
     def _get_flag(self, name: str) -> Value:
-        """Return bit `name` of the current control word, or 0 if no program ever sets that bit."""
+        """Return bit `name` of the current microcode word, or 0 if the microcode never sets it."""
         return Value.cast(self.row[name]) if name in self._fields else C(0)
 
     def _is_saturated(self, word: Value) -> Value:

@@ -1,4 +1,4 @@
-"""The eigensolver for arithmetic version 2 on one CORDIC: sequencer, input and output."""
+"""A microcoded eigensolver on one CORDIC (arithmetic version 2): sequencer, input and output."""
 
 import itertools
 from typing import Any
@@ -17,13 +17,14 @@ from tmesh_hw.numbers import round_shift
 
 
 class RealLane(wiring.Component):
-    """Computes `tmesh.golden.real_jacobi`, with the ports and parameters of `HermitianJacobi`.
+    """A microcoded eigensolver that makes a Hermitian matrix real, and then diagonalises it.
 
-    Each kind of command (small or whole, with or without eigenvectors) has a program, and takes
-    only that program's ticks. The matrices in flight are all of one kind.
+    It computes `tmesh.golden.real_jacobi` on one CORDIC, and has the ports and parameters of
+    `HermitianJacobi`.
 
-    A tick is a cycle, or an operation of an iterative unit. Ticks pause while a result waits for
-    the output register, so the lane needs no queue.
+    It has a separate program for each kind of input: 2×2 or n×n, with or without eigenvectors. The
+    matrices in flight all run the same program. The whole datapath pauses while a result waits for
+    the output register, so no output queue is needed.
     """
 
     def __init__(self, *, f: int, n: int, iterative: bool, vectors: bool, carry: ShapeLike) -> None:
@@ -38,7 +39,10 @@ class RealLane(wiring.Component):
         super().__init__(solver_ports(cordic.format, n, vectors, carry))
 
     def interval(self, small: bool, vectors: bool) -> int:
-        """Return the cycles between matrices. small: 2×2 ones. vectors: with eigenvectors."""
+        """Return the cycles between two input matrices at full throughput.
+
+        small: the matrices are 2×2. vectors: their eigenvectors are wanted.
+        """
         return self._get_program(small, vectors).interval * self._cordic.interval
 
     def latency(self, small: bool, vectors: bool) -> int:
@@ -79,9 +83,9 @@ class RealLane(wiring.Component):
         return m
 
     def _sequence(self, m: Module, control: "_Control", rotation: Signal) -> Value:
-        """Add the program counter, and return the address of the next control word.
+        """Add the microcode's program counter, and return the address of the next control word.
 
-        The program runs in a loop, and `rotation` counts its passes.
+        The microcode runs in a loop. This also drives `rotation`, which counts the loop's passes.
         """
         starts = [0, *itertools.accumulate(program.interval for program in self._programs)]
         address, following = (Signal(range(starts[-1])) for _ in range(2))
@@ -104,7 +108,7 @@ class RealLane(wiring.Component):
         return following
 
     def _load(self, m: Module, control: "_Control", datapath: RealDatapath) -> None:
-        """Add the input register, which holds a matrix until the program's next pass starts.
+        """Add the input register, which holds a matrix until the microcode's loop next restarts.
 
         The matrix's entries then shift into the datapath's input memory, one at a time.
         """
@@ -128,7 +132,7 @@ class RealLane(wiring.Component):
         """Track the matrices in flight, and drive the datapath's clock enable ``control.tick``.
 
         The datapath pauses while an iterative CORDIC is busy, or while a new result would overwrite
-        the output register. row: the current control word.
+        the output register. row: the current word of the solver's microcode.
         """
         ages = [program.claim // program.interval for program in self._programs]
         valid, carry = Signal(max(ages) + 1), Value.cast(control.command.carry)
@@ -154,7 +158,7 @@ class RealLane(wiring.Component):
         m.d.sync += control.tick.eq(~is_blocked & self._wait_for_unit(m, control))
 
     def _wait_for_unit(self, m: Module, control: "_Control") -> Value:
-        """Return whether the CORDIC takes an operation in the next cycle."""
+        """Return a bit that is high if the CORDIC can accept an operation in the next cycle."""
         if not self._cordic.iterative:
             return C(1)
         remaining = Signal(range(self._cordic.interval))
@@ -165,7 +169,10 @@ class RealLane(wiring.Component):
         return control.idle | (~control.tick & (remaining == 0))
 
     def _collect(self, m: Module, control: "_Control", datapath: RealDatapath) -> None:
-        """Fill the output register. Each eigenvalue is inserted at its rank as it arrives."""
+        """Gather a matrix's eigenvalues and eigenvectors in the output register.
+
+        The eigenvalues arrive one by one, and an insertion sort keeps them in ascending order.
+        """
         n, row, word = self.n, datapath.row, datapath.stored
         o = Signal.like(self.o.payload, reset_less=True)
         m.d.comb += self.o.payload.eq(o)

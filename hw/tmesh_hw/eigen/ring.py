@@ -1,4 +1,4 @@
-"""The ring: a pipeline of one Jacobi step, through which several matrices circulate."""
+"""The eigensolver's ring: a pipeline that matrices loop through, once per Jacobi step."""
 
 import itertools
 from typing import Any
@@ -19,18 +19,22 @@ from tmesh_hw.numbers import matrix
 
 
 class JacobiRing(wiring.Component):
-    """Runs all Jacobi steps of `tmesh.golden.jacobi` on Hermitian n×n matrices, without sorting.
+    """Diagonalises Hermitian n×n matrices as `tmesh.golden.jacobi` does, but does not sort.
 
-    The ring is a pipeline of one step, whose output feeds its input. It never stalls, so the caller
-    must have room for each result. ``i.ready`` is high only in the cycle in which the offered
-    matrix enters. Its result is valid for one cycle, ``timing.latency(small, vectors)`` cycles
-    later. See `HermitianJacobi` for the parameters.
+    It is a pipeline for one Jacobi step whose output feeds its input, so a matrix loops until it is
+    done. The pipeline never stalls, so the caller must have room for each result. ``i.ready`` is
+    high only in the cycle in which the offered matrix enters. That matrix's result is valid for one
+    cycle, ``timing.latency(small, vectors)`` cycles later.
+
+    `units` is the number of CORDIC units. See `HermitianJacobi` for the other parameters.
 
     Members
     -------
-    i: stream of ``{x: n×n Complex(f+2), small: 1, vectors: 1}``; `small`: only the leading 2×2;
-       `vectors` low lets an iterative ring skip them
-    o: ``{values: n signed, vectors: n×n Complex (columns), saturated: 1, small: 1}`` and `o_valid`
+    i: stream of ``{x: n×n Complex(f+2), small: 1, vectors: 1}``. With `small`, only the top left
+       2×2 block of x is used. With `vectors` low, the eigenvectors may be skipped.
+    o: ``{values: n signed, vectors: n×n Complex, saturated: 1, small: 1}``; the eigenvectors are
+       columns
+    o_valid: `o` holds a result
     """
 
     def __init__(self, *, f: int, n: int, units: int, iterative: bool, vectors: bool) -> None:
@@ -105,8 +109,8 @@ class JacobiRing(wiring.Component):
     ) -> tuple[dict[Key, Word], dict[Key, Signal]]:
         """Add the registers that hold a matrix and its eigenvectors at the start of a Jacobi step.
 
-        Return them, and the feedback signals that the caller drives with the previous step's
-        permuted result. The registers load that feedback unless a new matrix enters.
+        They load either a new input matrix or the result of the previous step. Return two dicts by
+        matrix entry: the registers, and the signals that the caller must drive with that result.
         """
         n, scale, x = self.n, self.format.fraction - self.f, control.command.x
         entries: dict[Key, Any] = {("re", i, i): x[i][i].re << scale for i in range(n)}

@@ -1,4 +1,4 @@
-"""Control of the eigensolver's looped pipeline: its matrices, and the Jacobi step of each."""
+"""Control of the eigensolver's looped pipeline: when matrices enter, loop again and leave."""
 
 import itertools
 
@@ -15,22 +15,22 @@ UNHURRIED = 4
 
 
 class RingControl:
-    """Decides after each Jacobi step whether a matrix repeats, leaves, or makes room for a new one.
+    """Decides when a matrix enters the eigensolver's pipeline, loops through it again, or leaves.
 
-    Matrices circulate in a ring: a pipeline of one step, whose output feeds its input. A token with
-    the step count and flags travels with each matrix. The constructor adds the circuit to a module;
-    `i` is the stream of matrices.
+    The pipeline computes one Jacobi step, and its output feeds its input. A status record with the
+    step count and flags travels with each matrix. The constructor adds the circuit to a module; `i`
+    is the input stream of matrices.
 
     Attributes
     ----------
-    token: ``{valid, step, small, vectors, saturated}`` of the matrix that begins a step.
-    ending: The same of the matrix that ends a step.
-    accepted: A matrix enters the ring.
-    entering: The registers of the ring take that matrix.
-    command: The matrix that enters.
-    saturated: A value is out of range at the end of this step. The owner sets it.
-    issuing: The units take operations.
-    leaves: A matrix is done.
+    token: The status ``{valid, step, small, vectors, saturated}`` of the matrix that begins a step.
+    ending: The status of the matrix that ends a step.
+    accepted: High when a matrix is taken from `i`.
+    entering: High when the pipeline's first registers load that matrix.
+    command: That matrix, with its flags.
+    saturated: An input that the caller raises if the step that ends has a value out of range.
+    issuing: High while the CORDIC units may start operations.
+    leaves: High when a matrix has finished its last step.
     """
 
     def __init__(self, m: Module, i: stream.Interface, timing: RingTiming, line: Timeline) -> None:
@@ -56,7 +56,10 @@ class RingControl:
         return data.View(self.token.shape(), self._tokens.at(time))
 
     def _fate(self, token: data.View) -> tuple[Value, Value]:
-        """Return two bits for the matrix with status `token`: it needs another step; it is done."""
+        """Return (needs another Jacobi step, is finished) as two bits, for a matrix in flight.
+
+        `token` holds that matrix's step count and flags. Both bits are low if it is not valid.
+        """
         done = token.small | (token.step == self._steps - 1)
         if self._timing.vectors:
             done |= ~token.vectors & (token.step == self._timing.steps(False, False) - 1)
@@ -94,10 +97,10 @@ class RingControl:
         return gate & ~occupied
 
     def _accept(self, m: Module, room: ValueLike) -> None:
-        """Accept a new matrix from the input stream when the pipeline has `room`.
+        """Accept a new matrix from the input stream when the eigensolver's pipeline has `room`.
 
-        Its ``small`` and ``vectors`` flags must equal those of the matrices in flight. All then
-        take equally many Jacobi steps, so results stay in order.
+        The matrix waits unless it matches those in flight, in size and in whether eigenvectors are
+        wanted. All then take equally many Jacobi steps, so results stay in order.
         """
         i, timing, command = self._i, self._timing, self._i.payload
         wanted = Cat(command.small, command.vectors) if timing.vectors else Cat(command.small)
@@ -118,9 +121,10 @@ class RingControl:
             m.d.sync += kind.eq(wanted)
 
     def _renew_token(self, m: Module, stays: Signal) -> None:
-        """Update the status register `token` for the matrix that begins the next Jacobi step.
+        """Load `token` with the step count and flags of the matrix that begins a Jacobi step.
 
-        A new matrix starts at step 0, and a matrix that `stays` counts one step more.
+        A new matrix starts at step 0. If `stays` is high, the matrix that has just ended a step
+        loops back instead, and its count is incremented.
         """
         enters, ending, command, token = self.entering, self.ending, self.command, self.token
         with m.If(self._line.end):

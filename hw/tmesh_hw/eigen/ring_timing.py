@@ -18,7 +18,7 @@ class RingTiming:
 
     @property
     def n(self) -> int:
-        """Rows of a matrix."""
+        """The size of the eigensolver's n×n matrices."""
         return self.schedule.n
 
     @property
@@ -37,13 +37,17 @@ class RingTiming:
         return self.schedule.step // self.schedule.interval
 
     def steps(self, small: bool, vectors: bool) -> int:
-        """Return the number of Jacobi steps. small: for a 2×2. vectors: with eigenvectors."""
+        """Return the number of Jacobi steps that diagonalise a matrix.
+
+        small: the matrix is 2×2. vectors: its eigenvectors are wanted.
+        """
         return 1 if small else jacobi.STEPS[self.n][vectors]
 
     def needed(self, small: bool, vectors: bool) -> int:
-        """Return the cycle of a Jacobi step in which a matrix's last needed operation is done.
+        """Return the cycles from the start of a Jacobi step until its CORDIC results are ready.
 
-        A 2×2 matrix (`small`), or one without eigenvectors (not `vectors`), needs fewer operations.
+        Only operations that the matrix needs are counted. It needs fewer if it is 2×2 (`small`), or
+        if its eigenvectors are not wanted (`vectors` is false).
         """
         kinds = ["phase", "angle"]
         if not small:

@@ -1,10 +1,9 @@
-"""Which CORDIC unit does which operation of a Jacobi step, and when.
+"""Assigns each operation of a Jacobi step to a CORDIC unit and a clock cycle.
 
-A step is the same 11 operations (n = 4) for every matrix, so it is scheduled once, while the
-hardware is generated. Matrices enter the step's pipeline one after another, one every `interval`
-cycles. Each operation has a fixed unit and a fixed cycle after the start of its step. Nothing is
-arbitrated at run time, and the units are idle only where ``units * interval`` exceeds the
-operations.
+Every step has the same operations, for example 11 for the eigenvalues of a 4×4 matrix. The step is
+therefore scheduled once, when the gateware is generated, and nothing is arbitrated at run time.
+Matrices enter the step's pipeline at a fixed interval, and each operation starts a fixed number of
+cycles later.
 """
 
 import dataclasses
@@ -14,12 +13,18 @@ from functools import cached_property
 
 @dataclasses.dataclass(frozen=True)
 class Operation:
-    """One CORDIC operation of a Jacobi step.
+    """One CORDIC operation in a step of the Jacobi eigenvalue algorithm.
 
-    kind: ``phase`` (of a pivot), ``angle`` (of its plane rotation), ``turn`` (an entry by phases),
-       ``even`` or ``odd`` (halves of a two-sided rotation), ``vector_turn`` or ``vector_plane``.
-    index: the entries that it concerns.
-    needs: the operations whose results it reads.
+    A step zeroes some off-diagonal entries, called pivots. `kind` says what the operation does:
+
+    - ``phase`` measures a pivot's complex phase and magnitude.
+    - ``angle`` finds the angle of the real rotation that zeroes that pivot.
+    - ``turn`` applies the pivots' phases to another entry of the matrix.
+    - ``even`` and ``odd`` together apply the real rotations to an off-diagonal 2×2 block.
+    - ``vector_turn`` and ``vector_plane`` apply a phase and a real rotation to the eigenvectors.
+
+    `index` identifies the pivot, entry or block. `needs` lists the operations whose results this
+    one reads.
     """
 
     kind: str
@@ -59,9 +64,11 @@ def operations(n: int, vectors: bool) -> list[Operation]:
 
 @dataclasses.dataclass(frozen=True)
 class Schedule:
-    """The schedule of a Jacobi step on `units` CORDIC units of `latency` cycles.
+    """Assigns each operation of a Jacobi step to one of `units` CORDIC units, and to a cycle.
 
-    A unit takes an operation every `occupancy` cycles: 1 if pipelined, `latency` if iterative.
+    The matrices are n×n, and `vectors` includes the operations for eigenvectors. An operation takes
+    `latency` cycles. A unit accepts one every `occupancy` cycles: 1 if the unit is pipelined,
+    `latency` if it is iterative.
     """
 
     n: int
@@ -81,10 +88,10 @@ class Schedule:
 
     @cached_property
     def places(self) -> dict[Operation, tuple[int, int]]:
-        """The CORDIC unit and the issue cycle of each operation of a Jacobi step.
+        """The CORDIC unit and the start cycle of each operation of a Jacobi step.
 
-        Delaying the operations that depend only on ``phase`` operations can free issue slots for
-        later ones. This tries every delay, and takes the first schedule that finishes soonest.
+        Starting some operations late can free a unit for others. This therefore builds a greedy
+        schedule for each possible delay, and takes the one that finishes soonest.
         """
         delays = range(self.interval if self.occupancy == 1 else 1)
         return min(map(self._place_operations, delays), key=lambda p: max(t for _, t in p.values()))
@@ -92,7 +99,9 @@ class Schedule:
     def _place_operations(self, delay: int) -> dict[Operation, tuple[int, int]]:
         """Return a greedy schedule: each operation gets the earliest free CORDIC unit and cycle.
 
-        Operations that depend only on ``phase`` operations start at least `delay` cycles late.
+        A Jacobi step begins by measuring the phases of the entries that it will zero. Operations
+        that need only those measurements are postponed by `delay` cycles, so that the caller can
+        try several schedules.
         """
         taken: set[tuple[int, int]] = set()
         result: dict[Operation, tuple[int, int]] = {}
@@ -114,16 +123,19 @@ class Schedule:
         return result
 
     def finished(self, *kinds: str) -> int:
-        """Return the cycle in which the last operation of `kinds` (default: all) has its result."""
+        """Return the cycles from the start of a Jacobi step until its operations have results.
+
+        If `kinds` are given, only operations of those kinds count.
+        """
         times = [t for o, (_, t) in self.places.items() if not kinds or o.kind in kinds]
         return max(times) + self.latency
 
     @property
     def step(self) -> int:
-        """Cycles of one Jacobi step, rounded up to a multiple of `interval`.
+        """Cycles that one Jacobi step takes, rounded up to a multiple of `interval`.
 
-        A matrix that loops back for its next step then never competes with another for a CORDIC
-        unit.
+        Matrices enter the pipeline `interval` cycles apart. The rounding makes a matrix loop back
+        exactly at such an entry time, so two matrices never need a CORDIC unit at once.
         """
         return -(-(self.finished() + 1) // self.interval) * self.interval
 

@@ -24,23 +24,27 @@ from tmesh_hw.vendor import vendor_of
 
 
 class HermitianJacobi(wiring.Component):
-    """``o.values, o.vectors`` of Hermitian ``i.x``; equals ``numpy.linalg.eigh(x)``, eigenvalues
-    ascending, eigenvectors in columns with an arbitrary phase.
+    """Computes the eigenvalues and eigenvectors of Hermitian matrices, like ``numpy.linalg.eigh``.
 
-    Cyclic Jacobi in parallel order: n−1 steps bring every two indices together. It takes 1, 10, 49
-    steps for n = 2, 4, 8, and with eigenvectors 1, 12, 56. A step of a 4×4 matrix is 11 CORDIC
-    operations, 35 with eigenvectors. Matrices follow each other around rings of up to four units
-    each, on a schedule fixed at generation. Nothing is arbitrated, and four units are busy in 11 of
-    12 cycles. With ``i.small`` only the leading 2×2 counts: one step. Matrices of different numbers
-    of steps do not share a ring at a time; results keep the order.
+    Eigenvalues are ascending, and eigenvectors are columns with an arbitrary phase. Results keep
+    the order of the inputs.
 
-    Version 2 of the arithmetic makes the matrix real first, and takes 58 operations in all, or 194
-    with eigenvectors. Each unit is a `tmesh_hw.eigen.real_lane.RealLane` then, and n is 2 or 4.
+    The algorithm is cyclic Jacobi in parallel order: each step zeroes n/2 off-diagonal pairs, and
+    n−1 steps visit them all. A matrix takes 1, 10 or 49 steps for n = 2, 4 or 8; with eigenvectors
+    1, 12 or 56. With ``i.small``, only the top left 2×2 block is solved, in one step.
 
-    Format: x is Q(2, f), ‖x‖₂ < 2, of which the upper triangle counts. Values have f+6 fraction
-    bits and are not rounded; vectors are Q(2, f), rounded half to even. If a diagonal value
-    reaches ±3 on the way, `saturated` is set and everything is zero. The unused values of a
-    small matrix are the largest number.
+    In arithmetic version 1, a step of a 4×4 matrix is 11 CORDIC operations, or 35 with
+    eigenvectors. Matrices loop through pipelines of up to four CORDIC units, on a fixed schedule. A
+    matrix waits until those in its pipeline need as many steps as it does.
+
+    Version 2 makes the matrix real first, and allows only n = 2 or 4. A whole 4×4 matrix then takes
+    58 operations, or 194 with eigenvectors. Each CORDIC unit works in a separate
+    `tmesh_hw.eigen.real_lane.RealLane`.
+
+    The input x is in Q(2, f), with ‖x‖₂ < 2, and only its upper triangle is read. Eigenvalues have
+    f+6 fraction bits and are not rounded; eigenvectors are rounded half to even to Q(2, f). If a
+    diagonal entry reaches ±3 during the iteration, `saturated` is set and the result is zero. With
+    ``i.small``, the unused eigenvalue outputs hold the largest representable number.
 
     Parameters
     ----------
@@ -92,7 +96,10 @@ class HermitianJacobi(wiring.Component):
 
     @property
     def schedule(self) -> Schedule:
-        """The unit and cycle of each operation of a step. Version 2 raises `NotSupported`."""
+        """The CORDIC unit and the start cycle of each operation of a Jacobi step.
+
+        Raises `NotSupported` for ``arithmetic=2``, whose solver runs microcode instead.
+        """
         lane = self._lanes[0]
         if isinstance(lane, RealLane):
             raise NotSupported("a solver of version 2 has programs, not the schedule of a step")
@@ -109,10 +116,10 @@ class HermitianJacobi(wiring.Component):
         return self._lanes[0].latency(small, vectors and self.vectors)
 
     def model(self, x: IntArray, vectors: bool = True) -> jacobi.Spectrum:
-        """Return the hardware's exact spectrum of integer matrices (..., n, n, 2).
+        """Return the eigenvalues that the hardware computes for integer matrices (..., n, n, 2).
 
-        It has eigenvectors if both the solver and `vectors` ask for them. For ``i.small``, pass the
-        2×2 matrix.
+        The result also has eigenvectors if `vectors` is true and the solver was built with them. To
+        model an input with the flag ``small``, pass only its top left 2×2 block.
         """
         wanted = vectors and self.vectors
         return jacobi.eigh(x, self.format.f, vectors=wanted, arithmetic=self.arithmetic)
@@ -166,7 +173,10 @@ class _Lane(wiring.Component):
         super().__init__(solver_ports(self.format, n, vectors, carry))
 
     def interval(self, small: bool, vectors: bool) -> int:
-        """Return the cycles between matrices. small: 2×2 ones. vectors: with eigenvectors."""
+        """Return the cycles between two input matrices at full throughput.
+
+        small: the matrices are 2×2. vectors: their eigenvectors are wanted.
+        """
         timing = self.ring.timing
         step = timing.shortest(small, vectors) if timing.iterative else timing.schedule.interval
         return timing.steps(small, vectors) * step
@@ -216,11 +226,11 @@ class _Lane(wiring.Component):
         return m
 
     def _sort_values(self, m: Module) -> tuple[list[tuple[Value, Value]], Value, Value]:
-        """Add the network that sorts the eigenvalues from the Jacobi iteration.
+        """Add the network that sorts the eigenvalues once the Jacobi iteration has finished.
 
-        Return the sorted (value, original position) pairs, a shift register of valid bits, and the
-        saturation flag. Bit k of that register is the unsorted values' valid bit, k + 1 cycles
-        later.
+        Return the sorted (value, original position) pairs, a shift register that times them, and
+        their saturation flag. Bit k of the shift register is high k + 1 cycles after the iteration
+        outputs a result.
         """
         n, delay, o = self.n, self._sorting, self.ring.o
         largest = (1 << (self.format.width - 1)) - 1
@@ -352,13 +362,14 @@ def _add_queue(
     of: ValueLike,
     ready: ValueLike,
 ) -> Value:
-    """Add a queue from `value` to the registered output `of`, and return its valid bit.
+    """Add a FIFO from `value` to the registered output `of`, and return the output's valid bit.
 
-    `value` is written at pointer `entering` in every cycle; advancing that pointer keeps the word.
-    Words before pointer `ending` are complete, and leave in order when `ready`. The memory is
-    distributed, because a block memory would be slower. The attribute ``keep`` stops synthesis from
-    merging the control of parallel queues.
+    The caller supplies two pointers. `value` is written at pointer `entering` in every cycle, so
+    the caller pushes a word by advancing that pointer. The words before pointer `ending` may be
+    output, and one leaves whenever `ready` is high.
     """
+    # The memory is distributed, because a block memory would be slower. `keep` stops synthesis
+    # from merging the control of parallel queues.
     depth = 1 << len(ending)
     memory = Memory(shape=len(value), depth=depth, init=[], attrs={"ram_style": "distributed"})
     m.submodules += memory

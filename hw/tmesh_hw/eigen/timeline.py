@@ -1,7 +1,7 @@
-"""Delay lines that keep a Jacobi step's values for later cycles of the same step.
+"""Delay lines that keep a Jacobi step's intermediate values until later operations need them.
 
-A new matrix begins the step every few cycles, called the interval. A delay line therefore holds one
-value for each matrix that has produced it and still needs it.
+The step is pipelined, and a new matrix enters it every few cycles. A delay line therefore holds a
+value for each of several matrices.
 """
 
 from typing import Any
@@ -15,9 +15,10 @@ from tmesh.errors import InvalidInput
 class Timeline:
     """The cycle counter and the delay lines of the pipeline that computes a Jacobi step.
 
-    The counter wraps after `interval` cycles, the distance between two matrices. It is one-hot,
-    because it drives the enables of all registers; each bit is duplicated for every `SHARED` uses.
-    With `jumps` it is the binary number `phase` instead, which the caller may set to skip cycles.
+    A new matrix may enter that pipeline every `interval` cycles, and the counter wraps with that
+    period. The counter enables all pipeline registers, so it is one-hot and duplicated to limit
+    fan-out. With `jumps`, it is instead a binary signal `phase`, which the caller may set to skip
+    cycles.
     """
 
     #: Uses of a bit per copy. Each use enables about 26 registers, so this limits fan-out.
@@ -26,9 +27,11 @@ class Timeline:
     def __init__(
         self, m: Module, interval: int, intervals: int, *, jumps: bool, first: int = 0
     ) -> None:
-        """Add a counter modulo `interval` to `m`, for delays of up to `intervals` of its periods.
+        """Add a counter to `m` that wraps every `interval` cycles.
 
-        jumps: the caller may set the counter, to skip cycles. first: the count after a reset.
+        intervals: the longest delay that a delay line must provide, in periods of that counter.
+        jumps: the caller may set the counter, to skip cycles.
+        first: the count after a reset.
         """
         self._m = m
         self.interval = interval
@@ -66,28 +69,31 @@ class Timeline:
         return self._now[time]
 
     def word(self, source: ValueLike, time: int, *, reset: bool = False) -> "Word":
-        """Return the value of `source` in cycle `time` as a `Word`, which later cycles can read.
+        """Sample `source` in cycle `time` of each Jacobi step, and return it as a `Word`.
 
-        reset: keep it in registers that have a reset.
+        A `Word` is a delay line, from which later cycles of the step can read the sample.
+
+        reset: give the delay line's registers a reset.
         """
         return Word(self, self._m, source, time, reset=reset)
 
     def address(self, time: int, back: int) -> Value:
-        """Add an address counter for a delay memory, and return it.
+        """Add an address counter for a circular buffer that serves as a delay line; return it.
 
-        It advances once per period of the timeline, after cycle `time`. It starts `back` addresses
-        behind the write address. Each memory port gets a separate counter, to limit fan-out.
+        The address advances once every `interval` cycles, after cycle `time`. It trails the
+        buffer's write address by `back` words, so 0 gives the write address itself.
         """
+        # Each memory port gets a separate counter, to limit fan-out.
         counter = Signal(range(self._depth), init=-back % self._depth, attrs={"keep": 1})
         with self._m.If(self.at(time)):
             self._m.d.sync += counter.eq(counter + 1)
         return counter
 
     def memory(self, source: Value, time: int) -> Memory:
-        """Return a circular buffer that samples `source` once per period, in cycle `time`.
+        """Return a circular buffer that samples `source` every `interval` cycles, in cycle `time`.
 
-        The write enable is always high, which saves gates. Each word is overwritten until the
-        address advances, so only the sample stays.
+        The buffer writes in every cycle, which saves the logic for a write enable. Its address
+        advances right after cycle `time`, so only that cycle's value stays.
         """
         memory = Memory(shape=source.shape(), depth=self._depth, init=[])
         self._m.submodules[f"kept{self._memories}"] = memory
@@ -135,9 +141,9 @@ class Word:
         return self._taps[delay]
 
     def _register(self, intervals: int) -> Value:
-        """Return this value from a shift register, `intervals` stages deep.
+        """Return this value delayed through a shift register of `intervals` stages.
 
-        The register shifts each time that the next matrix produces the value.
+        The register shifts once for each matrix that passes through the eigensolver's pipeline.
         """
         while len(self._registers) < intervals:
             before = self._registers[-1] if self._registers else self._source

@@ -76,7 +76,7 @@ class TriangleJacobi(wiring.Component):
 
     @staticmethod
     def _parts(n: int) -> dict[str, tuple[str, int, int]]:
-        """Map each input field's name to its place in an n×n matrix: re or im, row and column."""
+        """Map the name of each input field to (``re`` or ``im``, row, column) in the n×n matrix."""
         return {
             f"{part}{row}{column}": (part, row, column)
             for row in range(n)

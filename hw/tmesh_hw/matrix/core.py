@@ -1,4 +1,4 @@
-"""The core: two-body datapath and eigensolver behind one command stream."""
+"""The core, which executes matrix commands on a two-qubit datapath and an eigensolver."""
 
 from typing import Any
 

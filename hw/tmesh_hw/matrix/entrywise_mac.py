@@ -26,19 +26,21 @@ ORDER = UPPER + LOWER
 
 
 class EntrywiseMac(wiring.Component):
-    """``o.y = left @ x @ right.conj().T`` on 4×4 complex matrices, entry by entry.
+    """Computes Y = L X R† for 4×4 complex matrices that arrive and leave a few entries at a time.
 
-    Two phases share `lanes` complex multipliers. The first is T = L X (64 products). The second is
-    Y = T R†, 64 products or, with ``hermitian``, the 40 of the upper triangle (the rest is its
-    mirror for L = R and Hermitian X). Phase 2 of a transaction goes before phase 1 of those after
-    it. All operands are in distributed memory, each entry with the multiplier that needs it.
+    One such product is a transaction, and has two phases that share the multipliers. Phase 1
+    computes T = L X, and phase 2 computes Y = T R†. If L = R and X is Hermitian, the caller may set
+    ``hermitian`` to compute only Y's upper triangle. Phase 2 has priority over phase 1 of later
+    transactions.
 
-    Nothing stalls: a transaction begins when its operands have room, and phase 2 when the parent
-    has room for the result.
+    The pipeline never stalls. A transaction therefore begins only when the operand memories have
+    room, and phase 2 only when the caller has room for Y.
 
-    Format: left, right Q(2, f); x any format of f+2 bits. T is rounded half to even to the format
-    of x and clips with a flag. Y has f more fraction bits than x and is never rounded. Throughput:
-    one transaction per ``interval(hermitian)`` cycles; 4·lanes multipliers.
+    L and R are in Q(2, f), and X is in any format of f+2 bits. T is rounded half to even to X's
+    format, and clips with a flag. Y has f more fraction bits than X, and is not rounded. A
+    transaction takes ``interval(hermitian)`` cycles of the 4·lanes real multipliers.
+
+    The attributes `loads` and `units` give the entries per cycle of each input and of the output.
 
     Parameters
     ----------
@@ -49,13 +51,14 @@ class EntrywiseMac(wiring.Component):
     Members
     -------
     room: a transaction may begin
-    begin: ``{hermitian: 1, carry, valid: 1}``
-    operators: ``{left, right: loads × Complex(f+2), valid: 1}``, row by row
-    x: ``{x: loads × Complex(f+2), saturated: 1, valid: 1}``, column by column; its last entry must
-       not precede the last entry of `operators`
-    next: stream of carries; taking a carry starts phase 2 of its transaction
-    o: ``{y: units × Complex(2f+7), step, last: 1, hermitian: 1, saturated: 1, carry, valid: 1}``,
-       entries of Y in `ORDER`
+    begin: ``{hermitian: 1, carry, valid: 1}`` begins one
+    operators: ``{left, right: loads × Complex(f+2), valid: 1}``; L and R, row by row
+    x: ``{x: loads × Complex(f+2), saturated: 1, valid: 1}``; X, column by column. Its last entry
+       must not precede the last entry of `operators`.
+    next: stream that offers the `carry` of a transaction that awaits phase 2; taking it starts that
+       phase
+    o: ``{y: units × Complex(2f+7), step, last: 1, hermitian: 1, saturated: 1, carry, valid:
+       1}``; entries of Y, the upper triangle first (`ORDER`)
     """
 
     #: Cycles from an operand address to an inner product: multiply, add pairs, add up.
@@ -93,17 +96,17 @@ class EntrywiseMac(wiring.Component):
 
     @staticmethod
     def cycles(lanes: int, hermitian: bool) -> int:
-        """Return the cycles for which one product L X R† occupies `lanes` complex multipliers.
+        """Return the cycles for which a 4×4 product L X R† occupies `lanes` complex multipliers.
 
         It takes 128 multiplications, or 104 if only the upper triangle of a `hermitian` result is
-        computed. Multipliers may idle in the last step.
+        computed. The cycle count is rounded up if the multipliers cannot share them evenly.
         """
         units, terms = max(1, lanes // 4), 4 // min(lanes, 4)
         outputs = len(UPPER) if hermitian else 16
         return (16 // units + -(-outputs // units)) * terms
 
     def interval(self, hermitian: bool) -> int:
-        """Return the cycles between transactions."""
+        """Return the cycles between products L X R†; a `hermitian` result takes fewer."""
         return self.cycles(self.lanes, hermitian)
 
     def latency(self, hermitian: bool) -> int:
@@ -182,10 +185,11 @@ class EntrywiseMac(wiring.Component):
     def _load(
         self, m: Module, memories: dict[str, OperandMemory]
     ) -> tuple[Value, tuple[Value, Value]]:
-        """Write the incoming entries of L, R and X to their memories.
+        """Write the incoming entries of the matrices L, X and R to their operand memories.
 
-        Return a strobe for the last entry of X, and a pair for saturation. The pair is a strobe for
-        a saturated entry of X, and the memory slot of its transaction.
+        Return ``(loaded, (saturated, slot))``. `loaded` is high when X's last entry arrives.
+        `saturated` is high when an entry of X arrives with its overflow flag set. The memories hold
+        several sets of matrices, and `slot` numbers the set that X belongs to.
         """
         beat_bits = (16 // self.loads - 1).bit_length()
         places = []
@@ -257,9 +261,10 @@ class EntrywiseMac(wiring.Component):
         rounded_tag: data.View,
         tag: data.View,
     ) -> tuple[Value, Value]:
-        """Round the entries `totals` of the intermediate product T = L X, and store them.
+        """Round and store `totals`, which are entries of the intermediate product T = L X.
 
-        Return a strobe for a clipped entry, and the memory slot of its transaction.
+        Return a bit that is high when an entry was clipped, and the number of the memory slot that
+        holds this T.
         """
         width, flags = self.f + 2, []
         for unit, value in enumerate(totals):
@@ -283,9 +288,10 @@ class EntrywiseMac(wiring.Component):
         return writes & overflow, tag.slot
 
     def _add_result(self, m: Module, before: data.View, now: data.View, totals: list[Any]) -> None:
-        """Drive the output with `totals`, the finished entries of Y = L X R†.
+        """Drive the output with `totals`, the finished entries of the product Y = L X R†.
 
-        now: the scheduler's tag for `totals`. before: the same tag one cycle earlier.
+        now: the control bits that travel with `totals`, and say which entries they are.
+        before: those control bits one pipeline stage earlier.
         """
         valid = Signal()
         m.d.sync += valid.eq(before.valid & before.phase2 & before.last)
@@ -304,10 +310,12 @@ class EntrywiseMac(wiring.Component):
         scheduler: MacScheduler,
         saturations: Iterable[tuple[Value, Value]],
     ) -> None:
-        """Store each transaction's carry and saturation flag, and output them with its result.
+        """Keep the caller's ``carry`` and an overflow flag for each matrix product in progress.
 
-        saturations: pairs of an overflow strobe and the memory slot of the transaction that
-        overflowed.
+        Both are output with that product's result.
+
+        saturations: (bit, slot) pairs. A high bit sets the overflow flag of the product in that
+           memory slot.
         """
         slot, carry = scheduler.begins_in, Value.cast(self.begin.carry)
         flags = Signal(self._slots)

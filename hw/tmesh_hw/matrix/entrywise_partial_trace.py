@@ -15,11 +15,13 @@ from tmesh_hw.numbers import Complex, matrix
 
 
 class EntrywisePartialTrace(wiring.Component):
-    """``o.r`` are both reduced 2×2 matrices of a Hermitian 4×4 matrix; NumPy:
-    ``einsum("ikjk->ij", x)`` and ``einsum("kikj->ij", x)``, x reshaped to (2, 2, 2, 2).
+    """Computes both 2×2 partial traces of a Hermitian 4×4 matrix that arrives entry by entry.
 
-    Format: exact, one bit wider than the input. The upper triangle of x comes row by row, `units`
-    entries a cycle; no entry is taken while a result waits. No multipliers.
+    With the matrix x reshaped to (2, 2, 2, 2), they are ``einsum("ikjk->ij", x)`` and
+    ``einsum("kikj->ij", x)``. The result is exact, and one bit wider than the input.
+
+    Only x's upper triangle is sent, row by row, `units` entries per cycle. No entry is taken while
+    a result waits. The block uses no multipliers.
 
     Parameters
     ----------
@@ -42,7 +44,7 @@ class EntrywisePartialTrace(wiring.Component):
 
     @property
     def interval(self) -> int:
-        """Cycles between matrices: one per `units` input entries, and one to output the result."""
+        """Cycles between matrices: those that read the upper triangle, and one for the output."""
         return -(-len(UPPER) // self.units) + 1
 
     def model(self, x: IntArray) -> IntArray:

@@ -1,4 +1,4 @@
-"""The schedule of the MAC's multipliers: transaction, phase and entry of each cycle."""
+"""Schedules the multipliers that compute L X R† for several sets of 4×4 matrices at once."""
 
 from typing import Any
 
@@ -8,30 +8,33 @@ from amaranth.lib.wiring import In, Out
 
 
 class MacScheduler(wiring.Component):
-    """Chooses the work of `EntrywiseMac`'s multipliers in each cycle.
+    """Chooses which matrix entries the multipliers of `EntrywiseMac` compute in each cycle.
 
-    A transaction computes T = L X in phase 1, and Y = T R† in phase 2. Its phase 2 has priority
-    over phase 1 of a later transaction. An inner product is never interrupted.
+    A transaction is one product of 4×4 matrices: T = L X in phase 1, then Y = T R† in phase 2. Its
+    operands occupy one slot of the memories. Phase 2 has priority over phase 1 of a later
+    transaction. Each entry of T or Y is an inner product, which is never interrupted.
 
     Parameters
     ----------
     slots: transactions that may be in progress.
-    steps: inner products per unit and phase.
-    hermitian_steps: the same for phase 2 of a Hermitian result.
+    steps: inner products that each group of multipliers computes in one phase.
+    hermitian_steps: that number for phase 2 of a Hermitian result, which needs only the upper
+       triangle.
     terms: cycles per inner product.
 
     Members
     -------
     begin: ``{hermitian: 1, valid: 1}``. A new transaction starts, in slot `begins_in`.
     room: A slot is free for a new transaction.
-    loaded: The memory has all operands of a transaction.
-    turned: The memory has the product T = L X of a transaction.
-    next: Stream of slots. The multipliers begin with Y of a slot when that is taken.
+    loaded: An input pulse: all operands of a transaction are now in memory.
+    turned: An input pulse: a transaction's T is now in memory.
+    next: Stream that offers a slot that is ready for phase 2. Taking it starts that phase.
     phase2: The multipliers compute Y in this cycle, otherwise T.
-    term: The place of this cycle in its inner product.
+    term: The number of this cycle within the current inner product.
     at: ``2 × {step, slot}``. These are the next entries of T and of Y.
-    tag: ``{valid, phase2, slot, step, hermitian, first, last, finish}`` of the cycle before. Flags
-       mark the `first` and `last` term of an inner product, and the `finish` of a phase.
+    tag: ``{valid, phase2, slot, step, hermitian, first, last, finish}`` describes the previous
+       cycle's work. Flags mark the `first` and `last` term of an inner product, and the `finish` of
+       a phase.
     """
 
     def __init__(self, *, slots: int, steps: int, hermitian_steps: int, terms: int) -> None:

@@ -1,4 +1,4 @@
-"""Distributed memory of an operand, beside the multipliers that read it."""
+"""LUT memory that holds a matrix operand beside the multipliers that read it."""
 
 import itertools
 from typing import Any
@@ -10,21 +10,25 @@ from amaranth.lib.wiring import In, Out
 
 
 class OperandMemory(wiring.Component):
-    """Stores one 4×4 operand per transaction, with a copy for each unit of `EntrywiseMac`.
+    """Stores 4×4 matrices so that all multipliers of `EntrywiseMac` can read them at once.
 
-    A unit computes an inner product of four terms with `lanes` multipliers. Each multiplier has a
-    separate memory with the terms that it needs: all four, every second, or one.
+    The multipliers form groups, called units, and each unit computes an inner product of four
+    terms. Every multiplier gets a separate small memory, with only the entries for its terms.
 
     Parameters
     ----------
-    shape: shape of an entry. units: inner products at a time. lanes: multipliers per unit, 1, 2 or
-    4. slots: transactions stored. loads: entries written at a time.
+    shape: shape of a matrix entry.
+    units: groups of multipliers.
+    lanes: multipliers per unit, 1, 2 or 4.
+    slots: matrices stored.
+    loads: entries written per cycle.
 
     Members
     -------
-    write: ``{entries: loads × shape, place, valid: 1}``, place in units of `loads`
-    address: units × ``{term, row, slot}``, the lowest bits first
-    value: units × lanes × shape, read combinationally
+    write: ``{entries: loads × shape, place, valid: 1}``; the address `place` counts groups of
+       `loads` entries
+    address: each unit's read address, ``{term, row, slot}`` from the lowest bits up
+    value: each multiplier's entry, units × lanes × shape, read combinationally
     """
 
     def __init__(

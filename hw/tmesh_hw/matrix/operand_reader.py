@@ -1,4 +1,4 @@
-"""The first part of the two-body datapath: from a command to the operands of the MAC."""
+"""The first stage of `TwoBodyDatapath`, which turns a command into operands for L X R†."""
 
 from collections.abc import Iterable
 from typing import Any
@@ -23,9 +23,10 @@ def command_layout(f: int) -> data.StructLayout:
 
 
 class OperandReader(wiring.Component):
-    """Reads the matrices of a command, `loads` entries a cycle, and gives a MAC its operands.
+    """Turns a matrix command into the three operands of the multiply-accumulate unit (MAC).
 
-    The MAC computes ``left @ x @ right.conj().T``. The operands depend on the opcode::
+    The MAC computes ``left @ x @ right.conj().T``. A command holds a 4×4 operator U, and either a
+    4×4 matrix X or two 2×2 states a and b. The operands depend on the opcode::
 
         opcode          left   x       right
         EVOLVE, JOINT   U      a ⊗ b   U
@@ -101,9 +102,10 @@ class OperandReader(wiring.Component):
         return m
 
     def _rows(self, place: int) -> list[tuple[int, int]]:
-        """Return the (row, column) that input position `place` carries in each cycle of a matrix.
+        """Return the (row, column) of each matrix entry that passes through port number `place`.
 
-        A 4×4 matrix is sent row by row, `loads` entries per cycle.
+        A 4×4 matrix is sent row by row through `loads` parallel ports, so the list has one entry
+        per cycle.
         """
         return [divmod(n, 4) for n in range(place, 16, self.loads)]
 
@@ -115,10 +117,10 @@ class OperandReader(wiring.Component):
         is_square: ValueLike,
         no_operator: ValueLike,
     ) -> None:
-        """Output the operands L and R of the product L X R†, row by row.
+        """Output the operands L and R of the matrix product L X R†, row by row.
 
-        Each is the command's operator U or the identity, except that R is a ⊗ I for the opcode
-        SQUARE.
+        Both are the command's operator, or the identity if `no_operator` is high. If `is_square` is
+        high, the command squares a 2×2 state a; then L is the identity and R is a ⊗ I.
         """
         f, u, x = self.f, self.i.payload.u, self.i.payload.x
         kind = Signal(data.StructLayout({"square": 1, "left": 1, "right": 1}))

@@ -14,19 +14,17 @@ from tmesh_hw.numbers import matrix
 
 
 class OperatorMac(wiring.Component):
-    """``o.y = left @ x @ right.conj().T`` on 4×4 complex matrices.
+    """Computes ``y = left @ x @ right.conj().T`` for 4×4 complex matrices that arrive whole.
 
-    It wraps an `EntrywiseMac`, which defines formats, rounding and flags, in ports for whole
-    matrices. With ``hermitian`` only the upper triangle is computed, and the rest is its mirror,
-    for L = R and Hermitian X. One transaction per ``interval(hermitian)`` cycles; 4·lanes
-    multipliers.
-
-    Its parameters are those of `EntrywiseMac`.
+    It wraps an `EntrywiseMac`, and has that block's parameters, formats and rounding. If `left`
+    equals `right` and x is Hermitian, set ``hermitian`` to save time. Only y's upper triangle is
+    then computed, and the lower one is its conjugate. The block takes an input every
+    ``interval(hermitian)`` cycles, and uses 4·lanes real multipliers.
 
     Members
     -------
-    i: stream of ``{left, x, right: 4×4 Complex(f+2), hermitian: 1, carry}``;
-       taken with its last entries
+    i: stream of ``{left, x, right: 4×4 Complex(f+2), hermitian: 1, carry}``; ``i.ready`` rises only
+       when the last entries are read
     o: stream of ``{y: 4×4 Complex(2f+7), saturated: 1, carry}``
     """
 
@@ -47,17 +45,20 @@ class OperatorMac(wiring.Component):
         )
 
     def interval(self, hermitian: bool) -> int:
-        """Return the cycles between transactions."""
+        """Return the cycles between inputs at full throughput; a `hermitian` result takes fewer."""
         return self._mac.interval(hermitian)
 
     def latency(self, hermitian: bool) -> int:
-        """Return the cycles from taking a transaction's last entries to offering its result."""
+        """Return the cycles from accepting an input on ``i`` to offering its result on ``o``."""
         return self._mac.latency(hermitian) + 2
 
     def model(
         self, left: IntArray, x: IntArray, right: IntArray, hermitian: bool
     ) -> tuple[IntArray, BoolArray]:
-        """Return full-width Y and the saturation flag for integer matrices (..., 4, 4, 2)."""
+        """Return the unrounded ``left @ x @ right†`` and its saturation flag, as the hardware does.
+
+        The operands are integer matrices (..., 4, 4, 2).
+        """
         return self._mac.model(left, x, right, hermitian)
 
     def elaborate(self, platform: Any) -> Module:

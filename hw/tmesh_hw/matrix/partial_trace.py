@@ -13,8 +13,10 @@ from tmesh_hw.numbers import matrix
 
 
 class PartialTrace(wiring.Component):
-    """``o.r`` is the reduced 2×2 matrix of factor `keep`; NumPy: ``einsum("ikjk->ij", x)`` for the
-    first and ``einsum("kikj->ij", x)`` for the second, with x reshaped to (2, 2, 2, 2).
+    """Reduces a 4×4 two-qubit matrix x to the 2×2 matrix of one qubit, by a partial trace.
+
+    With x reshaped to (2, 2, 2, 2), the result is ``einsum("ikjk->ij", x)`` if `keep` is 0, and
+    ``einsum("kikj->ij", x)`` if it is 1.
 
     Format: exact, one bit wider than the input. One register; one transaction per cycle; no
     multipliers.

@@ -19,7 +19,10 @@ _TRACE_ENTRIES = [(2 * n + i, 2 * n + j) for n in (0, 1) for i, j in ((0, 0), (1
 
 
 def result_layout(f: int) -> data.StructLayout:
-    """Return the layout of a reply. Reduced states are the diagonal blocks of `y`."""
+    """Return the layout of the matrix datapath's reply: a 4×4 matrix `y`, a trace and flags.
+
+    If the result is a pair of 2×2 states, they are the two diagonal blocks of `y`.
+    """
     width = f + 2
     return data.StructLayout(
         {"y": matrix(4, width), "weight": signed(width), "saturated": 1, "vanished": 1}
@@ -27,22 +30,23 @@ def result_layout(f: int) -> data.StructLayout:
 
 
 class ResultWriter(wiring.Component):
-    """Builds a reply from a matrix, which it rounds entry by entry, or from normalised states.
+    """Builds the replies of `TwoBodyDatapath` from the results of its earlier stages.
 
-    An entry passes four stages: round, mirror, clip and store. A Hermitian matrix arrives as its
-    upper triangle, and the lower triangle is its mirror.
+    A result is a 4×4 matrix, a pair of partial traces, or a pair of normalised states. The first
+    two kinds are rounded and clipped here, entry by entry. A Hermitian matrix arrives as its upper
+    triangle, and this block fills in the lower one. Normalised states pass unchanged.
 
     Parameters
     ----------
-    mac, traces, normalise: the blocks before this one, whose layouts it takes.
+    mac, traces, normalise: the blocks that produce those three kinds; they define the port layouts.
 
     Members
     -------
-    i: Output of `EntrywiseMac`. Results without ``carry.joint`` are ignored.
-    traces: Stream of ``{r: 2 × 2×2 Complex(2f+8), saturated: 1}``.
-    states: Stream with the layout of `Normalise`'s output.
+    i: Entries of a 4×4 matrix from `EntrywiseMac`. They are used only if ``carry.joint`` is set.
+    traces: Stream of partial traces, ``{r: 2 × 2×2 Complex(2f+8), saturated: 1}``.
+    states: Stream of normalised states from `Normalise`.
     o: Stream of ``{y: 4×4 Complex(f+2), weight: signed(f+2), saturated: 1, vanished: 1}``.
-    done: A matrix that was rounded here leaves.
+    done: High when a reply with a 4×4 matrix or partial traces leaves.
     """
 
     def __init__(
@@ -108,11 +112,15 @@ class ResultWriter(wiring.Component):
     def _round(
         self, m: Module, unit: int, tracing: ValueLike, trace: data.View, tag: data.View
     ) -> tuple[dict[str, Signal], list[Value]]:
-        """Round and clip one complex result entry to Q(2, f), in three cycles.
+        """Round and clip one complex entry of a result matrix to Q(2, f), in three cycles.
 
-        The entry is `trace` while `tracing`, and otherwise output number `unit` of the matrix
-        multiplier. Return its parts ``re``, ``im`` and ``mirror`` (−im), and their overflow flags.
-        tag: the entry's control bits in the second cycle.
+        While `tracing` is high the entry is `trace`, from a partial trace. Otherwise it is output
+        number `unit` of the matrix multiplier. `tag` holds the entry's control bits, two cycles
+        late.
+
+        Return a dict of its parts ``re``, ``im`` and
+        ``mirror``, and their overflow flags. ``mirror`` is −im, for the conjugate entry of a
+        Hermitian matrix.
         """
         f, units, i = self.f, self.units, self.i
         steps = range(16 // units)
@@ -165,9 +173,11 @@ class ResultWriter(wiring.Component):
         return y
 
     def _reply(self, m: Module, y: data.View, flags: list[Value], tag: data.View) -> None:
-        """Drive the output with either the rounded matrix `y` or the normaliser's two states.
+        """Drive the output with the rounded 4×4 matrix `y`, or with two normalised 2×2 states.
 
-        The datapath never offers both at once. flags: the overflow bits of the rounding.
+        Earlier stages ensure that only one of these results is ready at a time.
+
+        flags: the overflow bits from rounding `y`.
         """
         overflow, saturated, first = Signal(), Signal(), Signal(init=1)
         # Three copies, to limit fan-out: `valid` of the reply, `selected` for its diagonal blocks,

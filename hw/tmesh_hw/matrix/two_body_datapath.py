@@ -1,4 +1,4 @@
-"""The two-body datapath: Kronecker → 4×4 MAC → partial traces → normalisation."""
+"""The datapath for two qubits: Kronecker product, 4×4 operator, partial traces, normalisation."""
 
 from typing import Any
 
@@ -19,9 +19,11 @@ from tmesh_hw.matrix.result_writer import ResultWriter, result_layout
 
 
 class TwoBodyDatapath(wiring.Component):
-    """Applies an operator to two states, and returns both reduced states and the weight.
+    """Applies a 4×4 operator U to two qubit states a and b, and returns both new states.
 
-    Six opcodes run on the same blocks, replies in command order::
+    That is the opcode EVOLVE, which also returns the weight Tr U (a ⊗ b) U†. Five more opcodes use
+    the same blocks, and replies keep the order of the commands. Below, MAC (L, R) is the
+    multiply-accumulate unit, which turns its input X into L X R†::
 
         EVOLVE         Kronecker → MAC (U, U) → both traces → normalise
         SQUARE         Kronecker with |0⟩⟨0| → MAC (I, a⊗I) → traces → normalise
@@ -30,12 +32,10 @@ class TwoBodyDatapath(wiring.Component):
         JOINT          Kronecker → MAC (U, U) → round
         PARTIAL_TRACE  times 1   → MAC (I, I) → both traces → round
 
-    Matrices pass entry by entry from the command to the reply, without stalls. The MAC begins a
-    result only when that result has room.
-
-    The formats are those of `tmesh.golden.fixed`. One evolve per ``interval`` cycles: 104 products
-    over the lanes, 104, 26 and 7 cycles at 1, 4 and 16 lanes.
-    Multipliers: 4·(lanes + entries of a Kronecker product at a time) + 1.
+    Matrices pass through entry by entry, without stalls, in the formats of `tmesh.golden.fixed`.
+    With 1, 4 or 16 complex multipliers in the MAC (``config.lanes``), an EVOLVE can start every
+    104, 26 or 7 cycles. The Kronecker product needs 4 real multipliers for each entry per cycle,
+    and normalising needs one.
 
     Parameters
     ----------
@@ -43,10 +43,10 @@ class TwoBodyDatapath(wiring.Component):
 
     Members
     -------
-    i: stream of ``{opcode, u: 4×4, x: 4×4 Complex(f+2)}``; a is ``x[:2, :2]``, b ``x[2:, 2:]``;
-       taken when its last entry is on its way
-    o: stream of ``{y: 4×4 Complex(f+2), weight: signed(f+2), saturated: 1, vanished: 1}``; states
-       are the diagonal blocks of y
+    i: stream of ``{opcode, u: 4×4, x: 4×4 Complex(f+2)}``; a is ``x[:2, :2]``, b ``x[2:, 2:]``.
+       ``i.ready`` rises only when the last entry is read.
+    o: stream of ``{y: 4×4 Complex(f+2), weight: signed(f+2), saturated: 1, vanished: 1}``; the new
+       states are the diagonal blocks of y
     """
 
     def __init__(self, *, config: CoreConfig) -> None:
@@ -82,11 +82,12 @@ class TwoBodyDatapath(wiring.Component):
 
     @property
     def _spare(self) -> bool:
-        """Whether an extra register buffers the partial traces before the normaliser.
+        """Whether an extra register buffers the partial traces on their way to normalisation.
 
-        Only 16 lanes need it: result n must then start before the normaliser has taken the traces
-        of result n − 2.
+        Only the fastest configuration, with 16 complex multipliers, needs it. Its results follow so
+        closely that the multipliers would otherwise wait for the normalising stage.
         """
+        # Result n must then start before the normaliser has taken the traces of result n − 2.
         return self.config.lanes == 16
 
     def model(self, opcode: Opcode, u: IntArray, x: IntArray) -> fixed.Reply:
@@ -137,9 +138,12 @@ class TwoBodyDatapath(wiring.Component):
     def _grant(self, m: Module, to_normalise: stream.Interface, done: ValueLike) -> None:
         """Let the matrix multiplier start a result only if the later stages will have room for it.
 
-        A result to be normalised may start while at most one earlier result's partial traces wait,
-        and only if the normaliser's input is ready for those. A result that bypasses the normaliser
-        waits until that is empty. done: such a result leaves.
+        The multiplier cannot stall once it has started. Some results are normalised afterwards, and
+        the others are only rounded. The two kinds are never in flight together, which keeps replies
+        in order.
+
+        to_normalise: the input stream of the normalising stage.
+        done: high when a result that was only rounded leaves.
         """
         start, leaves = self._mac.next, self._normalise.o
         kind = start.payload.carry
@@ -149,6 +153,7 @@ class TwoBodyDatapath(wiring.Component):
         normalising, granted = Signal(), Signal()
         finishes = leaves.valid & leaves.ready
         remain = Mux(finishes, unfinished != 1, unfinished != 0)
+        # At most one earlier result's traces may wait, and the normaliser must be ready for them.
         room = (tracing == 0) | ((tracing == 1) & to_normalise.ready)
         m.d.comb += [
             start.ready.eq(~rounding & Mux(only_rounded, ~normalising, room)),

@@ -9,10 +9,10 @@ from amaranth import Value
 
 
 def onehot_mux(turns: Iterable[Any], values: Iterable[Any]) -> Value:
-    """Return the value whose bit in `turns` is set, or zero; unsigned. At most one bit may be set.
+    """Return the one of `values` whose select bit in `turns` is set, or zero if none is.
 
-    This avoids `Mux`, because synthesis turns a choice between zero and a value into a reset of
-    many registers.
+    At most one select bit may be set. The result is unsigned. It is built from AND and OR gates,
+    because synthesis would turn a `Mux` with zero into a high-fan-out register reset.
     """
     casts = map(Value.cast, values)
     chosen = [v & turn.replicate(len(v)) for turn, v in zip(turns, casts, strict=True)]

@@ -24,10 +24,10 @@ def add_delays(
 
 
 class Pipeline:
-    """Adds arithmetic to a module, with a register behind each stage.
+    """A helper that builds pipelined arithmetic in a module, with a register after each stage.
 
-    For a simulator the stages are combinational, and `end` delays the result by the whole latency.
-    That is faster to simulate.
+    When the design is built for a simulator, the stages get no registers. The method `end` then
+    delays the result by the whole latency, which keeps the timing and simulates faster.
     """
 
     def __init__(self, m: Module, platform: Any) -> None:

@@ -12,16 +12,16 @@ from tmesh.errors import InvalidInput
 
 
 def round_shift(value: Value, shift: int) -> Value:
-    """Return ``value / 2**shift`` rounded half to even, one bit wider than the truncated quotient.
+    """Return ``value / 2**shift``, rounded half to even.
 
-    Adds ``2**(shift-1) - 1 + lsb`` before the shift, where ``lsb`` is the lowest kept bit: just
-    short of a half for even quotients, so that ties stay even.
+    The result is wider than a plain right shift, so rounding up cannot overflow.
     """
     value = Value.cast(value)
     if shift < 0:
         raise InvalidInput(f"shift must not be negative, not {shift!r}")
     if shift == 0:
         return value
+    # Add just short of a half, plus the lowest kept bit, so that a tie rounds up only if it is odd.
     odd = value.shift_right(shift)[:1]
     return (value + Const((1 << (shift - 1)) - 1, shift) + odd).shift_right(shift)
 
@@ -38,12 +38,16 @@ def saturate(value: Value, width: int, slack: int = 0) -> tuple[Value, Value]:
 def clip(
     value: Value, width: int, slack: int = 0, kept: Callable[[Any], Any] = lambda value: value
 ) -> tuple[Value, Value]:
-    """Clip a signed `value` to ``signed(width)``; return it with two overflow bits to be ORed.
+    """Clip a signed `value` to ``signed(width)``; return it with a two-bit overflow signal.
 
-    Unlike with `saturate`, the caller can register the bits before the OR. Values at most `slack`
-    beyond the range are clipped without an overflow. `slack` must be 0 or a power of two, which
-    saves an adder. `kept` is applied to each intermediate value, and may register it.
+    The value overflowed if either bit is set. Unlike `saturate`, this leaves the OR to the caller,
+    who can register the bits first.
+
+    slack: values at most this far beyond the range are clipped without reporting an overflow. It
+       must be 0 or a power of two.
+    kept: a function that is applied to each intermediate signal, for example to register it.
     """
+    # A power of two saves an adder.
     if slack & (slack - 1):
         raise InvalidInput(f"slack must be 0 or a power of two, not {slack!r}")
     value = Value.cast(value)

@@ -1,4 +1,4 @@
-"""Splitting of events that update two agents into two consecutive writes."""
+"""Splits each operation that updates two agents' states into two single writes."""
 
 import itertools
 from typing import Any
@@ -13,23 +13,24 @@ from tmesh_hw.vendor import vendor_of
 
 
 class DoubleSplitter(wiring.Component):
-    """Splits a double into two writes, because a lane writes only one state per cycle.
+    """Turns an update of two agents into two writes, since a lane writes one state per cycle.
 
-    A double is an event that updates both of its agents. Its second write takes the next free slot
-    of its lane. If a later bundle may need that state earlier, all pending writes first leave in a
-    separate bundle. Bundles wait in a queue of four, where their rows are compared ahead of the
-    decision.
+    The update's second write is deferred to the next cycle in which its lane is idle. If a later
+    bundle may need that state sooner, an extra bundle with all deferred writes is inserted before
+    it. To detect that in time, bundles pass through a queue of four, where their addresses are
+    compared.
 
     Parameters
     ----------
-    lanes: slots of a bundle, each with a separate memory bank. row: bits of a row.
+    lanes: operations per bundle; each lane has a separate memory bank.
+    row: bits of an address within a bank.
 
     Members
     -------
-    i: stream of ``lanes × slot_layout(row)``
-    holding: `o` is held in the next cycle
-    o: ``lanes × issued_layout(row)``, the next bundle; without input, no slot is valid
-    busy: a bundle or a second write is waiting
+    i: stream of bundles, ``lanes × slot_layout(row)``
+    holding: an input that stalls `o` in the next cycle
+    o: the next bundle, ``lanes × issued_layout(row)``; it may have no valid operation
+    busy: a bundle or a deferred write is waiting
     """
 
     #: The waiting bundles, from the newest to the next one to leave.
@@ -104,14 +105,17 @@ class DoubleSplitter(wiring.Component):
     def _compare(
         self, lane: int, pending: data.View, queue: list[Any], occupied: ValueLike
     ) -> tuple[list[Value], list[tuple[Signal, Value]]]:
-        """Detect hazards between an upcoming bundle and the writes that `lane` has deferred.
+        """Detect whether an upcoming bundle must wait for a write that `lane` has deferred.
 
-        An operation that updates both of its agents defers the second write. A write counts here if
-        it may still be deferred when the bundle reaches the output.
+        A lane defers the second write of an operation that updates two agents. A later bundle must
+        wait if it uses the state to be written, or would defer another write on that lane.
 
-        queue: four bundles, the newest first; the second is checked. occupied: whether the two
-        oldest exist. Return the hazard bits, and (register, value) pairs that precompute the next
-        bundle's address comparisons.
+        pending: the write that the lane has deferred now.
+        queue: the four waiting bundles, newest first. The second one is checked.
+        occupied: the valid bits of the two oldest bundles.
+
+        Return the hazard bits, and (register, value) pairs for the caller to assign whenever the
+        queue advances. Those registers precompute the address comparisons.
         """
         arrived, compared, *before = queue
         following, leaving = (bundle[lane] for bundle in before)
@@ -154,10 +158,10 @@ class DoubleSplitter(wiring.Component):
     def _leave(
         self, m: Module, bundle: data.View, takes: ValueLike, pending: list[Any], moves: ValueLike
     ) -> None:
-        """Drive the output with `bundle` if `takes` is high, and give idle lanes deferred writes.
+        """Drive the output: `bundle` if `takes` is high, and deferred writes on the idle lanes.
 
-        pending: each lane's deferred second write, from an operation that updates both of its
-        agents. These registers are updated when `moves` is high.
+        An operation that updates two agents defers its second write. `pending` holds that write for
+        each lane, and is updated when `moves` is high.
         """
         for slot, write, out in zip(bundle, pending, self.o, strict=True):
             uses = takes & slot.valid
@@ -175,6 +179,6 @@ class DoubleSplitter(wiring.Component):
 
 
 def _halves_same(one: Value, other: Value) -> tuple[Value, Value]:
-    """Return whether the lower halves of two numbers are equal, and whether the upper are."""
+    """Compare two numbers in halves; return (low bits are equal, high bits are equal)."""
     half = len(one) // 2
     return one[:half] == other[:half], one[half:] == other[half:]

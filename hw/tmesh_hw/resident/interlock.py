@@ -15,7 +15,7 @@ from tmesh_hw.vendor import vendor_of
 
 
 class Interlock(wiring.Component):
-    """Issues one bundle a cycle, and holds it back while a state that it reads is not yet written.
+    """Issues one bundle per cycle, and stalls a bundle that reads a state not yet written.
 
     All reads of a bundle come before its writes, and bundles take effect one after another. The
     writes of a bundle can be read by a bundle that is issued `distance` cycles later. ::
@@ -24,21 +24,22 @@ class Interlock(wiring.Component):
                                      │ between        ▲           ▲
                                      └─► decision ────┴───────────┘ holding
 
-    `LastWriterTable` counts the bundles between a bundle and the last one that it conflicts with.
-    The bundle waits while the number of bundles in flight exceeds that count, since the conflicting
-    one is then among them.
+    `DoubleSplitter` splits operations that write two states. `LastWriterTable` then finds how many
+    bundles ago a bundle's inputs were last written. The bundle stalls until that writer has left
+    the lanes' pipeline.
 
     Parameters
     ----------
-    lanes: slots of a bundle, each with a separate memory bank. row: bits of a row. distance: cycles
-    from reading to the written value being readable, at least 4.
+    lanes: operations per bundle; each lane has a separate memory bank.
+    row: bits of an address within a bank.
+    distance: cycles from issuing a bundle until its results can be read, at least 4.
 
     Members
     -------
-    i: stream of ``lanes × slot_layout(row)``
-    o: stream of ``lanes × issued_layout(row)``, always ready; without input, no slot is valid
+    i: stream of bundles, ``lanes × slot_layout(row)``
+    o: stream of ``lanes × issued_layout(row)``, always ready; a bundle may have no valid operation
     idle: nothing was waiting or in flight in the cycle before
-    held: a bundle waits for a result
+    held: a bundle is stalled
     """
 
     def __init__(self, *, lanes: int, row: int, distance: int) -> None:
@@ -92,14 +93,11 @@ class Interlock(wiring.Component):
         return m
 
     def _add_decision(self, m: Module, between: Value, span: int) -> Value:
-        """Add the stall logic, and return a bit that is high if the next cycle is a stall.
+        """Add the read-after-write stall logic; return a bit that is high if the next cycle stalls.
 
-        A bundle is in flight for `span` cycles after its issue. `between` counts the bundles
-        between a new bundle and the last one that writes a state that it reads. The new bundle
-        stalls while more than `between` bundles are in flight.
-
-        For speed, both cases are precomputed in registers: a stalled bundle stays stalled, or the
-        next bundle stalls.
+        A bundle is in flight for `span` cycles after its issue. `between` is the number of bundles
+        that separate a new bundle from the last writer of its inputs. If more bundles than that are
+        in flight, the writer is among them, so the new bundle stalls.
         """
         advance = ~self.held
         issued, in_flight = Signal(span), Signal(range(span + 1))
@@ -109,6 +107,7 @@ class Interlock(wiring.Component):
         )
         # Whether the result of the oldest bundle in flight arrives in this cycle, and in the next.
         arrives, will_arrive = issued[-1], Cat(advance, issued)[-2]
+        # For speed, both cases are precomputed: a stalled bundle stays stalled, or the next stalls.
         stays_held, next_is_held = Signal(), Signal()
         m.d.sync += issued.eq(Cat(advance, issued))
         with m.If(advance & ~arrives):

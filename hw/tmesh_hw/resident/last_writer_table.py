@@ -1,4 +1,4 @@
-"""The distance from each bundle to the last earlier bundle that writes a state that it reads."""
+"""Finds how many bundles ago a bundle's input states were last written, to detect hazards."""
 
 import itertools
 import math
@@ -22,23 +22,26 @@ STAMP = 16
 
 
 class LastWriterTable(wiring.Component):
-    """Counts the bundles between each bundle and the last earlier writer of a state it reads.
+    """Finds how many bundles ago a bundle's input states were last written, to detect hazards.
 
-    A memory holds the sequence number of each row's last writer, with a copy per read port. The
-    immediately preceding bundle is compared directly, because its number is not stored yet.
+    Bundles are numbered in sequence, and a memory holds the number of each state's last writer. A
+    bundle is compared directly with the one just before it, whose number is not stored yet.
 
     Parameters
     ----------
-    lanes: slots of a bundle, each with a separate memory bank. row: bits of a row. span: the upper
-    limit of `between`, and its value without a conflict; less than 2^stamp. stamp: bits of a
-    sequence number.
+    lanes: operations per bundle; each lane has a separate memory bank.
+    row: bits of an address within a bank.
+    span: the largest count to report, less than 2^stamp.
+    stamp: bits of a sequence number.
 
     Members
     -------
-    i: ``lanes × issued_layout(row)``, a bundle, which may have no valid slot
-    holding: nothing moves in the next cycle
-    o, between: the input bundle after `latency` moves, and its count
-    busy: a bundle in the pipeline has a valid slot
+    i: a bundle, ``lanes × issued_layout(row)``, which may have no valid operation
+    holding: an input that stalls the pipeline in the next cycle
+    o: the input bundle, `latency` unstalled cycles later
+    between: the number of bundles between `o` and the last writer of its inputs; `span` if that
+       writer is further back or does not exist
+    busy: a bundle in the pipeline has a valid operation
     """
 
     def __init__(self, *, lanes: int, row: int, span: int, stamp: int = STAMP) -> None:
@@ -59,11 +62,13 @@ class LastWriterTable(wiring.Component):
 
     @property
     def latency(self) -> int:
-        """Unstalled cycles from input to output: six stages, then a tree that takes a minimum.
+        """Cycles from input to output, without stalls.
 
-        The stages address the memory, read it (two cycles), select a bank, subtract and clamp. The
-        tree has two inputs per lane, one for each state that the lane reads.
+        Six cycles find how many bundles ago each state that a bundle reads was last written. A
+        comparator tree then takes the minimum over those states, two per lane, in one cycle per
+        level.
         """
+        # Address the memory, read it (two cycles), select a bank, subtract, clamp.
         return 6 + math.ceil(math.log2(2 * self.lanes))
 
     def elaborate(self, platform: Any) -> Module:
@@ -125,13 +130,15 @@ class LastWriterTable(wiring.Component):
     def _add_distance(
         self, m: Module, last: ValueLike, hits: list[Value], earlier: ValueLike, reads: ValueLike
     ) -> Signal:
-        """Return the number of bundles between a read of a state and the last write to it.
+        """Return the number of bundles between a read of a state and the last write to that state.
 
-        last, earlier: the sequence numbers of the writing bundle and of the bundle before the read.
-        The result is at most `span`, and is `span` if `reads` is low. It is 0 if a bit of `hits`
-        says that the bundle just before writes the state.
+        The result is capped at `span`. Call this inside the ``m.If`` that enables the pipeline.
 
-        Call this inside the ``m.If`` that enables the pipeline.
+        last: the sequence number of the bundle that last wrote the state.
+        hits: if any of these bits is set, the bundle just before the reader writes the state, and
+           the result is 0.
+        earlier: the sequence number of the bundle just before the reader.
+        reads: low if no read happens; the result is then `span`.
         """
         hit = Signal(len(hits), reset_less=True)
         just = Signal(3, reset_less=True)
@@ -163,11 +170,11 @@ class LastWriterTable(wiring.Component):
         row: ValueLike,
         moves: ValueLike,
     ) -> Value:
-        """Add a table of the last bundle that wrote each state, and return its entry for `row`.
+        """Add a table of the last bundle that wrote each state; return its entry at address `row`.
 
-        The table stores the sequence number `number` for the state that the operation `wrote`
-        updates. A lookup takes two cycles with `moves` high, and does not yet see the bundle just
-        before.
+        `wrote` is a lane's operation, and `number` the sequence number of its bundle. The table
+        stores that number at the address of the state that the operation writes. A lookup takes two
+        cycles with the enable `moves` high, and misses a write by the immediately preceding bundle.
         """
         m.submodules[name] = memory = BlockMemory(width=self.stamp, depth=1 << self.row)
         m.d.comb += [

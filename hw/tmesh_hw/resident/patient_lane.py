@@ -1,4 +1,4 @@
-"""`PauliLane` with back pressure on both streams."""
+"""A lane that combines Bloch vectors (`PauliLane`), wrapped so that its streams can stall."""
 
 from typing import Any
 
@@ -12,10 +12,11 @@ from tmesh_hw.resident.pauli_lane import PauliLane
 
 
 class PatientLane(wiring.Component):
-    """A `PauliLane` with back pressure on its output, for use in other designs.
+    """A `PauliLane`, which combines two Bloch vectors, wrapped so that its output can stall.
 
-    A pair of vectors is accepted only if the output queue will have room for the result. A
-    coefficient is loaded only when no vector is in the pipeline.
+    It is meant for use in other designs. A pair of vectors is accepted only if the output queue
+    will have room for the result. An input that loads a coefficient of the lane's operator waits
+    until the pipeline is empty.
     """
 
     #: Cycles between vectors.
@@ -34,11 +35,17 @@ class PatientLane(wiring.Component):
 
     @staticmethod
     def has_result(operand: data.View) -> Value:
-        """Return whether an input produces a result. Loading a coefficient does not."""
+        """Return a bit that is high for a pair of vectors, and low for an operator coefficient.
+
+        Only a pair of vectors produces an output.
+        """
         return ~operand.load
 
     def model(self, c: IntArray, own: IntArray, other: IntArray) -> tuple[IntArray, BoolArray]:
-        """Return the new vectors and saturation flags of `PauliLane.model`."""
+        """Return the Bloch vectors from combining `own` and `other`, and their overflow flags.
+
+        `c` holds the operator's coefficients. See `PauliLane.model` for the shapes.
+        """
         return self._lane.model(c, own, other)
 
     def elaborate(self, platform: Any) -> Module:

@@ -18,26 +18,30 @@ from tmesh_hw.vendor import MULTIPLY_LATENCY, vendor_of
 
 
 class PauliLane(wiring.Component):
-    """``o.r_i = Σ_jk c_ijk · (1, own)_j · (1, other)_k``, renormalised to |r| ≤ 1 + 2 LSB.
+    """Computes an agent's new Bloch vector from its old one and a partner's, once per cycle.
 
-    With c from `tmesh.golden.pauli.transfer`, that is one agent's new Bloch vector after a two-body
-    operator; NumPy: ``einsum("ijk,j,k->i", c, r, t)``. Formats and roundings are those of
-    `tmesh.golden.pauli`. The lane stores one operator as two forms: a set of 48 coefficients for
-    each agent. 96 transactions with `load`, which have no result, replace them. No other
-    transaction may be in progress then. One vector per cycle. It never stalls: the owner takes
-    every result. Multipliers: 48, registered macros on ECP5, of which 45 contract (36 with `other`,
-    9 with `own`) and 3 measure the length. For Verilator all registers of the pipeline are retimed
-    to its end, one delay: less to simulate.
+    A two-qubit operator acts on the vectors `own` and `other`. With a 1 prepended to each, the
+    result is ``r = einsum("ijk,j,k->i", c, own, other)``, scaled back to |r| ≤ 1 + 2 LSB. The
+    operator's coefficients c come from `tmesh.golden.pauli.transfer`, and that module defines
+    formats and rounding.
+
+    The lane stores one operator: 48 coefficients for the first agent of a pair, and 48 for the
+    second. To replace them, send 96 inputs with `load` set while the pipeline is empty. Those
+    inputs produce no result.
+
+    The lane never stalls, so the caller must take every result. It uses 48 multipliers: 45 for the
+    operator, and 3 for the result's length.
 
     Parameters
     ----------
-    f: fraction bits of Q(2, f). long_wires: add registers for lanes that fill a device: copies of
-    the operands, and two behind each product.
+    f: fraction bits of Q(2, f).
+    long_wires: add pipeline registers, for designs that fill an FPGA.
 
     Members
     -------
     i: stream of ``{own: 3 × signed(f+2), other: 3 × signed(f+2), second: 1, value: signed(f+2),
-       load: 1}``; second: take the second form; load: shift `value` in as the last coefficient
+       load: 1}``. `second` selects the second agent's coefficients. `load` shifts `value` in as the
+       last coefficient.
     o: stream of ``{r: 3 × signed(f+2), saturated: 1}``
     """
 
@@ -67,13 +71,12 @@ class PauliLane(wiring.Component):
 
     @staticmethod
     def latency_of(long_wires: bool) -> int:
-        """Return a lane's latency in cycles; `long_wires` adds the registers that large designs
-        need.
+        """Return a lane's latency in cycles, from a pair of Bloch vectors to their result.
 
-        Registering the operands takes two cycles. The operator is then contracted with each of the
-        two vectors: multiply, add, round and clip. The last stages limit the result's length to 1.
+        long_wires: the lane has the extra pipeline registers for designs that fill an FPGA.
         """
         product = MULTIPLY_LATENCY + 2 * long_wires
+        # Register the operands; multiply, add, round and clip for each vector; limit the length.
         return 2 + 2 * (product + 5) + product + 8
 
     def model(self, c: IntArray, own: IntArray, other: IntArray) -> tuple[IntArray, BoolArray]:
@@ -140,11 +143,12 @@ class PauliLane(wiring.Component):
         return m
 
     def _forms(self, m: Module, value: ValueLike, platform: Any) -> list[Value]:
-        """Add the shift register for an operator's 96 coefficients, 48 per agent, and return them.
+        """Add the shift register that stores the lane's two-qubit operator; return its 96 numbers.
 
-        Each load shifts `value` in. Each coefficient is a separate signal, because one wide signal
-        is slow to simulate.
+        The first 48 are the coefficients that update the first agent of a pair, and the others
+        update the second. Each input with the flag ``load`` shifts `value` in.
         """
+        # Each coefficient is a separate signal, because one wide signal is slow to simulate.
         forms = [
             Signal(signed(self.f + 2), name=f"form{n}", reset_less=True) for n in range(2 * 48)
         ]
@@ -160,7 +164,7 @@ class PauliLane(wiring.Component):
     def _renormalise(self, m: Module, p: Pipeline, r: list[Any], saturated: ValueLike) -> None:
         """Drive the output with the Bloch vector `r`, scaled back if it is longer than 1.
 
-        The correction is linear: r − r·e, where e ≈ |r| − 1 is limited to a few LSB.
+        To avoid a division, r is multiplied by 1 − e, where e ≈ |r| − 1 is capped at 15 LSB.
         """
         f, latency = self.f, MULTIPLY_LATENCY + 2 * self.long_wires
         one = 1 << (2 * f)

@@ -20,12 +20,12 @@ WRITE_LATENCY = 2
 
 
 def long_wires(lanes: int) -> bool:
-    """Return whether this many lanes fill a device, so that long wires need extra registers."""
+    """Return whether a design with this many lanes needs extra registers on its long wires."""
     return lanes > 1
 
 
 def read_latency(lanes: int) -> int:
-    """Return the cycles from a read address to its vector."""
+    """Return the cycles from a read address until the state memory outputs that Bloch vector."""
     return long_wires(lanes) + _look_up_latency(lanes)
 
 
@@ -41,12 +41,14 @@ def distance(lanes: int) -> int:
 
 
 class Resident(wiring.Component):
-    """State memory and `lanes` × `PauliLane` behind an `Interlock`.
+    """Keeps the agents' Bloch vectors in on-chip memory, and combines pairs of them in lanes.
 
-    The state of agent number row·lanes + bank is in memory bank `bank`, and only lane `bank` writes
-    it. Each bank has lanes + 1 copies, to provide read ports. One copy gives the bank's lane the
-    state to update, and each other copy gives one lane the partner's state. Each lane computes one
-    vector per cycle.
+    Each lane is a `PauliLane`, and computes one vector per cycle. An `Interlock` stalls a bundle
+    until the states that it reads are written.
+
+    Agent a is stored in bank a mod `lanes`, at row a // `lanes`. Only lane k writes bank k. To
+    provide enough read ports, each bank has `lanes` + 1 copies. One gives the bank's lane the state
+    to update, and each other copy gives one lane its partner's state.
 
     Parameters
     ----------
@@ -55,12 +57,14 @@ class Resident(wiring.Component):
     Members
     -------
     i: stream of bundles, see `Interlock`
-    form: ``{value: signed(f+2), valid: 1}`` shifts a coefficient into every lane, while idle
-    read: ``{place, valid: 1}``; write: ``{place, r: 3 × signed(f+2), valid: 1}``; while idle;
-       a written state can be read `WRITE_LATENCY` cycles later
-    r: the vector at `read`'s place, `read_latency` cycles later
+    form: ``{value: signed(f+2), valid: 1}`` shifts an operator coefficient into every lane; only
+       while `idle`
+    read: ``{place, valid: 1}`` reads the state at the address `place`; only while `idle`
+    r: that state, `read_latency` cycles later
+    write: ``{place, r: 3 × signed(f+2), valid: 1}`` writes a state; only while
+       `idle`. It can be read `WRITE_LATENCY` cycles later.
     idle, held: see `Interlock`
-    issued, saturations: how many events were issued, and how many results saturated, this cycle
+    issued, saturations: how many operations were issued, and how many results saturated, this cycle
     """
 
     def __init__(self, *, f: int, lanes: int, rows: int) -> None:
@@ -156,11 +160,13 @@ class Resident(wiring.Component):
         own: Value,
         other: Value,
     ) -> None:
-        """Drive a lane's input with the Bloch vectors `own` and `other`, or with a coefficient.
+        """Drive a lane's input with the Bloch vectors `own` and `other` that it is to combine.
 
-        An operation that updates both agents is issued twice; the second issue reuses the first
-        one's vectors, swapped. form: a coefficient to load. event, coming: the lane's operation in
-        this cycle and in the next.
+        An operation that updates both agents is issued twice. The second issue reuses the first
+        one's vectors, swapped.
+
+        form: an operator coefficient, which the lane loads instead if it is valid.
+        coming, event: the lane's operation in the next cycle, and in this one.
         """
         held_own, held_other = (Signal.like(own, reset_less=True) for _ in range(2))
         # Separate registers, to limit fan-out.
@@ -196,23 +202,24 @@ class Resident(wiring.Component):
         return self._cross_wire(m, memory.value, reset_less=True)
 
     def _select_bank(self, m: Module, coming: data.View, others: list[Any]) -> Value:
-        """Return the partner's Bloch vector for a lane, chosen from `others`, one vector per bank.
+        """Return the Bloch vector of the partner agent in a lane's operation.
 
-        coming: the lane's operation in the next cycle, which names the bank. The vector's x, y and
-        z have separate select registers, to limit fan-out.
+        others: the read data of each memory bank, one of which holds the partner.
+        coming: the operation, one cycle ahead of that data. It names the partner's bank.
         """
         if self.lanes == 1:
             return others[0]
         width, parts = self.f + 2, []
         for n in range(self._vector.length):
+            # x, y and z have separate select registers, to limit fan-out.
             chosen = Signal(self.lanes, attrs={"keep": 1})
             m.d.sync += chosen.eq(Cat(coming.bank == bank for bank in range(self.lanes)))
             parts.append(onehot_mux(chosen, [other.word_select(n, width) for other in others]))
         return Cat(parts)
 
     def _cross_wire(self, m: Module, value: ValueLike, **options: Any) -> Any:
-        """Return `value`, registered once if the design is large enough to have long wires.
+        """Return `value` delayed by one register in designs with several lanes, else unchanged.
 
-        `options` go to `add_delays`.
+        The register breaks the long wires of such large designs. `options` go to `add_delays`.
         """
         return add_delays(m, value, int(self._long_wires), **options)[-1]

@@ -16,16 +16,20 @@ from tmesh_hw.rounds.operand_fetch import START
 
 
 def add_mean(m: Module, fraction: data.View, total: Value, count: Value, f: int) -> None:
-    """Drive `fraction`, a `Quotient` input, with the mean of `count` opinions that sum to `total`.
-    The opinions are in Q(2, f)."""
+    """Drive the divider input `fraction` so that its quotient is a mean of opinions.
+
+    Each opinion is the z component of a Bloch vector, in Q(2, f). `total` is their sum and `count`
+    their number. `fraction` is the input payload of a `Quotient`.
+    """
     m.d.comb += [fraction.n[2].eq(total << (f - 3)), fraction.d.eq(count << (2 * f - 3))]
 
 
 class Audit(wiring.Component):
-    """Sums the opinions of an AUDIT packet, one per cycle, and outputs their mean as a fraction.
+    """The first stage of the AUDIT command, which checks that an agent computed its update right.
 
-    Later stages divide the fraction, and compare the result with the opinion that the packet
-    claims. That claim travels with the fraction, as ``carry.z``.
+    The packet lists the opinions that went into the update, and then the claimed result. This stage
+    sums the opinions, one per cycle, and outputs their mean as a numerator and a denominator. The
+    claimed result travels along as ``carry.z``. Later stages divide, and compare with that claim.
 
     Parameters
     ----------
@@ -33,10 +37,10 @@ class Audit(wiring.Component):
 
     Members
     -------
-    start: stream of `START`
-    i: stream of the packet's words, which are all consumed
+    start: stream of packet headers, see `START`
+    i: stream of the words of the packet's body, which are all consumed
     busy: an audit is in progress
-    o: stream of fractions, see `fraction_layout`
+    o: stream of undivided means, see `fraction_layout`
     """
 
     def __init__(self, *, config: CoreConfig) -> None:

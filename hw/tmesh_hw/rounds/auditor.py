@@ -1,4 +1,4 @@
-"""A block that only checks statements, for designs without resident states."""
+"""A standalone block that audits statements, for designs that store no agents' states."""
 
 from typing import Any
 
@@ -19,10 +19,11 @@ MOST = 1 << packets.ROUND["others"]
 
 
 class Auditor(wiring.Component):
-    """Recomputes each statement's opinion from its inputs, and compares it with the stated value.
+    """Audits statements: recomputes the opinion that each one states, and compares the two.
 
-    A statement cites its author's last opinion and some opinions of other agents. `Quotient`
-    purifies their mean.
+    A statement cites its author's last opinion and some opinions of other agents. The correct
+    result is their mean ρ, sharpened `squarings` times by ρ → ρ²/Tr ρ². Each opinion is given as z,
+    the z component of its Bloch vector.
 
     Parameters
     ----------
@@ -31,9 +32,11 @@ class Auditor(wiring.Component):
 
     Members
     -------
-    i: stream of ``{z: signed(f+2), squarings: 2, stated: 1}``. A statement is 1 to `MOST` opinions.
-       The stated result follows, marked as `stated`. Only its `squarings` count.
-    o: stream of ``{z: signed(f+2), equal: 1}``. It has the recomputed result of each statement.
+    i: stream of ``{z: signed(f+2), squarings: 2, stated: 1}``. Send a statement's 1 to `MOST` cited
+       opinions, and then its stated opinion with `stated` set. `squarings` is read only from that
+       last input.
+    o: stream of ``{z: signed(f+2), equal: 1}``: the recomputed opinion, and whether it equals the
+       stated one.
     """
 
     def __init__(self, *, f: int, vectors: int = 8) -> None:
@@ -51,7 +54,7 @@ class Auditor(wiring.Component):
         )
 
     def latency(self, squarings: int = 0) -> int:
-        """Return the cycles from the stated opinion to the answer."""
+        """Return the cycles from a statement's last input, its stated opinion, to the result."""
         return self._quotient.latency(squarings)
 
     def interval(self, squarings: int = 0, opinions: int = 0) -> float:
@@ -60,14 +63,17 @@ class Auditor(wiring.Component):
 
     @staticmethod
     def has_result(operand: data.View) -> Value:
-        """Return whether an input produces a result. Only the stated opinion does."""
+        """Return a bit that is high if the input `operand` produces an output.
+
+        Only a statement's last input does, which holds the opinion to be checked.
+        """
         return operand.stated
 
     def model(self, z: IntArray, count: IntArray, squarings: int) -> IntArray:
-        """Return the correct results (m,) of m statements.
+        """Return the opinion that each of m statements should state, as integers of shape (m,).
 
-        Row i of the integers `z` (m, k) holds statement i's opinions, of which the first
-        ``count[i]`` are used.
+        Row i of `z`, of shape (m, k), holds the opinions that statement i cites, each as the z
+        component of a Bloch vector. Only the first ``count[i]`` of that row are used.
         """
         opinions = z[..., None] * np.array([0, 0, 1])
         others = np.arange(1, z.shape[1]) < count[:, None]

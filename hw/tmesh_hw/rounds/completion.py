@@ -20,10 +20,11 @@ WAITING = 16
 
 
 def answer_layout(f: int) -> data.StructLayout:
-    """Return the layout of a reply that is queued while the entropy of its state is computed.
+    """Return the layout of a reply to a command such as UPDATE, while it waits for an entropy.
 
-    `first` holds the first two integers of the reply's body, `z` the third and `figure` the fourth.
-    For OBSERVE, the entropy becomes the third integer, and `z` goes to the reply's field ``value``.
+    The reply's body has four integers: the two in `first`, then `z`, then `figure`. When the
+    resulting state's entropy is ready, it replaces `figure` for UPDATE, and `z` for OBSERVE.
+    OBSERVE then reports `z` in the reply's field ``value``.
     """
     return data.StructLayout(
         {
@@ -42,22 +43,25 @@ def answer_layout(f: int) -> data.StructLayout:
 
 
 class Completion(wiring.Component):
-    """Writes the Bloch vector that a command such as UPDATE has computed, and builds the reply.
+    """The last stage of commands such as UPDATE: stores the new Bloch vector, and builds the reply.
 
-    A vector takes five cycles, and OBSERVE one more per bit of the square root that gives the
-    vector's length. The entropy takes longer, so the rest of a reply waits in a queue while further
-    vectors enter.
+    A command takes five cycles here. OBSERVE takes longer, because it needs a square root for the
+    vector's length. Replies to UPDATE and OBSERVE also include the state's entropy, which is slow
+    to compute. Replies therefore wait in a queue while further vectors enter.
 
     Parameters
     ----------
-    config: the core configuration. vector: the payload of `Quotient`, carrying a `ticket_layout`.
+    config: the core configuration.
+    vector: the layout of an input, which is `Quotient`'s output with a `ticket_layout` as its
+       carry.
 
     Members
     -------
-    i: stream of vectors
-    write: ``{place, r: 3 × signed(f+2), valid: 1}``
-    counts, saturates: the vector of a round is complete; it saturated
-    busy: an answer is still to come
+    i: stream of Bloch vectors from the divider
+    write: ``{place, r: 3 × signed(f+2), valid: 1}``, a write to the state memory
+    counts: high when a valid command's vector arrives, except for OBSERVE
+    saturates: high with `counts` if that vector was clipped
+    busy: a reply is still to come
     o: stream of replies, see `ReplyWriter`
     """
 
@@ -149,13 +153,15 @@ class Completion(wiring.Component):
     def _figures(
         self, m: Module, vector: data.View, kinds: list[Any], length: ValueLike, answer: data.View
     ) -> None:
-        """Drive `answer` with the numbers that a command's reply reports about its `vector`.
+        """Drive `answer` with the numbers that a command's reply reports, two cycles later.
 
-        For OBSERVE they are the eigenvalues, the purity and ρ₀₀. For other commands they are the
-        vector and its weight, or the visibility for INTERFERE. They are rounded in one cycle and
-        selected in the next.
+        OBSERVE reports a state's eigenvalues, its purity and the entry ρ₀₀ of its density matrix.
+        Other commands report their new Bloch vector, and the denominator that normalised it.
+        INTERFERE scales that denominator to the success probability of its swap test.
 
-        kinds: four bits, for OBSERVE, UPDATE, INTERFERE and AUDIT. length: the vector's length.
+        vector: the divider's output for this command.
+        kinds: four bits that say whether the command is OBSERVE, UPDATE, INTERFERE or AUDIT.
+        length: the length of the observed Bloch vector.
         """
         f, ticket = self.config.f, vector.carry
         half, shift = 1 << (f - 1), CordicFormat(f).fraction - f
@@ -205,7 +211,11 @@ class Completion(wiring.Component):
         ]
 
     def _reply(self, m: Module, answers: stream.Interface, entropies: stream.Interface) -> None:
-        """Output each queued reply from `answers`; for OBSERVE and UPDATE, insert the entropy."""
+        """Output the replies that are queued in `answers`, in order.
+
+        A reply to OBSERVE or UPDATE includes its state's entropy, so it waits for the next value on
+        the stream `entropies`.
+        """
         answer, reply, entropy = answers.payload, self.o.payload, entropies.payload.entropy
         spectral = answer.observing | answer.updating
         m.d.comb += [

@@ -1,4 +1,4 @@
-"""Sums of products over an operator and two Bloch vectors."""
+"""Applies an operator's coefficients to two Bloch vectors, one product per cycle."""
 
 from typing import Any
 
@@ -17,10 +17,12 @@ STEPS = 64
 
 
 class Contraction(wiring.Component):
-    """``Σ_j own[j] Σ_k c[row, j, k] other[k]`` for three rows of an operator and for the weight; or
-    the inner product ``own · other``. See `tmesh.golden.pauli`; a vector begins with 1.
+    """Applies a two-qubit operator to two Bloch vectors, or computes their dot product.
 
-    One multiplier computes the inner sums, one coefficient a cycle, and one the outer sums.
+    The operator is a table of coefficients c, as in `tmesh.golden.pauli`. With a 1 prepended to
+    each vector, a row of c gives ``Σ_j own[j] Σ_k c[row, j, k] other[k]``. Three rows give the new
+    vector's x, y and z, and a fourth gives the weight by which they must be divided. One multiplier
+    computes the inner sums over k, and another the outer sums over j.
 
     Parameters
     ----------
@@ -28,16 +30,16 @@ class Contraction(wiring.Component):
 
     Members
     -------
-    own, other: Bloch vectors, 3 × signed(f+2). They stay until `busy` is low.
-    operator: The number of the operator. It stays until `busy` is low.
-    second: The result is for the second agent, with that agent's rows of the operator.
-    evolving: The unit computes a contraction, otherwise an inner product.
-    interfering: Add 3 to the inner product.
-    step, valid: A step of the sum, from 0. An inner product takes 4 steps.
+    own, other: Bloch vectors, 3 × signed(f+2). Hold them until `busy` is low.
+    operator: The operator's index in memory. Hold it until `busy` is low.
+    second: Compute the new vector of `other` instead of `own`.
+    evolving: High to apply the operator, low for the dot product.
+    interfering: Add 3 to the dot product, which gives the denominator of the command INTERFERE.
+    step, valid: The caller counts `step` from 0: 64 steps for an operator, 4 for a dot product.
     address, coefficient: Ports to the operator memory, a `BlockMemory`.
-    inner: The last inner sum, or the inner product.
-    outer: The last outer sum.
-    completes: One bit for each row. `outer` has the sum of that row.
+    inner: The latest inner sum, or the dot product.
+    outer: The latest outer sum.
+    completes: One bit each for x, y and z, high when `outer` holds that component.
     saturates: An inner sum is out of range.
     busy: Another sum will follow.
     """
@@ -84,10 +86,11 @@ class Contraction(wiring.Component):
         return m
 
     def _add_inner_sums(self, m: Module, platform: Any, tags: list[Any]) -> None:
-        """Accumulate Σ_k c[row, j, k]·other[k] in `inner`, one product per cycle.
+        """Add the multiply-accumulator that applies an operator to the Bloch vector `other`.
 
-        Unless `evolving`, accumulate the inner product of the two Bloch vectors instead, plus 3 if
-        `interfering`.
+        It sums four of the operator's coefficients times (1, x, y, z) of that vector into `inner`,
+        one product per cycle. While `evolving` is low, it sums the dot product of `own` and `other`
+        instead. `interfering` adds 3 to that, which gives the denominator of the command INTERFERE.
         """
         f = self.f
         own, other, left, right = (
@@ -112,9 +115,13 @@ class Contraction(wiring.Component):
             m.d.sync += self.inner.eq(Mux(now.k == 0, start, self.inner) + product)
 
     def _add_outer_sums(self, m: Module, platform: Any, tags: list[Any]) -> None:
-        """Accumulate Σ_j own[j]·inner[j] in `outer`, where inner[j] is a finished inner sum.
+        """Add the second multiply-accumulator for applying an operator to two Bloch vectors.
 
-        tags: the indices in each pipeline stage, from the stage that completes an inner sum.
+        The first one has multiplied the operator's coefficients by the vector `other`, giving four
+        sums per result. This one weights those sums by (1, x, y, z) of the vector `own`, and adds
+        them up in `outer`.
+
+        tags: the summation indices in each pipeline stage, from the first accumulator's output on.
         """
         f = self.f
         complete, rounded_tag, last = tags[0], tags[1], tags[-1]

@@ -1,4 +1,4 @@
-"""The stage that turns a command's states into the numerators and denominator of its result."""
+"""Computes the new Bloch vector of a command such as UPDATE, as numerators and a denominator."""
 
 from typing import Any
 
@@ -16,11 +16,14 @@ from tmesh_hw.rounds.operand_fetch import KIND, round_layout
 
 
 def ticket_layout(config: CoreConfig) -> data.StructLayout:
-    """Return the layout of a ticket: the data that pass the divider beside a command's fraction.
+    """Return the layout of the data that travel through the divider with a command's Bloch vector.
 
-    place: the address to which the resulting vector is written. answers: a reply follows, with
-    `status`. weight: the denominator, or for OBSERVE the state's squared length. z: the state's z
-    for OBSERVE, or the claimed opinion for AUDIT.
+    The stage after the divider needs them to store the vector and to reply.
+
+    place: the address at which to store the vector.
+    answers: whether to send a reply, with `status`, for this vector.
+    weight: the division's denominator; for OBSERVE, the observed vector's squared length.
+    z: for OBSERVE, that vector's z component; for AUDIT, the opinion to be checked.
     """
     return data.StructLayout(
         {
@@ -36,7 +39,11 @@ def ticket_layout(config: CoreConfig) -> data.StructLayout:
 
 
 def fraction_layout(config: CoreConfig) -> data.StructLayout:
-    """Return the layout of `Quotient`'s input, with a `ticket_layout` as its carry."""
+    """Return the layout of an undivided Bloch vector: three numerators `n` and a denominator `d`.
+
+    This is the input of the divider `Quotient`. Its field `carry` holds the command's other data,
+    in `ticket_layout`.
+    """
     return data.StructLayout(
         {
             "n": data.ArrayLayout(signed(2 * config.f + 8), 3),
@@ -63,16 +70,15 @@ _FLAGS = (
 
 
 class FractionUnit(wiring.Component):
-    """Computes a command's new Bloch vector as a fraction, which `Quotient` then divides.
+    """Computes a command's new Bloch vector as numerators and a denominator, for `Quotient`.
 
-    The commands are UPDATE, INTERFERE, EVOLVE and OBSERVE, as in `tmesh.golden.fractions`.
+    The arithmetic is that of `tmesh.golden.fractions`:
 
-    An EVOLVE that writes both agents gives two fractions, the second agent's first.
-
-    One multiplier contracts an operator with the partner's state, coefficient by coefficient, and a
-    second one with the agent's state. That takes 79 cycles for each state that an EVOLVE writes.
-    INTERFERE and OBSERVE take their inner product through the first multiplier, in 13 cycles;
-    UPDATE takes 2.
+    - UPDATE averages states, in 2 cycles.
+    - INTERFERE merges two states a and b into 2 (a + b) / (3 + a·b), in 13 cycles.
+    - OBSERVE needs only a state's squared length, which also takes 13 cycles.
+    - EVOLVE applies a stored operator to two states, in 79 cycles for each state that it writes. If
+      it writes both, the second agent's result comes first.
 
     Parameters
     ----------
@@ -80,10 +86,10 @@ class FractionUnit(wiring.Component):
 
     Members
     -------
-    i: stream of rounds, see `round_layout`
-    address, coefficient: of the operator memory, a `BlockMemory`
-    busy: a fraction is still to come
-    o: stream of fractions, see `fraction_layout`
+    i: stream of parsed commands with their states, see `round_layout`
+    address, coefficient: the read port of the operator memory, a `BlockMemory`
+    busy: an output is still to come
+    o: stream of undivided vectors, see `fraction_layout`
     """
 
     def __init__(self, *, config: CoreConfig) -> None:
@@ -173,31 +179,36 @@ class FractionUnit(wiring.Component):
         return m
 
     def _is_small(self, contraction: Contraction, now: data.View) -> Value:
-        """Return whether the denominator of an EVOLVE or INTERFERE is below its allowed minimum.
+        """Return a bit that is high if the current command's denominator is too small to divide by.
 
-        Both minima are powers of two, so testing the high bits replaces a comparison.
+        Only the commands EVOLVE and INTERFERE are checked, against the limits in `_least`. A
+        denominator that is too small is later replaced by its limit.
         """
         outer, inner = contraction.outer, contraction.inner
         least, half = self._least
+        # Both limits are powers of two, so testing the high bits replaces a comparison.
         small_outer = outer[-1] | ~outer[least.bit_length() - 1 :].any()
         small_inner = inner[-1] | ~inner[half.bit_length() - 1 :].any()
         return (now.evolves & small_outer) | (now.interferes & small_inner)
 
     @property
     def _least(self) -> tuple[int, int]:
-        """The smallest denominators that EVOLVE and INTERFERE divide by, in fixed point.
+        """The lower limits to which the commands EVOLVE and INTERFERE clamp their denominators.
 
-        INTERFERE's is 2, the least that Bloch vectors of length at most 1 can give.
+        EVOLVE's limit is 2⁻⁸, as an integer with 2f+1 fraction bits. INTERFERE's limit is 2, with
+        2f fraction bits. INTERFERE divides by 3 + a·b for Bloch vectors a and b, so only vectors
+        longer than 1 are clamped.
         """
         return fractions.least_weight(self.config.f), 2 << (2 * self.config.f)
 
     def _add_fraction(
         self, m: Module, contraction: Contraction, now: data.View, settles: ValueLike
     ) -> None:
-        """Drive the output with the numerators and the denominator of a command's new vector.
+        """Drive the output with the numerators and the denominator of a command's new Bloch vector.
 
-        now: flags of the current command. settles: high when the sums of `contraction` are
-        complete.
+        contraction: the block that computes the sums of products for them.
+        now: flags that describe the current command.
+        settles: high in the cycle in which those sums are complete and are to be stored.
         """
         i, o, f = self.i.payload, self.o.payload, self.config.f
         n = [Signal(signed(2 * f + 8), name=f"n{k}", reset_less=True) for k in range(3)]

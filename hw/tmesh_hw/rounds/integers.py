@@ -11,19 +11,20 @@ from tmesh_hw.layouts import word_layout
 
 
 class Integers(wiring.Component):
-    """Splits the words of a packet into integers.
+    """Splits the words of a packet's body into 32-bit integers, for a parser to read one by one.
 
     Parameters
     ----------
-    link: bits of a word.
+    link: bits of a word, a multiple of 32.
 
     Members
     -------
-    start: a packet begins; empty: it has no words
+    start: the parser raises it when a packet begins, with `empty` if the body has no words
     i: stream of words
     integer, valid: the next integer, and whether it has arrived
-    takes: consume the integer; finishes: it is the last one, so consume the rest of its word
-    drops: discard a word
+    takes: the parser consumes that integer
+    finishes: with `takes`, also discard the rest of the current word
+    drops: the parser discards a whole word
     ended: no word of the packet is left
     """
 

@@ -24,7 +24,10 @@ START = data.StructLayout({"kind": KIND, "tag": TAG, "argument": INTEGER})
 
 
 def place_of(address: ValueLike, config: CoreConfig) -> data.View:
-    """Return the row and bank of an agent's address. With one lane the bank is a constant 0."""
+    """Return the memory bank and row that hold the state of the agent at `address`.
+
+    Each lane has one bank, so a core with one lane always gets bank 0.
+    """
     (row, bank), layout = packets.place(address), place_layout(config.rows)
     rows, banks = layout["row"].width, layout["bank"].width
     bank = bank[:banks] if config.gossip_lanes > 1 else Const(0, banks)
@@ -32,10 +35,11 @@ def place_of(address: ValueLike, config: CoreConfig) -> data.View:
 
 
 def round_layout(config: CoreConfig) -> data.StructLayout:
-    """Return the layout of a parsed command, such as UPDATE, with the states that it names.
+    """Return the layout of a parsed command, such as UPDATE, with the Bloch vectors that it names.
 
-    `total` is the sum of those states, and `other` is the last of them. `asked` holds the packet's
-    options, a `packets.ROUND`. The command is executed only if its `status` is OK.
+    `own` is the first of those vectors, `other` the last, and `total` the sum of all. `asked` holds
+    the packet's options, with the fields of `packets.ROUND`. The command is executed only if its
+    `status` is OK.
     """
     vector = data.ArrayLayout(signed(config.f + 2), 3)
     count_bits = packets.ROUND["others"]
@@ -55,15 +59,11 @@ def round_layout(config: CoreConfig) -> data.StructLayout:
 
 
 class OperandFetch(wiring.Component):
-    """Parses a round, a command such as UPDATE, and reads and sums the states that it names.
+    """Parses a command such as UPDATE, and reads and sums the agents' states that it names.
 
-    It reads one state per cycle. A read waits for an earlier round's pending write to that state
-    (`Scoreboard`). A wrong packet becomes a round with an error status, so replies keep their
-    order. The next packet is taken while states of this one arrive; only its first read waits until
-    this round has left::
-
-        packet   own asked other other end own asked other other other
-        read         own         other other …    own          other other
+    It reads one state per cycle, but waits if an earlier command has yet to write that state. A
+    malformed packet is passed on with an error status, so replies keep their order. Parsing of the
+    next packet may begin early, but its first read waits until the current command has been output.
 
     Parameters
     ----------
@@ -71,13 +71,14 @@ class OperandFetch(wiring.Component):
 
     Members
     -------
-    start: stream of `START`: a round. The words of its body follow, unless it is an OBSERVE
-    i: stream of words; it takes all of a packet
-    read: ``{place, valid: 1}``; r: the state in that place, `read_latency` cycles later
-    release: the oldest pending write is done
-    waits: a read waits for a write
-    busy: a round has started, and has not left
-    o: stream of rounds, see `round_layout`; a payload stays for a cycle after it is taken
+    start: stream of packet headers, see `START`
+    i: stream of the words of the packet's body, which are all consumed; OBSERVE has no body
+    read: ``{place, valid: 1}``, a read of the state memory at the address `place`
+    r: the state that was read, `read_latency` cycles later
+    release: an input pulse: the oldest pending write is done
+    waits: a read is waiting for a write
+    busy: a command has started, and has not been output yet
+    o: stream of parsed commands, see `round_layout`; a payload stays for a cycle after it is taken
     """
 
     def __init__(self, *, config: CoreConfig) -> None:
@@ -141,9 +142,9 @@ class OperandFetch(wiring.Component):
     ) -> tuple[data.View, Value]:
         """Add the FSM that parses a command's packet into the addresses of the states to read.
 
-        It puts each address into the register `coming` when that is `free`, and finally an entry
-        marked ``last``. Return the packet's other fields and a busy flag. The fields stay valid
-        until that last entry has left `coming`.
+        It writes one address to the register `coming` whenever `free` is high. After the addresses
+        it writes an end marker, with the flag ``last``. Return the packet's other fields and a busy
+        flag. The fields stay valid until the end marker has left `coming`.
         """
         config = self.config
         m.submodules.integers = integers = Integers(link=config.link)

@@ -16,12 +16,12 @@ from tmesh_hw.rounds.operand_fetch import START, OperandFetch
 
 
 class Rounds(wiring.Component):
-    """Executes the commands of `tmesh.isa.commands.ROUNDS`, and replies in order.
+    """The pipeline that executes UPDATE and the other commands of `tmesh.isa.commands.ROUNDS`.
 
-    One such command, for example an UPDATE, is called a round here. `OperandFetch` reads a round's
-    states, and `FractionUnit` makes a fraction of them. `Audit` makes a fraction of the opinions in
-    a packet. `Quotient` divides, and `Completion` writes the result and replies. The parts work on
-    different rounds at once.
+    `OperandFetch` reads the states that a command names, and `FractionUnit` combines them into
+    numerators and a denominator. For the command AUDIT, `Audit` computes these from opinions in the
+    packet instead. `Quotient` divides, and `Completion` stores the new Bloch vector and replies.
+    The stages work on different commands at once, and replies keep their order.
 
     Parameters
     ----------
@@ -32,7 +32,7 @@ class Rounds(wiring.Component):
     start, i, read, r, waits: see `OperandFetch`
     address, coefficient: see `FractionUnit`
     write, counts, saturates, o: see `Completion`
-    idle: no round was in progress in the cycle before
+    idle: no command was in progress in the cycle before
     """
 
     def __init__(self, *, config: CoreConfig) -> None:

@@ -12,11 +12,11 @@ from tmesh_hw.layouts import place_layout
 
 
 class Scoreboard(wiring.Component):
-    """Tells whether a state may be read, or whether an earlier command's write to it is pending.
+    """Tells whether a state may be read, or whether an earlier command has yet to write it.
 
-    Commands claim the addresses (places) that they will write, and release them in the same order.
-    An address is compared with all claims in one cycle. `conflict` gives the answer from the next
-    cycle on, and falls when the matching claims are released.
+    Commands claim the addresses that they will write, and release them in the same order. Before a
+    read, the caller has its address compared with all claims. `conflict` gives the answer from the
+    next cycle on, and falls when the matching claims are released.
 
     Parameters
     ----------
@@ -24,10 +24,12 @@ class Scoreboard(wiring.Component):
 
     Members
     -------
-    place: to compare or to claim; compares, claims: which of them happens in this cycle
-    conflict: the last compared place is still claimed
-    room: a place may be claimed
-    release: the state of the oldest claim is written
+    place: a state's address
+    compares: compare `place` with all claims in this cycle
+    claims: claim `place` in this cycle
+    conflict: the address that was last compared is still claimed
+    room: another address may be claimed
+    release: release the oldest claim, because its state is written
     """
 
     def __init__(self, *, rows: int, claims: int) -> None:

@@ -1,7 +1,8 @@
-"""The sweep unit, which applies a gossip step along each stored link, in four cycles a step.
+"""The sweep unit, which runs gossip along a stored list of mesh links.
 
-`SweepUnit` has the memories and commands, and `SweepSequencer` decides when a link may start. The
-other blocks form one pipeline that never stalls:
+A gossip step combines a qubit of each of a link's two agents, and takes four cycles. A sweep is one
+pass over all links. `SweepUnit` has the memories and commands, and `SweepSequencer` decides when a
+link may start. The other blocks form one pipeline that never stalls:
 
     ScaledExchange ───┐
     KroneckerColumns ─┴─▶ TracedMac ──▶ TangentNormalise

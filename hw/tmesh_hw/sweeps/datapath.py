@@ -1,4 +1,4 @@
-"""The arithmetic of gossip steps, as one pipeline."""
+"""The pipeline that computes gossip steps, each of which combines the qubits of two agents."""
 
 from typing import Any
 
@@ -14,10 +14,10 @@ from tmesh_hw.sweeps.traced_mac import TracedMac
 
 
 class SweepDatapath(wiring.Component):
-    """The pipeline that applies a link's unitary to the qubits of the link's two agents.
+    """The gossip pipeline, which applies a mesh link's 4×4 unitary to its two agents' qubits.
 
-    Each agent has three qubits, one per axis. A link thus takes three steps, each on one pair of
-    qubits.
+    Each agent has three qubits, one per axis. A link thus takes three steps, each on one qubit of
+    each agent.
 
     Parameters
     ----------
@@ -25,9 +25,10 @@ class SweepDatapath(wiring.Component):
 
     Members
     -------
-    link: rotation and coupling, see `ScaledExchange`; `lead` cycles before the link's first qubit
-    i: qubits; the two of a step follow each other, and a step starts every four cycles
-    o: see `TangentNormalise`; each qubit leaves `latency` cycles after it entered
+    link: the numbers that define the unitary, see `ScaledExchange`. They must arrive `lead` cycles
+       before the link's first qubit.
+    i: qubits. A step's two qubits come in consecutive cycles, and a step starts every four cycles.
+    o: the updated qubits, see `TangentNormalise`; each leaves `latency` cycles after it entered
     """
 
     #: U reaches the MAC one cycle before the first column of K, which waits for the second qubit.

@@ -46,7 +46,7 @@ def delay_pulse(m: Module, pulse: ValueLike, cycles: int) -> Value:
 
 
 def hold(m: Module, value: ValueLike, load: ValueLike) -> Signal:
-    """Return a register that takes `value` in the cycles with `load`."""
+    """Return a register that loads `value` whenever `load` is high."""
     register = Signal.like(value, name="held", reset_less=True)
     with m.If(load):
         m.d.sync += register.eq(value)
@@ -60,9 +60,10 @@ def exceeds(value: Value, width: int) -> Value:
 
 
 def add_terms(pipeline: Pipeline, terms: Sequence[Term]) -> Value:
-    """Return the sum of 2ⁿ (sign, value) `terms`, from an adder tree of n pipeline stages.
+    """Return the sum of `terms`, which are (sign, value) pairs, from a pipelined adder tree.
 
-    At least one sign must be +1, because the tree never negates its result.
+    The number of terms must be a power of two, and each level of the tree takes one stage. At least
+    one sign must be +1, because the tree never negates its result.
     """
     while len(terms) > 1:
         pairs = zip(terms[::2], terms[1::2], strict=True)

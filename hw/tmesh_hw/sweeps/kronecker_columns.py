@@ -21,9 +21,10 @@ from tmesh_hw.vendor import MULTIPLY_LATENCY
 
 
 class KroneckerColumns(wiring.Component):
-    """Computes K = a ⊗ b in Q(1, f+1), as `tmesh.golden.fixed.kron` does unless that clips.
+    """Computes the Kronecker product a ⊗ b of two 2×2 density matrices, one column per cycle.
 
-    A column of a qubit has one real and one complex entry, so a column of K takes nine multipliers.
+    The result is in Q(1, f+1), and equals that of `tmesh.golden.fixed.kron`. An entry that does not
+    fit raises an overflow flag instead of being clipped. The block uses nine multipliers.
 
     Parameters
     ----------
@@ -31,8 +32,9 @@ class KroneckerColumns(wiring.Component):
 
     Members
     -------
-    i: ``{a, b}`` of `qubit_layout`, at most once in `interval` cycles
-    o: `column_layout`; column 0 comes with `valid`, `latency` cycles later, and the others follow
+    i: ``{a, b}``, each in `qubit_layout`, at most once in `interval` cycles
+    o: a column in `column_layout`. `valid` marks column 0, `latency` cycles after the input, and
+       the other three follow in the next cycles.
     """
 
     #: Cycles of the products, their sums, the rounding, and the order of the rows.
@@ -56,6 +58,7 @@ class KroneckerColumns(wiring.Component):
 
         # Entry n belongs into the row n XOR column.
         multiply, register = pipeline.multiply, pipeline.register
+        # A column of a qubit has one real and one complex entry, so nine products suffice.
         sums = [
             (multiply(a_diagonal, b_diagonal), None),
             (multiply(a_diagonal, b_re), multiply(a_diagonal, b_im)),

@@ -28,10 +28,11 @@ _BELOW_DIAGONAL = {
 
 
 def unitary_layout(f: int) -> data.StructLayout:
-    """Return the layout of a link's 4×4 unitary U = cos η · I − i sin η · G.
+    """Return the layout that stores a gossip step's 4×4 unitary U = cos η · I − i sin η · G.
 
-    It holds cos η, sin η times each of the ten distinct numbers of G (`PARTS`), and an overflow
-    flag.
+    η is the coupling angle. The matrix G swaps two agents' qubits and rotates each into the other's
+    frame. Up to sign, its entries consist of only ten real numbers. The layout holds cos η, those
+    ten numbers times sin η, and an overflow flag.
     """
     number = signed(f + 2)
     parts = data.ArrayLayout(number, len(PARTS))
@@ -39,7 +40,11 @@ def unitary_layout(f: int) -> data.StructLayout:
 
 
 def select_entry(u: data.View, row: int, column: int) -> tuple[Term, Term]:
-    """Return the real and the imaginary part of an entry of U = cos η · I − i sin η · G."""
+    """Return the real and imaginary part of one entry of a gossip step's 4×4 unitary `u`.
+
+    `u` is stored compactly, in `unitary_layout`. Each part is returned as a pair (sign, value),
+    where the sign is +1 or −1.
+    """
     if row == column:
         return (1, u.cosine), (-1, u.parts[PARTS.index(_DIAGONAL[row])])
     sign, *names = _BELOW_DIAGONAL[max(row, column), min(row, column)]
@@ -48,15 +53,15 @@ def select_entry(u: data.View, row: int, column: int) -> tuple[Term, Term]:
 
 
 class ScaledExchange(wiring.Component):
-    """Computes a link's 4×4 unitary U = cos η · I − i sin η · G from the link's quaternion.
+    """Computes the 4×4 unitary U = cos η · I − i sin η · G for gossip along a mesh link.
 
-    The result equals that of `tmesh.golden.sweeps.build_operators`. G has ten distinct numbers,
-    `PARTS`, and one is computed per cycle.
+    η is the coupling angle. The matrix G swaps the two agents' qubits and rotates each into the
+    other's frame. It follows from the link's rotation, a unit quaternion. The result equals that of
+    `tmesh.golden.sweeps.build_operators`.
 
-    The three steps of a link share U, which leaves enough time for three multipliers to compute it.
-    Rounding half to even is symmetric, so entries that differ in their sign alone share a part. The
-    sine must lie within ±1. The flag rises if a part of G reaches 1.5, which no unit quaternion
-    does.
+    Up to sign, G's entries consist of only ten real numbers, listed in `PARTS`. Three multipliers
+    compute one of them per cycle. The output's overflow flag rises if one reaches 1.5, which cannot
+    happen with a unit quaternion.
 
     Parameters
     ----------
@@ -64,8 +69,9 @@ class ScaledExchange(wiring.Component):
 
     Members
     -------
-    i: ``{rotation: 4 × signed(f+2), cosine, sine}``, at most once in `interval` cycles
-    o: `unitary_layout`, `latency` cycles later and for that cycle alone
+    i: ``{rotation: 4 × signed(f+2), cosine, sine}``: the quaternion, cos η and sin η, at most once
+       in `interval` cycles. The sine must lie within ±1.
+    o: U in `unitary_layout`, valid for one cycle, `latency` cycles later
     """
 
     #: The cycles after the input in which the first part is rounded, and in which it is scaled.
@@ -91,6 +97,7 @@ class ScaledExchange(wiring.Component):
 
         # The next link arrives before this one is done, so its coupling moves along with it.
         sine, cosine = (hold(m, link[name], at[self._ROUNDED - 1]) for name in ("sine", "cosine"))
+        # Rounding half to even is symmetric, so entries that differ only in sign share a part.
         product = vendor_of(platform).multiply(m, part[: f + 2].as_signed(), sine)
         scaled = Signal(signed(f + 2), reset_less=True)
         parts = Signal.like(self.o.payload.parts, reset_less=True)
@@ -115,10 +122,12 @@ class ScaledExchange(wiring.Component):
         return m
 
     def _compute_parts(self, m: Module, platform: Any, rotation: data.View, at: Value) -> Value:
-        """Compute the ten sums of products in `PARTS` from the quaternion `rotation`, one a cycle.
+        """Compute the ten quadratic forms of the quaternion `rotation` that a gossip unitary needs.
 
-        The returned signal holds sum n in cycle `_ROUNDED` + n, rounded but not yet clipped. Bit k
-        of `at` is high in cycle k.
+        `PARTS` lists them, for example w² + z². The returned signal holds one per cycle, rounded
+        but not clipped, starting `_ROUNDED` cycles after the input.
+
+        at: a shift register whose bit k is high k cycles after the input.
         """
         vendor, turns = vendor_of(platform), at[1 : 1 + len(PARTS)]
         factors = []

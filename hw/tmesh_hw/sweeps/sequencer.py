@@ -1,4 +1,4 @@
-"""The order and the timing of a sweep's reads and writes."""
+"""Schedules the memory reads and writes of a sweep, a pass of gossip over all stored links."""
 
 from typing import Any
 
@@ -13,26 +13,28 @@ from tmesh_hw.vendor import vendor_of
 
 
 class SweepSequencer(wiring.Component):
-    """Starts the links of a sweep one after another, and addresses the qubits that they update.
+    """Runs sweeps, which are passes of gossip over a stored list of mesh links.
 
-    Time runs in slots of `LINK_CYCLES` cycles, and each slot launches one link or none. A link
-    waits while it shares an agent with a link of the last `guarded_slots` slots, whose results may
-    be unwritten. So the links have the effect of running one after another, in any order that the
-    host chooses. Links without a common agent never wait for each other.
+    It starts at most one link every `LINK_CYCLES` cycles, and generates the addresses of the qubits
+    of that link's two agents. A link waits while it shares an agent with an earlier link whose
+    results may be unwritten. The result is thus the same as if the links ran strictly one after
+    another.
 
     Parameters
     ----------
-    agents, links: the sizes of the memories. lead: cycles from a launch to its first read, at least
-    3. latency: cycles from the read of a qubit to its write.
+    agents, links: how many agents and links the memories hold.
+    lead: cycles from a link's start to its first read, at least 3.
+    latency: cycles from the read of a qubit to its write.
 
     Members
     -------
-    start: ``{last_link, first_sweep, last_sweep}``, only while not `busy`
-    busy: from the cycle after `start` until after the last write
-    link, sweep: the next link and its sweep
-    pair: the agents of `link`, at most four cycles after it changes
-    launch: the link starts; `link` and `sweep` move on in the next cycle
-    read, write: the address of a qubit, agent·3 + axis; the two ends of a step follow each other
+    start: ``{last_link, first_sweep, last_sweep}`` begins a run; only while not `busy`
+    busy: high from the cycle after `start` until after the last write
+    link, sweep: the numbers of the next link and of its sweep
+    pair: the two agents of `link`, which the caller supplies within four cycles of a change
+    launch: high when the link starts; `link` and `sweep` advance in the next cycle
+    read, write: the address of a qubit, agent·3 + axis. The two agents' addresses for an axis come
+       in consecutive cycles.
     """
 
     def __init__(self, *, agents: int, links: int, lead: int, latency: int) -> None:
@@ -85,7 +87,10 @@ class SweepSequencer(wiring.Component):
         return m
 
     def _count_links(self, m: Module) -> Value:
-        """Add counters for the current link and sweep. Return whether a link is left to start."""
+        """Add counters for the current link and the current sweep, or pass over all links.
+
+        Return a bit that is high until the last link of the last sweep has started.
+        """
         order, remaining = Signal.like(self.start.payload, reset_less=True), Signal()
         ends_sweep, is_last_sweep = Signal(reset_less=True), Signal(reset_less=True)
         m.d.sync += [
@@ -110,10 +115,13 @@ class SweepSequencer(wiring.Component):
     def _address_qubits(
         self, m: Module, platform: Any, phase: Value, pair: data.View, launched: Value
     ) -> None:
-        """Drive the read and write addresses of the six qubits of a link's two agents.
+        """Drive the read and write addresses for gossip on one link: three qubits of each agent.
 
-        The write addresses repeat the read addresses `latency` cycles later. pair: the two agents.
-        phase: the cycle within the link's time slot, one-hot. launched: that slot has a link.
+        The write addresses repeat the read addresses `latency` cycles later.
+
+        phase: a one-hot count of the cycles that a link takes.
+        pair: the link's two agents.
+        launched: high if a link is running in these cycles.
         """
         turns = [phase[end::STEP_CYCLES].any() for end in range(2)]
         steps = [phase.word_select(axis, STEP_CYCLES).any() for axis in range(AXES)]

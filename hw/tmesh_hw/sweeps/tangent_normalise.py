@@ -22,16 +22,11 @@ from tmesh_hw.vendor import MULTIPLY_LATENCY, vendor_of
 
 
 class TangentNormalise(wiring.Component):
-    """Gives the bits of `tmesh.golden.fixed.normalise` without a divider, for weights near 1.
+    """Divides two 2×2 matrices by their common trace without a divider, if the trace is near 1.
 
-    That function doubles a weight below 1, and truncates the result to an integer p. Its gain is
-    ⌊2^(2f+7) / p⌋, which has two branches near a weight of 1:
-
-    - p = 2^(f+4) + d gives 2^(f+3) − ⌈d/2⌉ while d² < p, but at most 2^(f+3) − 1;
-    - p = 2^(f+5) − e gives 2^(f+2) + ⌊e/8⌋ while e² < p.
-
-    So a product with the gain is a shift plus a product with a small correction. Three multipliers
-    serve the two qubits in turn.
+    Near 1, the reciprocal of 1 + ε is 1 − ε to within rounding. Dividing by the trace is then a
+    shift plus a product with a small correction. The result equals that of
+    `tmesh.golden.fixed.normalise` bit for bit. The two matrices share three multipliers.
 
     Parameters
     ----------
@@ -39,9 +34,10 @@ class TangentNormalise(wiring.Component):
 
     Members
     -------
-    i: `traces_layout`, at most once in `interval` cycles
-    o: ``{qubit, skipped}``; the first qubit comes with `valid`, `latency` cycles later, and the
-       second follows. Both are `skipped` after an overflow, or if the weight is too far from 1.
+    i: both matrices and their trace, in `traces_layout`, at most once in `interval` cycles
+    o: ``{qubit, skipped}``. `valid` marks the first normalised matrix, `latency` cycles after the
+       input, and the second follows. Both are flagged `skipped` after an overflow, or if the trace
+       is too far from 1.
     """
 
     #: The cycle after the input in which the first qubit's numerators are rounded.
@@ -88,12 +84,16 @@ class TangentNormalise(wiring.Component):
         return m
 
     def _split_gain(self, m: Module, weight: Value) -> tuple[Value, Value, Value]:
-        """Express 1/`weight` as a power of two plus a small correction, for a weight near 1.
+        """Approximate 1/`weight` as a constant plus a small correction; `weight` is a trace near 1.
 
-        Return whether the weight is below 1, the correction, and whether the weight is too far from
-        1. The correction is valid a cycle later than the two flags.
+        Return three signals: whether the trace is below 1, the correction, and whether the trace is
+        too far from 1 for this approximation. The correction is valid a cycle later than the flags.
         """
         f = self.f
+        # `fixed.normalise` doubles a weight below 1, and truncates the result to an integer p. Its
+        # gain is ⌊2^(2f+7) / p⌋, which has two branches near a weight of 1:
+        # - p = 2^(f+4) + d gives 2^(f+3) − ⌈d/2⌉ while d² < p, but at most 2^(f+3) − 1;
+        # - p = 2^(f+5) − e gives 2^(f+2) + ⌊e/8⌋ while e² < p.
         window = f + 1 + count_window_bits(f)
         one = 1 << (2 * f + 1 - window)
         outside = (weight >> window != one) & (weight >> window != one - 1)

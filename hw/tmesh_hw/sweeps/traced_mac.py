@@ -1,4 +1,4 @@
-"""Both partial traces of U K U†, from the columns of K."""
+"""Applies a unitary U to a two-qubit state K, and takes both partial traces of U K U†."""
 
 from typing import Any
 
@@ -24,23 +24,24 @@ from tmesh_hw.vendor import MULTIPLY_LATENCY
 
 
 def traces_layout(f: int) -> data.StructLayout:
-    """Return the layout of both partial traces of a 4×4 matrix Y, before normalisation.
+    """Return the layout of a 4×4 matrix's two partial traces, before they are normalised.
 
-    It holds Tr Y, and ρ₀₀ − ρ₁₁ and ρ₀₁ for each reduced matrix ρ.
-
-    All have 2f+1 fraction bits, and room for the sum of 32 products.
+    Each partial trace is a Hermitian 2×2 matrix ρ, stored in `ends` as ρ₀₀ − ρ₁₁, Re ρ₀₁ and Im
+    ρ₀₁. `weight` is the 4×4 matrix's trace. All these numbers have 2f+1 fraction bits.
     """
+    # Room for the sum of 32 products.
     total = signed(2 * (f + 2) + 5)
     reduced = data.StructLayout(dict.fromkeys(QUBIT, total))
     return data.StructLayout({"weight": total, "ends": data.ArrayLayout(reduced, 2), "overflow": 1})
 
 
 class TracedMac(wiring.Component):
-    """Computes the partial traces of `tmesh.golden.fixed.operator_mac`, unless that clips.
+    """Applies a 4×4 unitary U to a two-qubit state K, and outputs both partial traces of U K U†.
 
-    In each cycle, 64 multipliers turn a column of K into that column of T = U K. Y = T U† is the
-    sum of the outer products of the columns of T and U. The traces need only the diagonal of Y and
-    four other entries, which takes 24 multipliers.
+    K arrives one column per cycle, and 64 multipliers turn it into that column of T = U K. Another
+    24 multipliers accumulate only those entries of T U† that the partial traces need. The
+    arithmetic equals that of `tmesh.golden.fixed.operator_mac`, except that an overflow is flagged
+    without clipping.
 
     Parameters
     ----------
@@ -48,9 +49,10 @@ class TracedMac(wiring.Component):
 
     Members
     -------
-    u: `unitary_layout`; holds for the columns from the next cycle on
-    i: `column_layout`; column 0 comes with `valid`, and the others follow
-    o: `traces_layout`, `latency` cycles after column 0; flagged if U, K or T did not fit
+    u: U in `unitary_layout`; it applies to the columns that arrive from the next cycle on
+    i: a column of K in `column_layout`; `valid` marks column 0, and the others follow
+    o: the partial traces in `traces_layout`, `latency` cycles after column 0; its overflow flag is
+       set if U, K or T did not fit
     """
 
     #: Cycles of a column of T, with its tree of adders and its rounding; and of an outer product.
@@ -134,9 +136,11 @@ class TracedMac(wiring.Component):
     def _trace_outer_product(
         self, m: Module, platform: Any, t: data.View, u: data.View
     ) -> list[Value]:
-        """Return the partial traces of the outer product t u† of two columns, in `traces_layout`.
+        """Return the partial traces of the outer product t u† of two complex 4-vectors.
 
-        They are valid `_OUTER` cycles later. Their sum over four columns gives the traces of T U†.
+        The result lists the numbers of `traces_layout` in order, and is valid `_OUTER` cycles
+        later. The caller passes matching columns of two matrices T and U, and sums the four results
+        to get the partial traces of T U†.
         """
         pipeline = Pipeline(m, platform)
         multiply, register = pipeline.multiply, pipeline.register

@@ -1,4 +1,4 @@
-"""The sweep unit: its memories, and the commands that fill and run them."""
+"""The sweep unit, which stores qubits and mesh links, and runs gossip along those links."""
 
 from typing import Any
 
@@ -21,7 +21,7 @@ _READ_LATENCY = BlockMemory.latency + 2
 
 
 def build_sequencer(agents: int, links: int) -> SweepSequencer:
-    """Return a `SweepSequencer` with the latencies of the sweep unit's memories and datapath."""
+    """Return a `SweepSequencer`, the scheduler of gossip links, set to the datapath's latencies."""
     # The link passes one register on its way to the datapath.
     lead = 1 + SweepDatapath.lead - _READ_LATENCY
     latency = _READ_LATENCY + SweepDatapath.latency
@@ -29,11 +29,14 @@ def build_sequencer(agents: int, links: int) -> SweepSequencer:
 
 
 class SweepUnit(wiring.Component):
-    """Executes the commands of `tmesh.isa.commands.SWEEPS`, one at a time.
+    """Stores agents' qubits and mesh links, and runs sweeps: passes of gossip over all links.
 
-    Replies equal those of `tmesh.golden.sweep_unit.SweepUnitModel`. The caller checks that the
-    argument exists, and the unit checks the body. A SWEEP takes `interval` cycles for each link and
-    sweep, plus the waits of `SweepSequencer`. The unit has 103 multipliers.
+    It executes the commands of `tmesh.isa.commands.SWEEPS` one at a time, and replies as
+    `tmesh.golden.sweep_unit.SweepUnitModel` does. The caller must check that the argument in a
+    packet's header is in range; this unit checks the packet's body.
+
+    Each link of a sweep takes `interval` cycles, and more if it must wait for an earlier link's
+    result. The unit has 103 multipliers.
 
     Parameters
     ----------
@@ -142,10 +145,11 @@ class SweepUnit(wiring.Component):
         sequencer: SweepSequencer,
         datapath: SweepDatapath,
     ) -> None:
-        """Add the memories of each link's agents and rotation, and of each sweep's coupling angle.
+        """Add the memories for each mesh link's agents and rotation, and for the coupling angles.
 
-        WRITE_LINK and WRITE_COUPLING fill them. The `sequencer` addresses them to feed the
-        `datapath`.
+        A coupling angle sets how strongly gossip mixes two qubits during one pass over the links.
+        The commands WRITE_LINK and WRITE_COUPLING fill the memories. The `sequencer` addresses them
+        to feed the `datapath`.
         """
         link = Signal.like(datapath.link.payload, reset_less=True)
         pair = Signal.like(sequencer.pair)
@@ -177,7 +181,10 @@ class SweepUnit(wiring.Component):
         sequencer: SweepSequencer,
         datapath: SweepDatapath,
     ) -> data.View:
-        """Add the memory of qubits, which commands and sweeps share. Return its output."""
+        """Add the memory of the agents' qubits, and return its read data.
+
+        The host's read and write commands share its ports with the gossip `datapath`.
+        """
         layout = qubit_layout(self.config.f)
         m.submodules.qubits = qubits = BlockMemory(
             width=layout.size, depth=self.config.agents * AXES
