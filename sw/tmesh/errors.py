@@ -35,7 +35,7 @@ class InvalidInput(TMeshError, ValueError):
 
 
 class InvalidEvent(InvalidInput):
-    """An event that no honest agent signed, or whose bytes are not those of an event."""
+    """A ledger's event that is malformed, badly signed, or breaks a rule of the ledger."""
 
 
 class InvalidSignature(InvalidEvent):

@@ -41,8 +41,8 @@ AHEAD = 64
 class Entry(NamedTuple):
     """A checked statement, with a summary of all statements that it cites directly or indirectly.
 
-    In the summary, `known` has the latest such round of each author, and `amplified` marks the
-    opinions that any of these statements amplifies. Both are empty at audit level `sampled`.
+    `known` has, for each author, the highest round among its cited statements. `amplified` marks
+    the opinions that any cited statement amplifies. Both are empty at audit level `sampled`.
     """
 
     statement: Statement

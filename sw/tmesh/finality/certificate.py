@@ -271,7 +271,7 @@ class Certificate:
 
     @classmethod
     def decode(cls, data: bytes) -> "Certificate":
-        """Parse the bytes of `encoded`; `verify` checks the signatures.
+        """Parse the serialised form; `verify` checks the signatures.
 
         Returns a `ValueCertificate` for the bytes of one. Raises `InvalidCertificate` for malformed
         or non-canonical bytes.

@@ -168,7 +168,7 @@ class Summary:
 
     @classmethod
     def decode(cls, data: bytes) -> "Summary":
-        """Parse the bytes of `encoded`. Raises `InvalidInput` for any other bytes."""
+        """Parse the serialised form. Raises `InvalidInput` for any other bytes."""
         known = []
         for entry in array("summary", loaded(data, BYTES)):
             *vote, signers = array("summary", entry, 4)

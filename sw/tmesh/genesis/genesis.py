@@ -78,7 +78,7 @@ class Genesis:
 
     @classmethod
     def decode(cls, data: bytes) -> "Genesis":
-        """Parse the bytes of `encoded`. Raises `InvalidInput` for any other bytes."""
+        """Parse the serialised form. Raises `InvalidInput` for any other bytes."""
         parts = array("genesis", loaded(data, LARGEST))
         check_version(parts, DOMAIN, SECTIONS_DOMAIN)
         domain, keys, faults, links, rules = array("genesis", parts[:5], 5)

@@ -66,7 +66,7 @@ class Team(Settings):
 
 
 class SectionRules(Settings):
-    """Rules of all agents of a swarm that runs *sections*."""
+    """The settings that all members of a swarm of *sections* share, such as timeouts and teams."""
 
     window: Annotated[float, Field(ge=0, le=1e6, allow_inf_nan=False)] = 2.0
     """Seconds that an agent waits for its own evidence before it abstains."""

@@ -24,7 +24,7 @@ RESULT_NUMBERS = 6
 
 
 def count_words(numbers: int, config: CoreConfig) -> int:
-    """Count the link words that hold one matrix or result of SPECTRA with `numbers` numbers."""
+    """Count the packet words for one matrix or result; `numbers` is the count of its entries."""
     return -(-numbers * (config.f + 2) // config.link)
 
 

@@ -114,7 +114,7 @@ class Event:
 
     @classmethod
     def decode(cls, data: bytes) -> "Event":
-        """Parse the bytes of `encoded`; `verify` checks the signatures. Raises `InvalidEvent`."""
+        """Parse the serialised form; `verify` checks the signatures. Raises `InvalidEvent`."""
         if not isinstance(data, bytes):
             raise InvalidEvent(f"event: {shown(data)} is not bytes")
         return _decode_event(data)

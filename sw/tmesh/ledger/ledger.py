@@ -60,7 +60,7 @@ class Equivocation:
 
     @classmethod
     def decode(cls, data: bytes) -> "Equivocation":
-        """Parse the bytes of `encoded`, without checking signatures. Raises `InvalidEvent`."""
+        """Parse the serialised form, without checking signatures. Raises `InvalidEvent`."""
         try:
             first, second = array("proof", loaded(data, 2 * LARGEST_EVENT + 16), 2)
         except InvalidInput as error:

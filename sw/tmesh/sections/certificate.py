@@ -107,7 +107,7 @@ class SlotCertificate:
 
     @classmethod
     def decode(cls, data: bytes) -> Self:
-        """Parse the bytes of `encoded`; `verify` checks signatures. Raises `InvalidCertificate`."""
+        """Parse the serialised form; `verify` checks signatures. Raises `InvalidCertificate`."""
         try:
             check_version(fields := loaded(data, BYTES), DOMAIN)
             fields = array("certificate", fields, 8)
