@@ -53,7 +53,7 @@ def block(text: str) -> "wiring.Component":
     for word in words:
         key, _, value = word.partition("=")
         if key not in names:
-            raise InvalidInput(f"{name}: {key!r} is none of {', '.join(names)}")
+            raise InvalidInput(f"{name}: {key!r} is no parameter; it has {', '.join(names)}")
         try:
             given[key] = json.loads(value)
         except ValueError:
@@ -61,5 +61,5 @@ def block(text: str) -> "wiring.Component":
     try:
         inspect.signature(make).bind(**given)
     except TypeError as error:
-        raise InvalidInput(f"{name}: {error}") from None
+        raise InvalidInput(f"{name}: {error}; it has {', '.join(names)}") from None
     return make(**given)

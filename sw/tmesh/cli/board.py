@@ -2,6 +2,7 @@
 
 import contextlib
 import signal
+import sys
 from pathlib import Path
 from typing import Annotated
 
@@ -28,6 +29,8 @@ def board(
     from tmesh_sim.ethernet_board import SimulatedEthernetBoard
 
     check_files({"--json": json_path, "--trace": trace})
+    if sys.stderr.isatty():
+        print("starting the simulator; its first build takes minutes", file=sys.stderr)
     simulated: ServedBoard
     if ethernet or (config in BOARDS and BOARDS[config].address):
         simulated = SimulatedEthernetBoard(config, trace)

@@ -73,7 +73,8 @@ class EngineClient:
         *wanted, _ = identity(self.config, 0)
         for name, value, expected in zip(FIELDS, np.ravel(stated), np.ravel(wanted), strict=False):
             if value != expected:
-                raise EngineError(f"the engine has {name} = {value}, not {expected}")
+                key = "gossip_lanes" if name == "lanes" else name  # as `CoreConfig` calls it
+                raise EngineError(f"the engine has {key} = {value}, not {expected}")
         built = int.from_bytes(build.tobytes(), "little")
         if digest is not None and built != digest:
             raise EngineError(f"the engine is build {built:032x}, not {digest:032x}")

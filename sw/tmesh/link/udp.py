@@ -91,7 +91,7 @@ class DatagramLink(Link):
     _burst = 0
 
     def _choose_sizes(self) -> tuple[int, int, int]:
-        size = checks.choice("bits of a word over UDP", self.bits, datagrams.LINKS) // 8
+        size = checks.choice("config: bits of a word over UDP", self.bits, datagrams.LINKS) // 8
         return size, datagrams.words_per_datagram(self.bits), datagrams.WINDOW // size
 
     def _reset(self, transport: Transport) -> None:
@@ -147,7 +147,10 @@ def split_address(address: str) -> tuple[str, int]:
     port = datagrams.PORT
     if colon:
         port = int(number) if number.isdecimal() and len(number) <= 5 else 0
-    if not (all(0 < len(label) < 64 for label in host.split(".")) and host.isascii()):
+    if (
+        not (all(0 < len(label) < 64 for label in host.split(".")) and host.isascii())
+        or "/" in host
+    ):
         port = 0
     if not (0 < port < 1 << 16 and host.isprintable()):
         raise InvalidInput(f"udp address must be HOST or HOST:PORT, not {address!r}")

@@ -18,7 +18,7 @@ from typer.testing import CliRunner
 def test_a_report_goes_to_a_file_or_a_folder(tmp_path: Path, given: str, written: str) -> None:
     (tmp_path / "old.1").mkdir()
     scenario = tmp_path / "swarm.toml"
-    scenario.write_text("agents = 4\ndevice = 'model'\ntopology.kind = 'complete'\n")
+    scenario.write_text("agents = 4\nmajority = 1\ndevice = 'model'\ntopology.kind = 'complete'\n")
     assert main(["run", str(scenario), "--report", str(tmp_path / given)]) == 0
     assert 'id="play"' in (tmp_path / written).read_text(encoding="utf-8")
 
@@ -95,9 +95,9 @@ MISTAKES = {
     "verilog cordik": "block must be 'auditor', 'complex-multiplier', ",
     "verilog 'cordic f=8' --config default": "config: only an engine has one",
     "verilog --beat 32": "beat: only a block has one",
-    "verilog 'cordic g=8'": "cordic: 'g' is none of f, iterative",
+    "verilog 'cordic g=8'": "cordic: 'g' is no parameter; it has f, iterative",
     "verilog 'cordic f=x'": "cordic: 'f=x' is not of the form NAME=NUMBER",
-    "verilog cordic": "cordic: missing a required argument: 'f'",
+    "verilog cordic": "cordic: missing a required argument: 'f'; it has f, iterative",
     "verilog 'cordic f=8' --beat 48": "beat must be 0 or one of (32, 64, 128), not 48",
     "protocols --only *": "only: '*' is no pattern: ",
     "live --only *ours": "only: '*ours' is no pattern: ",

@@ -77,6 +77,7 @@ def test_an_address_may_name_a_port():
         "a\0",
         "ä",
         "a" * 64,
+        "//127.0.0.1:7",
         "a:" + "9" * 5000,
     ],
 )
