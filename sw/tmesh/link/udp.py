@@ -147,12 +147,8 @@ def split_address(address: str) -> tuple[str, int]:
     port = datagrams.PORT
     if colon:
         port = int(number) if number.isdecimal() and len(number) <= 5 else 0
-    if (
-        not (all(0 < len(label) < 64 for label in host.split(".")) and host.isascii())
-        or "/" in host
-    ):
-        port = 0
-    if not (0 < port < 1 << 16 and host.isprintable()):
+    has_labels = all(0 < len(label) < 64 and "/" not in label for label in host.split("."))
+    if not (has_labels and host.isascii() and host.isprintable() and 0 < port < 1 << 16):
         raise InvalidInput(f"udp address must be HOST or HOST:PORT, not {address!r}")
     return host, port
 
