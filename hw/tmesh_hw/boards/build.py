@@ -16,6 +16,7 @@ from tmesh.errors import ToolError
 
 from tmesh_hw import yosys
 from tmesh_hw.boards.board import Board, BoardTop
+from tmesh_hw.ethernet.udp_core import RGMII_CLOCK
 from tmesh_hw.tools import tool, tool_version
 from tmesh_hw.vendor import Vendor, vendor_of
 from tmesh_hw.vendor.ecp5 import floorplan
@@ -141,12 +142,17 @@ def route(bitstream: Bitstream, seed: int) -> Report:
 
 
 def read_report(path: Path, family: Vendor) -> Report:
-    """Read nextpnr's report. Of several clocks, take the one with the least relative margin."""
+    """Read nextpnr's report. Of several clocks, take the one with the least relative margin.
+
+    The clock of the Ethernet pins counts only if it is missed: it says nothing about the core.
+    """
     report: Mapping[str, Any] = json.loads(path.read_text(encoding="utf-8"))
     used = {kind: entry["used"] for kind, entry in report["utilization"].items()}
     cells = {name: used.get(family.cells.get(name), 0) for name in CELLS}
     cells["ff"] = family.flip_flops(path.with_name("top.json")) or cells["ff"]
-    clock = min(report["fmax"].values(), key=lambda c: c["achieved"] / c["constraint"])
+    pins = RGMII_CLOCK / 1e6
+    clocks = [c for c in report["fmax"].values() if not c["achieved"] >= c["constraint"] == pins]
+    clock = min(clocks or report["fmax"].values(), key=lambda c: c["achieved"] / c["constraint"])
     return Report(cells, clock["achieved"], clock["constraint"])
 
 

@@ -65,7 +65,10 @@ def measure(made: Bitstream, seeds: int, source: str) -> dict[str, Any]:
     others = (seed for seed in itertools.count(1) if seed != made.board.seed)
     while len(clocks) < seeds:
         try:
-            clocks.append(route(made, next(others)).reached)
+            report = route(made, next(others))
+            if report.wanted != made.report.wanted:
+                raise ToolError(f"a seed misses the {report.wanted:g} MHz of the pins")
+            clocks.append(report.reached)
         except ToolError:
             unrouted += 1
             if unrouted == seeds:

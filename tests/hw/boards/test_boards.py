@@ -176,6 +176,15 @@ def test_a_report_names_the_clock_that_is_furthest_off(tmp_path: Path) -> None:
     assert report.cells == {"lut": 7, "ff": 5, "dsp": 0, "bram": 2, "spram": 0}
 
 
+@pytest.mark.parametrize(("pins", "named"), [(169.8, (85.7, 60)), (120.0, (120.0, 125))])
+def test_a_report_names_the_ethernet_clock_only_if_it_is_missed(tmp_path, pins, named):
+    fmax = {"rx": {"achieved": pins, "constraint": 125}, "c": {"achieved": 85.7, "constraint": 60}}
+    path = tmp_path / "report.json"
+    path.write_text(json.dumps({"fmax": fmax, "utilization": {}}), encoding="utf-8")
+    report = build.read_report(path, BOARDS["ecpix5"].vendor)
+    assert (report.reached, report.wanted) == named
+
+
 def test_a_tool_that_fails_ends_the_build(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("NEXTPNR_ICE40", "false")
     with pytest.raises(ToolError, match="nextpnr-ice40 failed"):
