@@ -81,7 +81,7 @@ test: setup
 check: lint test docs
 	$(PYTEST) --dist worksteal -m "slow and not long"
 
-# Further formats, sizes and vendors of tests that `make check` has: before a release.
+# Further formats, sizes and vendors, and the large boards. CI has no time for them.
 long: setup
 	$(PYTEST) --dist worksteal -m long
 

@@ -22,6 +22,7 @@ FOLDER = Path(__file__).parents[2] / "examples"
 EXAMPLES = sorted(path for path in FOLDER.glob("*.py") if path.stem not in ROBOTS)
 
 
+@pytest.mark.slow
 def test_the_cells_of_the_notebook_run(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("MPLBACKEND", "agg")
     cells = json.loads((EXAMPLES[0].parent / "tutorial.ipynb").read_text(encoding="utf-8"))["cells"]

@@ -19,7 +19,8 @@ BARS = {
 }
 
 
-@pytest.mark.slow_cases(f=[16, 12])
+@pytest.mark.long_cases(f=[12])
+@pytest.mark.slow_cases(f=[16])
 @pytest.mark.parametrize("f", [16, 14, 12])
 def test_errors_stay_within_bounds_and_bars(f: int) -> None:
     """A rounding in the wrong place, or a bound that is wrong, would fail here."""

@@ -19,8 +19,12 @@ SOME = [case for case in BENCHES if case[1:] == (14, 1) and case[0] not in LARGE
 #: The benches of `make test`, which compares the other blocks with their models without cocotb.
 QUICK = ("complex_multiply", "kronecker", "queue")
 
+#: The benches that `make check` adds.
+CHECKED = ("ip", "spectra_port", "sweep_unit")
 
-@pytest.mark.slow_cases(name=[name for name, *_ in SOME if name not in QUICK])
+
+@pytest.mark.long_cases(name=[name for name, *_ in SOME if name not in QUICK + CHECKED])
+@pytest.mark.slow_cases(name=CHECKED)
 @pytest.mark.parametrize(("name", "f", "lanes"), SOME)
 def test_bench(name: str, f: int, lanes: int, tmp_path: Path) -> None:
     run(name, f, lanes, tmp_path, transactions=40, seed=f + lanes)

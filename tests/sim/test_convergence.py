@@ -30,13 +30,13 @@ def test_the_search_does_not_beat_twelve_steps_for_4x4_eigenvectors() -> None:
     assert largest[12] < bounds.RESIDUAL[4]
 
 
-@pytest.mark.slow
+@pytest.mark.long
 def test_the_search_for_8x8_eigenvectors_does_not_beat_the_solver() -> None:
     _, largest = climb(start(8, 25, 2), 16, 56, 6, 2, residuals, survivors=20)
     assert largest[56] < bounds.RESIDUAL[8]
 
 
-@pytest.mark.slow
+@pytest.mark.long
 def test_the_search_for_8x8_eigenvalues_does_not_beat_the_solver() -> None:
     """Graded spectra are the worst."""
     graded = spectra(np.random.default_rng(3), 400, 8, 16)["graded"]
@@ -44,7 +44,7 @@ def test_the_search_for_8x8_eigenvalues_does_not_beat_the_solver() -> None:
     assert largest[49] < bounds.INNER_EIGENVALUE[8]
 
 
-@pytest.mark.slow
+@pytest.mark.long
 def test_the_search_beats_seven_sweeps_that_spare_no_pair(monkeypatch: pytest.MonkeyPatch) -> None:
     """Rotations inside a cluster of eigenvalues bring back what sweeps remove between clusters."""
     with monkeypatch.context() as plain:

@@ -21,6 +21,7 @@ CASES = [
 ]
 
 
+@pytest.mark.long_cases(lanes=[16])
 @pytest.mark.slow_cases(f=[16], name=["core", "engine", "sweep_unit"])
 @pytest.mark.parametrize(("name", "f", "lanes"), CASES)
 def test_equals_the_model(name: str, f: int, lanes: int) -> None:

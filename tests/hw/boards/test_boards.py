@@ -106,7 +106,7 @@ def test_the_serial_line_is_fast_enough_to_be_understood(name: str) -> None:
     assert abs(board.config.clock_hz / board.divisor / board.baud - 1) < 0.02
 
 
-@pytest.mark.slow_cases(name=["ulx3s-25f"])
+@pytest.mark.long_cases(name=["ulx3s-25f"])
 @needs_platforms
 @pytest.mark.parametrize("name", ["icebreaker", "ulx3s-25f"])
 def test_a_plan_has_its_pins_and_its_clock(name: str) -> None:

@@ -107,7 +107,7 @@ def test_the_edge_of_the_range_is_inside(f: int) -> None:
     assert jacobi.eigh(far, f, vectors=False).saturated.all()
 
 
-@pytest.mark.slow
+@pytest.mark.long
 def test_size_8_equals_the_model() -> None:
     dut = build("jacobi_8", 16, 4)
     with verilated(dut) as core:
@@ -115,7 +115,7 @@ def test_size_8_equals_the_model() -> None:
         check_clocks(core, "jacobi_8", dut)
 
 
-@pytest.mark.slow
+@pytest.mark.long
 def test_intervals_and_latencies_of_size_8() -> None:
     dut = HermitianJacobi(f=16, n=8, cordics=4, vectors=True)
     assert (dut.interval(), dut.interval(vectors=True)) == (1813, 2072)

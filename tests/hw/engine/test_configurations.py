@@ -9,7 +9,7 @@ from tmesh_hw.synthesis.area import ecp5_cells
 from tmesh_hw.vendor import Ecp5
 from tmesh_hw.vendor.ecp5.ecp5 import PREPARE
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.long
 
 #: Maps memories alone, which takes a sixth of the time up to the gates. Multipliers that are no
 #: instances of a DSP stay ``$mul``.

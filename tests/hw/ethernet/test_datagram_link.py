@@ -50,7 +50,7 @@ def drain(board):
     return [sent for _ in range(40) if (sent := board.clock()) is not None]
 
 
-@pytest.mark.slow_cases(link=[128])
+@pytest.mark.long_cases(link=[128])
 @pytest.mark.parametrize(("board", "link"), [(64, 64), (128, 128)], indirect=["board"])
 @pytest.mark.parametrize("rate", [0.02, 0.2])
 def test_lost_repeated_reordered_and_damaged_datagrams_change_no_word(board, link, rate):

@@ -1,5 +1,6 @@
 """Exported Verilog under other people's tools, and the rules of AXI in its structure."""
 
+import functools
 import re
 from pathlib import Path
 from typing import Any
@@ -31,28 +32,28 @@ EXPORTS = {
 }
 
 
-@pytest.fixture(scope="module")
-def texts() -> dict[str, str]:
-    return {name: make() for name, make in EXPORTS.items()}
+@functools.cache
+def export(name: str) -> str:
+    return EXPORTS[name]()
 
 
-@pytest.mark.slow_cases(name=["engine"])
+@pytest.mark.long_cases(name=["engine"])
+@pytest.mark.slow_cases(name=["microcoded engine"])
 @pytest.mark.parametrize("name", EXPORTS)
-def test_other_tools_take_it_without_a_word(name: str, texts: dict[str, str]) -> None:
-    """Verilator's linter, Icarus, and Yosys, in seconds; and no output depends on an input in the
-    same clock."""
-    found = findings(texts[name])
+def test_other_tools_take_it_without_a_word(name: str) -> None:
+    """Verilator's linter, Icarus and Yosys accept it, and no output is combinational."""
+    found = findings(export(name))
     assert found.verilator == ""
     assert found.paths == set()
-    assert found.seconds < 60
     if found.icarus is None:
         pytest.skip("all but Icarus: iverilog is not on PATH (Debian: apt-get install iverilog)")
     assert found.icarus == ""
 
 
+@pytest.mark.slow_cases(name=["engine", "microcoded engine"])
 @pytest.mark.parametrize("name", EXPORTS)
-def test_it_is_one_module_and_has_no_wires_of_no_width(name: str, texts: dict[str, str]) -> None:
-    text = texts[name]
+def test_it_is_one_module_and_has_no_wires_of_no_width(name: str) -> None:
+    text = export(name)
     assert len(re.findall(r"^module ", text, re.MULTILINE)) == 1
     assert "[-1:0]" not in text
     # The program of the microcoded engine has 2,048 words; those of zeros are cleared in a loop.
@@ -60,17 +61,18 @@ def test_it_is_one_module_and_has_no_wires_of_no_width(name: str, texts: dict[st
     assert name != "microcoded engine" or "for (n = 0; n < 65536; n = n + 1)" in text
 
 
-def test_each_waiver_is_needed(texts: dict[str, str], tmp_path: Path) -> None:
+@pytest.mark.slow
+def test_each_waiver_is_needed(tmp_path: Path) -> None:
     """By one of the exports; and none hides what it is not for."""
     warned = set()
     for name in ("engine", "iterative solver", "queue"):
         source = tmp_path / "export.v"
-        source.write_text(texts[name].replace("// verilator lint_off", "//"))
+        source.write_text(export(name).replace("// verilator lint_off", "//"))
         warned |= set(re.findall(r"^%Warning-(\w+):", lint(source), re.MULTILINE))
     assert warned == set(WAIVED)
     after = tmp_path / "two.v"
     after.write_text(
-        texts["queue"] + "module two(input a, output [1:0] b); assign b = a; endmodule"
+        export("queue") + "module two(input a, output [1:0] b); assign b = a; endmodule"
     )
     assert "WIDTHEXPAND" in lint(after)
 
@@ -79,11 +81,9 @@ def test_each_waiver_is_needed(texts: dict[str, str], tmp_path: Path) -> None:
     "fault",
     ["assign m_axis_tvalid = s_axis_tvalid;", "assign s_axis_tready = m_axis_tready;"],
 )
-def test_a_path_from_input_to_output_is_found(
-    fault: str, texts: dict[str, str], tmp_path: Path
-) -> None:
+def test_a_path_from_input_to_output_is_found(fault: str, tmp_path: Path) -> None:
     source, name = tmp_path / "export.v", fault.split()[1]
-    source.write_text(re.sub(rf"assign {name} = .*;", fault, texts["queue"]))
+    source.write_text(re.sub(rf"assign {name} = .*;", fault, export("queue")))
     assert paths(source)[0] == {fault.split()[-1].strip(";")}
 
 
@@ -94,7 +94,7 @@ def test_the_solver_alone_has_such_paths_and_says_so(tmp_path: Path) -> None:
     assert {"s_axis_tvalid", "s_axis_tdata"} <= paths(source)[0]
 
 
-def test_two_exports_do_not_have_one_name(texts: dict[str, str], tmp_path: Path) -> None:
+def test_two_exports_do_not_have_one_name(tmp_path: Path) -> None:
     """Nor has a configuration of the same block: both are read by one tool."""
     blocks: list[Any] = [Queue(8, depth=4), Queue(9, depth=4), Queue(8, depth=8)]
     made = [verilog(block) for block in blocks]

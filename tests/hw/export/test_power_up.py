@@ -64,6 +64,7 @@ def answers_rightly(name: str, dut: Any, text: str, folder: Path) -> bool:
     return re.findall(r"reply 0*(\w+)", said) == [f"{pack(row, out_of):x}" for row in expected]
 
 
+@pytest.mark.long_cases(name=["engine", "jacobi_4"])
 @pytest.mark.slow
 @pytest.mark.parametrize(("name", "lanes"), BLOCKS)
 def test_a_reset_suffices_after_power_up(name: str, lanes: int, tmp_path: Path) -> None:

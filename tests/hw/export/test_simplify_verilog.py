@@ -36,7 +36,8 @@ def equal(folder: Path, before: str, after: str) -> bool:
     return "Equivalence successfully proven!" in text
 
 
-@pytest.mark.slow_cases(name=["interlock"])
+@pytest.mark.long_cases(name=["interlock"])
+@pytest.mark.slow_cases(name=["quotient"])
 @pytest.mark.parametrize("name", COMPONENTS)
 def test_it_is_the_same_circuit(name: str, tmp_path: Path) -> None:
     component: Any = COMPONENTS[name]

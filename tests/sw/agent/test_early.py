@@ -47,6 +47,7 @@ def test_a_lost_opening_delays_nobody_for_long() -> None:
         assert not ended.faults()
 
 
+@pytest.mark.slow
 def test_two_openings_of_one_agent_divide_an_epoch_and_not_the_swarm() -> None:
     """Without the second epoch, some of these runs would have no outcome."""
     divided = 0

@@ -7,6 +7,7 @@ the swarm into two sides.
 import collections
 from typing import ClassVar
 
+import pytest
 from hypothesis import HealthCheck, settings
 from hypothesis import strategies as st
 from hypothesis.stateful import (
@@ -200,6 +201,7 @@ class Machine(RuleBasedStateMachine):
             self.reached["tests passed"] += self.run.lemma()[0]
 
 
+@pytest.mark.slow
 def test_no_choice_of_events_breaks_a_promise() -> None:
     options = settings(
         max_examples=60,

@@ -112,6 +112,7 @@ def test_without_walks_an_agent_receives_only_what_it_or_its_neighbours_cite() -
     assert any(len(some) < 15 for some in received.values())
 
 
+@pytest.mark.slow
 def test_agents_that_launder_exclude_no_honest_agent_and_turn_nothing() -> None:
     scenario = Scenario(
         agents=24,
@@ -128,6 +129,7 @@ def test_agents_that_launder_exclude_no_honest_agent_and_turn_nothing() -> None:
     assert not result.wrongly_excluded
 
 
+@pytest.mark.slow
 def test_walks_find_a_lie_two_citations_behind_a_neighbours_true_step() -> None:
     """0 hears `near`, which cites `middle`, which cites a lie of `far`. No other agent cites it."""
     run = Run(20, 3, loss=0.0, copies=0.0, haste=0.0, rules=CALM.model_copy(update={"k": 2}))

@@ -1,5 +1,6 @@
 """Twins: one key on two real agents, often on the two sides of a partition (Bano et al. 2020)."""
 
+import pytest
 from tmesh.agent import Effect, Send
 from tmesh.agent.proof import Kind
 
@@ -56,6 +57,7 @@ def test_twins_of_one_group_are_proven_to_all_others() -> None:
             assert kind in (Kind.EQUIVOCATION, Kind.SECOND_OPENING)
 
 
+@pytest.mark.slow
 def test_twins_on_two_sides_split_no_swarm_and_exclude_nobody_else() -> None:
     decided = proven = 0
     for seed in range(20):

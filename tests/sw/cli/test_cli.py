@@ -11,6 +11,7 @@ from tmesh.swarm import Scenario
 from typer.testing import CliRunner
 
 
+@pytest.mark.slow_cases(given=["new", "old.1"])
 @pytest.mark.parametrize(
     ("given", "written"),
     [("run.html", "run.html"), ("new", "new/index.html"), ("old.1", "old.1/index.html")],
@@ -178,6 +179,7 @@ def test_arena_prints_shares_and_writes_rows(tmp_path: Path) -> None:
     assert rows[1]["bytes"] > 100 * rows[1]["frames"]
 
 
+@pytest.mark.slow
 def test_a_share_that_is_named_twice_makes_one_row(tmp_path: Path) -> None:
     path = tmp_path / "arena.json"
     arguments = "arena --agents 4 --topology complete --seeds 2 --majority 0.8 --majority 0.8"

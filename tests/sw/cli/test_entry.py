@@ -99,6 +99,7 @@ def environment() -> dict[str, str]:
     }
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("output", ["latin-1", "closed", "full"])
 def test_results_are_written_whatever_becomes_of_the_output(
     output: str, tmp_path: Path, environment: dict[str, str]
@@ -119,6 +120,7 @@ def test_results_are_written_whatever_becomes_of_the_output(
     assert "Traceback" not in done.stderr
 
 
+@pytest.mark.slow
 def test_an_interrupted_arena_keeps_its_runs_and_goes_on(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:

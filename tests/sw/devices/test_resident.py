@@ -24,7 +24,13 @@ from tmesh_hw.export import simulation_verilog
 from tmesh_hw.synthesis.netlist import netlist
 from tmesh_hw.vendor import Ice40
 
-pytestmark = pytest.mark.slow_cases(device=["netlist", "netlist:ice40", "netlist:sg13g2"])
+pytestmark = [
+    pytest.mark.slow_cases(device=["netlist:ice40"]),
+    pytest.mark.long_cases(
+        device=["netlist", "netlist:sg13g2"],
+        name=["netlist", "netlist:sg13g2", "ulx3s-85f-gossip", "ulx3s-25f"],
+    ),
+]
 
 #: States are on the coarsest grid.
 GRID = 2.0**-14
@@ -265,7 +271,7 @@ def test_observations_are_those_of_density_matrices(device: Device) -> None:
     )
 
 
-@pytest.mark.slow_cases(name=[name for name in RESIDENT if name != "sim-gossip"])
+@pytest.mark.slow_cases(name=["icebreaker", "three-lanes"])
 @pytest.mark.parametrize("name", RESIDENT)
 def test_model_and_core_give_the_same_bits(name: str) -> None:
     with tmesh.open_device("verilator", name) as core, tmesh.open_device("model", name) as model:
@@ -410,7 +416,7 @@ def test_another_build_is_refused() -> None:
             stranger.identify(int(core.info.digest, 16))
 
 
-@pytest.mark.slow_cases(name=["three-lanes", "ulx3s-85f-gossip"])
+@pytest.mark.slow_cases(name=["three-lanes"])
 @pytest.mark.parametrize("name", [name for name in RESIDENT if not CONFIGS[name].microcoded])
 @pytest.mark.parametrize("write", ["first", "both"])
 def test_lanes_are_busy(name: str, write: str) -> None:

@@ -10,6 +10,7 @@ from tmesh.experiments.protocols import Comparison, play
 from typer.testing import CliRunner
 
 
+@pytest.mark.slow
 def test_tables_runs_and_intervals_agree(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.chdir(tmp_path)
     command = "protocols --agents 20 --seeds 2 --adversary none|stubborn --picture all.svg --only"

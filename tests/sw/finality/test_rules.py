@@ -228,6 +228,7 @@ def test_signatures_count_the_same_in_any_portions(votes: list[tuple[Act, int, i
 HORIZONS = (HORIZON, 1)
 
 
+@pytest.mark.slow_cases(epochs=[3])
 @pytest.mark.parametrize(
     ("honest", "epochs", "outcomes", "horizon"),
     [(3, 3, 2, HORIZONS[0]), (3, 3, 2, 1), (3, 2, 3, HORIZONS[0]), (4, 2, 2, HORIZONS[0])],
@@ -245,6 +246,7 @@ def test_no_schedule_makes_two_outcomes_final(
 STEPS = dict(zip(model_checker.BUGS, (10, 10, 14, 8, 9, 10, 4), strict=True))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("bug", model_checker.BUGS)
 def test_the_checker_finds_planted_bugs(bug: type[Rules]) -> None:
     kills = bug is model_checker.Forgetful
@@ -253,6 +255,7 @@ def test_the_checker_finds_planted_bugs(bug: type[Rules]) -> None:
     assert len(verdict.conflict) == STEPS[bug]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("horizon", HORIZONS)
 def test_random_schedules_have_no_conflict(horizon: int, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("tmesh.finality.rules.HORIZON", horizon)

@@ -504,6 +504,7 @@ def twins(seed: int, pairs: int) -> set[int]:
     return {one.certificate.outcome for one in voters if one.certificate is not None}
 
 
+@pytest.mark.slow
 def test_a_key_that_is_used_twice_splits_nothing() -> None:
     found = [twins(seed, 1) for seed in range(200)]
     assert all(len(finals) <= 1 for finals in found)

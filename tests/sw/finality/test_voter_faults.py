@@ -76,6 +76,7 @@ def outcomes(votes: set[Vote]) -> Counter[tuple[int, int]]:
     return Counter((vote.act, vote.epoch) for vote in votes)
 
 
+@pytest.mark.slow_cases(me=[1, 2, 3])
 @pytest.mark.parametrize("me", range(4))
 def test_an_agent_ends_its_decision_whichever_write_fails(me: int) -> None:
     """Nothing final is lost, nothing contradicted, and a call that fails changes nothing."""

@@ -40,6 +40,7 @@ def test_the_result_leads_from_the_lowest_agents_frame_into_each_agents() -> Non
     assert frames[2].approx_equal(link, atol=0.05, degrees=True)
 
 
+@pytest.mark.slow_cases(config=["narrow"])
 @pytest.mark.parametrize("config", ["default", "narrow"])
 def test_an_honest_mesh_is_as_accurate_as_least_squares(config: str) -> None:
     device, ratios = open_device("model", config), []

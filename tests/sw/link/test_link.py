@@ -103,6 +103,7 @@ def test_a_bad_byte_is_followed_by_another() -> None:
     assert wire.faults == 5
 
 
+@pytest.mark.slow_cases(rate=[0.0])
 @pytest.mark.parametrize(("payload", "rate"), bad_wire.KNOWN)
 def test_a_bad_wire_loses_and_repeats_nothing(payload: int, rate: float) -> None:
     board = bad_wire.loopback_board(64, depth=32)

@@ -20,6 +20,7 @@ def test_perturbed_nodes_keep_their_promises(seed):
     assert play_run(seed)["breaches"] == []
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("fault", PLANTED)
 def test_the_oracle_catches_a_planted_fault(fault, monkeypatch):
     *patch, expected = PLANTED[fault]

@@ -44,6 +44,8 @@ def test_every_protocol_has_a_known_figure() -> None:
     assert {one.protocol for one in ORACLES} == set(PROTOCOLS)
 
 
+@pytest.mark.slow_cases(name=["snowball"])
+@pytest.mark.long_cases(name=["snowflake"])
 @pytest.mark.parametrize("name", PROTOCOLS)
 def test_agents_that_agree_stay_with_it(name: str) -> None:
     assert wins(play(name, 3, agents=50, share=1.0)) == 1
@@ -57,6 +59,7 @@ def test_honest_agents_never_split_over_a_bad_channel(name: str, adversary: str)
         assert len(set(ended.outcomes.tolist()) - {-1}) <= 1
 
 
+@pytest.mark.slow
 def test_liars_that_lead_first_do_not_split_the_others() -> None:
     """They cannot forge a certificate, also where messages are lost."""
 
@@ -79,6 +82,7 @@ def test_lockstep_takes_the_same_steps_over_a_channel(name: str) -> None:
     assert ideal.outcomes.tolist() == wifi.outcomes.tolist()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("liars", "adversary", "least", "most"),
     [(0, "mute", 22, 27), (100, "stubborn", 60, 100), (200, "hold", 300, 300)],

@@ -89,7 +89,7 @@ def test_the_sheaf_of_opinions_ends_as_a_global_section(shipped: Result) -> None
     assert last["obstruction"] == pytest.approx(0, abs=1e-9)
 
 
-@pytest.mark.slow
+@pytest.mark.long
 def test_model_and_core_give_the_same_states_proofs_and_certificates() -> None:
     """64 agents over a lossy mesh that parts and heals, with kills and a double spender."""
     scenario = Scenario(

@@ -62,6 +62,7 @@ def test_the_command_writes_a_line_for_each_run(file: Path) -> None:
     assert "<svg" in picture.read_text()
 
 
+@pytest.mark.slow
 def test_the_seed_of_a_line_repeats_its_run(file: Path) -> None:
     (file.parent / "base.toml").write_text("agents = 24\n")
     costs = file.with_suffix(".json")
@@ -77,10 +78,11 @@ def test_the_seed_of_a_line_repeats_its_run(file: Path) -> None:
     assert again == runs["rounds"].tolist()
 
 
+@pytest.mark.slow
 def test_tmesh_run_repeats_a_line_with_messages(file: Path) -> None:
     base, again = file.with_name("base.toml"), file.with_name("again.json")
-    base.write_text("agents = 4\ndevice = 'model'\nchannel = 'wifi'\ntopology.kind = 'complete'\n")
-    file.write_text("scenario = 'base.toml'\nseeds = 2\n[vary]\nagents = [4]\n")
+    base.write_text("agents = 5\ndevice = 'model'\nchannel = 'wifi'\ntopology.kind = 'complete'\n")
+    file.write_text("scenario = 'base.toml'\nseeds = 2\n[vary]\nagents = [5]\n")
     assert main(["campaign", str(file), "--workers", "1"]) == 0
     runs = load_runs(file.with_suffix(".csv"))
     assert runs["seconds"].nunique() == 2
