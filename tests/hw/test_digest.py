@@ -7,7 +7,7 @@ import tmesh_hw
 from tmesh_hw.digest import SOURCES
 
 #: Modules that change no circuit: texts of errors, files and pictures.
-ELSEWHERE = {"tmesh/errors", "tmesh/extras", "tmesh/files", "tmesh/checks", "tmesh/report"}
+ELSEWHERE = {"tmesh/errors", "tmesh/extras", "tmesh/files", "tmesh/checks", "tmesh/figures"}
 
 
 def test_the_digest_has_all_that_the_gateware_imports() -> None:
