@@ -74,7 +74,7 @@ QUICK_TESTS := $(filter-out $(LONG_TESTS:%=tests/sw/%/),$(sort $(dir $(wildcard 
 quick: setup
 	$(PYTEST) --dist worksteal -m "not slow" --deselect tests/test_docs.py::test_block_runs $(QUICK_TESTS)
 
-# Every module, bench and rule, in minutes. `make check` adds the tests that take long.
+# Every module, in minutes. `make check` adds the tests that take long.
 test: setup
 	$(PYTEST) --dist worksteal -m "not slow"
 

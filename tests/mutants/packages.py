@@ -93,7 +93,6 @@ PACKAGES = {
         ("tests/sw/fusion",),
         skipped=(
             "verilated_core",
-            "test_measurements",
             "loads_no_device",
         ),
     ),

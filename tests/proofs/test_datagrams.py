@@ -4,6 +4,7 @@ The circuit is the real one, with short headers, short positions and short queue
 its own position as its content, so a word that is lost, repeated or overwritten shows.
 """
 
+import abc
 from typing import Any
 
 import pytest
@@ -40,7 +41,7 @@ class Checksum(wiring.Component):
         return Module()
 
 
-class Network(Elaboratable):
+class Network(Elaboratable, abc.ABC):
     """A link between a network that delivers any datagrams and an engine that stalls at will."""
 
     def __init__(self, patch: pytest.MonkeyPatch) -> None:
@@ -99,8 +100,9 @@ class Network(Elaboratable):
             with m.If(port.payload.last):
                 m.d.sync += [is_odd.eq(0), has_header.eq(0)]
 
+    @abc.abstractmethod
     def watch(self, m: Module) -> None:
-        raise NotImplementedError
+        """Add the property that the proof checks."""
 
 
 class Commands(Network):

@@ -42,12 +42,12 @@ def export(name: str) -> str:
 @pytest.mark.parametrize("name", EXPORTS)
 def test_other_tools_take_it_without_a_word(name: str) -> None:
     """Verilator's linter, Icarus and Yosys accept it, and no output is combinational."""
-    found = findings(export(name))
-    assert found.verilator == ""
-    assert found.paths == set()
-    if found.icarus is None:
+    complaints = findings(export(name))
+    assert complaints.verilator == ""
+    assert complaints.paths == set()
+    if complaints.icarus is None:
         pytest.skip("all but Icarus: iverilog is not on PATH (Debian: apt-get install iverilog)")
-    assert found.icarus == ""
+    assert complaints.icarus == ""
 
 
 @pytest.mark.slow_cases(name=["engine", "microcoded engine"])
