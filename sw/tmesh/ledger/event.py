@@ -12,11 +12,10 @@ import cbor2
 from tmesh.errors import InvalidEvent, InvalidInput, InvalidSignature
 from tmesh.wire.encoding import array, check_version, decoded_once, loaded, number, octets, shown
 from tmesh.wire.keys import SIGNATURE_BYTES, KeySet, Signer
+from tmesh.wire.reconciliation import ID_BYTES as ID_BYTES
 
 #: First in everything that is signed, so that no signature means something elsewhere.
 DOMAIN = "tmesh event 1"
-
-ID_BYTES = 32
 
 #: The most bytes of an event.
 LARGEST = 1 << 16
