@@ -88,7 +88,7 @@ def test_a_command_goes_on_when_its_output_cannot_be_written(
     assert done == [True]
 
 
-ARGUMENTS = "--agents 7 --topology complete --seeds 1"
+ARGUMENTS = "--agents 20 --topology complete --seeds 1"
 ARENA = ["arena", *ARGUMENTS.split()]
 
 
