@@ -62,7 +62,11 @@ def pairs(rng: np.random.Generator, n: int, f: int) -> tuple[IntArray, IntArray]
 
 
 def evolve_rows(rng: np.random.Generator, n: int, f: int) -> Iterator[Row]:
-    """Measure the errors of `fixed.evolve` under unitaries, projectors and scaled operators."""
+    """Yield the accuracy table's rows for `fixed.evolve`, which applies an operator to two states.
+
+    It compares Q(2, f) with float64 on `n` random cases. The operators are unitaries, projectors,
+    and copies of these scaled down by a random factor.
+    """
     a, b = pairs(rng, n, f)
     u = operators(rng, n, f)
     shrunk = rng.random(n) < 0.2
@@ -88,7 +92,11 @@ def evolve_rows(rng: np.random.Generator, n: int, f: int) -> Iterator[Row]:
 
 
 def other_rows(rng: np.random.Generator, n: int, f: int) -> Iterator[Row]:
-    """Measure the errors of interference, purification, Kronecker product, gossip and U X U†."""
+    """Yield the accuracy table's rows for five operations, from about `n` random cases in Q(2, f).
+
+    They are the swap test, purification, the Kronecker product, combining two Bloch vectors, and
+    the conjugation U X U† of a matrix X by an operator U.
+    """
     a, b = pairs(rng, n, f)
     exact_a, exact_b = _value(a, f), _value(b, f)
     symmetric = Q(2, f).quantise(np.stack([SYMMETRIC.real, SYMMETRIC.imag], axis=-1))
@@ -183,14 +191,21 @@ def _weighted_row(rng: np.random.Generator, n: int, f: int) -> Row:
 
 
 def _vectors(rng: np.random.Generator, shape: tuple[int, ...], f: int) -> IntArray:
-    """Draw pure, mixed and tiny Bloch vectors (*shape, 3) in Q(2, f)."""
+    """Draw random Bloch vectors, as integers (*shape, 3) in Q(2, f).
+
+    Their lengths are 1 (a pure state), 1/1.2, or 0.001 (an almost fully mixed state).
+    """
     r = rng.normal(size=(*shape, 3))
     r /= np.linalg.norm(r, axis=-1, keepdims=True) * rng.choice([1, 1, 1.2, 1e3], (*shape, 1))
     return np.trunc(r * (1 << f)).astype(np.int64)
 
 
 def spectral_rows(rng: np.random.Generator, n: int, f: int) -> Iterator[Row]:
-    """Measure the errors of eigenvalues, eigenvectors and entropy for every kind of spectrum."""
+    """Yield the accuracy table's rows for fixed-point eigenvalues, eigenvectors and entropy.
+
+    They cover random Hermitian matrices in Q(2, f), from families such as pure states and
+    rank-deficient matrices. Each family has `n` matrices of sizes 2×2 and 4×4, and n/20 of 8×8.
+    """
     for size in (2, 4, 8):
         count = n if size < 8 else max(1, n // 20)
         for kind, x in spectra(rng, count, size, f).items():
@@ -275,7 +290,7 @@ def _lsb(x: FloatArray, f: int) -> FloatArray:
 
 
 def _worst(x: ComplexArray, f: int) -> FloatArray:
-    """Return the largest |re| or |im| of each matrix, in LSB."""
+    """Return the largest absolute real or imaginary part in each matrix of `x`, in units of 2⁻ᶠ."""
     return _lsb(np.maximum(np.abs(x.real), np.abs(x.imag)).max(axis=(-2, -1)), f)
 
 

@@ -17,16 +17,17 @@ from tmesh_hw.vendor import Sg13g2
 
 
 class Cell(NamedTuple):
-    """A cell: its type, and the net at each pin."""
+    """A standard cell in a netlist: its library type `kind`, and the net's name at each pin."""
 
     kind: str
     pins: Mapping[str, str]
 
 
 class Net(NamedTuple):
-    """A net of a netlist.
+    """A wire of a netlist, which connects one cell's output to the inputs that it drives.
 
-    pins: each as `CELL:PIN`, the driver first. cells: the indices of the cells with those pins.
+    `pins` names the connected pins as ``CELL:PIN``, the driving output first. `cells` has the index
+    of each pin's cell in the netlist.
     """
 
     name: str
@@ -36,7 +37,10 @@ class Net(NamedTuple):
 
 @dataclasses.dataclass(frozen=True)
 class Netlist:
-    """A synthesised block as standard cells. ports: each port's direction and width, by name."""
+    """A hardware block after synthesis for an ASIC: its ports and its standard cells.
+
+    `ports` maps each port's name to its direction and its width in bits.
+    """
 
     ports: Mapping[str, tuple[str, int]]
     cells: Mapping[str, Cell]
@@ -66,7 +70,10 @@ class Netlist:
 
     @cached_property
     def verilog(self) -> str:
-        """The netlist as Verilog for OpenSTA. An output that repeats another one is unconnected."""
+        """The netlist as structural Verilog, for simulation and for timing analysis with OpenSTA.
+
+        If several output ports carry the same net, only the first is connected.
+        """
         lines = [f"module {TOP} ({', '.join(self.ports)});"]
         for name, (direction, bits) in self.ports.items():
             width = f"[{bits - 1}:0] " if bits > 1 else ""
@@ -84,13 +91,16 @@ BUFFER = "sg13g2_buf_4"
 
 
 def gates(component: wiring.Component) -> str:
-    """Synthesise `component` for SG13G2, and return the RTLIL of its standard cells."""
+    """Synthesise `component` into standard cells of the ASIC process SG13G2; return Yosys RTLIL."""
     vendor = Sg13g2()
     return yosys.run(to_rtlil(component, vendor), *vendor.passes(), "write_rtlil {out}")
 
 
 def read(rtlil: str) -> Netlist:
-    """Parse the RTLIL of `gates` into a `Netlist`, and add a buffer behind the clock port."""
+    """Convert a synthesised design from Yosys's RTLIL text into a `Netlist` of standard cells.
+
+    A buffer is added between the clock port and the cells that it clocks.
+    """
     short = ("splitnets", "opt_clean -purge", "rename -hide", "rename -enumerate -pattern n%")
     text = yosys.run(rtlil, *short, "write_json {out}")
     module = json.loads(text)["modules"][TOP]

@@ -29,7 +29,10 @@ START, WINDOW = 10, 64
 
 @dataclasses.dataclass(frozen=True)
 class Power:
-    """The power of a fully loaded block. dynamic: in pJ per cycle. leakage: in µW."""
+    """The power that an ASIC block draws at full throughput.
+
+    `dynamic` is its switching energy in pJ per clock cycle, and `leakage` its static power in µW.
+    """
 
     dynamic: float
     leakage: float
@@ -46,10 +49,11 @@ def find_simulator() -> None:
 
 
 def measure(component: Any, netlist: Netlist, lengths: FloatArray, work: Workload) -> Power:
-    """Simulate the netlist on `work`, and return its power once its pipeline is full.
+    """Estimate an ASIC block's power at full throughput, by simulating its gate-level `netlist`.
 
-    lengths: the nets' lengths in µm. Raises `SimulationError` if the netlist's results differ from
-    those of the source.
+    `work` has the inputs to apply, and `lengths` the length of each net in µm. `component` is the
+    Amaranth design from which the netlist was synthesised. Raises `SimulationError` if the two give
+    different outputs.
     """
     window = round(work.interval * math.ceil(WINDOW / work.interval))
     begin = START + work.latency
@@ -120,7 +124,10 @@ def changes(trace: Path) -> Counter[str]:
 
 
 def _read_declarations(file: Any) -> Iterator[tuple[str, list[str]]]:
-    """Read a VCD header, and yield each signal's code with the names of its bits."""
+    """Read the header of a VCD waveform file, and yield a pair for each signal that it declares.
+
+    The pair has the signal's short identifier in the file, and the names of its bits.
+    """
     for line in file:
         words = line.split()
         if words[:1] == ["$var"]:

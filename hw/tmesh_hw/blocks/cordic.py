@@ -97,10 +97,10 @@ class Cordic(wiring.Component):
         return {**words, "vectoring": i.vectoring, "negative": negative}
 
     def _fold(self, state: data.View) -> dict[str, Any]:
-        """Return the CORDIC's x, y, z and flags, turned by 180° if needed for convergence.
+        """Bring an input into the range in which CORDIC converges, by turning it 180° if needed.
 
-        Measuring a vector's angle converges only for x ≥ 0. Rotating a vector converges only for
-        angles within ±90°.
+        Finding a vector's angle converges only for x ≥ 0, and rotating a vector only for angles
+        within ±90°. Returns the vector (x, y), the angle z and the control flags, by name.
         """
         top, negative = self.format.angle, state.negative
         flip = negative.replicate(self.format.width)
@@ -139,7 +139,11 @@ class Cordic(wiring.Component):
         }
 
     def _compensate_gain(self, m: Module, state: data.View, advance: ValueLike) -> Value:
-        """Return `state` with the CORDIC gain removed, by three registered levels of adders."""
+        """Add three pipeline stages that undo the growth of a vector during the CORDIC iterations.
+
+        They multiply x and y of `state` by the inverse of the CORDIC gain, with shifts and adders.
+        Returns the scaled x and y, and the angle z delayed to match.
+        """
         o = Signal(data.StructLayout(self._words), reset_less=True)
         wide = self.format.width + GUARD
         z, negative = state.z, state.vectoring & state.negative

@@ -94,11 +94,14 @@ class Reciprocal(wiring.Component):
 
     @property
     def interval(self) -> int:
-        """Cycles between transactions, set by the longest stage; at most the requested interval."""
+        """Cycles between inputs at full throughput; at most the constructor's `interval`."""
         return max(self._stages) + 2
 
     def model(self, p: IntArray) -> IntArray:
-        """Return the hardware's ``o.g`` for integers `p` whose top bit is set."""
+        """Compute in software the reciprocals 1/p that the hardware outputs, bit for bit.
+
+        `p` holds numbers in [½, 1) as integers with f+5 fraction bits. The results have f+2.
+        """
         return fixed.reciprocal(p, self.f)
 
     def elaborate(self, platform: Any) -> Module:

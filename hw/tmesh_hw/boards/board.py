@@ -55,9 +55,10 @@ class Board:
 
 
 class BoardTop(Elaboratable):
-    """The engine behind a board's USB bridge or its Ethernet PHY, under the board's own clock.
+    """The top level of a board's bitstream: the engine, its clock, and its link to the host.
 
-    digest: identifies the build, 128 bits.
+    The link is Ethernet if the board has an IP address, and otherwise a serial port. `digest` is a
+    128-bit number that identifies the build.
     """
 
     def __init__(self, board: Board, digest: int) -> None:

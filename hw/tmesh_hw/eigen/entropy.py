@@ -224,7 +224,11 @@ class Entropy(wiring.Component):
     def _offer(
         self, m: Module, arrives: ValueLike, result: ValueLike, carry: ValueLike, leaves: ValueLike
     ) -> None:
-        """Queue results for the output, in a memory with room for all matrices in flight."""
+        """Add the FIFO that holds computed entropies until the output stream takes them.
+
+        `result` and its side data `carry` are pushed when `arrives` is high. `leaves` pops an
+        entry. The FIFO has room for the results of all matrices in the pipeline.
+        """
         m.submodules.results = results = Memory(shape=self.o.payload.shape(), depth=_ROOM, init=[])
         write, read = results.write_port(), results.read_port(domain="comb")
         count = Signal(range(_ROOM + 1))

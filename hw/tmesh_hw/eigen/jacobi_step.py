@@ -95,8 +95,8 @@ class JacobiStep:
     def after(self, m: Module) -> dict[Key, Any]:
         """Return the matrix and eigenvector entries that result from this Jacobi step.
 
-        They are valid in the step's last cycle. This also drives the flag that reports a diagonal
-        entry out of range.
+        They are keyed by (part, row, column), and valid in the step's last cycle. The added logic
+        also raises an overflow flag if a new diagonal entry is out of range.
         """
         return {**self._update_diagonals(m), **self._assemble_blocks(), **self._collect_vectors()}
 
@@ -148,16 +148,19 @@ class JacobiStep:
         return words[name, i, 2 * k].at(time), turned.at(time), ~(angle("angle", k) >> 1)
 
     def _find(self, kind: str, *index: int) -> Operation:
-        """Return the CORDIC operation of this Jacobi step that has the given `kind` and `index`."""
+        """Look up one of the scheduled CORDIC operations of this Jacobi step.
+
+        `kind` names its purpose, such as ``phase`` or ``angle``. `index` identifies the matrix
+        entry or 2×2 block that it works on.
+        """
         return next(o for o in self._results if o.kind == kind and o.index == index)
 
     def _block(self, j: int, k: int, part: int) -> list[Word]:
-        """Return the four entries of the matrix's 2×2 block at rows 2j, 2j+1 and columns 2k, 2k+1.
+        """Return a 2×2 block of the matrix being diagonalised, halfway through a Jacobi step.
 
-        A Jacobi step first multiplies rows and columns by complex phases, and then applies real
-        rotations. These are the entries between those two parts.
-
-        part: 0 for their real parts, 1 for their imaginary parts.
+        A step first multiplies rows and columns by complex phases, and then applies real rotations.
+        This is the block at rows 2j, 2j+1 and columns 2k, 2k+1, after the phases and before the
+        rotations. Returns its four entries' real parts if `part` is 0, or imaginary parts if 1.
         """
         p, q = 2 * j, 2 * k
         name, word = (("re", "x"), ("im", "y"))[part]

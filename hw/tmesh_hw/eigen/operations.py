@@ -67,18 +67,29 @@ class Recording:
         )
 
     def vector(self, x: Operand, y: Operand) -> tuple[Operand, Operand]:
-        """Record a CORDIC vectoring of (x, y), and return operands for its length and angle."""
+        """Make the eigensolver's next CORDIC operation find the length and angle of (x, y).
+
+        Returns references to that length and angle, which later operations can take as inputs.
+        """
         return self._append(UnitOperation("cordic", {"x": x, "y": y}, {"vectoring": True}), "xz")
 
     def rotate(
         self, x: Operand, y: Operand, *angles: Operand, halve: bool = False
     ) -> tuple[Operand, Operand]:
-        """Record a CORDIC rotation of (x, y) by `angles`, and return operands for the result."""
+        """Append a CORDIC rotation of (x, y) to the eigensolver's list of operations.
+
+        It rotates by the sum of one or two `angles`, or by half that sum if `halve` is set. Returns
+        references to the new x and y, which later operations can take as inputs.
+        """
         operands = {"x": x, "y": y, **dict(zip(("phi", "psi"), angles, strict=False))}
         return self._append(UnitOperation("cordic", operands, {"halve_angle": halve}), "xy")
 
     def butterfly(self, a: Operand, b: Operand, *, halve: bool = False) -> tuple[Operand, Operand]:
-        """Record the adder's a + b and a − b, and return operands for both results."""
+        """Append an operation that computes a + b and a − b to the eigensolver's operation list.
+
+        With `halve`, both results are halved. Returns references to the two results, which later
+        operations can take as inputs.
+        """
         operation = UnitOperation("adder", {"a": a, "b": b}, {"halve": halve})
         return self._append(operation, ("sum", "difference"))
 

@@ -13,12 +13,12 @@ from tmesh.errors import InvalidInput
 
 
 class Timeline:
-    """The cycle counter and the delay lines of the pipeline that computes a Jacobi step.
+    """Tracks the cycle of the eigensolver's Jacobi step, and builds delay lines for its values.
 
-    A new matrix may enter that pipeline every `interval` cycles, and the counter wraps with that
-    period. The counter enables all pipeline registers, so it is one-hot and duplicated to limit
-    fan-out. With `jumps`, it is instead a binary signal `phase`, which the caller may set to skip
-    cycles.
+    The step is pipelined, and a new matrix may enter every `interval` cycles. A cycle counter wraps
+    with that period, and enables the pipeline's registers. By default the counter is one-hot, with
+    duplicated bits to limit fan-out. If the option `jumps` is set, it is the binary signal `phase`
+    instead, which the caller may overwrite to skip cycles.
     """
 
     #: Uses of a bit per copy. Each use enables about 26 registers, so this limits fan-out.
@@ -54,9 +54,10 @@ class Timeline:
         return self.at(self.interval - 1)
 
     def at(self, time: int) -> Value:
-        """Return a bit that is high whenever a matrix could be in cycle `time` of a Jacobi step.
+        """Return an enable signal for the logic of cycle `time` in the pipelined Jacobi step.
 
-        This adds registers, so do not call it inside an ``m.If``.
+        It is high whenever the cycle counter equals `time` modulo the counter's period. The call
+        may add a register, so do not make it inside an ``m.If``.
         """
         time %= self.interval
         if not self._jumps:
@@ -69,19 +70,19 @@ class Timeline:
         return self._now[time]
 
     def word(self, source: ValueLike, time: int, *, reset: bool = False) -> "Word":
-        """Sample `source` in cycle `time` of each Jacobi step, and return it as a `Word`.
+        """Create a delay line that keeps a signal's value for later cycles of a Jacobi step.
 
-        A `Word` is a delay line, from which later cycles of the step can read the sample.
-
-        reset: give the delay line's registers a reset.
+        The returned `Word` samples `source` in cycle `time` of each step. With `reset`, a reset of
+        the circuit clears its registers.
         """
         return Word(self, self._m, source, time, reset=reset)
 
     def address(self, time: int, back: int) -> Value:
         """Add an address counter for a circular buffer that serves as a delay line; return it.
 
-        The address advances once every `interval` cycles, after cycle `time`. It trails the
-        buffer's write address by `back` words, so 0 gives the write address itself.
+        The counter increments once per period of the Jacobi pipeline, after that period's cycle
+        `time`. Pass `back` = 0 for the buffer's write address, or k for a read address that trails
+        the write address by k words.
         """
         # Each memory port gets a separate counter, to limit fan-out.
         counter = Signal(range(self._depth), init=-back % self._depth, attrs={"keep": 1})

@@ -57,7 +57,11 @@ class TriangleJacobi(wiring.Component):
 
     @staticmethod
     def triangle(x: IntArray) -> IntArray:
-        """Pack the upper triangles of matrices (..., n, n, 2) into ``i.x``'s numbers (..., n²)."""
+        """Convert Hermitian matrices (..., n, n, 2) to this block's input format, (..., n²).
+
+        The result lists the upper triangle row by row. A diagonal entry gives its real part, and
+        any other entry its real and then its imaginary part.
+        """
         n = x.shape[-2]
         row, column = np.triu_indices(n)
         parts = x[..., row, column, :].reshape(*x.shape[:-3], -1)
@@ -76,7 +80,10 @@ class TriangleJacobi(wiring.Component):
 
     @staticmethod
     def _parts(n: int) -> dict[str, tuple[str, int, int]]:
-        """Map the name of each input field to (``re`` or ``im``, row, column) in the n×n matrix."""
+        """Name the n² real numbers in the upper triangle of a Hermitian n×n matrix.
+
+        Each name maps to (part, row, column). For example, ``im01`` maps to ``("im", 0, 1)``.
+        """
         return {
             f"{part}{row}{column}": (part, row, column)
             for row in range(n)

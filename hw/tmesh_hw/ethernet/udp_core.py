@@ -55,17 +55,18 @@ def mac_address(address: ipaddress.IPv4Address) -> int:
 
 
 class UdpCore(wiring.Component):
-    """LiteEth's UDP/IP core as a component, with one socket at port `datagrams.PORT`.
+    """An Amaranth wrapper for LiteEth's UDP/IP core, with one socket at port `datagrams.PORT`.
 
     This only instantiates the core. Add its source, from `generate_verilog`, to the build.
 
     Parameters
     ----------
-    pins: a signal or an I/O port for each of `PINS`. address: the board's, in IPv4.
+    pins: a signal or an I/O port for each pin of the Ethernet PHY, by the names in `PINS`.
+    address: the board's IPv4 address.
 
     Members
     -------
-    socket: `SOCKET`.
+    socket: The streams of received and sent UDP payloads, with the peer's address and port.
     reset: Restarts the core and the PHY.
     """
 
@@ -154,10 +155,10 @@ def generate_verilog(hertz: float) -> str:
 
 
 def _add_ping(top: Any, ip: Any, address: Any) -> None:
-    """Add LiteEth's ping responder to the Migen module `top`, with a pipeline register before it.
+    """Make the board answer pings: add LiteEth's ICMP responder to the Migen module `top`.
 
-    The register cuts the combinational ready path from the responder back through the whole receive
-    pipeline. Without it, that path is the board's longest.
+    A pipeline register precedes the responder. Without it, the responder's ready signal would run
+    combinationally back through all the receive logic, and limit the clock rate.
     """
     from liteeth.common import icmp_protocol
     from liteeth.core import icmp

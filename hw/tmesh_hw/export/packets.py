@@ -41,7 +41,7 @@ class Number:
 
     @property
     def is_flag(self) -> bool:
-        """Whether the field is a single bit, which travels in TUSER."""
+        """Whether this payload field is one bit wide, and so is sent as a flag."""
         return self.width == 1
 
 
@@ -118,7 +118,7 @@ class Packets(wiring.Component):
         return self.flag_word and bool(self.flags(side))
 
     def count_words(self, side: str) -> int:
-        """Count the words of an operand ("i") or a result ("o"), without padding."""
+        """Count the 32-bit words in an input (`side` "i") or output ("o") payload, unpadded."""
         words = sum(number.words for number in self.numbers[side] if not number.is_flag)
         return words + self.has_flag_word(side)
 

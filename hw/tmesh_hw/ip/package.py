@@ -31,21 +31,24 @@ def module_name(config: str | CoreConfig) -> str:
 
 
 def to_rtlil(engine: Engine | MicrocodedEngine) -> str:
-    """Return the RTLIL of `engine` in an `IpTop`, with top module `TOP`."""
+    """Wrap `engine` in its AXI ports, and return the design as RTLIL, Yosys's netlist format."""
     top = IpTop(engine)
     return convert(top, ports=list(top.signals.values()))
 
 
 def verilog(engine: Engine | MicrocodedEngine, name: str) -> str:
-    """Return `engine` in an `IpTop`, as one reproducible Verilog module called `name`."""
+    """Return the Verilog of `engine` with AXI ports, as one module called `name`.
+
+    The same engine always gives the same text.
+    """
     return portable_verilog(to_rtlil(engine), TOP, name)
 
 
 def write(config: str | CoreConfig, folder: Path, name: str = "") -> list[Path]:
-    """Write a configuration's engine and its companion files into `folder`. Return the paths.
+    """Export the engine of `config` to `folder` as Verilog, with files that help to integrate it.
 
-    name: the module's name, by default `module_name`. Raises ``ValueError`` for a configuration
-    without an engine.
+    Returns the paths, the Verilog file first. `name` names the Verilog module, and is derived from
+    `config` by default. Raises ``ValueError`` for a configuration without an engine.
     """
     chosen = core_config(config)
     if not chosen.has_engine:

@@ -55,7 +55,12 @@ class Kronecker(wiring.Component):
         return 16 // self.lanes
 
     def model(self, a: IntArray, b: IntArray, fine: bool) -> tuple[IntArray, BoolArray]:
-        """Return a ⊗ b, (..., 4, 4, 2), and the saturation flag for integers (..., 2, 2, 2)."""
+        """Compute in software the Kronecker product a ⊗ b that the hardware outputs, bit for bit.
+
+        `a` and `b` are integers (..., 2, 2, 2) in Q(2, f), with real and imaginary parts on the
+        last axis. Returns the products (..., 4, 4, 2), and an overflow flag for each. The products
+        are in Q(2, f), or in Q(1, f+1) if `fine` is set.
+        """
         return fixed.kron(a, b, self.f, fine)
 
     def elaborate(self, platform: Any) -> Module:

@@ -158,10 +158,11 @@ class DoubleSplitter(wiring.Component):
     def _leave(
         self, m: Module, bundle: data.View, takes: ValueLike, pending: list[Any], moves: ValueLike
     ) -> None:
-        """Drive the output: `bundle` if `takes` is high, and deferred writes on the idle lanes.
+        """Drive each lane's output with its operation from `bundle`, or else with a deferred write.
 
-        An operation that updates two agents defers its second write. `pending` holds that write for
-        each lane, and is updated when `moves` is high.
+        A lane writes one state per cycle, so an operation that updates two agents defers its second
+        write. `pending` holds that write for each lane, until the lane is idle. `takes` is high if
+        `bundle` is issued in this cycle, and `moves` is the clock enable of `pending`.
         """
         for slot, write, out in zip(bundle, pending, self.o, strict=True):
             uses = takes & slot.valid

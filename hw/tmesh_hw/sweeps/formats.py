@@ -34,12 +34,15 @@ def qubit_layout(f: int) -> data.StructLayout:
 
 
 def column_layout(f: int) -> data.StructLayout:
-    """Return the layout of a column of a 4×4 matrix, with a flag if an entry did not fit."""
+    """Return the layout of a matrix column: four complex Q(2, f) entries and an overflow flag."""
     return data.StructLayout({"entries": data.ArrayLayout(Complex(f + 2), 4), "overflow": 1})
 
 
 def delay_pulse(m: Module, pulse: ValueLike, cycles: int) -> Value:
-    """Return a vector whose bit n is `pulse` of n cycles ago, for n up to `cycles`."""
+    """Add a shift register for the bit `pulse`, and return all its `cycles` + 1 taps.
+
+    Bit n of the result is `pulse` delayed by n cycles, so bit 0 is `pulse` itself.
+    """
     history = Signal(cycles)
     m.d.sync += history.eq(Cat(pulse, history))
     return Cat(pulse, history)

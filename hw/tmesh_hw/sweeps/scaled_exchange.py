@@ -122,12 +122,13 @@ class ScaledExchange(wiring.Component):
         return m
 
     def _compute_parts(self, m: Module, platform: Any, rotation: data.View, at: Value) -> Value:
-        """Compute the ten quadratic forms of the quaternion `rotation` that a gossip unitary needs.
+        """Add logic that computes the ten real numbers from which a link's gossip unitary is built.
 
-        `PARTS` lists them, for example w² + z². The returned signal holds one per cycle, rounded
-        but not clipped, starting `_ROUNDED` cycles after the input.
+        Each is a sum or difference of two products of the quaternion `rotation`'s components, such
+        as w² + z². The returned signal holds one per cycle, in the order of `PARTS`, rounded but
+        not clipped. The first appears `_ROUNDED` cycles after `rotation` arrives.
 
-        at: a shift register whose bit k is high k cycles after the input.
+        at: a shift register whose bit k is high k cycles after `rotation` arrives.
         """
         vendor, turns = vendor_of(platform), at[1 : 1 + len(PARTS)]
         factors = []

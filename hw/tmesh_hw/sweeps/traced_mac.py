@@ -24,10 +24,11 @@ from tmesh_hw.vendor import MULTIPLY_LATENCY
 
 
 def traces_layout(f: int) -> data.StructLayout:
-    """Return the layout of a 4×4 matrix's two partial traces, before they are normalised.
+    """Return the layout of a two-qubit state's two partial traces, before they are normalised.
 
-    Each partial trace is a Hermitian 2×2 matrix ρ, stored in `ends` as ρ₀₀ − ρ₁₁, Re ρ₀₁ and Im
-    ρ₀₁. `weight` is the 4×4 matrix's trace. All these numbers have 2f+1 fraction bits.
+    The field `ends` holds one partial trace for each qubit. Each is a Hermitian 2×2 matrix ρ,
+    stored as ρ₀₀ − ρ₁₁, Re ρ₀₁ and Im ρ₀₁. The field `weight` is the trace of the whole 4×4 state.
+    All these numbers have 2f+1 fraction bits.
     """
     # Room for the sum of 32 products.
     total = signed(2 * (f + 2) + 5)
@@ -93,10 +94,10 @@ class TracedMac(wiring.Component):
         return m
 
     def _multiply_column(self, m: Module, platform: Any, u: data.View) -> tuple[data.View, Value]:
-        """Multiply the unitary `u` by the input column; return the product and an overflow flag.
+        """Multiply the 4×4 unitary `u` by the complex 4-vector at this block's input.
 
-        Both are valid `_COLUMN` cycles after the input. The flag includes overflows of the
-        operands.
+        Returns the product and an overflow flag, both valid `_COLUMN` cycles later. The flag is
+        high if the product does not fit Q(2, f), or if `u` or the vector had already overflowed.
         """
         f, pipeline, k = self.f, Pipeline(m, platform), self.i.payload
         parts = []
@@ -118,7 +119,10 @@ class TracedMac(wiring.Component):
         return t, inherited | Cat(exceeds(part, f + 2) for part in parts).any()
 
     def _select_column(self, m: Module, u: data.View, turns: Value) -> data.View:
-        """Return the column of the unitary `u` that one-hot `turns` selects, two cycles later."""
+        """Add a multiplexer that picks one column of the 4×4 unitary `u`, and return its output.
+
+        `turns` is the one-hot select signal, with a bit for each column. The latency is two cycles.
+        """
         column = Signal(data.ArrayLayout(Complex(self.f + 2), 4), reset_less=True)
         for row in range(4):
             entries = [select_entry(u, row, index) for index in range(4)]

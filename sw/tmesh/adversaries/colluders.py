@@ -72,9 +72,10 @@ class Colluder(SectionAgent):
         return [gossip._replace(items=tuple(items)).encode()]
 
     def forge(self, to: int, slot: Slot, item: Item) -> bytes | None:
-        """Return the content that neighbour `to` gets in an item signed by this agent.
+        """Return the body to send to neighbour `to` for an `item` that this Byzantine agent signs.
 
-        None omits the item. The default leaves it unchanged.
+        An attack overrides this to lie, or returns None to withhold the item. By default the body
+        is unchanged.
         """
         return item.body
 
@@ -90,7 +91,7 @@ class Colluder(SectionAgent):
 
 
 class FalseWitness(Colluder):
-    """States false evidence, and keeps all rules."""
+    """An attacker that states false evidence, but otherwise follows the protocol."""
 
     lies = True
 
@@ -133,7 +134,7 @@ class BlackHole(Colluder):
 
 
 class BitFlipper(Colluder):
-    """Flips one bit in each message."""
+    """An attacker that flips one random bit in each message that it sends."""
 
     def tamper(self, to: int, gossip: Gossip) -> Iterable[bytes]:
         data, rng = bytearray(gossip.encode()), self.collusion.rng
@@ -142,7 +143,7 @@ class BitFlipper(Colluder):
 
 
 class Naysayer(Colluder):
-    """States true evidence, and then votes for a value that does not exist."""
+    """An attacker that states true evidence, but votes for an all-zero digest that no value has."""
 
     def forge(self, to: int, slot: Slot, item: Item) -> bytes | None:
         return bytes(DIGEST_BYTES) if item.topic.form in (Form.ATTEST, Form.COMMIT) else item.body
@@ -203,7 +204,7 @@ class LateOpener(FalseWitness):
 
 
 class SelectiveOpener(FalseWitness):
-    """Shows its false opening to one honest neighbour alone."""
+    """An attacker that states false evidence, and sends openings to only one honest neighbour."""
 
     def forge(self, to: int, slot: Slot, item: Item) -> bytes | None:
         honest = self.genesis.neighbours[self.me] & ~bitmap(self.collusion.signers)

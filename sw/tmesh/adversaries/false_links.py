@@ -39,7 +39,11 @@ def turn_real_links(
     colluders: Sequence[int],
     rng: np.random.Generator,
 ) -> None:
-    """Falsify the links between colluders, as if the swarm's right half were rotated by 40°."""
+    """Make the swarm's right half (larger x) seem rotated by 40° against its left half.
+
+    The attack falsifies, in place, each of the `links` that joins two colluders in different
+    halves.
+    """
     on_right = _mark_right_half(positions)
     for left, right in _list_touched_links(links, positions, colluders):
         if left in colluders and right in colluders and on_right[left] != on_right[right]:
@@ -53,7 +57,11 @@ def invent_random_links(
     colluders: Sequence[int],
     rng: np.random.Generator,
 ) -> None:
-    """Invent links between colluders that are not neighbours, consistent with random attitudes."""
+    """Add made-up links to `links`, between colluders that are not neighbours.
+
+    Each colluder pretends to have a random attitude. The new links' rotations follow from these
+    attitudes, so they agree with each other but not with the real links.
+    """
     _invent_links(links, Rotation.random(len(links), rng=rng), colluders, rng)
 
 
@@ -64,7 +72,11 @@ def invent_turned_links(
     colluders: Sequence[int],
     rng: np.random.Generator,
 ) -> None:
-    """Falsify and invent links between colluders, as if the swarm's right half were rotated."""
+    """Make the swarm's right half (larger x) seem rotated by 40°, with false and made-up links.
+
+    The attack falsifies each of the `links` that joins two colluders in different halves. It also
+    adds links between colluders that are not neighbours, which support the same rotation.
+    """
     turn_real_links(links, truth, positions, colluders, rng)
     angles = TURN_DEGREES * _mark_right_half(positions)
     pretended = truth * Rotation.from_euler("z", angles[:, None], degrees=True)
@@ -119,9 +131,9 @@ def _mark_right_half(positions: FloatArray) -> BoolArray:
 def _list_touched_links(
     links: Links, positions: FloatArray, colluders: Sequence[int]
 ) -> list[tuple[int, int]]:
-    """List the links that both ends report and that involve a colluder.
+    """List the mesh links that have a colluder at one end or both, and that both ends report.
 
-    Each is a pair of agents, in the order of their x coordinates.
+    Each link is a pair of agent numbers, and starts with the agent of smaller x in `positions`.
     """
     return [
         (left, right)
@@ -136,9 +148,10 @@ def _list_touched_links(
 def _turn_link(
     links: Links, truth: Rotation, left: int, right: int, degrees: float, authors: Sequence[int]
 ) -> None:
-    """Falsify the link between two agents, as if `right` were rotated about the common z axis.
+    """Falsify the reported rotation between the agents `left` and `right`, in place in `links`.
 
-    Only the reports of agents in `authors` change.
+    The link then looks as if `right` were turned by `degrees` about the common frame's z axis. Each
+    end has a report of the link, and only an end that is in `authors` changes its report.
     """
     turn = Rotation.from_rotvec(truth[right].apply([0, 0, degrees]), degrees=True)
     if right in authors:
@@ -150,7 +163,11 @@ def _turn_link(
 def _invent_links(
     links: Links, pretended: Rotation, colluders: Sequence[int], rng: np.random.Generator
 ) -> None:
-    """Add false links between random pairs of colluders, consistent with the `pretended` frames."""
+    """Add made-up links to `links`, between random pairs of colluders that are not neighbours.
+
+    `pretended` has a claimed attitude for each agent. Both ends of a new link report the relative
+    rotation that follows from these attitudes, so their reports agree.
+    """
     invented = Counter[int]()
     for i, j in rng.permutation(list(itertools.combinations(colluders, 2))).tolist():
         has_room = max(len(links[i]), len(links[j])) < MAX_NEIGHBOURS

@@ -111,7 +111,7 @@ class Agent:
 
     @property
     def deliberations(self) -> dict[bytes, Deliberation]:
-        """The state of each decision, by its id."""
+        """This agent's protocol state for each decision that it has not closed, by decision id."""
         return dict(self._open)
 
     @property
@@ -173,7 +173,11 @@ class Agent:
         return self._done()
 
     def computed(self, token: bytes, results: Sequence[int]) -> list[Effect]:
-        """Handle the device's results for the `Compute` with this token. Return the effects."""
+        """Accept the results of a computation that this agent requested; return the new effects.
+
+        The agent requests work from the host's device by a `Compute` effect. `token` is that
+        effect's identifier.
+        """
         decision, name = token[:32], token[32:]
         if decision in self._open:
             self._open[decision].computed(name, tuple(results))

@@ -22,7 +22,10 @@ class Finding:
 
 
 def findings() -> list[Finding]:
-    """Check all prerequisites, and return them in the order in which they are needed."""
+    """Look for each program and Python package that T-MESH needs, and return a `Finding` for each.
+
+    The basic tools come first, and the optional FPGA tools last.
+    """
     results = [Finding("python", platform.python_version(), "")]
     for program in ("make", "g++", "perl"):
         results.append(

@@ -16,9 +16,10 @@ from tmesh.numeric import BoolArray, FloatArray, IntArray
 
 @dataclasses.dataclass(frozen=True)
 class View:
-    """The information from which an `Adversary` chooses the opinions in a batch of m messages.
+    """A batch of m messages for which an `Adversary` must choose the opinions to send.
 
-    The batch may span several independent swarms, with n agents in all.
+    It has each message's sender and receiver, and the true states of all n agents. These agents may
+    belong to several independent swarms that are simulated together.
     """
 
     senders: IntArray
@@ -40,7 +41,10 @@ class View:
 
     @cached_property
     def mean(self) -> FloatArray:
-        """The mean Bloch vector of the honest agents in each message's swarm, (messages, 3)."""
+        """The mean Bloch vector of the honest agents in the sender's swarm, for each message.
+
+        The shape is (messages, 3).
+        """
         honest, count = ~self.lying, int(self.swarms.max()) + 1
         sums = np.zeros((count, 3))
         np.add.at(sums, self.swarms[honest], self.states[honest])
@@ -49,7 +53,7 @@ class View:
 
     @cached_property
     def share(self) -> FloatArray:
-        """The share of Byzantine agents in each message's swarm, (messages,)."""
+        """For each message to be sent, the fraction of Byzantine agents in the sender's swarm."""
         shares = np.bincount(self.swarms, self.lying) / np.bincount(self.swarms)
         return shares[self.swarms[self.senders]]
 
@@ -62,7 +66,10 @@ class View:
 
 @dataclasses.dataclass(frozen=True)
 class Poll:
-    """The information from which an `Adversary` chooses the votes to show to m asking agents."""
+    """A batch of m requests for votes, which a Byzantine `Adversary` answers in `votes`.
+
+    `listeners` (m,) has the agents that ask. The other fields describe each agent's request.
+    """
 
     listeners: IntArray
     #: Each listener's epoch, and the epoch of the votes that it asks for.
@@ -214,7 +221,7 @@ class HideLock(Equivocate):
 
 
 class Late(Equivocate):
-    """An adversary that votes for every outcome, but only in epochs that the receiver has left."""
+    """An adversary that votes for every outcome, but only in epochs before the receiver's own."""
 
     name = "late"
 
@@ -234,8 +241,9 @@ class Minority(Adversary):
 class Hold(Adversary):
     """An adversary that tries to keep the swarm undecided between two outcomes.
 
-    It sends the opinion that brings the receiver's mean z component closest to zero. If it knows
-    the random shift that the common coin will add, it cancels that too.
+    It sends the opinion that brings the receiver's average of opinions closest to zero, a tie. A
+    shared random coin shifts that average to break ties. If the adversary knows this shift in
+    advance, it cancels the shift too.
     """
 
     name = "hold"
@@ -266,7 +274,10 @@ class Stale(Adversary):
 
 
 class Forge(Stubborn):
-    """An adversary that lies like `Stubborn`, but in another agent's name and without its key."""
+    """An adversary that sends false opinions in another agent's name, with invalid signatures.
+
+    They claim certainty of the outcome that the minority of honest agents favoured at the start.
+    """
 
     name = "forge"
     forges = True

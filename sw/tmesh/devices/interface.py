@@ -30,13 +30,14 @@ KAPPAS = (1, 2, 4, 8)
 class DeviceInfo:
     """A device's name, configuration and capabilities.
 
-    arithmetic: how the device combines states. ``float64`` is floating point, ``matrix`` the core's
-    4×4 matrix datapath, and ``pauli`` its lanes for Bloch vectors; ``pauli+matrix`` has both.
-    lanes: the number of lanes for Bloch vectors or, without any, of the matrix datapath's
-    multipliers.
-    capacity: the most states that the device can store.
-    clock_hz: the clock rate for converting cycles into time; None without a core.
-    digest: the digest of the core's build; empty without a core.
+    - arithmetic: how the device combines states. ``float64`` is floating point. ``matrix`` is the
+      core's datapath for 4×4 matrices, ``pauli`` its datapath for Bloch vectors, and
+      ``pauli+matrix`` means both.
+    - lanes: the number of parallel datapaths for Bloch vectors. A core without these reports the
+      number of multipliers in its matrix datapath.
+    - capacity: the most states that the device can store.
+    - clock_hz: the clock rate for converting cycles into time; None without a core.
+    - digest: the digest of the core's build; empty without a core.
     """
 
     device: str
@@ -246,9 +247,10 @@ class Device(abc.ABC):
         return self._run_sweeps(states, links, couplings)
 
     def _run_sweeps(self, states: IntArray, links: ColouredLinks, couplings: IntArray) -> IntArray:
-        """Implement `run_sweeps` with EVOLVE commands, in one batch for each colour of `links`.
+        """Evolve the qubits at both ends of all `links` by EVOLVE commands; return the new states.
 
-        Links of one colour share no agent, so they do not depend on each other.
+        This is the default implementation of `run_sweeps`. The links are edge-coloured, so links of
+        one colour share no agent. Each colour can therefore run as one batch.
         """
         states, f = states.copy(), self.config.f
         exchanges = build_exchanges(links.rotations, f)
@@ -373,7 +375,10 @@ class Device(abc.ABC):
         *,
         amplify: str = "purify",
     ) -> BoolArray:
-        """Tell for each agent whether `advance` gives exactly its `claimed` opinion (m,)."""
+        """Check m agents' `claimed` next opinions by recomputing them; return a boolean for each.
+
+        An entry is True if `advance`, called with the other arguments, gives exactly that claim.
+        """
         first, others, order, how = self._check_opinions(own, heard, kappa, amplify)
         claims = checks.reals("claimed", claimed)
         if claims.shape != first.shape:
@@ -547,10 +552,14 @@ class Device(abc.ABC):
     def _update(
         self, members: IntArray, squarings: int, dephase: bool
     ) -> tuple[FloatArray, IntArray]:
-        """Set the first agent in each row of `members` (m, n) to the row's purified mean state.
+        """Average groups of stored states, purify each mean, and store it as one agent's new state.
 
-        For each new state, returns the entropy of its two outcome probabilities, and the likelier
-        outcome.
+        Each row of `members` (m, n) lists a group's agents, padded with −1. Its first agent gets
+        the result. With `dephase`, the mean keeps only its z component. Purifying squares and
+        normalises the mean density matrix `squarings` times.
+
+        Returns two arrays (m,): the entropy of each new state's two outcome probabilities, and its
+        likelier outcome.
         """
 
     @abc.abstractmethod
@@ -567,7 +576,10 @@ class Device(abc.ABC):
 
 
 def check_weight(p: FloatArray) -> FloatArray:
-    """Return the weights p = Tr U(a⊗b)U†; raise `InvalidInput` if one is too small to divide by."""
+    """Return the traces `p` of evolved two-qubit states, if they are large enough to divide by.
+
+    Normalising a state divides it by its trace. Raises `InvalidInput` if a trace is below 2⁻⁸.
+    """
     lowest = float(np.min(p, initial=1.0))
     if not lowest >= MINIMUM_WEIGHT:
         raise InvalidInput(f"u: the weight {lowest:.6g} is below 2⁻⁸")
@@ -575,7 +587,10 @@ def check_weight(p: FloatArray) -> FloatArray:
 
 
 def _broadcast(*arrays: ComplexArray) -> tuple[tuple[ComplexArray, ...], tuple[int, ...]]:
-    """Broadcast arrays (..., n, n) into batches (m, n, n); also return their leading shape."""
+    """Broadcast arrays of matrices (..., n, n) against each other, and flatten them to (m, n, n).
+
+    Returns the flattened arrays, and the broadcast shape of the leading axes.
+    """
     try:
         lead = np.broadcast_shapes(*(x.shape[:-2] for x in arrays))
     except ValueError:

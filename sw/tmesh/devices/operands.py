@@ -43,7 +43,10 @@ def matrices(name: str, value: object, *sizes: int) -> ComplexArray:
 
 
 def bounded(name: str, array: ComplexArray, q: Q) -> ComplexArray:
-    """Return `array` after checking that its rounded matrices have a spectral norm below 2."""
+    """Return the matrices `array` unchanged if the core can represent them safely.
+
+    Raises `InvalidInput` if one has a spectral norm of 2 or more, once rounded to the format `q`.
+    """
     # Rounding adds at most n/√2 LSB to the Frobenius norm, so most need not be rounded here.
     doubtful = ~(norms.frobenius(array) < 2 - array.shape[-1] * q.lsb)
     check_norm(name, on_grid(array[doubtful], q))
@@ -145,7 +148,10 @@ def bloch_vectors(name: str, value: object, q: Q) -> FloatArray:
 
 
 def pairs(name: str, value: object, loaded: int) -> IntArray:
-    """Validate `value` as pairs (m, 2) of different agents, numbered below `loaded`."""
+    """Return `value` as an array (m, 2) of agent numbers, or raise `InvalidInput`.
+
+    Each row must name two different agents, among the `loaded` ones whose states the device holds.
+    """
     array = checks.numbered(name, checks.rows(name, value, 2), loaded, RESIDENT)
     return checks.different(name, array)
 
@@ -153,9 +159,10 @@ def pairs(name: str, value: object, loaded: int) -> IntArray:
 def opinions(
     name: str, own: object, other: str, heard: object, q: Q
 ) -> tuple[FloatArray, FloatArray]:
-    """Validate the opinions `own` (m,) and `heard` (m, k): z components from −1 to 1.
+    """Validate m agents' `own` opinions (m,) and the opinions that they `heard` (m, k).
 
-    NaN in `heard` means no opinion. Errors call the two arguments `name` and `other`.
+    Returns both as arrays. An opinion is a number from −1 to 1, and NaN in `heard` means none.
+    Error messages refer to `own` by the string `name`, and to `heard` by the string `other`.
     """
     first, others = checks.reals(name, own), checks.reals_or_nan(other, heard)
     if first.ndim != 1:
@@ -171,7 +178,10 @@ def opinions(
 
 
 def agents(name: str, value: object, loaded: int) -> IntArray:
-    """Validate `value` as agents (m,), numbered below `loaded`."""
+    """Return `value` as an array (m,) of agent numbers, or raise `InvalidInput`.
+
+    Each number must be below `loaded`, the count of agents whose states the device holds.
+    """
     return checks.numbered(name, checks.column(name, value), loaded, RESIDENT)
 
 
@@ -198,12 +208,18 @@ def on_grid(array: ComplexArray, q: Q) -> ComplexArray:
 
 
 def integers(array: ComplexArray, q: Q) -> IntArray:
-    """Convert complex matrices (..., n, n) to the core's integers (..., n, n, 2)."""
+    """Round complex matrices (..., n, n) to the fixed-point format `q`, as raw integers.
+
+    The result is (..., n, n, 2), with the real and imaginary parts on the last axis.
+    """
     return q.quantise(_parts(array))
 
 
 def form(c: FloatArray, q: Q) -> IntArray:
-    """Clip an operator's coefficients to ±1, and convert them to integers of the format."""
+    """Clip the real numbers `c` to ±1, and round them to integers in the fixed-point format `q`.
+
+    `c` holds the coefficients that describe how a two-qubit operator acts on Bloch vectors.
+    """
     return q.quantise(np.clip(c, -1, 1))
 
 

@@ -38,10 +38,13 @@ class SweepClient:
     def run_sweeps(
         self, states: IntArray, links: ColouredLinks, couplings: IntArray
     ) -> IntArray | None:
-        """Evolve `states` along `links` on the sweep unit, once for each row of `couplings`.
+        """Run gossip sweeps on the engine's sweep unit, and return the agents' new `states`.
 
-        Returns the new states. Returns None if the operands do not fit the unit, which holds three
-        qubits for each agent, or if the unit skipped a step that it cannot compute exactly.
+        A sweep evolves the qubits at both ends of all `links`. Each row of `couplings` gives the
+        cosine and sine of one sweep's coupling angle.
+
+        Returns None if the operands exceed the unit's memory or number range, or do not have three
+        qubits for each agent. It also returns None if the unit could not compute a step exactly.
         """
         qubits = pack_qubits(states, self._f)
         if not (
@@ -95,10 +98,11 @@ def _plan_loads(parts: list[IntArray], resident: IntArray) -> tuple[list[Request
 def _plan_sweeps(
     parts: list[IntArray], loads: list[Request], reloads: list[Request], couplings: IntArray
 ) -> Iterator[Request]:
-    """Yield the requests that make the sweep unit run one sweep for each row of `couplings`.
+    """Yield the engine requests for a series of sweeps, each a gossip pass over all mesh links.
 
-    `parts` holds the links, in chunks that fit the unit's memory. `loads` write each chunk for the
-    first sweep, and `reloads` for the later ones.
+    `couplings` has one row for each sweep: the cosine and sine of its coupling angle. `parts` holds
+    the links, in chunks that fit the engine's link memory. `loads` has the request that writes each
+    chunk to that memory in the first sweep, and `reloads` has those for later sweeps.
     """
     for start in range(0, len(couplings), COUPLINGS):
         body = _build_body(Command.WRITE_COUPLING, coupling=couplings[start : start + COUPLINGS])

@@ -20,7 +20,7 @@ AGENTS = (250, 1_000, 4_000)
 
 @dataclasses.dataclass(frozen=True)
 class Point:
-    """The cost of one swarm size: processor seconds for all rounds, and peak memory in bytes."""
+    """The cost of simulating a swarm of one size: processor seconds, and peak memory in bytes."""
 
     agents: int
     rounds: int
@@ -29,9 +29,10 @@ class Point:
 
 
 def points(agents: Sequence[int], rounds: int, seed: int) -> Iterator[Point]:
-    """Yield the cost of `rounds` rounds for each swarm size in `agents`.
+    """Yield the time and memory to simulate `rounds` rounds, for each swarm size in `agents`.
 
-    The agents have no evidence, so none settles and all compute in every round.
+    The agents start without any preference. None of them then settles on an outcome and stops
+    early, so every round has the full load.
     """
     for count in agents:
         scenario = Scenario(

@@ -100,15 +100,16 @@ def _grant_frames(
 ) -> tuple[RotationTable, float]:
     """Select the agents whose neighbours agree about their frame, and return their frames.
 
-    Agreement means that the entropy of the neighbours' estimates is below the limit that
-    `tolerance` sets. The second result is the mean entropy in nat. No link is pruned here, since
-    that would cascade from agent to agent.
+    Each link in `cocycle` lets a neighbour estimate an agent's frame. The entropy of these
+    estimates measures their spread, and must be below a limit derived from `tolerance`. Returns the
+    rotations by agent number, and the agents' mean entropy in nats.
     """
     if not len(cocycle.pairs):
         return {}, 0.0
     part = cocycle.graph.find_largest_part()
     cocycle, frames = cocycle.select_agents(part), frames[part]
     entropies = measure_disagreement(cocycle, frames, core)
+    # No link is pruned here, since that would cascade from agent to agent.
     granted = entropies < states.compute_entropy_limit(tolerance, 4, core.f)
 
     # The lowest agent with a frame defines the common frame.

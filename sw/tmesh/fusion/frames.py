@@ -25,13 +25,13 @@ MAX_NEIGHBOURS = 32
 
 @dataclasses.dataclass(frozen=True)
 class Frames:
-    """Evidence for a common frame: how the author sees its neighbours turned.
+    """One agent's evidence for a common frame: the rotations that it measured to its neighbours.
 
     Parameters
     ----------
     links
-        For at most 32 neighbours, by agent number, the SciPy rotation that turns vectors of the
-        neighbour's frame into the author's. The author measures all for one agreed instant.
+        Maps the agent numbers of at most 32 neighbours to SciPy rotations. Each turns vectors from
+        the neighbour's frame into this agent's. All are measured for one agreed instant.
     tolerance_degrees
         The angle by which two honest measurements of a link may differ, from 0.01 to 180.
     one_sided

@@ -29,7 +29,10 @@ KINDS: dict[str, AnyKind] = {
 
 
 def read_kind(reader: Reader) -> AnyKind:
-    """Read the first byte of a report or value. Raise `InvalidInput` for an unknown code."""
+    """Read the byte that starts an encoded report or value, and return the kind that it stands for.
+
+    A kind is a type of question, such as a choice. Raises `InvalidInput` for an unknown byte.
+    """
     (code,) = reader.read_bytes("the kind", 1)
     for kind in KINDS.values():
         if kind.code == code:

@@ -78,7 +78,7 @@ class Genesis:
 
     @classmethod
     def decode(cls, data: bytes) -> "Genesis":
-        """Parse the serialised form. Raises `InvalidInput` for any other bytes."""
+        """Parse a genesis from its canonical encoding. Raises `InvalidInput` for other bytes."""
         parts = array("genesis", loaded(data, LARGEST))
         check_version(parts, DOMAIN, SECTIONS_DOMAIN)
         domain, keys, faults, links, rules = array("genesis", parts[:5], 5)
@@ -156,9 +156,10 @@ class Genesis:
 
 
 def _split_keys(entries: Sequence[object]) -> tuple[list[bytes], VoteKeys]:
-    """Split a genesis's key entries into Ed25519 keys and BLS keys, for aggregate votes.
+    """Split the members' keys in an encoded genesis into Ed25519 keys and BLS keys.
 
-    Each entry joins a member's two keys and its BLS proof of possession, which is verified here.
+    The BLS keys serve to aggregate votes. Each of `entries` concatenates one member's Ed25519 key,
+    its BLS key, and a proof that it holds the BLS secret. This function verifies those proofs.
     """
     proof_start = KEY_BYTES + BLS_KEY_BYTES
     joined = [octets("keys", entry, proof_start + BLS_SIGNATURE_BYTES) for entry in entries]

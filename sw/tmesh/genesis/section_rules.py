@@ -30,7 +30,7 @@ class Deciders(NamedTuple):
 
     @property
     def size(self) -> int:
-        """The number of agents, n."""
+        """The number of agents that decide the slot."""
         return self.members.bit_count()
 
     @property

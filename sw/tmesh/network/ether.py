@@ -52,10 +52,11 @@ def missing() -> str:
 
 
 class Ether:
-    """An emulated network of `hosts` namespaces joined by `channel`, as a context manager.
+    """A context manager that emulates a network of `hosts` machines, as Linux network namespaces.
 
-    `seed` seeds the channel. The attribute `apart` is a set of hosts that is cut off from the
-    others; set it at any time. Raises `ToolError` if `missing` gives a reason.
+    The model `channel` delays and loses their packets, with random numbers from `seed`. To split
+    the network at any time, set the attribute `apart` to the hosts to cut off from the others.
+    Raises `ToolError` if this machine cannot run the emulation.
     """
 
     def __init__(self, hosts: int, channel: Channel, seed: int = 0) -> None:

@@ -101,7 +101,10 @@ class Client:
         return not reply["late"]
 
     def amend(self, swarm: str) -> None:
-        """Approve a change of members, and wait for it. `swarm` is the new swarm file's text."""
+        """Approve a change of the swarm's members, and wait until the swarm has decided on it.
+
+        `swarm` is the text of the proposed swarm file, which lists the new members.
+        """
         swarm = swarm.removeprefix("\N{BYTE ORDER MARK}")
         reply = self._call("amend", swarm=swarm)
         if json.loads(swarm).get("sections") and reply["value"] != "no":
@@ -130,8 +133,9 @@ class Client:
     def _stream(self, command: str, **arguments: object) -> Generator[dict[str, Any], None, None]:
         """Send a command to the node, and yield its replies.
 
-        If the node restarts for a change of members, send the command again. Evidence that involves
-        frames is not sent again, as it uses the old members' numbers.
+        If the node restarts for a change of members, the command is sent again. A command with
+        evidence for or in a common frame raises `LinkError` instead. Such evidence refers to agents
+        by number, and the change may have renumbered them.
         """
         request, restart_deadline = json.dumps({command: arguments}).encode() + b"\n", 0.0
         # Evidence that refers to frames has the old members' numbers.

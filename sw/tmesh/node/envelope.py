@@ -40,9 +40,10 @@ class Envelope(NamedTuple):
 
     @classmethod
     def decode(cls, message: bytes) -> "Envelope":
-        """Split a received message into header fields and body.
+        """Split a received message into its type, the sender's genesis number and its body.
 
-        A message without this header, as in *rounds*, gets the subject 0 and the generation −1.
+        Messages of the protocol *rounds* have no such header. Any message without one becomes the
+        body as a whole, with the placeholder type 0 and genesis number −1.
         """
         if len(message) < _HEAD.size or not Subject.GOSSIP <= message[0] <= Subject.SENDER_KEY:
             return cls(0, -1, message)

@@ -27,7 +27,10 @@ log = logging.getLogger("tmesh.node")
 
 
 class Inherited(NamedTuple):
-    """A lock from an earlier genesis, ranked by its generation and then its epoch."""
+    """A lock on a slot's value, carried over from before a change of the swarm's members.
+
+    `rank` is (number of the lock's genesis, its epoch). The lock with the higher rank is newer.
+    """
 
     rank: tuple[int, int]
     lock: Certificate
@@ -39,9 +42,10 @@ def find_seal_folder(home: Home, generation: int) -> Path:
 
 
 def check_not_sealed(home: Home) -> None:
-    """Raise `InvalidInput` if a node's swarm file is outdated.
+    """Raise `InvalidInput` if a node's swarm file lists members that have since been replaced.
 
-    Stored seals of the file's own genesis show that its members have already been replaced.
+    Members sign seals only for a genesis that has been replaced. So the file is outdated if the
+    node has stored seals for the genesis in that file.
     """
     if find_seal_folder(home, home.swarm.generation).exists():
         raise InvalidInput(f"{home.folder / SWARM}: its members were replaced: copy the newest one")
@@ -73,10 +77,10 @@ class Heritage:
 
     @property
     def wanted(self) -> list[Estate]:
-        """The estates for which this node still needs a quorum of seals.
+        """The estates (a team's slots in an earlier genesis) for which this node must fetch seals.
 
-        They belong to the previous genesis. Older estates are included while this node needs their
-        seals before it can sign a seal itself.
+        To vote, the node needs a quorum of seals from the previous genesis. If it lacks that quorum
+        and has yet to sign its own seal there, it also needs a quorum from the genesis before.
         """
         wanted, unsealed = set[Estate](), self._list_unsealed()
         for prefix in self._swarm.genesis.deciders:
@@ -87,13 +91,19 @@ class Heritage:
         return sorted(wanted)
 
     def is_ready(self, prefix: str) -> bool:
-        """Return whether the node has enough seals to vote on the resources with this prefix."""
+        """Tell whether this node may vote yet on the resources of the team with this name `prefix`.
+
+        After a change of members, it must first hold seals from a quorum of the previous deciders.
+        Those seals tell it which values may already be final.
+        """
         return self._has_quorum(self._find_source((self._swarm.generation, prefix)))
 
     def sign_seals(self) -> None:
-        """Sign and store this node's missing seals, one for each earlier estate that it voted in.
+        """Sign and store the seals that this node still owes for earlier geneses of its swarm.
 
-        A seal passes on older locks, so it waits for a quorum of seals of the preceding estate.
+        It owes one for each team, or whole swarm, in which it voted. A seal must include the locks
+        inherited from the genesis before. It is therefore postponed until a quorum of that
+        genesis's seals has arrived.
         """
         for estate in self._list_unsealed():
             generation, signer = estate[0], self._signers[estate[0]]
@@ -110,9 +120,9 @@ class Heritage:
                 self.store_seal(Seal.sign(signer, estate, self._archive.stored, locks))
 
     def store_seal(self, seal: Seal) -> bool:
-        """Store a verified seal, provided the archive has all the certificates that it lists.
+        """Save an old member's verified seal to disk, and return whether it is now stored.
 
-        Returns whether the seal is now stored.
+        A seal lists certificates. It is not stored until this node's archive holds all of them.
         """
         if self.authors[seal.estate] >> seal.author & 1:
             return True
@@ -159,7 +169,8 @@ class Heritage:
     def find_conflict(self, slot: Slot) -> str | None:
         """Return why a slot cannot be decided after a move from *rounds* to *sections*, or None.
 
-        *Rounds* may have left two different labels in it, or locked one that *sections* refuses.
+        *Rounds* may have decided or locked two different outcomes in that slot. It may also have
+        locked an outcome whose name is not a valid choice in *sections*.
         """
         labels = [value.result for value in self.find_values(slot) if value.kind == "choice"]
         if len(labels) > 1:

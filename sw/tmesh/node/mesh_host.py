@@ -144,7 +144,7 @@ class MeshHost(Host):
             self._advance_membership()
 
     def _hear_member(self, station: int, subject: int, body: bytes) -> None:
-        """Hand a member's message to the agent, if the node has one."""
+        """Ignore a member's protocol message; a subclass that votes hands it to its agent."""
 
     def _hear_pulse(self, station: int, body: bytes) -> None:
         reachable, fingerprints = array("pulse", loaded(body, LARGEST), 2)
@@ -188,7 +188,8 @@ class MeshHost(Host):
     def _find_final(self, decision: Decision) -> Certificate | None:
         """Return the certificate of a decision's slot, or None if it is not final yet.
 
-        Raises `InvalidInput` if results from the protocol *rounds* make the slot undecidable.
+        Raises `InvalidInput` if the slot can never be decided. That happens if the swarm earlier
+        ran the protocol *rounds*, and left conflicting or invalid outcomes in the slot.
         """
         certificate = next(iter(self.archive.find(decision.slot)), None)
         if not isinstance(certificate, ValueCertificate):

@@ -12,18 +12,21 @@ from tmesh.node.members import Swarm
 
 
 class OwnFrame:
-    """Converts results from the swarm's common frame into the frame of the robot `agent`.
+    """Converts results from the swarm's common frame into the frame of the robot numbered `agent`.
 
-    It also refuses evidence whose frames date from when that agent number was another robot's.
+    The swarm's agreed frames list one rotation for each agent number. After a change of members, a
+    number may belong to another robot. This class therefore refuses frames that were decided before
+    this robot got its number.
     """
 
     def __init__(self, swarm: Swarm, archive: Archive, agent: int) -> None:
         self._swarm, self._archive, self._agent = swarm, archive, agent
 
     def check_evidence(self, evidence: Evidence | None) -> None:
-        """Raise `InvalidInput` if evidence refers to frames that are outdated for this robot.
+        """Raise `InvalidInput` if `evidence` uses a common frame that predates this robot.
 
-        They are outdated if the robot got its agent number only after they were decided.
+        A common frame lists one rotation for each agent number. If this robot got its number after
+        that frame was decided, the rotation under that number is not this robot's.
         """
         frames = getattr(evidence, "frames", None)
         if frames is not None and self._is_of_another_robot(frames):
@@ -32,9 +35,11 @@ class OwnFrame:
     def localise(
         self, certificate: ValueCertificate, evidence: Evidence | None = None
     ) -> ValueCertificate:
-        """Return a copy of a certificate whose `own_value` is the result in this robot's frame.
+        """Express a certified result, such as a direction, in this robot's own frame.
 
-        If the result is not in a common frame that includes this robot, return it unchanged.
+        Returns a copy of `certificate` with the converted result in the field `own_value`. The
+        conversion needs a result in a common frame, and this robot's rotation against that frame.
+        If either is missing, the certificate is returned unchanged.
         """
         certified = self._archive.find_frames(get_frames_digest(certificate.verdict))
         frames = certified.verdict if certified else getattr(evidence, "frames", None)
@@ -53,7 +58,11 @@ class OwnFrame:
 
 
 def find_mismatch(verdict: Value, evidence: Evidence | None) -> tuple[str, ...]:
-    """Return a warning if `evidence` has another kind, dimension or frames than the verdict."""
+    """Return a warning if this robot's `evidence` was incompatible with the swarm's `verdict`.
+
+    Evidence does not count if it differs from the verdict in its kind, its number of coordinates or
+    its common frame. The result is a tuple with one warning, or an empty tuple.
+    """
     if evidence is None:
         return ()
     stated, frames = describe_evidence(evidence), getattr(evidence, "frames", None)

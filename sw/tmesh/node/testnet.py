@@ -98,9 +98,10 @@ def running(
 ) -> Iterator[dict[Path, Process]]:
     """Run one node process for each folder, for the duration of a `with` block.
 
-    The block starts once each node hears all peers that `in_range` accepts. `command` can rewrite a
-    node's command line, given its index in `folders`. The nodes also end if this process is killed.
-    Raises `LinkError` if a folder is in use, or if a node stops or is too slow to start.
+    The block starts once each node is in contact with every peer for which `in_range(node, peer)`
+    is true. The callback `command` gets a node's index in `folders` and its command line, and
+    returns the command line to run. The nodes also end if this process is killed. Raises
+    `LinkError` if a folder is in use, or if a node stops or is too slow to start.
     """
     started = dict[Path, Process]()
     try:
@@ -167,7 +168,11 @@ def _stop_nodes(processes: Sequence[Process]) -> None:
 
 
 def _await_links(started: Mapping[Path, Process], in_range: InRange) -> None:
-    """Wait until each node hears all others in its range."""
+    """Wait until every started node process is in contact with all the peers that it should reach.
+
+    `in_range(node, peer)` tells which those are. Raises `LinkError` on a timeout, or if a node
+    stops.
+    """
     end = time.monotonic() + DEADLINE + len(started)
     for node, folder in enumerate(started):
         while problem := _find_problem(folder, partial(in_range, node)):

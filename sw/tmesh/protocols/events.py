@@ -59,7 +59,11 @@ class _Desk:
         self.silent = set[int]()  # peers that did not answer in time
 
     def begin(self, peers: IntArray, known: dict[int, float]) -> None:
-        """Start waiting for the answers of `peers`. `known` has those that arrived in advance."""
+        """Start an agent's next protocol step, in which it waits for a value from each of `peers`.
+
+        `known` has the values that the agent already holds, by sender, so it need not wait for
+        them.
+        """
         self.tries, self.peers = 0, peers
         self.answers = np.array([known.get(peer, np.nan) for peer in peers.tolist()])
         places = np.flatnonzero(np.isnan(self.answers) & (peers != NONE))
@@ -68,7 +72,10 @@ class _Desk:
             self.missing.setdefault(peer, []).append(place)
 
     def take(self, answer: _Answer) -> bool:
-        """Store an answer for the current or a later step, and tell whether it was new."""
+        """Record a peer's answer for this agent's current protocol step, or for a later one.
+
+        Returns whether the answer was new and useful, rather than repeated, outdated or unasked.
+        """
         sender, word = answer.sender, answer.word
         if answer.last:
             self.last[sender] = word
@@ -86,9 +93,11 @@ class _Desk:
 
 
 def play(kind: type[Protocol], game: Game, network: Network) -> Ending:
-    """Simulate one run of a protocol over `network`, which must have the game's mesh.
+    """Simulate the baseline consensus protocol `kind` once, and return its decisions and costs.
 
-    Raises `InvalidInput` if the protocol does not support the game.
+    `game` sets up the agents: their evidence, their links, and which are Byzantine. `network`
+    carries their messages, and must have the same links. Raises `InvalidInput` if the protocol does
+    not support that setup.
     """
     return _Run(kind(game), network).play()
 
@@ -200,14 +209,17 @@ class _Run:
         return Heard(np.array([agent]), desk.peers[None], desk.answers[None], desk.step)
 
     def _ask(self, agent: int) -> None:
-        """Ask the peers that have not answered."""
+        """Make `agent` ask each peer whose value it still lacks in its current protocol step."""
         desk = self._desks[agent]
         question = _Question(agent, desk.step, desk.depth + 1)
         for peer in desk.missing:
             self._network.send(agent, peer, question, QUESTION)
 
     def _tell(self, agent: int, others: list[int], step: int) -> None:
-        """Send the agent's answer for a step to `others`. A Byzantine agent may lie to each."""
+        """Send the value that `agent` holds in a step of the protocol to the agents `others`.
+
+        A Byzantine agent may send each of them a different value, or none.
+        """
         run, desk = self._run, self._desks[agent]
         relayed = int(run.relayed[agent])
         last = bool(run.stopped[agent]) and not self._game.byzantine[agent]
@@ -223,7 +235,7 @@ class _Run:
                 self._network.send(agent, other, answer, ANSWER + RELAYED * relayed)
 
     def _listeners(self, agent: int, step: int) -> list[int]:
-        """Return the agents that need an answer from `agent` in a step."""
+        """Return the agents that need the value of `agent` in a step of the simulated protocol."""
         if step not in self._audience:
             agents = np.arange(self._game.agents)
             asked = self._run.ask(agents, step)

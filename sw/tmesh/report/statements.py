@@ -73,7 +73,10 @@ def charge(proof: Proof, result: Result) -> str:
 
 
 class _Index:
-    """The statements of one epoch and generation by author, to find citations and conflicts."""
+    """A lookup table of signed statements by author, for one epoch and generation of *rounds*.
+
+    It finds the statements that a statement cites, and authors that signed twice in one round.
+    """
 
     def __init__(self, rules: PlaceRules, statements: Iterable[Statement]) -> None:
         self._rules, self._by = rules, defaultdict[int, list[tuple[Statement, bool]]](list)
@@ -81,7 +84,10 @@ class _Index:
             self._by[statement.author].append((statement, rules.stands(statement)))
 
     def conflict(self, statement: Statement) -> str | None:
-        """Describe the fault if the statement's author signed several for its round; else None."""
+        """Return an accusation if the author of `statement` signed another one for the same round.
+
+        Returns None if it did not.
+        """
         count = sum(other.round == statement.round for other, _ in self._by[statement.author])
         return f"its author signed {count} statements for this round" if count > 1 else None
 

@@ -55,7 +55,11 @@ class Pool:
         return [item for item in items if held.get(item.topic, _EMPTY).get(item.author) != item]
 
     def find_lacking(self, topic: Topic) -> int:
-        """Return the bitmask of the authors whose item in `topic` the pool would still accept."""
+        """Return a bitmask of the authors from whom this agent still needs an item in `topic`.
+
+        An item is not needed if the pool holds it or one that supersedes it, or if its epoch is far
+        from the current one. The mask may be negative, with all bits beyond the last agent set.
+        """
         held = self.authors.get(topic, 0)
         if topic.form in LATEST_ONLY:
             for other, authors in self.authors.items():
@@ -70,7 +74,8 @@ class Pool:
     def add(self, item: Item) -> None:
         """Store a verified item, and drop any item of the same author that it supersedes.
 
-        A fraud proof supersedes an opening. An enter vote or offer supersedes the previous one.
+        A fraud proof against an author supersedes that author's opening. Of an author's votes to
+        enter an epoch, only the last one added is kept, and likewise of its offers.
         """
         topic, author_bit = item.topic, 1 << item.author
         if topic == PROOFS:

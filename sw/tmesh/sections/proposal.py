@@ -23,7 +23,10 @@ Proposal = SlotCertificate | Sequence[Item]
 
 
 def find_proposer(slot: Slot, members: int, epoch: int) -> int | None:
-    """Return the proposer of an epoch among a bitmask of members. Epoch 1 has none."""
+    """Return the agent whose turn it is to propose a value for `slot` in `epoch`.
+
+    The agents in the bitmask `members` take turns from epoch 2 on. Returns None for epoch 1.
+    """
     order = draw_order(slot.id, members)
     return order[(epoch - 2) % len(order)] if epoch > 1 else None
 
@@ -42,7 +45,10 @@ def encode_proposal(proposal: Proposal) -> bytes:
 
 
 def decode_proposal(body: bytes) -> Proposal:
-    """Invert `encode_proposal`, without checking signatures. Raises `InvalidInput`."""
+    """Decode an epoch's proposal, which is a lock or a section's items; signatures are not checked.
+
+    Raises `InvalidInput` if `body` is malformed or not in the canonical encoding.
+    """
     fields = loaded(body, MAX_MESSAGE_BYTES)
     proposal: Proposal
     if isinstance(fields, bytes):

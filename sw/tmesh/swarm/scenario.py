@@ -301,9 +301,9 @@ class Scenario(Settings):
         """Return each agent's probabilities for the outcomes of a decision, (agents, outcomes).
 
         They are read from the scenario's `evidence` file if it has one, and otherwise drawn with
-        `rng`. `members` and `byzantine` are masks of agents. Among both the honest and the
-        Byzantine members, the share `majority` favours outcome 0, and the others are spread over
-        the remaining outcomes.
+        `rng`. The setting `majority` is then the fraction of members that favour outcome 0. The
+        rest are spread evenly over the other outcomes. Honest and Byzantine members are divided in
+        this way separately. `members` and `byzantine` are boolean masks of the agents.
         """
         if self.evidence is not None:
             stated = tables.load_beliefs(Path(self.evidence), self.agents, self.outcomes)

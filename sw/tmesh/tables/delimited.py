@@ -103,9 +103,9 @@ def build_table(path: Path, header: Row, body: Sequence[Row], separator: str) ->
 
 
 def _states_units(row: Row, next_row: Row) -> bool:
-    """Tell whether `row` holds only units, dashes or empty cells, and is therefore not data.
+    """Tell whether a table's `row` gives the units of its columns, rather than data.
 
-    A unit counts only if the cell below it, in `next_row`, is a number.
+    Each cell must be empty, a dash, or a known unit that stands above a number in `next_row`.
     """
     units = [cell.strip("[]()-") for cell in row.cells]
     return len(units) > 1 and all(
@@ -206,12 +206,16 @@ def _score_separator(separator: str, rows: Sequence[Row], known_keys: Set[str]) 
 
 
 def find_header(rows: Sequence[Row], known_keys: Set[str]) -> Row:
-    """Find the header among a file's first rows.
+    """Return the row that holds the column titles, among a file's first `rows`.
 
-    The default is the first row with at least the median number of filled cells. A row above it, or
-    a row after an empty line, wins if it has more column names from `known_keys`. Other rows are
-    data, even if their cells happen to be ``x`` and ``y``. In a file with a single column, any row
-    can win.
+    The candidate with the most titles from `known_keys` wins, and the first listed here wins a tie:
+
+    1. the first row with at least the median number of filled cells;
+    2. the rows above that row;
+    3. the rows that follow an empty line.
+
+    Other rows are data, even if they contain known titles such as ``x`` and ``y``. In a file with a
+    single column, every row is a candidate.
     """
     rows = rows[:_SAMPLE_ROWS]
     # The first cell does not count: it is empty above an index column.
@@ -229,7 +233,11 @@ def count_known(titles: Iterable[str], known_keys: Set[str]) -> int:
 
 
 def _check_rows(table: Table, titles: Sequence[str]) -> None:
-    """Raise `InvalidInput` for no rows, a wrong width, a repeated header or a row of totals."""
+    """Raise `InvalidInput` unless the table has data rows that fit its column `titles`.
+
+    It refuses a row with too few or too many cells, a row that repeats the titles, and a last row
+    that looks like a spreadsheet's totals.
+    """
     if not table.rows:
         raise table.blame_header("no rows follow the header", "write a header and at least one row")
     width = measure_width(Row(table.header_line, titles))

@@ -46,7 +46,10 @@ def read_number(table: Table, row: Row, column: Column) -> float:
 
 
 def read_numbers(table: Table, row: Row, columns: Sequence[Column]) -> list[float] | None:
-    """Read a number from each column, or None if all are missing. Raises `InvalidInput`."""
+    """Return the numbers in the given `columns` of a row, or None if all these cells lack a value.
+
+    Otherwise, raises `InvalidInput` if any of these cells is not a number.
+    """
     if all(row.cells[column.position] in MISSING for column in columns):
         return None
     return [read_number(table, row, column) for column in columns]

@@ -127,7 +127,11 @@ def read_times(table: Table, column: Column, run_seconds: float) -> FloatArray:
 
 
 def _choose_slash_format(table: Table, column: Column) -> str:
-    """Choose day-first or month-first for dates with slashes, by looking for a number over 12."""
+    """Return the `strptime` format, day first or month first, for a column of dates like 3/4/2025.
+
+    A number over 12 must be the day. Raises `InvalidInput` if the column has several different
+    dates, and none has such a number. A single ambiguous date is read day first.
+    """
     cells = (row.cells[column.position] for row in table.rows)
     matches = filter(None, map(_DATE_WITH_SLASHES.match, cells))
     dates = {(int(match[1]), int(match[2])) for match in matches}

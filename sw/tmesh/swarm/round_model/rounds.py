@@ -58,9 +58,9 @@ class Averaging:
 
 
 def withheld(coin: Coin) -> int:
-    """Return 0 for any coin, which means that it is never published and breaks no tie.
+    """Model a tie-breaking coin that its signer never publishes: return 0 instead of a sign ±1.
 
-    This is the default for the callback `Adversary.fall`.
+    This is the default for `Adversary.fall`, the callback that gives a coin's result.
     """
     return 0
 
@@ -88,10 +88,11 @@ def average(
     place: Place | None = None,
     most: int = 1 << 16,
 ) -> Averaging:
-    """Simulate the rounds of one generation, until all agents settle or a lie is detected.
+    """Simulate one generation of *rounds* without messages, and return its opinions by round.
 
-    `openings` has each agent's initial opinion, and `most` limits the number of rounds. `place`
-    names the epoch and generation, by default the first.
+    It ends when all agents settle or a lie is detected. At the latest, it ends after `most` rounds
+    or at the epoch's last round. `openings` has each agent's initial opinion. `place` says which
+    epoch and generation to simulate, by default the first of each.
     """
     place = place or Place(decision.id, 1, 0)
     model = _Generation(genesis, decision, openings, adversary or Adversary(), place)
@@ -229,11 +230,11 @@ class _Generation:
         )
 
     def _find_tossing(self, begun: BoolArray, known: IntArray) -> BoolArray:
-        """Return the mask of agents that let the shared coin break a tie in this round.
+        """Return the mask of agents that take their opinion's sign from the coin in this round.
 
-        Only the agents in the mask `begun` can qualify. They have used up the rounds allowed for
-        averaging, without passing the frontier test. `known[i, j]` is the latest round of agent j
-        that has reached agent i.
+        The coin breaks ties. Only agents in the mask `begun` qualify: those that have used up their
+        rounds for averaging without passing the frontier test. `known[i, j]` is the latest round of
+        agent j that has reached agent i.
         """
         leader = self.coin.leader
         if not self.side or leader is None or self.count != self.coin.tossed or not begun.any():
@@ -370,9 +371,10 @@ class _Generation:
 
 
 class _Sight:
-    """Tracks the agents within `horizon` hops of each agent, and their least and greatest opinion.
+    """The round model's summary, for each agent, of the opinions that reached it from nearby.
 
-    The frontier test uses this summary when the rule `level` is `sampled`.
+    It tracks the authors within `horizon` hops, and the minimum and maximum of their opinions. At
+    the audit level `sampled`, the frontier test reads this summary instead of single statements.
     """
 
     def __init__(self, horizon: int, z: IntArray) -> None:
@@ -398,11 +400,11 @@ class _Sight:
         self._authors = [self._authors[0], *authors]
 
     def frontier(self) -> tuple[IntArray, IntArray]:
-        """Return two arrays for the frontier test, each with one entry per agent.
+        """Return the inputs of each agent's frontier test: a count of authors, and a sign.
 
-        The first counts the authors whose opinions have reached the agent within `horizon` hops.
-        The second has the sign that these opinions share. That sign is 0 if they differ, or if more
-        distant authors may exist.
+        The first array counts the authors whose opinions have reached the agent over at most
+        `horizon` hops. The second is 1 or −1 if all these opinions have that sign. It is 0 if they
+        do not, or if more authors may exist beyond that distance.
         """
         low, high, authors = self._low[-1], self._high[-1], self._authors
         signs = np.where(low > 0, 1, np.where(high < 0, -1, 0))

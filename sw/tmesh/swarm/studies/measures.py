@@ -25,7 +25,11 @@ QUESTION_METRICS = {
 
 
 def play_rounds(cell: Mapping[str, Any], seed: int) -> dict[str, Any]:
-    """Run a campaign's encoded scenario in the fast model without messages; return its metrics."""
+    """Simulate one run of a campaign in the round model, and return its metrics by name.
+
+    The round model is a fast simulation of *rounds* without messages. `cell` is the encoded
+    scenario for one combination of settings.
+    """
     with open_cell(cell) as scenario:
         rules = scenario.swarm_rules(16)
         end = decide(scenario, seed, sum(rules.last(1 + epoch) for epoch in range(EPOCHS)))
@@ -44,7 +48,10 @@ def play_rounds(cell: Mapping[str, Any], seed: int) -> dict[str, Any]:
 
 
 def play_messages(cell: Mapping[str, Any], seed: int) -> dict[str, Any]:
-    """Run a campaign's encoded scenario of *rounds* message by message, and return its metrics."""
+    """Simulate one run of a campaign with the protocol *rounds*, and return its metrics by name.
+
+    Every message is simulated. `cell` is the encoded scenario for one combination of settings.
+    """
     with open_cell(cell) as scenario, open_device("model", scenario.config) as device:
         end = run(scenario, device, seed)
     outcomes = end.outcomes[0, ~end.byzantine & end.members[0]]
@@ -85,7 +92,11 @@ def name_columns(question: Question | None) -> list[str]:
 
 
 def play_questions(cell: Mapping[str, Any], seed: int) -> dict[str, Any]:
-    """Run a campaign's encoded scenario that has a `[question]`, and return its metrics."""
+    """Simulate one run of a campaign with the protocol *sections*, and return its metrics by name.
+
+    `cell` is the encoded scenario for one combination of settings. It must have a `[question]`
+    table, which says what the swarm decides.
+    """
     result = run_questions(cell, seed)
     verdicts = [answer.right for answer in result.answers if answer.right is not None]
     figures = {
@@ -102,7 +113,11 @@ def play_questions(cell: Mapping[str, Any], seed: int) -> dict[str, Any]:
 
 
 def run_questions(cell: Mapping[str, Any], seed: int) -> SectionResult:
-    """Run a campaign's encoded scenario with a `[question]` in software; return the full result."""
+    """Simulate one run of a campaign with the protocol *sections*, and return the full result.
+
+    `cell` is the encoded scenario for one combination of settings. The run uses the software model
+    of the core, whichever device the scenario names.
+    """
     with open_cell(cell) as scenario:
         result: SectionResult = run(scenario.varied(device="model"), seed=seed)
     return result
