@@ -136,10 +136,11 @@ def climb(
 def sampled(
     n: int, f: int, cases: int, seed: int, arithmetic: int = 1
 ) -> tuple[dict[str, list[float]], IntArray]:
-    """Measure the solver's errors on `cases` random n×n matrices of each kind of spectrum.
+    """Measure the eigensolver's errors on random n×n matrices, `cases` of each kind of spectrum.
 
-    Returns the largest eigenvalue, residual and orthogonality errors by kind. Also returns a
-    starting pool for `climb`, with the worst matrices and some random ones.
+    Returns two results. The first maps each kind to its largest eigenvalue, residual and
+    orthogonality errors, in LSB. The second holds the worst matrices and some random ones, from
+    which `climb` can search for worse.
     """
     largest: dict[str, list[float]] = {}
     pools: dict[str, IntArray] = {}
@@ -188,9 +189,10 @@ def differ(x: IntArray, f: int, arithmetic: int = 1) -> int:
 
 
 def searches(n: int, arithmetic: int = 1) -> list[tuple[str, Score, int]]:
-    """List the eigensolver's three error measures, for which to search worst-case n×n matrices.
+    """List the three searches for the eigensolver's worst n×n matrices, one for each kind of error.
 
-    Each entry has the measure's name, its scoring function, and the number of Jacobi steps to run.
+    Each entry has the error's name, the function that measures it, and the number of Jacobi steps
+    to run.
     """
     of_values, of_vectors = jacobi.get_steps(n, arithmetic)
     return [

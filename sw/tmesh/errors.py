@@ -35,11 +35,11 @@ class InvalidInput(TMeshError, ValueError):
 
 
 class InvalidEvent(InvalidInput):
-    """A ledger's event that is malformed, badly signed, or breaks a rule of the ledger."""
+    """An event, a signed record in `tmesh.ledger`, is malformed, badly signed or breaks a rule."""
 
 
 class InvalidSignature(InvalidEvent):
-    """An event without a valid signature of an agent that it names."""
+    """An event, a record in `tmesh.ledger`, lacks a valid signature of an agent that it names."""
 
 
 class InvalidMessage(InvalidInput):
@@ -64,7 +64,7 @@ class UnknownVersion(InvalidInput):
 
 
 class CorruptJournal(InvalidInput):
-    """Damage to a journal that no interrupted write explains; the file is left untouched."""
+    """A journal file is damaged, and not just by a crash during a write. It is left untouched."""
 
 
 class FileError(TMeshError, OSError):
@@ -83,7 +83,7 @@ class NotSupported(TMeshError, RuntimeError):
 
 
 class EngineError(TMeshError, RuntimeError):
-    """The engine refused a command, or is not the one that was expected."""
+    """The engine refused a command, or its build or configuration is not the expected one."""
 
 
 class LinkError(TMeshError, ConnectionError):

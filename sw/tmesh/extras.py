@@ -29,7 +29,10 @@ EXTRAS = {
 
 
 def suggest_install(extra: str) -> str:
-    """Return the command that installs an extra. It names a source, as T-MESH is not on PyPI."""
+    """Return the shell command that installs the optional dependencies of `tmesh[extra]`.
+
+    The command names a folder or URL to install from, because T-MESH is not on PyPI.
+    """
     root, install = Path(__file__).parents[2], _choose_installer()
     if (root / "sw" / "tmesh").is_dir():
         return f"{install} -e {shlex.quote(f'{root}[{extra}]')}"
@@ -47,7 +50,10 @@ def explain_missing_module(name: str) -> str:
 
 
 def _choose_installer() -> str:
-    """Return a command that installs into this Python, whose environment may not be active."""
+    """Return the `pip install` command, or its equivalent, for the running Python's environment.
+
+    The command works even if that environment is not activated in the user's shell.
+    """
     pip, python = shutil.which("pip"), shlex.quote(sys.executable)
     if pip is not None and Path(pip).parent == Path(sys.executable).parent:
         return "pip install"
@@ -57,7 +63,10 @@ def _choose_installer() -> str:
 
 
 def _read_install_source() -> str | None:
-    """Return the URL that the installer recorded (PEP 610), or None if it is unknown or gone."""
+    """Return the URL from which T-MESH was installed, as the installer recorded it (PEP 610).
+
+    Returns None if there is no record, or if the URL is a local path that no longer exists.
+    """
     from importlib import metadata  # too slow to import for every command
 
     try:

@@ -37,7 +37,10 @@ def buffered(netlist: Netlist, places: FloatArray) -> tuple[Netlist, FloatArray]
 
 
 def _group_nearby(places: FloatArray) -> Iterator[IntArray]:
-    """Yield index groups of at most `MOST` nearby `places`, by repeated bisection."""
+    """Split the points `places` into groups of neighbours, and yield each group's indices.
+
+    Groups are halved along their longer side until none has more than `MOST` points.
+    """
     left = [np.arange(len(places))]
     while left:
         group = left.pop()

@@ -34,9 +34,9 @@ class Workload(NamedTuple):
 
 
 def workload(component: Any, count: int) -> Workload:
-    """Return a `Workload` of `count` typical operations for the block `component`.
+    """Return a `Workload` of `count` typical operations, to measure the energy of `component`.
 
-    For a lane, the workload begins with the rows that load the lane's coefficients.
+    If the component is a gossip lane, the workload first loads the coefficients of its unitary.
     """
     interval, latency, _ = pace(component)
     operands = _rows(component, count)
@@ -45,9 +45,10 @@ def workload(component: Any, count: int) -> Workload:
 
 
 def _rows(component: Any, count: int) -> IntArray:
-    """Return input rows for `count` operations that are typical of the block.
+    """Return `count` typical operations for a hardware block, as one row per input transaction.
 
-    A block without a special case gets random bits.
+    Known types of block get realistic operands, mostly from density matrices. Any other block gets
+    random bits.
     """
     rng = np.random.default_rng(0)
     match component:
@@ -81,7 +82,11 @@ def _rows(component: Any, count: int) -> IntArray:
 
 
 def _lane_rows(rng: np.random.Generator, count: int, f: int) -> IntArray:
-    """Return a lane's input rows: a partial swap's coefficients, then `count` vector pairs."""
+    """Return typical input transactions, one per row, for measuring the energy of a gossip lane.
+
+    The first rows load the coefficients of the unitary that the lane applies, a partial swap. Each
+    of the next `count` rows holds two random Bloch vectors to combine, in Q(2, f).
+    """
     q = Q(2, f)
     coefficients = q.quantise(pauli.rows(partial_swap(0.3))[:6]).ravel()
     loads = rows(np.zeros((len(coefficients), 7)), coefficients, np.ones(len(coefficients)))

@@ -13,9 +13,10 @@ SETTLE = 15e-6
 
 
 def add_clock(m: Module, platform: Any, hertz: float) -> Any:
-    """Add the ``sync`` domain at `hertz`, without a reset.
+    """Add the clock domain ``sync``, which a PLL drives at `hertz` Hz from the board's oscillator.
 
-    Return a reset signal that is high until the PLL has locked and `SETTLE` has passed.
+    The domain has no built-in reset. Instead, the function returns a power-on reset signal, which
+    stays high until `SETTLE` seconds after the PLL has locked.
 
     Raises ``ValueError`` for a frequency that the device cannot make from its oscillator.
     """

@@ -116,11 +116,14 @@ class BundleReader(wiring.Component):
         return m
 
     def _fits(self, lane: int, slot: data.View) -> Value:
-        """Check the state addresses in `slot`, which is the gossip operation for lane `lane`.
+        """Check the state addresses in `slot`, the gossip operation that a bundle gives to `lane`.
 
-        Returns four bits, all set if the operation is legal or the slot is unused. Three say that
-        the rows of its two states, and the memory bank that it names, exist. The fourth says that
-        an operation which updates both states names this lane's bank.
+        Returns four bits, which are all high if the operation is legal or the slot is unused:
+
+        - The memory row of the first state exists.
+        - The memory row of the second state exists.
+        - The memory bank that the operation names exists.
+        - If the operation writes both states, that bank is the one that `lane` writes.
         """
         known = Cat(
             slot.own < self.rows,

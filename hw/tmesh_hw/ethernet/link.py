@@ -161,11 +161,12 @@ class DatagramLink(wiring.Component):
             m.d.sync += self.socket.destination.eq(Mux(is_hello, asker, host))
 
     def _batch(self, m: Module, limit: Signal, clear: Signal) -> None:
-        """Drive the inputs of the `Batcher`, which decides when to send the next datagram.
+        """Drive the inputs of the `Batcher`, which decides when to send the host a datagram.
 
-        It needs to know how many reply words wait, how many the host has room for, and whether a
-        command is unanswered. `limit` is the position at which the host's room ends, and `clear`
-        resets the counts.
+        The inputs say how many reply words are queued, how many the host has room for, and whether
+        a command is still unanswered. `limit` is the sequence number of the first reply word for
+        which the host has no room. `clear` resets the counts of reply words and of unanswered
+        commands.
         """
         commands, replies, batch = self.commands, self.replies, self._batcher
         written, unanswered = Signal(POSITION_BITS), Signal(16)
@@ -185,7 +186,11 @@ class DatagramLink(wiring.Component):
         ]
 
     def _start_datagrams(self, m: Module, session: Signal) -> None:
-        """Start each outgoing datagram once it is due and its size is known; fill its header."""
+        """Add the logic that starts each UDP datagram to the host, and fills in its header.
+
+        A datagram starts once the scheduler requests it and its number of words is known. `session`
+        is the current session's number, which goes into the header.
+        """
         inward, outward, scheduler = self._inward, self._outward, self._scheduler
         start, header = self._sender.start, self._sender.start.payload
         # The position of the next word moves during a datagram, after an update, and at a reset.

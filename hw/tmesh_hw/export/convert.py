@@ -50,7 +50,10 @@ def convert(top: Elaboratable, platform: Any = None, **options: Any) -> str:
 
 
 def to_rtlil(component: wiring.Component, platform: Any = None) -> str:
-    """Return the RTLIL of `component` in a `StreamTop` named `TOP`, for synthesis."""
+    """Convert `component` to RTLIL, Yosys's netlist format, for synthesis.
+
+    A top module named `TOP` wraps the component, and gives its streams AXI4-Stream port names.
+    """
     top = StreamTop(component)
     return convert(top, platform, ports=top.ports)
 
@@ -74,15 +77,19 @@ def verilog(component: wiring.Component, name: str | None = None, platform: Any 
 
 
 def simulation_verilog(component: wiring.Component, platform: Any = _SIMULATION) -> str:
-    """Return the Verilog of `component` in a `StreamTop`, in the form that Verilator runs fastest.
+    """Convert `component` to Verilog, in the form that Verilator simulates fastest.
 
-    The top module is `TOP`. platform: the vendor to elaborate for.
+    A top module named `TOP` wraps the component, and gives its streams AXI4-Stream port names.
+    `platform` selects the vendor whose primitives are used.
     """
     return _write_for_simulation(to_rtlil(component, platform))
 
 
 def pins_verilog(component: wiring.Component) -> str:
-    """Return simulation Verilog of a component without streams: its own ports, clk and rst."""
+    """Return Verilog for simulating a component that has plain signals instead of streams.
+
+    The module's ports are the component's signals, plus ``clk`` and ``rst``.
+    """
     return _write_for_simulation(convert(component, _SIMULATION))
 
 

@@ -19,9 +19,10 @@ from tmesh_hw.vendor import vendor_of
 def add_engine(
     m: Module, platform: Any, link: wiring.Component, engine: wiring.Component, restart: Signal
 ) -> StreamRegister:
-    """Add `engine` to `m`, with a reset that either `link` or `restart` triggers.
+    """Add `engine` to the module `m`, with a reset that either `link.reset` or `restart` triggers.
 
-    Return a new stream register, which `connect_engine` puts before the engine's command input.
+    Also add a pipeline register for the engine's commands, and return it. The caller passes it to
+    `connect_engine`, which wires it between the link and the engine.
     """
     # Two registers, the second near the global net that distributes it as the engine's only reset.
     # The link discards the engine's output until that reset arrives.

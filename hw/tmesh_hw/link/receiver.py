@@ -17,7 +17,11 @@ HEADER = frames.HEADER.itemsize
 
 
 def header_layout() -> data.StructLayout:
-    """Return the layout of `frames.HEADER`, with its first field split into `frames.KIND`."""
+    """Return the Amaranth layout of the header of a frame between host and board.
+
+    It has the fields of `frames.HEADER`, but splits the first byte into three bit fields: the
+    frame's kind, the word size and the protocol version.
+    """
     names = [name for name in frames.HEADER.names or () if name != "kind"]
     fields = {name: 8 * frames.HEADER[name].itemsize for name in names}
     return data.StructLayout({**frames.KIND, **fields})

@@ -1,4 +1,4 @@
-"""The payload layout of a byte stream."""
+"""The Amaranth layout of one byte, as the payload of the byte streams to and from the host."""
 
 from amaranth.lib import data
 

@@ -110,11 +110,12 @@ class EntrywiseMac(wiring.Component):
         return self.cycles(self.lanes, hermitian)
 
     def latency(self, hermitian: bool) -> int:
-        """Return the cycles from the last input entry of X to the last entry of Y = L X R†.
+        """Return the cycles from the last input entry of X to the last output entry of Y = L X R†.
 
-        The products T = L X and Y = T R† each add a pipeline delay. Between them, one cycle starts
-        the second product and two round T.
+        A `hermitian` result takes fewer cycles, because only its upper triangle is computed.
         """
+        # The products T = L X and Y = T R† each add a pipeline delay. Between them, one cycle
+        # starts the second product and two round T.
         return self.interval(hermitian) + 2 * (self._TOTAL + 1) + 1
 
     def model(
@@ -157,7 +158,10 @@ class EntrywiseMac(wiring.Component):
         return m
 
     def _add_memories(self, m: Module, scheduler: MacScheduler) -> dict[str, OperandMemory]:
-        """Add the operand memories for L, X, T = L X and R, and return them by name."""
+        """Add a memory for each of L, X, R and T, and return the memories by name.
+
+        L, X and R are the operands of the product L X R†, and T = L X is its intermediate result.
+        """
         # Rows of L and columns of X, then rows of T and columns of R†.
         phases = [divmod(n, 4) for n in range(16)], ORDER
         term = scheduler.term if self._terms > 1 else C(0, 0)
@@ -215,9 +219,11 @@ class EntrywiseMac(wiring.Component):
     def _multiply(
         self, m: Module, memories: dict[str, OperandMemory], phase2: ValueLike, first: ValueLike
     ) -> list[Value]:
-        """Add the multipliers and accumulators, and return the inner products that they compute.
+        """Add the multipliers and accumulators for Y = L X R†, and return the accumulated sums.
 
-        phase2: compute entries of Y = T R† instead of T = L X. first: restart the sums.
+        Each sum is one entry of a matrix product. While the bit `phase2` is low, that product is
+        T = L X; while it is high, Y = T R†. The bit `first` restarts the accumulators for new
+        entries.
         """
         lanes, width = 4 // self._terms, self.f + 2
         totals = []
@@ -261,10 +267,10 @@ class EntrywiseMac(wiring.Component):
         rounded_tag: data.View,
         tag: data.View,
     ) -> tuple[Value, Value]:
-        """Round and store `totals`, which are entries of the intermediate product T = L X.
+        """Round and store `totals`, entries of T = L X, the intermediate result of Y = L X R†.
 
-        Return a bit that is high when an entry was clipped, and the number of the memory slot that
-        holds this T.
+        `memory` holds the T of several products at once, each in a numbered slot. Return a bit that
+        is high when an entry was clipped, and the number of the slot being written.
         """
         width, flags = self.f + 2, []
         for unit, value in enumerate(totals):
@@ -310,12 +316,11 @@ class EntrywiseMac(wiring.Component):
         scheduler: MacScheduler,
         saturations: Iterable[tuple[Value, Value]],
     ) -> None:
-        """Keep the caller's ``carry`` and an overflow flag for each matrix product in progress.
+        """Store side data for each matrix product in progress, and output them with its result.
 
-        Both are output with that product's result.
-
-        saturations: (bit, slot) pairs. A high bit sets the overflow flag of the product in that
-           memory slot.
+        The side data are an overflow flag and ``carry``, a value that the caller passes through
+        unchanged. Each product in progress has a slot number. `saturations` lists pairs of signals
+        (bit, slot number): a high bit sets the overflow flag of that product.
         """
         slot, carry = scheduler.begins_in, Value.cast(self.begin.carry)
         flags = Signal(self._slots)

@@ -44,11 +44,19 @@ class EntrywisePartialTrace(wiring.Component):
 
     @property
     def interval(self) -> int:
-        """Cycles between matrices: those that read the upper triangle, and one for the output."""
+        """The clock cycles that the block needs for each matrix.
+
+        It reads the 10 entries of the upper triangle, `units` per cycle, and takes one more cycle
+        to output the result.
+        """
         return -(-len(UPPER) // self.units) + 1
 
     def model(self, x: IntArray) -> IntArray:
-        """Return both partial traces, (..., 2, 2, 2, 2), of integer matrices (..., 4, 4, 2)."""
+        """Return both 2×2 partial traces of 4×4 complex integer matrices, as the hardware does.
+
+        `x` is (..., 4, 4, 2), with real and imaginary parts on the last axis. The result has the
+        shape (..., 2, 2, 2, 2): which trace, row, column, and real or imaginary part.
+        """
         return np.stack([fixed.partial_trace(x, keep) for keep in (0, 1)], axis=-4)
 
     def elaborate(self, platform: Any) -> Module:

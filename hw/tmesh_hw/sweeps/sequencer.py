@@ -87,9 +87,10 @@ class SweepSequencer(wiring.Component):
         return m
 
     def _count_links(self, m: Module) -> Value:
-        """Add counters for the current link and the current sweep, or pass over all links.
+        """Add the counters that step through the mesh's links and through the sweeps.
 
-        Return a bit that is high until the last link of the last sweep has started.
+        A sweep is one pass of gossip over all links. Return a bit that is high from the start of a
+        run until the last link of the last sweep has started.
         """
         order, remaining = Signal.like(self.start.payload, reset_less=True), Signal()
         ends_sweep, is_last_sweep = Signal(reset_less=True), Signal(reset_less=True)
@@ -115,13 +116,14 @@ class SweepSequencer(wiring.Component):
     def _address_qubits(
         self, m: Module, platform: Any, phase: Value, pair: data.View, launched: Value
     ) -> None:
-        """Drive the read and write addresses for gossip on one link: three qubits of each agent.
+        """Drive the memory addresses for one gossip step between the two agents of a mesh link.
 
-        The write addresses repeat the read addresses `latency` cycles later.
+        Each agent has three qubits in memory. All six are read, and each is written back
+        `self.latency` cycles after its read.
 
-        phase: a one-hot count of the cycles that a link takes.
-        pair: the link's two agents.
-        launched: high if a link is running in these cycles.
+        phase: a one-hot counter of the clock cycles within the step.
+        pair: the numbers of the two agents.
+        launched: high if a step is running; otherwise the addresses are marked invalid.
         """
         turns = [phase[end::STEP_CYCLES].any() for end in range(2)]
         steps = [phase.word_select(axis, STEP_CYCLES).any() for axis in range(AXES)]

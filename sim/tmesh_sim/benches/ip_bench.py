@@ -88,11 +88,17 @@ class IpBench:
         await RisingEdge(self.dut.aclk)
 
     async def get(self, address: int, size: int) -> Any:
-        """Read registers. Raises ``SimTimeoutError`` after 10,000 clocks without a response."""
+        """Read `size` bytes of the IP core's registers at `address`, over AXI-Lite.
+
+        Raises ``SimTimeoutError`` after 10,000 clock cycles without a response.
+        """
         return await with_timeout(self.registers.read(address, size), 100, "us")
 
     async def put(self, address: int, data: bytes) -> Any:
-        """Write registers. Raises ``SimTimeoutError`` after 10,000 clocks without a response."""
+        """Write `data` to the IP core's registers at `address`, over AXI-Lite.
+
+        Raises ``SimTimeoutError`` after 10,000 clock cycles without a response.
+        """
         return await with_timeout(self.registers.write(address, data), 100, "us")
 
     async def read(self, name: str) -> int:
@@ -114,7 +120,10 @@ class IpBench:
 
 @cocotb.test()
 async def replies_equal_the_model(dut: Any) -> None:
-    """Compare all replies with the model under four patterns of stalls, then check the counters."""
+    """Check that the IP core's replies equal the software model's, and that its counters are right.
+
+    The command and reply streams run under four patterns of random stalls.
+    """
     bench, clocks = IpBench(dut), Counter[str]()
     await bench.reset()
     cocotb.start_soon(count_waits(dut, clocks))
@@ -206,7 +215,7 @@ async def control_keeps_what_is_written(dut: Any) -> None:
 
 @cocotb.test()
 async def software_resets_the_engine(dut: Any) -> None:
-    """Check that a reset through `control` discards a partial packet and clears the counters."""
+    """Check that a reset by the register `control` drops a partial packet and clears counters."""
     bench = IpBench(dut)
     await bench.reset()
     identify, answer = frames("sent")[1], frames("expected")[1]

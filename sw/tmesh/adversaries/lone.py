@@ -1,4 +1,4 @@
-"""Builds a lone Byzantine agent for a real node, from the `byzantine` key of its settings."""
+"""Builds a Byzantine agent without accomplices, for a real node whose settings set `byzantine`."""
 
 import logging
 import random

@@ -5,18 +5,20 @@ finds a round R and a set P of authors that cite only each other after R. It pas
 opinions in round R all have one sign, say positive. That sign then lasts:
 
 1. In round R + 1, an author in P averages its opinion with those of the neighbours that it cites.
-2. These neighbours are in P. The test saw whom the author cites in round R + 1 or R, and an author
-   never adds a neighbour.
-3. A mean of opinions of at least one LSB is at least one LSB, also after amplification.
-4. So all of P are positive in round R + 1, and by induction ever after.
+2. These neighbours are in P. The test has seen the author's citations of round R + 1 or R, and an
+   author never starts to cite a further neighbour.
+3. Positive opinions are at least one LSB, and so is their mean, even after amplification.
+4. So all opinions in P are positive in round R + 1, and by induction ever after.
 
-At audit level `sampled`, R lies `horizon` rounds back, and P are the authors cited at that depth.
-The test requires the same authors one round later, so step 2 holds. An agent that cites an author
-that passed the test is in that author's P, and may amplify too.
+At audit level `sampled`, R is a fixed number of rounds back (the rule `horizon`). P is the set of
+authors whose statements of round R the agent cites, directly or indirectly. The test requires the
+same set for round R + 1, so step 2 holds. An agent that cites an author that passed the test is in
+that author's P, and may amplify too.
 
-The argument does not cover a liar's second version of a statement, agents that nobody in P cites,
-or agents that amplify because the averaging rounds ran out. Opinions can then split, which costs an
-epoch or a generation. The safety of certificates never depends on the test.
+The argument does not cover a liar that signs two versions of a statement, or agents that no author
+in P cites. Nor does it cover agents that amplify because they reached the limit on averaging
+rounds. Opinions can then split, and the agents need another epoch or generation. The safety of
+certificates never depends on the test.
 """
 
 import itertools
@@ -39,10 +41,11 @@ AHEAD = 64
 
 
 class Entry(NamedTuple):
-    """A checked statement, with a summary of all statements that it cites directly or indirectly.
+    """A checked statement, with a summary of its past: all that it cites, directly or indirectly.
 
-    `known` has, for each author, the highest round among its cited statements. `amplified` marks
-    the opinions that any cited statement amplifies. Both are empty at audit level `sampled`.
+    `known[a]` is the latest round of author a in the statement or its past. `amplified` is a
+    bitmask of the opinions that the statement or its past has amplified. At audit level `sampled`,
+    there is no summary, and both fields are empty.
     """
 
     statement: Statement
@@ -63,9 +66,11 @@ class Entry(NamedTuple):
 class History:
     """Stores the statements of one epoch and generation: one for each author and round.
 
-    A statement enters by `offer`, waits for the statements that it cites, and is added by `admit`
-    once checked. At audit level `sampled`, only statements of agent `me` and its drawn neighbours
-    are admitted. Other authors' statements are stored unchecked, because admitted ones cite them.
+    `offer` queues a new statement, which waits until the statements that it cites are stored. The
+    caller then checks it, and adds it with `admit`.
+
+    At audit level `sampled`, only the statements of agent `me` and of its current neighbours are
+    checked. Other authors' statements are stored unchecked, as inputs for those checks.
     """
 
     def __init__(self, rules: PlaceRules, me: int) -> None:
@@ -165,15 +170,17 @@ class History:
         return self._waiting.get(author, {}).get(count)
 
     def holds(self, ids: frozenset[bytes]) -> bool:
-        """Whether all statements with these ids are checked."""
+        """Whether this history has checked and stored every statement whose id is in `ids`."""
         return ids <= self._checked
 
     def continues(self, entry: Entry) -> bool:
-        """Tell whether a statement that another agent has checked can join this history at once.
+        """Tell whether the statement in `entry` can be added at once, without waiting in the queue.
 
-        `entry` holds the statement. It must be its author's next one, and not of round 0. This
-        history must have accepted all statements that it cites, and have none of its author's
-        queued.
+        Another agent has already checked the statement. It can be added if three conditions hold:
+
+        - It is its author's next statement in this history, and not of round 0.
+        - All statements that it cites are already checked here.
+        - No statement of its author is queued.
         """
         author, count = entry.statement.author, entry.statement.round
         return (
@@ -202,10 +209,10 @@ class History:
         return citations
 
     def _citation(self, author: int, count: int) -> Statement | None:
-        """Return the author's stored, possibly unchecked statement for round `count`, or None.
+        """Return an author's statement for round `count` from those stored unchecked, or None.
 
-        At audit level `sampled`, an agent stores statements without checking them, because the
-        statements that it does check cite them. At other levels the result is always None.
+        Only audit level `sampled` stores such statements, as inputs for auditing the neighbours'
+        statements. At other levels the result is always None.
         """
         standing = self._standing.get(author)
         if standing is not None and standing.round <= count:
@@ -234,10 +241,11 @@ class History:
         return entry
 
     def followers(self, statement: Statement) -> list[Statement]:
-        """Return the queued statements that may have been waiting for `statement`, to cite it.
+        """Return the queued statements that may be ready to check now that `statement` is stored.
 
-        The candidates are the next unchecked statement of its author, and of each drawn neighbour
-        of that author. Only those of a later round are returned.
+        A statement stays queued until all statements that it cites are stored. Only the author of
+        `statement` and that author's neighbours can cite it. The result has the next unchecked
+        statement of each of them, if it is of a later round than `statement`.
         """
         followers = list[Statement]()
         if self._waiting:
@@ -249,11 +257,11 @@ class History:
         return followers
 
     def doubtful(self) -> list[Statement]:
-        """Return the queued statements that cannot be checked without requesting what they cite.
+        """Return the queued statements whose cited statements this agent must request from a peer.
 
-        Each statement carries a hash of the statements that it cites. It is returned if that hash
-        does not match this agent's copies of them. At audit level `sampled`, it is also returned if
-        a copy is missing.
+        A statement carries one hash over all statements that it cites. It is returned if this
+        agent's copies of the cited statements give a different hash. At audit level `sampled`, it
+        is also returned if one of those copies is missing.
         """
         doubtful = []
         for waiting in self._waiting.values():
@@ -315,20 +323,21 @@ class History:
         return Frontier(present, signs)
 
     def tied(self, present: int, faults: int) -> int:
-        """Return a bitmask of the opinions on which the authors began in a tie, for the coin.
+        """Return a bitmask of the branchings at which the initial opinions are tied.
 
-        Only the authors in the bitmask `present` count. A sign, positive or negative, has support
-        if more than `faults` of them began with it. A tie means that both signs have support, or
-        neither has.
+        The shared coin breaks such ties. A sign, positive or negative, has support if more than
+        `faults` authors began with an opinion of that sign. A tie means that both signs have
+        support, or neither has. Only the authors in the bitmask `present` count.
         """
         sides = self.find_backed_sides(present, faults)
         return bitmap(place for place, side in enumerate(sides) if not side)
 
     def find_backed_sides(self, present: int, faults: int) -> list[int]:
-        """Return for each opinion the sign, 1 or −1, that more than `faults` authors began with.
+        """Return, for each branching, the sign that has support among the initial opinions.
 
-        The entry is 0 if that is true of both signs, or of neither. Only authors in the bitmask
-        `present` count. Authors that began from a locked outcome instead of evidence are left out.
+        A sign, 1 or −1, has support if more than `faults` authors began with an opinion of that
+        sign. The entry is 0 if both signs have support, or neither has. Only authors in the bitmask
+        `present` count, and only those that began from evidence rather than from a locked outcome.
         """
         entries = [self.at(author, 0) for author in bits(present)]
         openings = [entry.statement for entry in entries if entry and not entry.statement.lock]

@@ -46,13 +46,14 @@ class Place(NamedTuple):
 class Statement:
     """The signed opinions of `author` after `round` updates, in one epoch and generation.
 
-    A statement of round 0 cites nothing, and normally has the author's evidence. A later statement
-    cites its inputs: the previous round's statements of its author and of some neighbours.
+    A statement of round 0 cites nothing, and its opinions normally come from the author's evidence.
+    A later statement cites its inputs: the previous round's statements of its author and of some
+    neighbours.
 
-    - list_: a bitmask of the cited neighbours. Bit n is the author's n-th drawn neighbour.
+    - list_: a bitmask of the cited neighbours. Bit n is the author's n-th neighbour in the draw.
     - cites: one SHA-256 over the ids of all cited statements.
-    - lock: if not 0, the epoch of a lock. Round 0 then has the locked outcome instead of evidence.
-    - toss: the statement's use of the shared tie-breaking coin.
+    - lock: 0, or the epoch of a lock whose outcome the author took as its initial opinions.
+    - toss: the shared tie-breaking coin, if this statement publishes or applies it.
     - sight: a summary of earlier rounds, at audit level `sampled`.
 
     The constructor raises `InvalidInput` for malformed fields.

@@ -57,9 +57,10 @@ def arena(
     coin: flags.OldCoin = None,
     finality: flags.OldFinality = None,
 ) -> None:
-    """Measure a swarm against every kind of Byzantine agent, in rounds and message by message.
+    """Measure how well a simulated swarm decides against every kind of Byzantine agent.
 
-    The scenario's partitions and kills are left out.
+    Runs use a fast model without messages; --events adds runs that simulate every message. The
+    scenario's network partitions and killed agents are ignored.
     """
     from tmesh.adversaries import names
     from tmesh.campaigns import Store

@@ -36,7 +36,8 @@ def radio(
 ) -> None:
     """Measure bytes, airtime and time of a decision on one shared radio channel.
 
-    It varies the scenario `thousand`, and needs the extra bls. By default it runs 100 agents.
+    It simulates variants of the built-in scenario `thousand`, by default with 100 agents. It needs
+    the optional packages of `tmesh[bls]`.
     """
     from tmesh import checks
     from tmesh.experiments.radio import build_scenario, measure_costs, measure_run

@@ -35,10 +35,11 @@ OldFinality = Annotated[
 
 
 def apply_old_flags(scenario: Any, kappas: list[int] | None, **keys: int | None) -> list[Any]:
-    """Apply the first release's command-line flags to a scenario, and return the variants.
+    """Return copies of a scenario with the first release's deprecated command-line flags applied.
 
-    `keys` holds the flags' values, or None for an absent flag. The list has one scenario for each
-    value of --kappa in `kappas`, or a single one without that flag.
+    `kappas` lists the values of the repeatable flag --kappa. There is one copy for each value, or a
+    single copy if there are none. `keys` maps scenario keys to the other flags' values, with None
+    for a flag that was not given.
     """
     given = {key: value for key, value in keys.items() if value is not None}
     variants = [{**given, "kappa": kappa} for kappa in kappas or ()] or [given]

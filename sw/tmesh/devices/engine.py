@@ -148,11 +148,11 @@ class EngineDevice(CoreDevice):
 
     @contextlib.contextmanager
     def _count_saturations(self) -> Iterator[None]:
-        """Add the number of Bloch vectors that saturate in a ``with`` block to `saturations`.
+        """Count the Bloch vectors that the engine clips in a ``with`` block, in `self.saturations`.
 
-        A reply's saturation flag does not tell how many vectors saturated, but the engine's counter
-        does. Reading the counter costs a round trip, so it is read only at the first use and after
-        a flagged reply.
+        A reply only has a flag that says whether any vector was clipped, so the number comes from a
+        counter in the engine. Reading that counter costs a round trip. It is therefore read only at
+        the first use, and after a block in which a reply had the flag set.
         """
         if self._saturations_read is None:
             self._saturations_read = self._read_saturations()

@@ -20,10 +20,11 @@ _HEADER, _REPLY = packets.HEADER.itemsize // 4, packets.REPLY.itemsize // 4
 
 
 class Request(NamedTuple):
-    """A batch of packets for the engine: one of `command` for each of `arguments`.
+    """A batch of packets for the engine, all with the same `command`.
 
-    Each packet carries one row of `body`. `lengths` says how many integers of each row are sent, by
-    default all. `results` is the number of extra integers that follow each reply.
+    Packet i has `arguments[i]` in its header, and row i of `body` as its payload. Only the first
+    `lengths[i]` 32-bit integers of that row are sent, or all if `lengths` is None. `results` is the
+    number of 32-bit result integers that the engine appends to each reply.
     """
 
     command: Command
@@ -59,9 +60,11 @@ class Request(NamedTuple):
         return len(self.arguments) * self._count_reply_words(parts)
 
     def decode_replies(self, words: Words) -> tuple[Replies, Words]:
-        """Decode the engine's `words` into replies (n,) and their extra integers (n, results).
+        """Decode the `words` with which the engine answered this request's n packets.
 
-        Raises `EngineError` unless each reply has its packet's tag, and the status OK or VANISHED.
+        Returns the n reply records, and the result integers appended to them, (n, `self.results`).
+        Raises `EngineError` if a reply does not repeat its packet's tag, or reports an error. The
+        status VANISHED, which means that a weight was too small, does not count as an error.
         """
         command, parts = self.command, words.shape[1]
         size = self._count_reply_words(parts) * parts

@@ -35,7 +35,10 @@ class _SingleVoteInstance(Instance):
 
 
 class FloodedSumAgent(SectionAgent):
-    """Relays all openings, and then one vote of each agent. A quorum of equal votes decides."""
+    """A baseline agent that relays all openings, and then a single vote from each agent.
+
+    The decision is final once a quorum has voted for the same value.
+    """
 
     instance_class = _SingleVoteInstance
 

@@ -36,9 +36,10 @@ class Mesh:
 
 
 def draw_mesh(agents: int, seed: int, liars: int = 0, lie: str = MUTE) -> Mesh:
-    """Draw a random geometric mesh whose honest agents are connected, with `liars` colluders.
+    """Generate a test case for fusing frames: a random geometric mesh with `liars` colluders.
 
-    `lie` is `MUTE` or a key of `tmesh.adversaries.false_links.LINK_LIES`.
+    The honest agents are always connected. `lie` names the colluders' attack. It is `MUTE` if they
+    report no links, or else a key of `tmesh.adversaries.false_links.LINK_LIES`.
     """
     rng = np.random.default_rng(seed)
     shuffled = rng.permutation(agents).tolist()

@@ -51,9 +51,10 @@ def report(decisions: int) -> list[dict[str, Any]]:
 
 
 def simulated(loss: float, decisions: int, port: int) -> dict[str, Any]:
-    """Simulate seven nodes of *rounds*, with the same setup as the real ones.
+    """Simulate seven nodes of the protocol *rounds*, to compare them with real node processes.
 
-    Returns each decision's latency, and a node's statements and traffic per decision.
+    `loss` is the share of messages lost. Returns the seconds that each decision took, and the mean
+    statements and kilobytes sent per node and decision.
     """
     with tempfile.TemporaryDirectory() as place:
         homes = [Home(folder) for folder in folders(Path(place), NODES, port, rules=ROUNDS_RULES)]

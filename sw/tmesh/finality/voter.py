@@ -1,15 +1,15 @@
-"""One agent's voting in one decision: `Rules` with keys, signatures and a journal.
+"""One agent's voting in one decision: the voting rules, with signatures and a journal added.
 
-A Byzantine agent can make a voter store at most 167 votes. The voter keeps only the votes within
-`HORIZON` epochs of its current epoch. For each author and epoch, it keeps two attestations and two
-commits, as two already prove a lie. It also keeps a third attestation that is part of a quorum,
-each author's latest enter vote, and the highest lock. A vote beyond the horizon only shows that its
-author has entered that epoch.
+Memory is bounded: one Byzantine agent can make a voter store at most 167 votes. The voter keeps
+only the votes within `HORIZON` epochs of its current epoch. For each author and epoch, it keeps two
+attestations and two commits, as two different ones already prove a lie. It also keeps a third
+attestation that is part of a quorum, each author's latest enter vote, and the highest lock. A vote
+for a more distant future epoch only counts as its author's entry into that epoch.
 
 These limits do not block progress. A whole quorum of votes in one message counts in any epoch,
-unless another outcome has a quorum there. Old locks are therefore sent whole. An agent that is far
-behind jumps to the latest epoch that an honest agent has provably reached. Its neighbours then
-resend the votes that it dropped.
+unless another outcome has a quorum there. Agents therefore send all votes of an old lock in one
+message. An agent that is far behind jumps to the latest epoch that an honest agent has provably
+reached. Its neighbours then resend the votes that it dropped.
 """
 
 import dataclasses
@@ -54,7 +54,7 @@ NO_VOTES = cbor2.dumps([], canonical=True)
 
 
 class VoteJournal(Protocol):
-    """The storage interface that a `Voter` writes its votes to, as `tmesh.storage.Journal` has."""
+    """The interface of the durable storage for a `Voter`'s votes; see `tmesh.storage.Journal`."""
 
     path: Path
     records: list[bytes]
@@ -87,7 +87,10 @@ def pack(votes: Signed) -> bytes:
 
 
 def unpack(data: bytes) -> Signed:
-    """Decode the bytes of `pack`. Raises `InvalidInput` for malformed or non-canonical bytes."""
+    """Decode a message of signed votes, as `pack` encodes it, into signatures by vote and author.
+
+    Raises `InvalidInput` for malformed or non-canonical bytes.
+    """
     if data == NO_VOTES:
         return {}
     parts, votes, last = array("votes", loaded(data, BYTES)), dict[Vote, dict[int, bytes]](), None
@@ -106,10 +109,11 @@ def unpack(data: bytes) -> Signed:
 
 @dataclasses.dataclass(frozen=True)
 class Summary:
-    """The votes that an agent holds, each with the bitmask of its signers, in ascending order.
+    """A list of the votes that an agent holds, without their signatures, to send to neighbours.
 
-    A neighbour reads it to find the signatures that the agent lacks. Raises `InvalidInput` for
-    fields that `decode` would refuse.
+    A neighbour reads it to find the signatures that the agent lacks. `known` pairs each vote with
+    the bitmask of its signers. Raises `InvalidInput` if a pair is malformed, or if the votes are
+    repeated or not in ascending order.
     """
 
     known: tuple[tuple[Vote, int], ...]
@@ -180,11 +184,13 @@ class Summary:
 
 
 class Voter:
-    """One agent's voting in one decision: it signs votes, verifies others', and applies `Rules`.
+    """One agent's voting in one decision: it signs its votes, and verifies and counts the others'.
 
-    The voter appends `Begin`, `Start` and `Final` messages to `replies`, and the caller must act on
-    them. The agent's signatures are written to `journal` before they can be sent. After a restart
-    with the same journal, the agent has all its votes and the lock behind its last commit. Each
+    The voter appends messages to the list `replies`, and the caller must act on them. `Begin`
+    announces a new epoch, `Start` requests an epoch's timer, and `Final` announces the result.
+
+    The agent's signatures are written to `journal` before they can be sent. After a restart with
+    the same journal, the agent has all its votes, and the lock that justified its last commit. Each
     decision needs a separate journal.
 
     Each call writes its changes as one journal record before it applies them. After an ``OSError``
@@ -241,9 +247,11 @@ class Voter:
     def divided(self) -> bool:
         """Whether the agents disagree in epoch 1, so that the caller may end that epoch early.
 
-        True if all deciders but `faults` have attested, and not all for the same outcome. Always
-        False after epoch 1. Otherwise one Byzantine vote could cut every epoch short, before a slow
-        honest agent completes the quorum.
+        True once n − f agents have attested, and not all for the same outcome. Here n agents may
+        vote, and up to f of them are Byzantine.
+
+        After epoch 1 the result is always False. If every epoch could end early, one Byzantine vote
+        could prevent a decision for ever, by ending each epoch before slow honest agents vote.
         """
         if self.epoch > 1:
             return False
@@ -329,11 +337,11 @@ class Voter:
         return summary
 
     def lacking(self, summary: Summary, limit: int | None = None) -> Signed:
-        """Select the signatures to send to a neighbour, given the `summary` of those that it has.
+        """Select the vote signatures to send to a neighbour, whose `summary` lists those it has.
 
-        At most `limit` signatures are returned. Priority goes to those that show the neighbour that
-        an agent has reached a later epoch. After that, votes nearer to the current epoch come
-        first, and this agent's signature precedes the others'.
+        At most `limit` signatures are returned. First come those that tell the neighbour that their
+        signer is in a later epoch than the neighbour knew. Within that group and the rest, votes
+        nearer to the current epoch come first. For each vote, this agent's signature comes first.
 
         Two cases ignore `limit`. A lock from a much earlier epoch is sent whole, because the
         neighbour would drop its votes if they arrived singly. Once the decision is final, the
@@ -475,10 +483,11 @@ def read_record(record: bytes) -> tuple[list[Any], Any]:
 
 
 class _Draft:
-    """Pending changes to a `Voter`, which take effect only once they are in its journal.
+    """Pending changes to a `Voter`, which take effect only once they are written to its journal.
 
-    The journal record holds the agent's new votes, and the lock behind its last commit or the final
-    certificate. After a crash, the agent can thus still show that lock to other agents.
+    They are written as one record, which holds the agent's new votes. It may also hold the final
+    certificate, or the lock that justified the agent's last commit. After a crash, the agent can
+    thus still show that lock to other agents.
     """
 
     def __init__(self, voter: Voter) -> None:
@@ -490,16 +499,16 @@ class _Draft:
         self._proof: Certificate | None = None
 
     def hear(self, vote: Vote, signed: dict[int, bytes]) -> None:
-        """Add verified signatures of a vote to this draft, and run the voting rules on them."""
+        """Add a vote's verified signatures to this pending update, and run the voting rules."""
         self.store(vote, signed)
         self.step(Heard(vote, bitmap(signed)))
 
     def store(self, vote: Vote, signed: dict[int, bytes]) -> None:
-        """Add verified signatures of a vote to this draft, without running the voting rules."""
+        """Add a vote's verified signatures to this pending update, but skip the voting rules."""
         self.signatures.setdefault(vote, {}).update(signed)
 
     def end(self, final: Certificate) -> None:
-        """Restore the state of a decision that the journal shows as final."""
+        """Mark the decision as final after a restart, given its certificate from the journal."""
         tallies = dict(self.state.tallies)
         tallies[final.vote] = tallies.get(final.vote, 0) | final.signers
         known = tuple(sorted(tallies.items()))
@@ -513,10 +522,11 @@ class _Draft:
         self.act(replies)
 
     def act(self, replies: Iterable[Reply]) -> None:
-        """Carry out the actions that the voting rules returned in `replies`.
+        """Carry out `replies`, the actions that the voting rules request, in this pending update.
 
-        `Sign` signs a vote, and for a commit also builds the lock behind it. `Final` builds the
-        certificate. All replies but `Sign` are queued for the voter's caller.
+        For a `Sign` action, sign its vote; for a commit, also assemble the lock that justifies it.
+        For a `Final` action, assemble the certificate. Every action except `Sign` is also queued
+        for the code that uses the `Voter`.
         """
         for reply in replies:
             match reply:

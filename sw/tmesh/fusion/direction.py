@@ -16,16 +16,17 @@ from tmesh.numeric import FloatArray, IntArray
 
 @dataclasses.dataclass(frozen=True, init=False)
 class Direction:
-    """Evidence for a direction in space.
+    """An agent's measurement of a direction in space, as evidence for fusion.
 
     Parameters
     ----------
     vector
-        Three numbers, (3,). Their length does not count.
+        The direction as x, y and z. Any length but zero will do.
     tolerance_degrees
         The angle by which honest reports may differ, from 0.01 to 180.
     frames
-        The `Value` of a frames decision, if `vector` is in the author's own frame.
+        The `Value` of an earlier decision on a common frame. Pass it if `vector` is in the agent's
+        own coordinates, so that it can be rotated into the common frame.
 
     Raises
     ------
@@ -54,7 +55,11 @@ class Direction:
 
 
 class DirectionKind(PureStateKind[Direction]):
-    """Fuses directions into their mean: the dominant eigenvector of the mixed qubits."""
+    """Fuses the agents' measured directions into their mean direction.
+
+    Each direction becomes the qubit state with that Bloch vector. The mean is the dominant
+    eigenvector of the mixture of these states.
+    """
 
     name = "direction"
     code = 3

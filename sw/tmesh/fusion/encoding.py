@@ -1,4 +1,7 @@
-"""Fields of reports and values. Each field has one encoding, and the reader refuses any other."""
+"""Encodes and reads the binary fields, such as integers and flags, of reports and fused values.
+
+Each value of a field has exactly one valid encoding, and the reader refuses any other.
+"""
 
 from tmesh.errors import InvalidInput
 
@@ -37,7 +40,7 @@ class Reader:
         return field
 
     def read_unsigned(self, name: str, size: int, least: int, most: int) -> int:
-        """Read a big-endian number of `size` bytes, from `least` to `most`."""
+        """Read a big-endian integer of `size` bytes, which must lie between `least` and `most`."""
         return _check_range(name, int.from_bytes(self.read_bytes(name, size)), least, most)
 
     def read_flag(self, name: str) -> bool:
@@ -45,7 +48,10 @@ class Reader:
         return bool(self.read_unsigned(name, 1, 0, 1))
 
     def read_varint(self, name: str, least: int, most: int) -> int:
-        """Read a number from `least` to `most`, as `encode_varint` writes it."""
+        """Read an unsigned LEB128 integer, and check that it lies between `least` and `most`.
+
+        `name` is the field's name in error messages.
+        """
         number = 0
         for place in range(_VARINT_BYTES):
             (byte,) = self.read_bytes(name, 1)

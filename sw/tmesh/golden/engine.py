@@ -29,10 +29,11 @@ _HEADER = packets.HEADER.itemsize // 4
 
 
 class EngineModel:
-    """A model of the engine that executes packets one by one.
+    """A bit-exact software model of the engine, which executes command packets one by one.
 
-    It keeps the resident states (rows, banks, 3), the operators and the counters. Counters of
-    clocks stay 0. `digest` is the build digest that IDENTIFY reports.
+    Like the hardware, it stores Bloch vectors (rows, banks, 3), gossip operators and performance
+    counters. It has no clock, so the counters of clock cycles stay 0. `digest` is the id of the
+    gateware build, which the command IDENTIFY reports.
     """
 
     def __init__(self, config: CoreConfig, digest: int = 0) -> None:
@@ -45,10 +46,11 @@ class EngineModel:
         self._saturated, self._results = False, np.zeros(0, dtype=np.int64)
 
     def execute(self, packet: Words) -> Words:
-        """Execute one packet and return its reply; both are uint32 arrays (words, link/32).
+        """Execute one command packet, and return its reply.
 
-        A bad command gets a reply with an error status. Raises `InvalidInput` for an array of
-        another type or shape.
+        Both are uint32 arrays with one row for each word of the link, so a 128-bit link has four
+        columns. A bad command gets a reply with an error status. Raises `InvalidInput` for an array
+        of another type or shape.
         """
         parts = self.config.link // packets.INTEGER
         if packet.dtype != np.uint32 or packet.ndim != 2 or packet.shape[1] != parts:
@@ -224,11 +226,11 @@ class EngineModel:
         return Status.OK
 
     def _settle_and_count(self, fraction: fractions.Fraction, squarings: int) -> IntArray:
-        """Finish an update of a state: divide `fraction` out, and return the Bloch vector (1, 3).
+        """Turn a state given as a fraction into a purified Bloch vector (1, 3), and return that.
 
-        `fraction` holds the vector's numerator and denominator. After the division, the state is
-        purified by applying ρ → ρ²/Tr ρ² `squarings` times. The engine's counters record the
-        operation and any saturation.
+        `fraction` holds the vector's numerator and denominator. After the division, the state's
+        density matrix ρ is replaced by ρ²/Tr ρ², `squarings` times. The engine's counters record
+        the operation and any saturation.
         """
         r, saturated = fractions.settle(fraction, squarings, self.config.f)
         self.counters[Counter.ROUNDS] += 1

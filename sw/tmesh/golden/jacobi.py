@@ -188,9 +188,10 @@ def _solve_pairs(
 ) -> tuple[IntArray, IntArray]:
     """Start a Jacobi step: diagonalise each 2×2 block on the diagonal of `matrix`, in place.
 
-    Returns two arrays (..., n/2) of angles in half turns: the phase of each block's off-diagonal
-    entry, and twice the block's rotation angle. Unless `spared` is None, a block is not rotated if
-    that entry's magnitude is below 2^`spared`.
+    For n×n matrices, returns two arrays (..., n/2) of fixed-point angles in units of π. The first
+    has the phase of each block's off-diagonal entry, and the second twice the block's rotation
+    angle. If `spared` is not None, blocks whose off-diagonal integer is smaller than 2^`spared` in
+    magnitude are not rotated.
     """
     re, im = matrix[..., 0], matrix[..., 1]
     p = np.arange(0, re.shape[-1], 2)
@@ -214,8 +215,9 @@ def _turn_block(
 ) -> None:
     """Apply a Jacobi step's rotations to one off-diagonal 2×2 block of `matrix`, in place.
 
-    The block has the rows 2j, 2j + 1 and the columns 2k, 2k + 1. `phases` holds the step's phase
-    for each pair of indices, and `turns` twice its rotation angle, both in half turns.
+    The block has the rows 2j, 2j + 1 and the columns 2k, 2k + 1. For each such pair of indices, the
+    step has a phase shift and a plane rotation. `phases` holds the phase shifts, and `turns` twice
+    the rotation angles, both in fixed point and in units of π.
     """
     a, b, c, d = (matrix[..., 2 * j + row, 2 * k + col, :] for row in (0, 1) for col in (0, 1))
     phi_j, phi_k = phases[..., j], phases[..., k]
@@ -249,5 +251,8 @@ def _permute_indices(matrix: IntArray, places: IntArray) -> IntArray:
 
 
 def to_format(x: IntArray, f: int) -> tuple[IntArray, BoolArray]:
-    """Round from the CORDIC's fraction bits to Q(2, f); return the values and overflow flags."""
+    """Round results of the eigensolver from its finer internal format to Q(2, f).
+
+    Returns the rounded values, and flags that mark the ones that were clipped.
+    """
     return saturate(round_shift(x, CordicFormat(f).fraction - f), f + 2)

@@ -97,7 +97,7 @@ class Counter(Described):
 
 
 def bundle_bits(lanes: int) -> int:
-    """Return the size in bits of a bundle with `lanes` slots."""
+    """Return the size in bits of a bundle, which holds one gossip operation for each of `lanes`."""
     return 64 if lanes == 1 else 128
 
 

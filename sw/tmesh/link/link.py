@@ -43,15 +43,15 @@ _FLIGHT = _TURN // 4
 class Link:
     """A reliable connection to a board's engine, which delivers each word once and in order.
 
-    name: the board's name in error messages.
-    transport: a function that opens the serial port or socket, and returns it as a `Transport`.
-    bits: the word size.
-    timeout: seconds without progress before the link gives up.
-    patience: seconds of silence before the link asks the board to resend. The wait doubles with
-    each failed request, up to `PATIENCE` times this value. If bytes arrive but bring no progress,
-    the link asks after that longest wait.
-    clock: a function that returns the time in seconds.
-    draw: a function that returns a random integer below its argument, to choose a session number.
+    - name: the board's name in error messages.
+    - transport: a function that opens the serial port or socket, and returns it as a `Transport`.
+    - bits: the word size.
+    - timeout: seconds without progress before the link gives up.
+    - patience: seconds of silence before the link asks the board to resend. This wait doubles with
+      each failed request, up to a maximum of 4 times `patience`. If bytes arrive but bring no
+      progress, the link waits for that maximum before it asks.
+    - clock: a function that returns the time in seconds.
+    - draw: a function that returns a random integer below its argument, to choose a session number.
     """
 
     #: Positions and sessions count modulo this; the most words in flight to the board.
@@ -113,7 +113,11 @@ class Link:
         return self._kept * self.bits // 8, self._expected * self.bits // 8
 
     def _choose_sizes(self) -> tuple[int, int, int]:
-        """Return bytes per word in a frame, words per frame, and the receive window in words."""
+        """Return three sizes for the link to the board, which follow from its word width.
+
+        They are the bytes that a word takes in a frame, the most words in a frame, and the host's
+        receive window in words.
+        """
         size = self.bits // 8 + 1
         return size, frames.words_per_frame(self.bits), WINDOW // size
 
@@ -157,7 +161,10 @@ class Link:
         raise LinkError(f"{self.name}: no answer within {self._timeout:g} s")
 
     def _await_resets(self, transport: Transport) -> Iterator[Header]:
-        """Yield the header of each RESET frame from the board, for twice `patience` seconds."""
+        """Listen for the board's answer to a reset, and yield the header of each RESET frame.
+
+        Listening lasts twice the link's retransmission timeout, `patience`.
+        """
         again = self._clock() + 2 * self._patience
         while self._clock() < again:
             for content in self._receive(transport.read()):
@@ -165,7 +172,10 @@ class Link:
                     yield content[0]
 
     def _check_board(self, reset: Header) -> None:
-        """Raise `LinkError` if the board's RESET shows another version or size of words."""
+        """Check that the board has the host's protocol version and word size, or raise `LinkError`.
+
+        `reset` is the header of the RESET frame that the board sent while connecting.
+        """
         if reset.version != frames.VERSION:
             raise LinkError(
                 f"{self.name}: the board's link has version {reset.version}, not {frames.VERSION}"

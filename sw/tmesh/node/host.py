@@ -39,11 +39,12 @@ BUSY_PERIODS = 5
 
 
 class Host(abc.ABC):
-    """Runs the agent of the node folder `home` in the asyncio event loop.
+    """Runs a node's agent in the asyncio event loop; `home` is the node's folder.
 
-    The host's files are closed with `stack`. The future `stopped` completes when the agent stops.
-    It holds the exception if a failure, such as of the disk or the device, was the cause.
-    `succeeded` is true if the agent stopped because the swarm changed its members.
+    The files that the host opens are closed when the exit stack `stack` closes. The future
+    `stopped` completes when the agent stops. It holds the exception if a failure, such as of the
+    disk or the device, was the cause. The attribute `succeeded` is true if the agent stopped
+    because the swarm changed its members.
     """
 
     agent: Machine
@@ -136,7 +137,10 @@ class Host(abc.ABC):
 
     @abc.abstractmethod
     async def decide(self, decision: Decision, evidence: Evidence | None) -> Certificate:
-        """State evidence and wait for the certificate; see `tmesh.Node.decide`."""
+        """Submit this node's evidence for a decision, and wait for the certificate.
+
+        This implements `tmesh.Node.decide`.
+        """
 
     @abc.abstractmethod
     async def amend(self, proposal: Swarm) -> Certificate:
@@ -302,8 +306,9 @@ class Host(abc.ABC):
     def _keep_up(self) -> None:
         """Run the node's periodic maintenance, and schedule the next run.
 
-        It writes journal and archive, and may ask one peer for missed certificates. It also logs
-        when the node gains or loses a quorum of reachable members.
+        It writes pending records and certificates to disk, and may ask one peer for certificates
+        that this node missed. It also logs when the node gains or loses a quorum of reachable
+        members.
         """
         self._loop.call_later(PERIOD, self._run, self._keep_up)
         self._records.write()

@@ -125,7 +125,10 @@ class _Charter(Settings):
 
     @model_serializer(mode="wrap")
     def _omit_unused(self, serialise: SerializerFunctionWrapHandler) -> dict[str, Any]:
-        """Serialise without an empty `sections` or `members`, which older releases cannot read."""
+        """Serialise the model, but omit the fields `sections` and `members` if they are empty.
+
+        Older releases cannot read a swarm file that has these empty fields.
+        """
         fields = serialise(self)
         for key in ("sections", "members"):
             if not fields.get(key):
@@ -134,7 +137,7 @@ class _Charter(Settings):
 
 
 class Earlier(_Charter):
-    """An earlier genesis in a swarm file, with the certificate that replaced it."""
+    """A former genesis in a swarm file, with the certificate of the vote that replaced it."""
 
     keys: Annotated[tuple[Key, ...], Field(strict=False, min_length=1)]
     """Public keys of agents 0 to n − 1."""
@@ -145,10 +148,11 @@ class Earlier(_Charter):
 
 
 class Swarm(_Charter):
-    """A swarm file: the members in the order of their numbers, the fault bound and the rules.
+    """The content of a swarm file: the members' cards by agent number, the fault bound and rules.
 
-    A swarm that changed its members has its earlier geneses, too. So certificates stay verifiable,
-    and everybody can check that the present members were chosen by those before them.
+    If the swarm has changed its members, the file also lists all earlier geneses. Old certificates
+    thus stay verifiable, and anybody can check that each set of members was chosen by the one
+    before.
     """
 
     members: Annotated[tuple[Member, ...], Field(strict=False, min_length=1)]
@@ -220,13 +224,14 @@ class Swarm(_Charter):
         return swarm
 
     def parse_later(self, text: bytes, is_approved: Callable[[bytes], bool] | None = None) -> Self:
-        """Parse a swarm file from another node, and check that it descends from this swarm.
+        """Parse a swarm file from another node, and check that it validly continues this swarm.
 
-        Each later genesis needs its predecessor's certificate. With the callback `is_approved`, the
-        file must instead be a proposal for the next genesis, whose id the callback accepts. Raises
-        `InvalidInput`.
+        The file must begin with this swarm's geneses. Each further genesis needs a certificate from
+        the members of the one before. If `is_approved` is given, the file must instead add exactly
+        one genesis, which needs no certificate yet. `is_approved` must then return True for that
+        genesis's id. Raises `InvalidInput` if a check fails.
 
-        These checks precede the validation of the members' keys. Otherwise a forged file with
+        The members' keys are validated last, because that is slow. Otherwise a forged file with
         thousands of keys could block the node.
         """
         swarm = self.model_validate_json(text)
@@ -253,10 +258,11 @@ class Swarm(_Charter):
         faults: int | None = None,
         rules: SwarmRules | SectionRules | None = None,
     ) -> Self:
-        """Return a proposal: the swarm that replaces this one once its members certify it.
+        """Return a proposed new swarm, which replaces this one once the present members certify it.
 
-        Passing `rules` of the protocol *sections* moves a swarm of *rounds* to it, irreversibly. In
-        *sections*, a new member takes over a departing member's number and team memberships.
+        If this swarm runs the protocol *rounds*, passing `rules` of the protocol *sections*
+        switches it to *sections* for good. In *sections*, a new member takes over a departing
+        member's agent number and teams.
         """
         keys = tuple(member.key for member in self.members)
         present = Earlier(keys=keys, faults=self.faults, rules=self.rules, sections=self.sections)
@@ -282,7 +288,7 @@ class Swarm(_Charter):
 
     @property
     def proposed(self) -> bool:
-        """Whether this is a proposal that the previous members have not certified yet."""
+        """Whether this is a proposed new swarm that the old members have not certified yet."""
         return bool(self.earlier) and not self.earlier[-1].certificate
 
     def check(self) -> None:
@@ -335,9 +341,11 @@ class Swarm(_Charter):
 
     @property
     def root_generation(self) -> int:
-        """The number of the first genesis whose members write seals when they are replaced.
+        """The index in `geneses` of the oldest genesis whose members write seals when replaced.
 
-        It is 0, unless the swarm has run *rounds*: then it is the last genesis of that protocol.
+        Seals pass certificates and locks on to new members that run the protocol *sections*. The
+        index is 0 if the swarm has always run *sections*. Otherwise it is that of the last genesis
+        that ran the older protocol *rounds*.
         """
         return max(0, sum(genesis.sections is None for genesis in self.geneses) - 1)
 
@@ -396,18 +404,27 @@ def seat_members(
 
 
 def succession(genesis: Genesis, successor: Genesis) -> Decision:
-    """Return the yes/no decision by which a genesis of *rounds* approves a successor."""
+    """Return the yes/no decision in which the members of `genesis` vote to adopt `successor`.
+
+    This is how a swarm that runs the protocol *rounds* changes its members or rules.
+    """
     resource = SUCCESSION + successor.id.hex()
     return Decision.of_all(resource.encode(), len(genesis.keys), genesis.faults)
 
 
 def name_reserved_slot(genesis: Genesis) -> Slot:
-    """Return the slot in which a genesis of *sections* chooses the id of its successor."""
+    """Return the slot in which the members of `genesis` vote on the id of the next genesis.
+
+    This is how a swarm that runs the protocol *sections* changes its members or rules.
+    """
     return Slot(f"{SUCCESSION}after {genesis.id.hex()}")
 
 
 def names_deciders_of(certificate: Certificate, genesis: Genesis) -> bool:
-    """Return whether a certificate names the voters and fault bound that `genesis` sets for it."""
+    """Return whether a certificate states the right voters and fault bound for its resource.
+
+    The right ones are those that `genesis` assigns to that resource. Signatures are not checked.
+    """
     decision = certificate.decision
     return (decision.agents, decision.faults) == genesis.find_deciders(decision.resource)
 
@@ -468,7 +485,7 @@ def link_key(secret: bytes) -> X25519PrivateKey:
 
 
 def _signed(link: str, address: str) -> bytes:
-    """Return the bytes that a member signs on its card: the link key and the address."""
+    """Return the bytes that a member signs on its card: its key for datagrams, and its address."""
     return cbor2.dumps([DOMAIN, bytes.fromhex(link), address], canonical=True)
 
 

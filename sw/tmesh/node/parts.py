@@ -80,10 +80,12 @@ class Sender:
 
 @dataclasses.dataclass
 class _Partial:
-    """A message that is being reassembled.
+    """A long message that is being reassembled from its numbered parts.
 
-    asked: the parts that the peer is about to send. since: the time of the last part or request.
-    tries: the requests since the last part.
+    - parts: the bytes of each part, or None while it is missing.
+    - asked: the numbers of the parts that the peer is expected to send next.
+    - since: the time when a part last arrived or was last requested.
+    - tries: how many requests were sent since a part last arrived.
     """
 
     parts: list[bytes | None]

@@ -24,10 +24,11 @@ Estate = tuple[int, str]
 
 @dataclasses.dataclass(frozen=True)
 class Seal:
-    """A member's signed record of its certificates and locks when it stopped voting in an estate.
+    """A member's signed list of the certificates and locks that it held when its genesis ended.
 
-    The seal lists only the archive keys of the certificates. Nodes fetch the certificates
-    separately.
+    New members read seals, so that they never contradict an earlier decision. A seal covers one
+    estate, that is, one team's slots in one genesis. It holds the locks in full, but only the
+    lookup keys of the certificates, which nodes fetch separately.
     """
 
     estate: Estate
@@ -40,9 +41,10 @@ class Seal:
     def sign(
         cls, signer: Signer, estate: Estate, keys: Iterable[bytes], locks: Iterable[Certificate]
     ) -> Self:
-        """Build and sign the seal of an estate from certificates' archive `keys`, and `locks`.
+        """Build and sign a seal: a member's list of its certificates and locks in `estate`.
 
-        `signer` must be the author's signer in the genesis that the estate belongs to.
+        `keys` are the keys under which the node's archive stores the certificates. `signer` must
+        sign as that member in the estate's genesis, which may be older than the present one.
         """
         keys, locks = frozenset(keys), tuple(locks)
         content = sorted(keys), [lock.encoded for lock in locks]
@@ -66,7 +68,11 @@ class Seal:
 
 
 def read_estate(generation: object, prefix: object, swarm: Swarm) -> Estate:
-    """Validate a received generation and team prefix as an estate. Raises `InvalidInput`."""
+    """Check two untrusted fields of a message, and return them as the estate (generation, prefix).
+
+    `generation` must be the number of an earlier genesis of `swarm` that has seals. `prefix` must
+    identify a team in that genesis. Raises `InvalidInput` otherwise.
+    """
     sealed = number("generation", generation, swarm.root_generation, swarm.generation)
     if not isinstance(prefix, str) or prefix not in swarm.geneses[sealed].deciders:
         raise InvalidInput("prefix: no team has it")

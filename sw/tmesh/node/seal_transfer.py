@@ -52,7 +52,10 @@ class SealTransfer:
                 del self._downloads[key]
 
     def awaits_certificates(self, station: int) -> bool:
-        """Return whether a seal from a neighbour names certificates that the archive lacks."""
+        """Return whether a seal downloaded from the neighbour `station` still waits to be stored.
+
+        A seal waits until this node has fetched all certificates that the seal lists.
+        """
         return any(key[0] == station and download.seal for key, download in self._downloads.items())
 
     def build_requests(self, station: int) -> Iterator[bytes]:

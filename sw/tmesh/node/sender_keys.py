@@ -68,14 +68,17 @@ class SenderKeys:
         self._neighbours[station].hears_me = hears_me
 
     def seal_frame(self, frame: bytes) -> bytes:
-        """Sign and encrypt a frame of up to `FRAME_BYTES`, and return the datagram."""
+        """Sign and encrypt a payload of up to `FRAME_BYTES` bytes into a multicast datagram."""
         self._counter += 1
         head = _HEAD.pack(VERSION, self._me, self._counter.to_bytes(6))
         content = self._signer.sign(head + frame) + frame
         return head + ChaCha20Poly1305(self._key).encrypt(_make_nonce(head), content, None)
 
     def open_datagram(self, data: bytes, now: float) -> tuple[int, bytes] | None:
-        """Return the sender and frame of a fresh, authentic datagram, or else None."""
+        """Decrypt and verify a multicast datagram; return its sender's station and its payload.
+
+        Returns None if the datagram is malformed, forged, replayed or from an unknown sender.
+        """
         if not _HEAD.size < len(data) <= DATAGRAM_BYTES:
             return None
         head, sealed = data[: _HEAD.size], data[_HEAD.size :]

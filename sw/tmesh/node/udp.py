@@ -137,10 +137,10 @@ class UdpWire:
             self._note_problem(peer.number, name, None)
 
     def _note_problem(self, number: int, target: str | Address, problem: str | None) -> None:
-        """Record why a peer's host name or address `target` fails; a `problem` of None clears it.
+        """Record why sending to peer `number` at `target`, a host name or an address, fails.
 
-        Then update `Peer.problem` with the reasons for the name and addresses that are still in
-        use.
+        A `problem` of None clears the record for `target`. The peer's `problem` attribute then
+        lists the recorded reasons for all its names and addresses that are still in use.
         """
         peer = self._peers[number]
         known = {**self._problems[number], target: problem}

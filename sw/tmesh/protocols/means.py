@@ -30,15 +30,21 @@ class LinearGossip(Protocol):
         return (self.words < 0).astype(np.int64)
 
     def claims(self, lies: IntArray, truth: FloatArray, step: int) -> FloatArray:
-        """Return the Byzantine agents' answers: +1 to push outcome 0, or −1 to push outcome 1."""
+        """Return the numbers with which Byzantine peers answer a poll, to mislead the askers.
+
+        `lies` has the outcome to push on each asking agent. Outcome 0 is sent as +1, and 1 as −1.
+        """
         return super().claims(1 - 2 * lies, truth, step)
 
     def ask(self, agents: IntArray, step: int) -> IntArray:
-        """Return all neighbours of each agent as its peers."""
+        """Return the peers that each of `agents` polls in a step: all its neighbours."""
         return self.game.neighbours[agents]
 
     def hear(self, heard: Heard) -> None:
-        """Average each agent's value with its answers, and decide once the value has settled."""
+        """Average each agent's value with its neighbours' answers in `heard`.
+
+        An agent decides once its value has barely changed for several steps.
+        """
         agents, own = heard.agents, self.words[heard.agents]
         new = self.mix(own, heard.answers, self.game.faults)
         self._calm[agents] = np.where(np.abs(new - own) < STEP, self._calm[agents] + 1, 0)

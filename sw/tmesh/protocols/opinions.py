@@ -21,7 +21,7 @@ class _Dynamics(Protocol):
     asked: ClassVar[int]
 
     def ask(self, agents: IntArray, step: int) -> IntArray:
-        """Return `asked` random neighbours of each agent."""
+        """Choose `self.asked` random neighbours for each of `agents` to poll in this step."""
         return self.game.sample(agents, self.asked)
 
     def hear(self, heard: Heard) -> None:
@@ -58,7 +58,10 @@ class ThreeMajority(_Dynamics):
 
     @staticmethod
     def update(own: FloatArray, answers: FloatArray) -> FloatArray:
-        """Return the majority of the three answers. On a tie the agent keeps its outcome."""
+        """Return each agent's next outcome: the majority of its three polled neighbours' answers.
+
+        If missing answers cause a tie, the agent keeps its current outcome, `own`.
+        """
         lead = np.sum(answers == 1, axis=1) - np.sum(answers == 0, axis=1)
         return np.where(lead == 0, own, lead > 0)
 

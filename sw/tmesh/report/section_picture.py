@@ -105,7 +105,11 @@ def list_panels(result: SectionResult, answer: Answer) -> list[Panel]:
 
 
 def draw_progress(result: SectionResult, axes: Axes) -> None:
-    """Plot over time the shares of all openings and certificates that honest agents hold."""
+    """Plot the progress of a run over time, as two curves from 0 to 100 %.
+
+    One shows how many of the openings the honest agents hold, and the other how many of the
+    certificates. Partitions of the mesh are shaded.
+    """
     times = [row["time"] for row in result.history]
     for key, label, colour in (("openings", "openings", _GREY), ("decided", "certificates", _BLUE)):
         axes.plot(times, [row[key] for row in result.history], color=colour, label=label)
@@ -160,7 +164,7 @@ def _draw_agents(axes: Axes, result: SectionResult, arrows: Arrows) -> None:
 
 
 def _draw_points(axes: Axes, places: FloatArray, arrows: Arrows, symbol: str) -> None:
-    """Draw the agents' points on a map, each with a line to its agent to show whose it is."""
+    """Draw on a map the point that each agent holds, with a line from the agent to that point."""
     ties = [(places[agent], point, (np.nan, np.nan)) for agent, point in arrows.points.items()]
     _draw_symbols(axes, np.array([end for tie in ties for end in tie]), "agent to its point")
     _draw_symbols(axes, np.array(list(arrows.points.values())), symbol)

@@ -82,7 +82,7 @@ class SlotCertificate:
 
     @property
     def epoch(self) -> int:
-        """The epoch of the votes."""
+        """The epoch in which the certificate's votes were cast."""
         return self.topic.epoch
 
     @property

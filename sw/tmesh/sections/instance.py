@@ -55,18 +55,20 @@ class Instance:
     def is_established(self) -> bool:
         """Whether the openings or a lock prove that an honest agent takes part in this slot.
 
-        The agent then keeps the slot in memory, even if no member offers it any more.
+        Such a slot is not an invention of Byzantine agents. The agent therefore keeps it in memory,
+        even when no member requests that any more.
         """
         section, faults = self.section, self.scope.deciders.faults
         authors = section.covered if section.has_enough_witnesses else section.witnesses
         return authors.bit_count() > faults or self.ballot.best is not None
 
     def take_openings(self, gossip: Gossip) -> Gossip | None:
-        """Store a radio message's new openings by a fast path, if it has no other news.
+        """Store the openings in a received radio message by a fast path, if that is all it needs.
 
-        The fast path applies if the openings are too few to let the agent vote, and returns None.
-        Otherwise the message is returned for full processing, stripped of known items and outdated
-        locks. Raises `InvalidInput` for an invalid opening or lock.
+        The fast path applies if the message's only news is openings, and too few to let the agent
+        vote. The result is then None. Otherwise nothing is stored, and the message is returned for
+        full processing, without its known items and outdated lock. Raises `InvalidInput` for an
+        invalid opening or lock.
         """
         items = self.scope.pool.drop_known(gossip.items) if gossip.items else []
         best, lock = self.ballot.best, gossip.certificate
@@ -172,9 +174,9 @@ class Instance:
     def _attest_early(self) -> None:
         """Attest a value without waiting for more openings, if they could not change it.
 
-        There are two such cases. In one, the slot's value was locked before a change of members. In
-        the other, the slot is a choice, and n − f of its n deciders favour one label. Here f is the
-        tolerated number of Byzantine agents.
+        That holds in two cases. The slot may have inherited a locked value from the swarm's
+        previous members. Or the slot is a choice, and n − f agents favour the same label. Here n
+        agents decide the slot, and up to f of them are Byzantine.
         """
         if value := self._find_inherited() or self.section.find_early_value():
             self.ballot.attest(1, value)
@@ -210,11 +212,11 @@ class Instance:
             self.gather(proposal)
 
     def _judge_proposal(self, epoch: int) -> None:
-        """Check the proposal of an epoch, and attest its value if it is acceptable.
+        """Attest the value that the proposer of `epoch` sent, if its proposal is acceptable.
 
-        A proposal is a lock or a section. A lock is always acceptable. A section must cover every
-        author whose opening this agent held when it stopped waiting for openings. The voting rules
-        may still forbid the attestation.
+        A proposal is either a lock or a section. A lock is always acceptable. A section is
+        acceptable if it omits no author that this agent had heard from when it stopped waiting for
+        openings. Even then, the voting rules may forbid the attestation.
         """
         items = self.scope.pool.select(Topic(Form.PROPOSAL, epoch))
         if not items or self._judged_epoch == epoch:

@@ -34,7 +34,7 @@ FULL_MESSAGE_BYTES = 1 << 16
 
 @dataclasses.dataclass
 class _Peer:
-    """The relay's state for one neighbour: its inventory, subscriptions and items in flight."""
+    """What the relay knows of one neighbour: the items that it holds, wants, or was just sent."""
 
     #: Its last message, without the payload.
     last: Gossip
@@ -69,10 +69,10 @@ class Relay(BaseRelay):
         self._beats, self._pause, self._beat_timer = 0, 1.0, -1
 
     def update_peers(self) -> None:
-        """Update the relay's neighbours after the set of agents in range has changed.
+        """Update the relay's list of neighbours after agents have come into range or left it.
 
-        The agent gets a distant author's items by subscribing at one neighbour. If that neighbour
-        is gone, the author is marked as needing a new subscription.
+        The items of an author that is out of range are forwarded by a neighbour, at this agent's
+        request. If that neighbour has left, the author is marked as needing a new forwarder.
         """
         scope = self._scope
         others = scope.deciders.members & ~(1 << scope.me)
@@ -107,7 +107,10 @@ class Relay(BaseRelay):
                 self._send(source, [openings[key] for key in sorted(lacking)], ranges=ranges or b"")
 
     def spread(self) -> None:
-        """Send newly signed items at once; batch forwarded items and notes for a short time."""
+        """Send pending items to the neighbours, at once if this agent has just signed one.
+
+        Otherwise the items and notes to forward wait briefly, so that several share a message.
+        """
         if self._scope.has_signed:
             self._flush()
         elif not self._is_batching and (self._notes or self._has_work()):
@@ -120,11 +123,11 @@ class Relay(BaseRelay):
             self._schedule_beat(1.0)
 
     def finish(self) -> None:
-        """Send the neighbours their remaining items of a slot that has become final.
+        """Send the last messages for a slot that has become final, with the items still due.
 
-        Two kinds of neighbour get a message even if no items remain, to learn that the slot is
-        final. One kind relies on this agent to forward items, and the other has announced no items
-        yet. Any other neighbour gets the commits elsewhere, or asks for the certificate later.
+        A neighbour with no items due is still told that the slot is final, in two cases. Either it
+        relies on this agent to forward items, or it has not yet reported holding any item. Other
+        neighbours get the commits from other agents, or ask for the certificate later.
         """
         for peer in self._peers.values():
             peer.due = bool(peer.last.subscribed or peer.last.unrouted) or not peer.last.inventory
@@ -143,10 +146,11 @@ class Relay(BaseRelay):
         return peer.last.rank != FINAL and (peer.due or bool(news))
 
     def _find_owed(self, peer: _Peer) -> Inventory:
-        """Return the items to send to a neighbour, as author bitmasks by topic.
+        """Return the items that this agent should send to the neighbour `peer`.
 
-        A neighbour gets the items that it lacks from two sources: this agent, and the authors to
-        which the neighbour has subscribed here.
+        These are the items that the neighbour lacks, if this agent signed them or the neighbour has
+        asked it to forward their author's items. The result maps each topic to a bitmask of
+        authors.
         """
         wanted = 0 if peer.last.rank == FINAL else peer.last.subscribed | 1 << self._scope.me
         return {
@@ -257,9 +261,10 @@ class Relay(BaseRelay):
                         unordered[topic] &= ~order
 
     def _ask_for_lock(self) -> None:
-        """Request the lock of a neighbour that has a higher one than this agent.
+        """Ask one neighbour for its lock, if that is more recent than this agent's latest lock.
 
-        The request is sent only if the agent was already behind at the previous periodic check.
+        The relay calls this periodically. It asks only if the agent was already behind at the
+        previous call.
         """
         rank = self._rank
         ahead = [agent for agent, peer in self._peers.items() if peer.last.rank > rank]
@@ -269,11 +274,12 @@ class Relay(BaseRelay):
             self._send(self._draw_peer(ahead), asks=True)
 
     def _compare_openings(self) -> bytes:
-        """Look for an author that signed two different openings; return a hash of all openings.
+        """Detect an author that signed two different openings, and return a hash of all openings.
 
-        Agents send each other this hash. If a neighbour has openings of the same authors but
-        another hash, some author has signed two. This agent then starts a set reconciliation with
-        that neighbour, to obtain both.
+        Agents send each other this hash. Suppose that a neighbour holds openings from the same
+        authors as this agent, but reports a different hash. Then some author has signed two
+        openings. This agent starts a set reconciliation with that neighbour, which exchanges the
+        differing openings.
         """
         openings = self._index_openings()
         fingerprint = hash_body(b"".join(openings))[:FINGERPRINT_BYTES]

@@ -25,7 +25,7 @@ def build_collapse(scope: SlotScope, items: Iterable[Item]) -> Collapse:
 
 
 class Section:
-    """The openings and proofs of one slot, at most one for each author."""
+    """The openings and fraud proofs that an agent holds for a slot, at most one per author."""
 
     def __init__(self, scope: SlotScope) -> None:
         self._scope, self._pool = scope, scope.pool
@@ -39,7 +39,7 @@ class Section:
 
     @property
     def covered(self) -> int:
-        """The bitmask of the authors with an opening or a proof."""
+        """The bitmask of the agents for which this section holds an opening or a fraud proof."""
         return self._pool.authors.get(OPENINGS, 0) | self._pool.authors.get(PROOFS, 0)
 
     @property
@@ -49,7 +49,7 @@ class Section:
 
     @property
     def reports(self) -> dict[int, bytes]:
-        """The evidence of the openings, by author."""
+        """The encoded evidence in the section's openings, by author. Abstentions are left out."""
         return {item.author: item.body for item in self._pool.select(OPENINGS) if item.body}
 
     @property
@@ -59,10 +59,10 @@ class Section:
 
     @property
     def has_enough_witnesses(self) -> bool:
-        """Whether enough authors have sent evidence for the agent to start the slot's timeouts.
+        """Whether enough agents have sent evidence to start the slot's timeouts.
 
-        The swarm's setting `witnesses` says how many are enough. It is capped at the number of
-        deciders minus the tolerated Byzantine ones, so that a small team can reach it.
+        The swarm's setting `witnesses` says how many are enough. So that a small team can reach
+        that number, it is capped at the team's size minus its tolerated Byzantine agents.
         """
         needed, deciders = self._scope.agent.rules.witnesses, self._scope.deciders
         return self.witnesses.bit_count() >= min(needed, deciders.size - deciders.faults)
@@ -91,10 +91,12 @@ class Section:
             self._scope.agent.effects.append(Excluded(self._scope.slot, entry))
 
     def is_unmoved_by(self, items: Sequence[Item]) -> bool:
-        """Return whether `items` are only openings, and too few to let the agent vote.
+        """Return True if storing `items` cannot trigger a protocol step, such as a vote.
 
-        If so, storing them can neither end the wait for openings nor decide a choice early. The
-        caller may then skip the other protocol steps.
+        That requires that the items are all openings, and too few to end the wait for openings or
+        to decide a choice early. The caller can then store them and skip the other steps. The
+        result is always False until the slot's timeouts run and it has more witnesses than
+        tolerated Byzantine agents.
         """
         deciders, witnesses = self._scope.deciders, self.witnesses.bit_count()
         is_established = witnesses > deciders.faults
@@ -106,9 +108,10 @@ class Section:
         return is_few and all(item.topic == OPENINGS for item in items)
 
     def find_early_value(self) -> Value | None:
-        """Return a choice's value if further openings can no longer change it, or else None.
+        """Return the value of a choice if further openings can no longer change it, or else None.
 
-        That is so once n − f witnesses favour one label, of n deciders with up to f Byzantine.
+        The value is certain once n − f agents favour the same label. Here n agents decide the slot,
+        and up to f of them are Byzantine.
         """
         deciders, witnesses = self._scope.deciders, self.witnesses.bit_count()
         if witnesses < self._early_witnesses:
@@ -122,11 +125,11 @@ class Section:
         return early_value(dict(enumerate(self.reports.values())), deciders.size, deciders.faults)
 
     def start_window(self) -> None:
-        """Start the timeouts that limit how long this slot waits for evidence.
+        """Start the timeouts that limit how long this agent waits for evidence in this slot.
 
-        After the window, the agent abstains unless it has signed evidence. It waits 2Δ longer for
-        the other agents' openings, where Δ is the assumed bound on a message's delay. For members
-        that were silent in an earlier slot, it waits only 2Δ in all.
+        If the agent has no evidence after `window` seconds (a rule of the swarm), it abstains. It
+        waits another 2Δ for the other agents' openings, where Δ is the assumed bound on a message's
+        delay. For agents that have been silent since an earlier slot, it waits only 2Δ from now.
         """
         scope, rules = self._scope, self._scope.agent.rules
         self.window_started = True
@@ -137,10 +140,11 @@ class Section:
             scope.call_later(2 * rules.delta, self._give_up_on_absent)
 
     def try_closing(self) -> bool:
-        """Close the section if the wait for openings is over; return whether this call closed it.
+        """Stop waiting for openings if possible, and return True if this call ended the wait.
 
-        Every decider must have been heard or have timed out. At least n − f must have been heard,
-        of n deciders with up to f Byzantine.
+        The wait ends once each of the n agents that decide the slot has sent an opening or has
+        timed out. At least n − f must have sent one, where f is the tolerated number of Byzantine
+        agents. A fraud proof against an agent counts as its opening.
         """
         deciders, covered = self._scope.deciders, self.covered
         if self.closed_with or self._awaited & ~covered:

@@ -86,10 +86,11 @@ def _find_named_ends(table: Table) -> tuple[Column, Column] | None:
 
 
 def _guess_leading_time(table: Table, ends: Sequence[Column]) -> Column | None:
-    """Return the first column as the time column of an edge list like `step,i,j`, or None.
+    """Return the first column of an edge list if it seems to hold times, as in `step,i,j`, or None.
 
-    The table must have three columns, and the first must start with a time. Its title must not
-    suggest an id or a measurement.
+    The table must have three columns, of which `ends` are the source and the target. The first
+    column must be the remaining one, and its first cell a time. Its title must not suggest an id or
+    a measurement.
     """
     first = table.columns[0]
     if len(table.columns) != 3 or first in ends or first.key in _NAME_KEYS | _MEASURE_KEYS:
@@ -133,7 +134,10 @@ def _infer_from_cells(table: Table, columns: Sequence[Column], agents: int | Non
 
 
 def _holds_times(table: Table, column: Column) -> bool:
-    """Tell whether a column's first cell is a time. Bad cells further down get an error later."""
+    """Guess whether a column holds times, from its first cell alone.
+
+    The other cells are validated later, when the rows are read.
+    """
     return is_time(table.rows[0].cells[column.position])
 
 

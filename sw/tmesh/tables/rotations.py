@@ -26,11 +26,11 @@ _FULL_TURN = 6.3
 
 
 def settle_angle_unit(table: Table, layout: Layout, given: str | None) -> Layout:
-    """Return `layout` with one unit, degrees or radians, set on all its angle columns.
+    """Decide whether a table's angles are in degrees or radians, and return the updated `layout`.
 
-    The unit comes from the user's `given` or from the header. Without either, it is inferred from
-    the size of the angles, with a note for the user. Raises `InvalidInput` for unknown, conflicting
-    or unclear units.
+    `layout` describes the table's columns. The unit comes from `given`, which is the user's option,
+    or from the column titles. Without either, it is inferred from the size of the angles, and a
+    note tells the user so. Raises `InvalidInput` for unknown, conflicting or unclear units.
     """
     units = {given} if given else set()
     for column in layout.values:
