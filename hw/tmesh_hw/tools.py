@@ -19,8 +19,8 @@ TOOLS = {
 def tool(name: str) -> list[str]:
     """Return the command line that starts the FPGA tool `name`.
 
-    The tool's environment variable may name a program. By default the tool comes from its Python
-    wheel.
+    By default the tool comes from its Python wheel. An environment variable, such as `YOSYS` for
+    yosys, may name another program instead.
     """
     variable, _ = TOOLS[name]
     if os.environ.get(variable):
@@ -31,7 +31,7 @@ def tool(name: str) -> list[str]:
 
 
 def tool_version(name: str) -> str:
-    """Return a text that identifies the version of the tool that `tool` selects."""
+    """Return a text that identifies the version of the FPGA tool `name`, such as yosys."""
     variable, wheel = TOOLS[name]
     if not os.environ.get(variable):
         return f"{wheel} {version(wheel)}"

@@ -42,7 +42,7 @@ class BadNetwork:
         self._carry(data, self._outward)
 
     def read(self) -> bytes:
-        """Run the board for a moment, and return a datagram that has arrived."""
+        """Run the simulated board briefly; return a datagram that has arrived, or empty bytes."""
         while self._outward and self._outward[0][0] <= self.now:
             self._board.send(heapq.heappop(self._outward)[-1], self._host)
         if not self._has_arrived():

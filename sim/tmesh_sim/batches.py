@@ -109,17 +109,21 @@ def _find_boundaries(rows: IntArray, name: str) -> IntArray:
 
 
 def _count_setup_packets(inputs: IntArray, ends: IntArray) -> int:
-    """Count the packets before the first GOSSIP, which load states and operators."""
+    """Count the packets that load states and operators at the start of an engine's test `inputs`.
+
+    They are all packets before the first GOSSIP command. `ends` has the row at which each packet
+    starts, followed by the number of rows.
+    """
     commands = inputs[ends[:-1], 0] & 0xFF
     return int(np.flatnonzero(commands == Command.GOSSIP)[0])
 
 
 def check_clocks(core: VerilatedCore, name: str, dut: Any, patience: int = PATIENCE) -> None:
-    """Assert that the Verilated block `core` takes the expected numbers of clock cycles.
+    """Assert that `core`, the Verilator simulation of the block `dut`, has the expected timing.
 
-    A block with fixed timing must match its declared latency and interval. An engine's cycle
-    counter must count every clock. After known test batches, the engine's counters must equal the
-    values recorded in `ENGINES`.
+    A block with fixed timing must match its declared latency and cycles between inputs. In an
+    engine, the cycle counter must count every clock cycle. After fixed test inputs, all the
+    engine's counters must equal the values recorded in `ENGINES`.
     """
     if name not in COMMANDED:
         row, latency, interval = alone(name, dut, vectors(name, dut, 100, seed=0)[0][-1:])
@@ -185,10 +189,11 @@ def counted(core: VerilatedCore, dut: Any, counter: Counter, patience: int) -> t
 
 
 def alone(name: str, dut: Any, row: IntArray) -> tuple[IntArray, int, float]:
-    """Prepare an input `row` (1, fields) with which to measure the timing of the block `dut`.
+    """Prepare a test input for measuring the latency and throughput of the block `dut`.
 
-    Returns a copy of the row, and the latency and interval that the block declares for it. Fields
-    that select the block's mode may be overwritten in the copy, so that the timing is known.
+    Returns a copy of the input `row` (1, fields), the block's declared latency, and its declared
+    cycles between inputs. Some blocks have modes with different timing. For these, the copy may be
+    changed to select one mode.
     """
     timed = isinstance(dut, Timed)
     assert timed, f"{name} does not say its timing"

@@ -1,6 +1,7 @@
-"""An Ethernet board, Verilated, behind a UDP socket on the loopback interface.
+"""A Verilator simulation of an Ethernet board, behind a UDP socket on the loopback interface.
 
-The kernel stands in for LiteEth here. `tmesh_sim.benches.ethernet_bench` drives LiteEth's pins.
+The operating system handles UDP, so the board's Ethernet core, LiteEth, is not simulated.
+`tmesh_sim.benches.ethernet_bench` tests that core separately.
 """
 
 import contextlib
@@ -32,8 +33,8 @@ LONGEST = 1472
 class VerilatedDatagrams:
     """A running Verilated design that sends and receives datagrams on a simulated 1 Gb/s wire.
 
-    The design has a `tmesh_hw.ethernet.layouts.SOCKET`, and `hertz` is its clock rate. `cycles`
-    counts the clock cycles so far; none pass while the design is idle.
+    The design must have the ports of `tmesh_hw.ethernet.layouts.SOCKET`, and `hertz` is its clock
+    rate. `cycles` counts the clock cycles so far; none pass while the design is idle.
     """
 
     def __init__(self, source: str | Source, hertz: float, trace: Path | None = None) -> None:
@@ -53,7 +54,7 @@ class VerilatedDatagrams:
         self.cycles = 0
 
     def send(self, datagram: bytes, peer: Peer) -> None:
-        """Put a datagram from `peer` on the wire."""
+        """Send a datagram to the simulated design, from the address and port `peer`."""
         bits = int(ipaddress.IPv4Address(peer[0])) | peer[1] << 32
         self._library.tmesh_send(self._open_handle(), datagram, len(datagram), bits)
 

@@ -63,10 +63,12 @@ class Program:
             self.interval += 1
 
     def _place_operations(self) -> bool:
-        """Schedule each operation as soon as its operands and its CORDIC or adder are available.
+        """Build the eigensolver's schedule for one matrix, and return whether that succeeded.
 
-        Then schedule the output of the results. Return False if that does not fit into `interval`,
-        the time between two matrices; the caller then retries with a longer one.
+        Each operation starts as soon as its operands are ready and its unit, the CORDIC or the
+        adder, is free. The output of the results comes last. A new matrix enters every
+        `self.interval` time steps. If the schedule does not fit that rate, the caller must retry
+        with a longer interval.
         """
         self.written = {("input", word.number): 1 + word.number for word in self._recording.inputs}
         self.issues: list[tuple[int, UnitOperation]] = []
@@ -111,7 +113,10 @@ class Program:
         return False
 
     def _find_earliest(self, operation: UnitOperation) -> int:
-        """Return the first time step at which `operation` can start with all operands fetched."""
+        """Return the earliest time step of the eigensolver's microcode for starting `operation`.
+
+        By then, all its operands must have been written to memory and read back.
+        """
         return max(
             self.written.get((word.source, word.number), 0) + 1 + READ + PORTS[port]
             for port, word in operation.operands.items()
@@ -123,7 +128,11 @@ class Program:
         return tick
 
     def list_reads(self) -> list[tuple[int, str, Operand]]:
-        """List every operand fetch of the schedule, as (time step, name of the port, operand)."""
+        """List every read of an operand from memory in the eigensolver's microcode.
+
+        Each entry has the time step of the read, the name of the input port that receives the
+        operand, and the operand.
+        """
         return [
             (tick - PORTS[port], port, word)
             for tick, operation in self.issues
@@ -210,7 +219,10 @@ def schedule_program(n: int, vectors: bool, latency: int) -> Program:
 
 
 def size_banks(programs: Sequence[Program]) -> dict[str, int]:
-    """Return each memory bank's depth: the smallest power of two that suits all `programs`."""
+    """Return the depth of each memory bank that holds the eigensolver's intermediate values.
+
+    A depth is the smallest power of two that is enough for each of the microcode `programs`.
+    """
     return {
         bank: next(
             1 << bits

@@ -108,9 +108,11 @@ class RealLane(wiring.Component):
         return following
 
     def _load(self, m: Module, control: "_Control", datapath: RealDatapath) -> None:
-        """Add the input register, which holds a matrix until the microcode's loop next restarts.
+        """Add the eigensolver's input register, and the logic that loads a matrix from it.
 
-        The matrix's entries then shift into the datapath's input memory, one at a time.
+        The solver's microcode runs in a loop, and a matrix can enter only at the start of a pass.
+        The register holds it until then. Its entries then shift into the `datapath`'s input memory,
+        one at a time.
         """
         x, row, is_loading = self.i.payload.x, datapath.row, Signal()
         numbers = Cat(
@@ -129,10 +131,12 @@ class RealLane(wiring.Component):
                 m.d.sync += [is_loading.eq(0), is_free.eq(1)]
 
     def _follow_matrices(self, m: Module, control: "_Control", row: Any) -> None:
-        """Track the matrices in flight, and drive the datapath's clock enable ``control.tick``.
+        """Track the matrices inside the eigensolver, and pause its datapath when necessary.
 
-        The datapath pauses while an iterative CORDIC is busy, or while a new result would overwrite
-        the output register. row: the current word of the solver's microcode.
+        The pause lowers the clock enable ``control.tick``. It lasts while an iterative CORDIC is
+        busy, or while a new result would overwrite an unread one in the output register.
+
+        row: the current control word of the solver's microcode.
         """
         ages = [program.claim // program.interval for program in self._programs]
         valid, carry = Signal(max(ages) + 1), Value.cast(control.command.carry)

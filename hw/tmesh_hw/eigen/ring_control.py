@@ -52,7 +52,10 @@ class RingControl:
             m.d.comb += self.issuing.eq(1)
 
     def token_at(self, time: int) -> data.View:
-        """Return the step count and flags of the matrix in cycle `time` of a Jacobi step."""
+        """Return the status of the matrix that is `time` cycles into the eigensolver's pipeline.
+
+        The status has a valid bit, the number of Jacobi steps done, and the matrix's flags.
+        """
         return data.View(self.token.shape(), self._tokens.at(time))
 
     def _fate(self, token: data.View) -> tuple[Value, Value]:
@@ -66,9 +69,10 @@ class RingControl:
         return token.valid & ~done, token.valid & done
 
     def _decide(self, m: Module, stays: Signal) -> Value:
-        """Decide whether the matrix that ends a Jacobi step `stays` for another one, or leaves.
+        """Decide whether the matrix at the end of the eigensolver's pipeline loops back or leaves.
 
-        Return a bit that is high when the pipeline has room for a new matrix.
+        This sets `stays` high if the matrix needs another Jacobi step. Returns a bit that is high
+        when the pipeline has room for a new matrix.
         """
         line, last = self._line, self._timing.schedule.step - 1
         if self._timing.iterative:
@@ -121,10 +125,11 @@ class RingControl:
             m.d.sync += kind.eq(wanted)
 
     def _renew_token(self, m: Module, stays: Signal) -> None:
-        """Load `token` with the step count and flags of the matrix that begins a Jacobi step.
+        """Drive `self.token`, the status of the matrix at the start of the eigensolver's pipeline.
 
-        A new matrix starts at step 0. If `stays` is high, the matrix that has just ended a step
-        loops back instead, and its count is incremented.
+        The status has the matrix's flags and counts its Jacobi steps. A new matrix starts at step
+        0. If `stays` is high, the matrix at the pipeline's end loops back instead, and its count is
+        incremented.
         """
         enters, ending, command, token = self.entering, self.ending, self.command, self.token
         with m.If(self._line.end):

@@ -9,9 +9,10 @@ from tmesh_hw.eigen.schedule import Schedule
 
 @dataclasses.dataclass(frozen=True)
 class RingTiming:
-    """The Jacobi steps and cycles that a matrix takes in a `JacobiRing` with a given `Schedule`.
+    """Computes the latency of `JacobiRing`, the eigensolver's looped pipeline, from its `schedule`.
 
-    In the methods, `small` means a 2×2 matrix, and `vectors` that eigenvectors are wanted.
+    Each pass through the loop is one Jacobi step. In the methods, `small` means that the matrix is
+    2×2, and `vectors` that its eigenvectors are wanted.
     """
 
     schedule: Schedule
@@ -57,9 +58,11 @@ class RingTiming:
         return self.schedule.finished(*kinds)
 
     def shortest(self, small: bool, vectors: bool) -> int:
-        """Return the cycles that one Jacobi step takes.
+        """Return the clock cycles that one step of the Jacobi eigensolver takes for a given matrix.
 
-        An iterative solver ends a step early if the matrix is 2×2 (`small`) or needs no `vectors`.
+        `small` means that the matrix is 2×2, and `vectors` that its eigenvectors are wanted. These
+        matter only to a solver with one iterative CORDIC, which skips operations that are not
+        needed.
         """
         if not self.iterative:
             return self.schedule.step

@@ -9,9 +9,9 @@ LEVEL = 2
 
 
 def sorted_pairs(m: Module, values: list[Any]) -> list[tuple[Value, Value]]:
-    """Sort signed `values` ascending. Return pairs of a value and its original position.
+    """Add a pipeline that sorts signed `values` ascending; return (value, original index) pairs.
 
-    The network is a stable odd-even transposition sort, and takes ``LEVEL * len(values)`` cycles.
+    It is a stable odd-even transposition sort, with a latency of two cycles for each value.
     """
     n = len(values)
     row = [(value, position) for position, value in enumerate(values)]

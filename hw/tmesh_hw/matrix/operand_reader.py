@@ -1,4 +1,4 @@
-"""The first stage of `TwoBodyDatapath`, which turns a command into operands for L X R†."""
+"""The first stage of `TwoBodyDatapath`: it turns a command into three matrices to multiply."""
 
 from collections.abc import Iterable
 from typing import Any
@@ -37,14 +37,15 @@ class OperandReader(wiring.Component):
 
     Parameters
     ----------
-    f: fraction bits of Q(2, f). loads: entries of a matrix at a time, 1, 2 or 4.
+    f: fraction bits of Q(2, f).
+    loads: the entries of each operand that are output per cycle: 1, 2 or 4.
 
     Members
     -------
-    i: stream of ``{opcode, u: 4×4, x: 4×4 Complex(f+2)}``, taken with the last entry; a is
-       ``x[:2, :2]``, b ``x[2:, 2:]``
-    room: the MAC can begin a transaction
-    begin, operators, x: see `EntrywiseMac`
+    i: stream of ``{opcode, u: 4×4, x: 4×4 Complex(f+2)}``; a is ``x[:2, :2]``, and b is
+       ``x[2:, 2:]``. A command is accepted only once its last entry is read.
+    room: an input that is high when the MAC can begin another product
+    begin, operators, x: the outputs to the MAC, see `EntrywiseMac`
     """
 
     def __init__(self, *, f: int, loads: int) -> None:
@@ -117,10 +118,13 @@ class OperandReader(wiring.Component):
         is_square: ValueLike,
         no_operator: ValueLike,
     ) -> None:
-        """Output the operands L and R of the matrix product L X R†, row by row.
+        """Output the outer factors L and R of the 4×4 matrix product L X R†, row by row.
 
-        Both are the command's operator, or the identity if `no_operator` is high. If `is_square` is
-        high, the command squares a 2×2 state a; then L is the identity and R is a ⊗ I.
+        Normally, both are the operator of the current command. If `no_operator` is high, both are
+        the identity I. If `is_square` is high, the command squares a 2×2 state a; then L is I and R
+        is a ⊗ I.
+
+        `beat` and `beat_of_x` are two copies of the counter that selects the entries to output.
         """
         f, u, x = self.f, self.i.payload.u, self.i.payload.x
         kind = Signal(data.StructLayout({"square": 1, "left": 1, "right": 1}))
@@ -164,10 +168,11 @@ class OperandReader(wiring.Component):
         fine: ValueLike,
         valid: ValueLike,
     ) -> None:
-        """Output the operand X of the product L X R†, column by column.
+        """Output the middle factor X of the 4×4 matrix product L X R†, column by column.
 
-        X is the Kronecker product of two 2×2 matrices. With `whole_x` it is the command's 4×4
-        matrix instead, which passes the same multipliers with a factor of 1.
+        Normally, multipliers compute X as the Kronecker product of the current command's two 2×2
+        states. If `whole_x` is high, the command holds X itself, and the multipliers multiply its
+        entries by 1.
         """
         f, x = self.f, self.i.payload.x
         fine_now, fine_later, saturated = Signal(), Signal(), []

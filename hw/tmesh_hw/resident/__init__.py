@@ -1,7 +1,7 @@
-"""States that stay on the chip, and the lanes that combine them.
+"""Gateware that keeps the agents' states in on-chip memory, and combines pairs of them.
 
-`Resident` has the memory and the lanes. An `Interlock` before them delays a bundle until the states
-that it reads are written.
+`Resident` has the memory, and the lanes that combine states. Its `Interlock` delays a bundle of
+operations until earlier operations have written the states that it reads.
 """
 
 from .double_splitter import DoubleSplitter

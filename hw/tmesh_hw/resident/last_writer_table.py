@@ -24,8 +24,9 @@ STAMP = 16
 class LastWriterTable(wiring.Component):
     """Finds how many bundles ago a bundle's input states were last written, to detect hazards.
 
-    Bundles are numbered in sequence, and a memory holds the number of each state's last writer. A
-    bundle is compared directly with the one just before it, whose number is not stored yet.
+    Bundles are numbered in sequence. For each state, a memory holds the number of the last bundle
+    that wrote it. The write of the immediately preceding bundle is not yet in that memory, so
+    comparators detect it separately.
 
     Parameters
     ----------
@@ -62,11 +63,11 @@ class LastWriterTable(wiring.Component):
 
     @property
     def latency(self) -> int:
-        """Cycles from input to output, without stalls.
+        """The cycles that a bundle takes through this hazard detector, without stalls.
 
-        Six cycles find how many bundles ago each state that a bundle reads was last written. A
-        comparator tree then takes the minimum over those states, two per lane, in one cycle per
-        level.
+        It takes six cycles to find how long ago each input state of the bundle was written. A tree
+        of comparators then picks the most recent of these writes. The tree has two inputs per lane,
+        and takes one cycle for each of its stages.
         """
         # Address the memory, read it (two cycles), select a bank, subtract, clamp.
         return 6 + math.ceil(math.log2(2 * self.lanes))
@@ -170,11 +171,15 @@ class LastWriterTable(wiring.Component):
         row: ValueLike,
         moves: ValueLike,
     ) -> Value:
-        """Add a table of the last bundle that wrote each state; return its entry at address `row`.
+        """Add a memory that records which bundle last wrote each state; return its read data.
 
-        `wrote` is a lane's operation, and `number` the sequence number of its bundle. The table
-        stores that number at the address of the state that the operation writes. A lookup takes two
-        cycles with the enable `moves` high, and misses a write by the immediately preceding bundle.
+        A lookup takes two enabled cycles. It does not yet see the write of the immediately
+        preceding bundle.
+
+        wrote: the operation to record, which names the state that it writes.
+        number: the sequence number of that operation's bundle, which the memory stores.
+        row: the address of the state to look up.
+        moves: the clock enable of the lookup.
         """
         m.submodules[name] = memory = BlockMemory(width=self.stamp, depth=1 << self.row)
         m.d.comb += [

@@ -20,7 +20,7 @@ WRITE_LATENCY = 2
 
 
 def long_wires(lanes: int) -> bool:
-    """Return whether a design with this many lanes needs extra registers on its long wires."""
+    """Return whether a core with `lanes` lanes is so large that its long wires need registers."""
     return lanes > 1
 
 
@@ -162,11 +162,13 @@ class Resident(wiring.Component):
     ) -> None:
         """Drive a lane's input with the Bloch vectors `own` and `other` that it is to combine.
 
-        An operation that updates both agents is issued twice. The second issue reuses the first
-        one's vectors, swapped.
+        A lane updates one agent per cycle, so an operation that updates both agents reaches it
+        twice. The second time, the lane gets the same two vectors again, swapped.
 
-        form: an operator coefficient, which the lane loads instead if it is valid.
-        coming, event: the lane's operation in the next cycle, and in this one.
+        form: a coefficient of the operator that combines the vectors. While it is valid, the lane
+           stores it and combines nothing.
+        event: the lane's operation in this cycle.
+        coming: the lane's operation in the next cycle.
         """
         held_own, held_other = (Signal.like(own, reset_less=True) for _ in range(2))
         # Separate registers, to limit fan-out.
@@ -187,9 +189,10 @@ class Resident(wiring.Component):
         ]
 
     def _add_bank_copy(self, m: Module, name: str, write: data.View, row: ValueLike) -> Value:
-        """Add one copy of a bank of the state memory, and return the Bloch vector at its `row`.
+        """Add a copy of one bank of the state memory; return the Bloch vector at address `row`.
 
-        Each copy provides one read port, with a delay of `_look_up_latency` cycles.
+        A block memory has one read port, so a bank needs a copy for each reader. All copies get the
+        same `write`. A read takes ``_look_up_latency(lanes)`` cycles.
         """
         m.submodules[name] = memory = BlockMemory(width=self._vector.size, depth=self.rows)
         write, row = (self._cross_wire(m, x, reset_less=True, keep=1) for x in (write, row))
@@ -202,10 +205,11 @@ class Resident(wiring.Component):
         return self._cross_wire(m, memory.value, reset_less=True)
 
     def _select_bank(self, m: Module, coming: data.View, others: list[Any]) -> Value:
-        """Return the Bloch vector of the partner agent in a lane's operation.
+        """Add a multiplexer that picks the second of the two Bloch vectors that a lane combines.
 
-        others: the read data of each memory bank, one of which holds the partner.
-        coming: the operation, one cycle ahead of that data. It names the partner's bank.
+        others: the vector read from each bank of the state memory.
+        coming: the lane's operation, which names the bank to pick. It arrives one cycle before
+           `others`.
         """
         if self.lanes == 1:
             return others[0]

@@ -20,11 +20,14 @@ WAITING = 16
 
 
 def answer_layout(f: int) -> data.StructLayout:
-    """Return the layout of a reply to a command such as UPDATE, while it waits for an entropy.
+    """Return the layout of a queued reply to a command such as UPDATE or OBSERVE.
 
-    The reply's body has four integers: the two in `first`, then `z`, then `figure`. When the
-    resulting state's entropy is ready, it replaces `figure` for UPDATE, and `z` for OBSERVE.
-    OBSERVE then reports `z` in the reply's field ``value``.
+    Replies wait in a queue because the entropy of a state is slow to compute. The fields `first`
+    (two integers), `z` and `figure` become the four integers of the reply's body, with two
+    exceptions:
+
+    - For UPDATE, the entropy takes the place of `figure`.
+    - For OBSERVE, the entropy takes the place of `z`, and `z` moves to the reply's field ``value``.
     """
     return data.StructLayout(
         {
@@ -45,15 +48,16 @@ def answer_layout(f: int) -> data.StructLayout:
 class Completion(wiring.Component):
     """The last stage of commands such as UPDATE: stores the new Bloch vector, and builds the reply.
 
-    A command takes five cycles here. OBSERVE takes longer, because it needs a square root for the
-    vector's length. Replies to UPDATE and OBSERVE also include the state's entropy, which is slow
-    to compute. Replies therefore wait in a queue while further vectors enter.
+    UPDATE takes five cycles here, and most other commands four. OBSERVE takes longer, because it
+    needs a square root for the vector's length. Replies to UPDATE and OBSERVE also include the
+    state's entropy, which is slow to compute. Replies therefore wait in a queue while further
+    vectors enter.
 
     Parameters
     ----------
     config: the core configuration.
-    vector: the layout of an input, which is `Quotient`'s output with a `ticket_layout` as its
-       carry.
+    vector: the layout of the input, which is the output of the divider `Quotient`. Its field
+       ``carry`` describes the command, in the layout `ticket_layout`.
 
     Members
     -------
@@ -153,15 +157,16 @@ class Completion(wiring.Component):
     def _figures(
         self, m: Module, vector: data.View, kinds: list[Any], length: ValueLike, answer: data.View
     ) -> None:
-        """Drive `answer` with the numbers that a command's reply reports, two cycles later.
+        """Compute the numbers of a command's reply, and drive `answer` with them two cycles later.
 
         OBSERVE reports a state's eigenvalues, its purity and the entry ρ₀₀ of its density matrix.
-        Other commands report their new Bloch vector, and the denominator that normalised it.
-        INTERFERE scales that denominator to the success probability of its swap test.
+        Other commands report their new Bloch vector, and the denominator by which it was divided.
+        INTERFERE, which merges two states by a quantum swap test, reports half that denominator:
+        the probability that the test succeeds.
 
-        vector: the divider's output for this command.
+        vector: the command's Bloch vector after that division, with the command's other data.
         kinds: four bits that say whether the command is OBSERVE, UPDATE, INTERFERE or AUDIT.
-        length: the length of the observed Bloch vector.
+        length: the length of the Bloch vector that OBSERVE reads.
         """
         f, ticket = self.config.f, vector.carry
         half, shift = 1 << (f - 1), CordicFormat(f).fraction - f

@@ -21,7 +21,10 @@ _READ_LATENCY = BlockMemory.latency + 2
 
 
 def build_sequencer(agents: int, links: int) -> SweepSequencer:
-    """Return a `SweepSequencer`, the scheduler of gossip links, set to the datapath's latencies."""
+    """Build the `SweepSequencer`, which decides when gossip on each mesh link may start.
+
+    It is set to the latencies of the memory and the datapath that run the gossip.
+    """
     # The link passes one register on its way to the datapath.
     lead = 1 + SweepDatapath.lead - _READ_LATENCY
     latency = _READ_LATENCY + SweepDatapath.latency
@@ -119,10 +122,10 @@ class SweepUnit(wiring.Component):
         return m
 
     def _check_body(self, m: Module, command: data.View) -> tuple[Value, Value]:
-        """Check a sweep command's operands, and return two error bits, valid a cycle later.
+        """Check the operands of a command to the sweep unit; return two error bits, a cycle later.
 
-        The first marks an agent or sweep number out of range. The second marks a qubit or coupling
-        value out of range.
+        The first bit is high if an agent number or sweep number is out of range. The second is high
+        if a component of a qubit, or the cosine or sine of a mixing angle, is out of range.
         """
         f, kind = self.config.f, command.kind
         first, last = command.numbers[:2]

@@ -1,4 +1,4 @@
-"""`tmesh measure area --families`: blocks on FPGAs of several makers, after Yosys."""
+"""`tmesh measure area --families`: Yosys's resource counts for FPGAs of several vendors."""
 
 import json
 import re
@@ -29,7 +29,10 @@ _WORTH: dict[str, Sequence[tuple[str, int]]] = {
 
 
 def cells(component: wiring.Component, passes: str) -> dict[str, int]:
-    """Synthesise `component` with Yosys's `passes`, and count its lut, ff, dsp and bram."""
+    """Synthesise `component` with the Yosys commands `passes`, and count its FPGA resources.
+
+    The keys are lut (lookup tables), ff (flip-flops), dsp (multipliers) and bram (block memories).
+    """
     text = yosys.run(to_rtlil(component), f"{passes} -top tmesh", "tee -q -o {out} stat -json")
     cells_by_type = json.loads(text)["design"]["num_cells_by_type"]
     return {
@@ -44,7 +47,7 @@ def cells(component: wiring.Component, passes: str) -> dict[str, int]:
 
 
 def report(blocks: Mapping[str, wiring.Component]) -> list[dict[str, Any]]:
-    """Print a Markdown table of each block's resources on each family, and return its rows."""
+    """Print the resources that each block needs on each FPGA family; return the table's rows."""
     print("| block | family | LUT | FF | multipliers | block memories |")
     print("|---|---|--:|--:|--:|--:|")
     rows = []

@@ -1,4 +1,7 @@
-"""The design for `ethernet_bench`: LiteEth and the link, with a loopback in place of the engine."""
+"""The design that `ethernet_bench` tests: an Ethernet board that echoes the host's words.
+
+It has the Ethernet core LiteEth and the link to the host, but no engine.
+"""
 
 from pathlib import Path
 from typing import Any
@@ -22,8 +25,12 @@ PORTS = ["clk", "rst", "delayed_tx_clk", *udp_core.PINS]
 
 
 class EthernetLoopback(wiring.Component):
-    """`DatagramLoopback` behind `UdpCore`. Its members are the pins of the PHY, and a spare wire
-    `delayed_tx_clk` that the bench drives."""
+    """A test design that receives words from the host over UDP, and echoes them.
+
+    Its ports are the pins to the Ethernet PHY chip, and an input `delayed_tx_clk` that no logic
+    reads. The bench drives it with a delayed copy of the transmit clock, and samples the output
+    pins on that.
+    """
 
     def __init__(self) -> None:
         flows = {"i": In, "o": Out}
@@ -41,7 +48,7 @@ class EthernetLoopback(wiring.Component):
 
 
 def ethernet_verilog() -> str:
-    """Return the design's Verilog, together with LiteEth and the models of its I/O cells."""
+    """Return the Verilog of `EthernetLoopback`, with LiteEth and models of the FPGA's I/O cells."""
     cells = Path(__file__).with_name("rgmii_cells.v").read_text(encoding="utf-8")
     liteeth = udp_core.generate_verilog(CONFIG.clock_hz)
     return "\n".join([liteeth, cells, pins_verilog(EthernetLoopback())])

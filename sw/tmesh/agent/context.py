@@ -107,12 +107,12 @@ class Context:
         """Verify a fraud proof, exclude the agent that it convicts, and forward the proof.
 
         `source` is the agent that sent the proof, if any. The proof goes to all agents that this
-        one exchanges statements with, and to its other neighbours unless they are also neighbours
-        of `source`.
+        one exchanges statements with. It also goes to this agent's other neighbours, except those
+        that are neighbours of `source` and so should have it already.
 
-        To save traffic, an agent with over `DIRECT` neighbours forwards nothing while it has an
-        open decision. Its next statement names the excluded agent, and the others then request the
-        proof.
+        To save traffic, an agent with more than `DIRECT` (32) neighbours forwards no proof while it
+        has an open decision. Its next statement names the excluded agent, and the statement's
+        receivers then request the proof.
 
         Raises `InvalidProof` if the proof shows no fraud.
         """
@@ -146,7 +146,10 @@ class Context:
             self.fail(f"an audit was wrong: {error}")
 
     def fail(self, reason: str) -> None:
-        """Mark the device as broken, tell the host once, and stop making statements."""
+        """Record that this agent's device miscomputes, so that the agent makes no more statements.
+
+        The first call reports `reason` to the host, in a `Failed` effect.
+        """
         if not self.failed:
             self.failed = True
             self.do(Failed(reason))

@@ -27,10 +27,10 @@ class Work(NamedTuple):
     """The inputs from which a device computes an author's next opinion. All are integers.
 
     - own: the author's previous opinion, in fixed point.
-    - heard: the opinions of the neighbours that it cites.
-    - order: how the mean of these opinions is amplified. 1 leaves the mean unchanged. An order κ >
-      1 turns the mean's density matrix ρ into ρ^κ/Tr ρ^κ. 0 selects the alternative formula
-      `interfere`, which combines the mean with `own`.
+    - heard: the opinions of the neighbours that it cites. They are averaged together with `own`.
+    - order: how that mean is amplified. With 1, the mean stays unchanged. With an order κ > 1, its
+      density matrix ρ becomes ρ^κ/Tr ρ^κ. With 0, the mean b and the opinion a = `own` give
+      2 (a + b) / (3 + a·b).
     """
 
     own: int
@@ -222,13 +222,19 @@ def _evaluate_update(work: Work, f: int) -> int:
 
 
 def _interfere(a: int, b: int, f: int) -> int:
-    """Amplify the agreement of two opinions as 2 (a + b) / (3 + a·b), with `f` fraction bits."""
+    """Merge two opinions into 2 (a + b) / (3 + a·b), which amplifies the sign that they share.
+
+    The opinions and the result are integers with `f` fraction bits.
+    """
     denominator = max((3 << 2 * f) + a * b, 2 << 2 * f)
     return _shorten(_divide_saturating((a + b) << (2 * f + 1), denominator, f), f)
 
 
 def _divide_saturating(n: int, d: int, f: int) -> int:
-    """Return n/d rounded half to even, with its magnitude below 2.0 at `f` fraction bits."""
+    """Return n/d for d > 0, rounded half to even, and clipped to ±(2^(f+1) − 1).
+
+    In fixed point with `f` fraction bits, that limit is the largest number below 2.0.
+    """
     magnitude = min(_divide_rounding(abs(n), d), (2 << f) - 1)
     return magnitude if n > 0 else -magnitude
 

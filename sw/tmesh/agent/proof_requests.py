@@ -13,7 +13,7 @@ MOST = 3
 class ProofRequests:
     """Chooses the neighbours to ask for fraud proofs that this agent lacks.
 
-    `asked` has the agents asked since the last periodic timer tick, to limit the request rate.
+    To limit the rate of requests, `asked` records the agents asked in the current beat.
     """
 
     def __init__(self, context: Context, decision: Decision) -> None:

@@ -1,4 +1,4 @@
-"""Queues of statements and votes for the drawn neighbours."""
+"""Queues of an agent's outgoing statements and votes, one for each neighbour that it sends to."""
 
 from collections.abc import Iterable
 
@@ -8,11 +8,12 @@ from tmesh.finality import Signed, Vote
 
 
 class Spread:
-    """Queues an agent's outgoing statements and votes, with one queue for each drawn neighbour.
+    """Queues an agent's outgoing statements and votes, with one queue for each neighbour.
 
-    Each author's messages follow a broadcast tree over the drawn links, so without losses every
-    agent gets each message once. Agents request any statements that they miss. Unlike the epidemic
-    broadcast trees of Leitão, Pereira and Rodrigues (2007), a broken tree is not repaired.
+    Only the mesh links in `draw` are used. Each author's messages follow a broadcast tree over
+    these links, so without losses every agent gets each message once. Agents request any statements
+    that they miss. Unlike the epidemic broadcast trees of Leitão, Pereira and Rodrigues (2007), a
+    broken tree is not repaired.
     """
 
     def __init__(self, me: int, draw: Draw) -> None:
@@ -29,9 +30,11 @@ class Spread:
             self._statements.setdefault(other, []).append(statement)
 
     def add_own(self, statement: Statement, cited: Iterable[Statement]) -> None:
-        """Queue this agent's statement for all drawn neighbours, at audit level `sampled`.
+        """Queue this agent's new statement for all neighbours in the current draw of links.
 
-        Each neighbour also gets the `cited` statements whose authors it does not hear directly.
+        This serves the audit level `sampled`, at which the neighbours audit the statement. For that
+        they need its inputs, `cited`. Each neighbour therefore also gets the inputs whose authors
+        it does not hear directly.
         """
         citations = list(cited)
         for other in self.neighbours:
@@ -41,7 +44,7 @@ class Spread:
             queue.append(statement)
 
     def add_votes(self, votes: Signed) -> None:
-        """Queue votes for the neighbours below this agent in each voter's broadcast tree."""
+        """Queue each vote for this agent's children in the broadcast tree rooted at its voter."""
         for vote, signed in votes.items():
             for author, signature in signed.items():
                 for other in self._below(author):
@@ -61,7 +64,8 @@ class Spread:
         """Return the neighbours to which this agent forwards the messages of `author`.
 
         They are this agent's children in the broadcast tree rooted at `author`. An excluded author
-        has no tree, but its votes still count, so they go to all drawn neighbours.
+        has no tree, but its votes still count. They go to all other neighbours in the current draw
+        of links.
         """
         if author not in self._trees:
             tree = self._members >> author & 1

@@ -15,10 +15,11 @@ from tmesh.genesis import Genesis, SwarmRules
 
 @dataclasses.dataclass(frozen=True)
 class PlaceRules:
-    """The rules that a statement must keep, in one decision, epoch and generation.
+    """The rules for valid statements in one *place*: a decision, an epoch and a generation.
 
-    Authors, checkers and fraud proofs all use these methods. Their argument `cited` lists a
-    statement's inputs: its author's previous statement, then the neighbours' by agent number.
+    An agent uses these methods to make its statements, to audit those of others, and to verify
+    fraud proofs. The methods' argument `cited` lists a statement's inputs: its author's previous
+    statement, then its neighbours' statements in the order of their agent numbers.
     """
 
     genesis: Genesis
@@ -32,7 +33,7 @@ class PlaceRules:
 
     @cached_property
     def sampled(self) -> bool:
-        """Whether the audit level is `sampled`, where statements carry a summary of their past."""
+        """Whether the audit level is `sampled`, at which agents audit only some statements."""
         return self.rules.level == "sampled"
 
     @cached_property
@@ -52,7 +53,7 @@ class PlaceRules:
 
     @cached_property
     def draw(self) -> Draw:
-        """The links drawn for this epoch and generation."""
+        """The mesh links over which agents exchange statements in this epoch and generation."""
         return draw(self.genesis, self.decision, self.place.epoch, self.place.generation)
 
     @cached_property
@@ -116,7 +117,10 @@ class PlaceRules:
         return None
 
     def number_fault(self, statement: Statement, cited: Sequence[Statement]) -> str | None:
-        """Recompute a statement's updates in integers. Return the first mismatch, or None."""
+        """Audit a statement in software, by recomputing its opinions from the `cited` statements.
+
+        Returns a description of the first opinion that is wrong, or None if all are right.
+        """
         works, claimed = self.claims(statement, cited)
         for result, claim in zip(evaluate(works, self.rules.f), claimed, strict=True):
             if result != claim:
@@ -138,12 +142,14 @@ class PlaceRules:
         return works, [statement.opinions.z[place] for place in open_]
 
     def amplified(self, before: int, seen: Frontier, count: int) -> int:
-        """Return a bitmask of the opinions that an author amplifies in round `count`.
+        """Return a bitmask of the opinions that an author amplifies in round number `count`.
 
-        The author keeps amplifying the opinions in `before`, the previous round's bitmask. It adds
-        others only if its frontier test, with the result `seen`, covered a quorum of authors. It
-        then adds each opinion on whose sign they all agree. Once the rounds allowed for plain
-        averaging have run out, it adds all opinions.
+        `before` is the previous round's bitmask, and its opinions stay amplified. `seen` is the
+        result of the author's frontier test: a set of authors, and the signs on which they agree.
+
+        If these authors are a quorum, each opinion with an agreed sign is added. An epoch allows
+        only a limited number of rounds of plain averaging. From that limit on, a quorum suffices to
+        add all opinions, even without agreement.
         """
         if seen.present.bit_count() >= self.decision.quorum:
             limit = self.rules.limit(self.place.epoch)
@@ -155,9 +161,10 @@ class PlaceRules:
     def caught(self, cited: Sequence[Statement], sight: Sight, count: int) -> int:
         """Return a bitmask of the opinions to amplify in round `count`, at audit level `sampled`.
 
-        An author runs the frontier test on `sight`, its summary of earlier rounds. It also
-        amplifies any opinion that a `cited` statement amplifies by that test. This is safe because
-        the cited author's test covered this author's opinion too.
+        A new statement amplifies the opinions that pass the frontier test on `sight`, its summary
+        of earlier rounds. It also catches up with the `cited` statements: an opinion that passed
+        the test in one of them is amplified too. That is safe, because the cited author's test
+        included the opinion of the new statement's author.
         """
         amplified = self.amplified(cited[0].opinions.amplified, self.frontier(sight), count)
         limit = self.rules.limit(self.place.epoch)
@@ -184,13 +191,15 @@ class PlaceRules:
 
 
 def _level(statement: Statement, back: int, late: int) -> Level:
-    """Summarise the statements that `statement` depends on, `back` rounds before it is used.
+    """Summarise one earlier round for the frontier test of an author that cites `statement`.
 
-    The summary has each opinion's minimum and maximum, and the authors. With `back` = 0 it covers
-    only `statement` itself.
+    That round lies `back` rounds before the author's previous round. The summary covers the
+    statements of that round on which `statement` depends. It has their authors, and each opinion's
+    minimum and maximum.
 
-    An author stops once its opinions settle, and others keep using its last statement. `late` is
-    the number of rounds for which they have reused it. In these rounds it depends only on itself.
+    `late` is the number of rounds by which `statement` is older than the author's previous round.
+    It is above 0 if an agent has settled and stopped, so that others keep citing its last
+    statement. For `back` ≤ `late`, the summary covers only `statement` itself.
     """
     if late < back <= late + len(statement.sight):
         return statement.sight[back - late - 1]

@@ -24,7 +24,7 @@ def bitstream(
         str | None, typer.Option(help="IPv4 address of an Ethernet board. Default: 192.168.1.50.")
     ] = None,
 ) -> None:
-    """Build the bitstream of a board. Missed timing is an error."""
+    """Build the FPGA bitstream for a board. Fail if the design misses its clock rate."""
     from tmesh_hw.boards.board import board
     from tmesh_hw.boards.build import build, summary
     from tmesh_hw.ethernet.udp_core import board_address

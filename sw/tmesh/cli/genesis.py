@@ -42,7 +42,7 @@ def genesis(
         typer.Option(help="Version of the arithmetic: 1, or 2 for the board ecpix5."),
     ] = None,
 ) -> None:
-    """Make the swarm file from the cards of all members, or a proposal for other members."""
+    """Make the swarm file from the members' cards, or propose a change of members."""
     from tmesh.errors import InvalidInput
     from tmesh.node.drafting import draft_swarm
     from tmesh.node.home import NEXT, SECRET, SWARM

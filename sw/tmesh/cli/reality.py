@@ -12,7 +12,7 @@ def reality(
     decisions: Annotated[int, typer.Option(min=1, help="Decisions of each row.")] = 50,
     json_path: JsonPath = Path("build/reality.json"),
 ) -> None:
-    """Make the same decisions in simulated time and by real processes."""
+    """Time the same decisions in simulation and on real nodes, and compare the two."""
     from tmesh.experiments.reality import report
 
     check_outputs(json_path)

@@ -19,7 +19,7 @@ def timing(
     ),
     picture: Annotated[Path, typer.Option(help="Picture to write.")] = Path("docs/routed.svg"),
 ) -> None:
-    """Route engine and eigensolver on ECP5, and print their clock rates.
+    """Place and route the engine and the eigensolver for ECP5 FPGAs, and print their clock rates.
 
     Routing all designs takes hours. Each design's figures are saved as soon as it is routed.
     """

@@ -1,8 +1,8 @@
-"""An import hook that keeps the old module paths and names in `moved` importable.
+"""An import hook that keeps the module paths and names of earlier releases importable.
 
-An old module path gives a placeholder module, which forwards lookups to the new location. A module
-that still exists but lost a name gets a `__getattr__` (PEP 562). Nothing is loaded before it is
-used, so `import tmesh` stays fast.
+The module `moved` lists them. An old module path gives a placeholder module, which forwards lookups
+to the new location. A module that still exists but lost a name gets a `__getattr__` (PEP 562).
+Nothing is loaded before it is used, so `import tmesh` stays fast.
 """
 
 import importlib

@@ -58,9 +58,10 @@ class SpectraClient:
         return numbers
 
     def run_command(self, x: IntArray) -> fixed.Reply:
-        """Compute eigenvalues and entropy of m ≥ 1 integer matrices (m, 4, 4, 2), by SPECTRA.
+        """Compute the eigenvalues and entropy of Hermitian 4×4 matrices, with the command SPECTRA.
 
-        The reply has the same form as that of the matrix operation EIGENVALUES_4.
+        `x` (m, 4, 4, 2) holds m ≥ 1 matrices, as real and imaginary parts in fixed point. The
+        result has the same form as the reply to the opcode EIGENVALUES_4.
         """
         numbers = self.solve_records(pack_records(x[:, *_TRIANGLE.T], self._config))
         return fixed.Reply(

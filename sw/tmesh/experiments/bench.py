@@ -47,7 +47,10 @@ FEW = 200
 
 @dataclasses.dataclass(frozen=True)
 class Row:
-    """One timing. `ratio` is its time relative to the first row with the same `work`."""
+    """One row of the benchmark table: the time of the operation `work`, as implemented `by`.
+
+    `ratio` is that time divided by the time in the first row with the same `work`.
+    """
 
     work: str
     by: str
@@ -93,7 +96,11 @@ def _time_fastest(call: Callable[[], object]) -> float:
 
 
 def _evolve_with_einsum(u: ComplexArray, a: ComplexArray, b: ComplexArray) -> ComplexArray:
-    """Compute the first reduced state of U (a ⊗ b) U† in one einsum, as a user would."""
+    """Apply the unitary `u` to each pair of qubits `a` and `b`, and return the first's new state.
+
+    That state is the partial trace of U (a ⊗ b) U†. This benchmark baseline uses one einsum, as a
+    NumPy user would.
+    """
     tensor = u.reshape(-1, 2, 2, 2, 2)
     path = ["einsum_path", (0, 1), (0, 2), (0, 1)]
     product = "nikab,nac,nbd,njkcd->nij"
@@ -101,7 +108,10 @@ def _evolve_with_einsum(u: ComplexArray, a: ComplexArray, b: ComplexArray) -> Co
 
 
 def _evolve_with_qutip(u: ComplexArray, a: ComplexArray, b: ComplexArray) -> None:
-    """Compute the first reduced state of U (a ⊗ b) U† with QuTiP, one pair at a time."""
+    """Apply the unitary `u` to each pair of qubits `a` and `b` with QuTiP, as a benchmark baseline.
+
+    It computes the first qubit's new state, the partial trace of U (a ⊗ b) U†, and discards it.
+    """
     dims = [[2, 2], [2, 2]]
     for n in range(len(u)):
         operator = qutip.Qobj(u[n], dims=dims)
@@ -160,7 +170,11 @@ def _time_means(rng: np.random.Generator) -> Iterator[Row]:
 
 
 def _meet_with_numpy(r: FloatArray, pairs: IntArray, c: FloatArray, both: bool) -> None:
-    """Apply pairwise gossip to Bloch vectors (3, n) in place, in batches of independent pairs."""
+    """Run gossip between `pairs` of agents in NumPy, updating their Bloch vectors `r` in place.
+
+    `r` has the shape (3, agents). A pair's first agent is updated with the coefficients `c[0]`. If
+    `both` is true, the second is updated too, with `c[1]`.
+    """
     for _, meetings in in_levels(pairs, both, r.shape[1]):
         a, b = meetings.T
         own, other = r[:, a], r[:, b]
@@ -221,7 +235,8 @@ def _time_cocotb(
 ) -> Iterator[Row]:
     """Time gossip on the Verilated core when a cocotb bench drives it cycle by cycle.
 
-    `base` and `verilated` are the nanoseconds per pair of NumPy and of Verilator without cocotb.
+    `base` is NumPy's time for one pair of agents, and `verilated` is Verilator's time without
+    cocotb. Both are in nanoseconds, and the yielded rows are compared with them.
     """
     from tmesh_sim.benches import rate
 

@@ -31,10 +31,10 @@ class Table(NamedTuple):
 
 
 def superposition() -> Table:
-    """Test whether a superposition changes the result of purifying an opinion.
+    """Test whether quantum superposition changes the result of amplifying an opinion.
 
-    Two opinions with the same outcome probabilities are purified. One has off-diagonal terms
-    (coherence), and the other has none.
+    Two density matrices with the same outcome probabilities are amplified, by raising them to a
+    power and normalising them. One has off-diagonal terms (coherence), and the other has none.
     """
     rows = dict[str, tuple[float, ...]]()
     with open_device("model") as device:

@@ -32,8 +32,8 @@ KINDS = (
 def play(cell: Mapping[str, Any], seed: int) -> dict[str, Any]:
     """Simulate one run, and count the hops until each liar's fraud proof reaches all honest agents.
 
-    The result's `spread` maps each attack to its hops, or to None if some honest agent never got
-    the proof.
+    `cell["level"]` is the audit level. In the result, `spread` maps each liar's kind of attack to
+    that number of hops, or to None if some honest agent never got the proof.
     """
     scenario = Scenario(
         majority=0.8,

@@ -66,7 +66,7 @@ def measured(oracle: Oracle) -> Measured:
 
 
 def row(one: Measured) -> str:
-    """Format a measurement as a line of the Markdown table under `HEAD`."""
+    """Format a predicted number, its measured mean and the confidence interval as a table row."""
     known = one.oracle
     figures = (f"{value:.5g}" for value in (known.expected, one.mean, one.low, one.high))
     return f"| {known.protocol} | {known.figure} | {known.source} | {' | '.join(figures)} |"
@@ -77,7 +77,10 @@ def _end(name: str, share: float, agents: int, seed: int, **fields: Any) -> Endi
 
 
 def _wins(name: str, share: float, agents: int, seed: int, runs: int = 1, **fields: Any) -> float:
-    """Return the share of runs in which all honest agents decide outcome 0."""
+    """Simulate the protocol `name`; return the share of runs in which all honest agents decide 0.
+
+    The agents choose between the outcomes 0 and 1, and `share` of the honest ones start with 0.
+    """
     ends = (_end(name, share, agents, runs * seed + run, **fields) for run in range(runs))
     honest = agents - fields.get("liars", 0)
     return float(np.mean([np.count_nonzero(end.outcomes == 0) == honest for end in ends]))
@@ -96,7 +99,10 @@ def _after(name: str, share: float, seed: int) -> FloatArray:
 
 
 def _polls(seed: int) -> float:
-    """Return the mean polls that an honest Snowball agent needs to decide, among 10 % liars."""
+    """Simulate the protocol Snowball, and return how often an honest agent polls until it decides.
+
+    The result is the mean over the honest agents. 50 of the 501 agents lie.
+    """
     game = Game.between(501, 1, liars=50, seed=seed)
     run, polls = PROTOCOLS["snowball"](game), 0
     while not run.ended:
@@ -108,7 +114,11 @@ def _polls(seed: int) -> float:
 
 
 def _decay(seed: int) -> float:
-    """Return the factor by which a gossip step shrinks the slowest mode on a ring of 30."""
+    """Return the factor by which one step of linear gossip shrinks disagreement on a ring.
+
+    The ring has 30 agents. Their values form one period of a cosine, the pattern that decays most
+    slowly.
+    """
     ring = Game.between(30, 0.5, seed=seed, mesh=Topology(kind="ring"))
     wave = np.cos(2 * np.pi / 30 * np.arange(30))
     return float(LinearGossip.mix(wave, wave[ring.neighbours], 0)[0] / wave[0])

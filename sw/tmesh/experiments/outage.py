@@ -57,10 +57,13 @@ def report() -> list[dict[str, Any]]:
 
 
 def measure(ether: Ether, system: System) -> dict[str, float]:
-    """Keep a system deciding through a partition, and return its timings in seconds.
+    """Make decisions on `system` before and during a network partition, and return measurements.
 
-    `before` and `cut` are the longest gaps between decisions before and during the partition.
-    `agreed` is the time from its end until the cut-off machines know all decisions.
+    The result has these keys:
+
+    - decisions: the number of decisions made.
+    - before, cut: the most seconds between two decisions, before and during the partition.
+    - agreed: the seconds from the partition's end until the cut-off machines know all decisions.
     """
     ends, stopped = [time.monotonic()], threading.Event()
     connected = [machine for machine in range(MACHINES) if machine not in system.apart]

@@ -31,9 +31,9 @@ _SPIN = "import os, sys\nwhile os.getppid() == int(sys.argv[1]): sum(range(100_0
 def measure_overload(counts: Sequence[int]) -> Iterator[dict[str, Any]]:
     """Measure the throughput of real nodes on a machine whose processor cores are kept busy.
 
-    The first row is for sequential decisions. Each further row runs one of `counts` decisions at
-    once. Each decision has a separate client connection, and the clients spread evenly over the
-    nodes.
+    Yields one row of figures for decisions made one after another. Then, for each n in `counts`,
+    yields a row for n simultaneous decisions. Each decision has a separate client connection, and
+    the clients spread evenly over the nodes.
     """
     allowed, ceiling = resource.getrlimit(resource.RLIMIT_NOFILE)
     resource.setrlimit(resource.RLIMIT_NOFILE, (max(allowed, 2 * max(counts) + 100), ceiling))

@@ -39,7 +39,10 @@ class CertificateCost(NamedTuple):
 
 
 class ChoiceCost(NamedTuple):
-    """The cost of a choice on a radio, for each agent, as medians over seeds."""
+    """The cost of deciding one choice over a simulated radio, as medians over several seeds.
+
+    `bytes` and `signature_seconds` are per agent, and `seconds` is the duration of the decision.
+    """
 
     bytes: float
     #: Processor seconds in signatures: the simulator's counts at measured prices.

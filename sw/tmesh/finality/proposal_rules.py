@@ -1,23 +1,28 @@
-"""The voting rules of the protocol *sections*: `Rules`, with Tendermint's locking rule.
+"""The voting rules of the protocol *sections*, which use Tendermint's locking rule.
 
-In `Rules`, an agent that has committed attests its highest lock as soon as an epoch begins
-(the rule *Keep*). A Byzantine agent can exploit that: it completes locks in private and reveals
-them late, so honest agents keep attesting different values.
+They modify the base class `Rules`. There, an agent that has committed attests the value of its
+latest lock as soon as an epoch begins (the rule *Keep*). A Byzantine agent can exploit that: it
+completes locks in private and reveals them late, so honest agents keep attesting different values.
 
-Here an agent attests only the value that its caller passes in `Collapsed`. That is the agent's own
-result in epoch 1, and the proposer's value in later epochs. An honest proposer therefore brings all
-honest agents to one value.
+Here an agent attests only the value that its caller passes in the input `Collapsed`. In epoch 1,
+that is the result of the agent's own fusion. Each later epoch has one agent as its proposer, and
+the caller passes that agent's value. An honest proposer therefore brings all honest agents to one
+value.
 
-The safety argument of `Rules` still holds. An agent that committed to a value attests a different
-one only after seeing a later lock of it. It therefore cannot help to form the first lock of a
-different value.
+The safety argument of `Rules` still holds. An agent that committed to a value attests another value
+only after seeing a later lock of that other value. It therefore cannot help to form the first such
+lock.
 """
 
 from tmesh.finality.rules import Act, Reply, Rules, State
 
 
 class ProposalRules(Rules):
-    """One agent's voting rules in a slot. An outcome is a value's digest, read as an integer."""
+    """The rules by which one agent of the protocol *sections* votes on the value of a slot.
+
+    The base class `Rules` votes on integer outcomes. Here, an outcome is the digest of a value,
+    read as an integer.
+    """
 
     def _may_attest(self, state: State, epoch: int, outcome: int) -> bool:
         if epoch != state.epoch or self._signed(state, Act.ATTEST, epoch):
@@ -36,7 +41,11 @@ class ProposalRules(Rules):
         return any(lock.outcome == outcome and lock.epoch > bound.epoch for lock in state.locks)
 
     def _keep(self, state: State, replies: list[Reply]) -> State:
-        """Do nothing: unlike in `Rules`, a past commit does not make the agent attest by itself."""
+        """Return `state` unchanged, to switch off the base class's automatic attestation.
+
+        In the base class, an agent that has committed attests again as soon as an epoch begins.
+        Here it waits for its caller to pass a value.
+        """
         return state
 
     def _advance(self, state: State, replies: list[Reply]) -> State:

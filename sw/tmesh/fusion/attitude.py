@@ -26,7 +26,8 @@ class Attitude:
     tolerance_degrees
         The angle by which honest reports may differ, from 0.01 to 180.
     frames
-        The `Value` of a frames decision, if `rotation` leads into the author's own frame.
+        The `Value` of an earlier decision of the kind frames. Pass it if the observer measures in
+        its own frame, and not in the swarm's common frame.
 
     Raises
     ------
@@ -46,7 +47,11 @@ class Attitude:
 
 
 class AttitudeKind(PureStateKind[Attitude]):
-    """Fuses attitudes into their chordal mean: the dominant eigenvector of the mixed states."""
+    """Fuses attitudes into their chordal mean, a standard average of rotations.
+
+    Each attitude's unit quaternion q gives a 4×4 matrix q qᵀ. The result is the dominant
+    eigenvector of the mean of these matrices.
+    """
 
     name = "attitude"
     code = 4

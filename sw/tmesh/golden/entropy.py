@@ -27,9 +27,10 @@ SUM_FRACTION = 24
 
 
 def logarithms() -> tuple[list[int], list[int]]:
-    """Return the table for interpolating ln m linearly in equal segments of 1 ≤ m < 2.
+    """Tabulate ln m for a mantissa 1 ≤ m < 2, for linear interpolation in equal segments.
 
-    The two lists hold ln m at the start of each segment, and its increase across the segment.
+    Returns two lists: ln m at the start of each segment, and its increase across the segment. Both
+    hold integers with `LOG_FRACTION` fraction bits.
     """
     scale, segments = 1 << LOG_FRACTION, 1 << SEGMENT_BITS
     points = [round(math.log(1 + k / segments) * scale) for k in range(segments + 1)]
@@ -48,7 +49,8 @@ def doublings(f: int) -> list[int]:
 def terms(values: IntArray, f: int) -> IntArray:
     """Return the entropy term −λ ln λ for each eigenvalue λ in `values`.
 
-    The eigenvalues have ``CordicFormat(f).fraction`` fraction bits, and the results `SUM_FRACTION`.
+    The eigenvalues are integers with ``CordicFormat(f).fraction`` fraction bits. The results are
+    integers with `SUM_FRACTION` fraction bits.
     """
     fraction = CordicFormat(f).fraction
     u = np.clip(values, 0, 1 << fraction)

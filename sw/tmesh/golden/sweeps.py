@@ -56,12 +56,20 @@ def build_operators(exchanges: IntArray, cosine: int, sine: int, f: int) -> IntA
 
 
 def pack_qubits(states: IntArray, f: int) -> IntArray:
-    """Return ρ₀₀ − ½, Re ρ₀₁ and Im ρ₀₁, (..., 3), of density matrices (..., 2, 2, 2)."""
+    """Reduce each 2×2 density matrix ρ to the three numbers ρ₀₀ − ½, Re ρ₀₁ and Im ρ₀₁.
+
+    `states` has the shape (..., 2, 2, 2), with real and imaginary parts on the last axis. The
+    result has the shape (..., 3). Both are integers with `f` fraction bits.
+    """
     return np.concatenate([states[..., 0, 0, :1] - (1 << (f - 1)), states[..., 0, 1, :]], axis=-1)
 
 
 def unpack_qubits(qubits: IntArray, f: int) -> IntArray:
-    """Return the density matrices (..., 2, 2, 2) of the result of `pack_qubits`."""
+    """Rebuild 2×2 density matrices ρ from `qubits` (..., 3): ρ₀₀ − ½, Re ρ₀₁ and Im ρ₀₁.
+
+    The result has the shape (..., 2, 2, 2), with real and imaginary parts on the last axis. All
+    numbers are integers with `f` fraction bits. This is the inverse of `pack_qubits`.
+    """
     z, re, im = np.moveaxis(qubits, -1, 0)
     half, zero = 1 << (f - 1), np.zeros_like(z)
     entries = [half + z, zero, re, im, re, -im, half - z, zero]
@@ -71,11 +79,15 @@ def unpack_qubits(qubits: IntArray, f: int) -> IntArray:
 def run_sweeps(
     states: IntArray, links: ColouredLinks, couplings: IntArray, f: int
 ) -> tuple[IntArray, int]:
-    """Combine the qubits at both ends of every link, in one sweep for each row of `couplings`.
+    """Run sweeps, which are passes of gossip over all `links`, on the agents' qubits `states`.
 
-    A row holds the cosine and sine of that sweep's partial-swap angle. `states` has the shape
-    (agents, qubits, 2, 2, 2). Returns the new states, and how many combinations saturated. This is
-    the integer model of `tmesh.Device.run_sweeps`.
+    A sweep mixes the qubits at the two ends of each link by a partial swap, whose angle sets the
+    strength. `couplings` has one row for each sweep, with the cosine and sine of that angle.
+    `states` (agents, qubits, 2, 2, 2) holds 2×2 density matrices as real and imaginary parts, in
+    Q(2, f).
+
+    Returns the new states, and the number of partial swaps that saturated. This is the integer
+    model of `tmesh.Device.run_sweeps`.
     """
     states, pairs = states.copy(), np.ascontiguousarray(links.pairs)
     exchanges = build_exchanges(links.rotations, f)
@@ -90,11 +102,13 @@ def run_sweeps(
 
 @compiled
 def _run_sweep(states: IntArray, pairs: IntArray, u: IntArray, scratch: IntArray, f: int) -> int:
-    """Evolve the `states` of each of `pairs` under its operator in `u`, in order and in place.
+    """Run one pass of gossip over the agent `pairs` in order, and update `states` in place.
 
-    Returns the number of steps that saturated. This compiled loop gives the bits of
-    `tmesh.golden.fixed.evolve`. It omits the cases of a tiny or overflowing trace, because a
-    unitary keeps the trace near 1.
+    `u` has a 4×4 unitary for each pair, which mixes the qubits of its two agents. Returns the
+    number of these operations that saturated.
+
+    This compiled loop gives the same bits as `tmesh.golden.fixed.evolve`. It omits that function's
+    handling of a tiny or overflowing trace, because a unitary keeps the trace near 1.
     """
     k, t, y = scratch[0], scratch[1], scratch[2]
     limit = 1 << (f + 1)

@@ -22,7 +22,11 @@ LARGEST = 1 << 16
 
 
 class Kind(enum.IntEnum):
-    """The type of an event. The ledger treats all alike, but only a meeting may have witnesses."""
+    """The type of a ledger's event.
+
+    A ledger treats all types alike, except that only a `MEETING` may have signatures of agents
+    besides its author.
+    """
 
     STATEMENT = 1  # an agent's opinions, after it used its parents
     MEETING = 2  # statements that all their authors use together
@@ -42,15 +46,17 @@ class Reference(NamedTuple):
 
 @dataclasses.dataclass(frozen=True)
 class Event:
-    """Event number `seq` in the hash chain of `author`.
+    """A signed entry of a ledger: event number `seq` in the hash chain of `author`.
 
     `previous` is the id of the author's preceding event, and empty for the first. `parents` cites
-    other authors' events, in ascending order. `decision` has 32 bytes, and `payload` any that fit
-    into `LARGEST`. In a meeting, `witnesses` holds signatures of the same body by authors of
-    parents, in ascending order.
+    other authors' events, in ascending order. `decision` has 32 bytes that identify the decision.
+    `payload` is free content, but the whole event may have at most `LARGEST` bytes.
 
-    The id is the SHA-256 of the body without signatures, so more witnesses do not change it. Two
-    events with the same author and number but different ids are an equivocation.
+    A *meeting* is an event that several agents use together. The authors of its parents may sign it
+    too, and `witnesses` holds their (agent, signature) pairs in ascending order.
+
+    An event's id is the SHA-256 of its fields without the signatures, so more witnesses do not
+    change it. Two events with the same author and number but different ids are an equivocation.
 
     Raises `InvalidEvent` for fields that `decode` would refuse, so no invalid event gets signed.
     """
@@ -99,7 +105,11 @@ class Event:
         return dataclasses.replace(self, signature=signer.sign(self.body))
 
     def witnessed(self, signer: Signer) -> Self:
-        """Return a copy that `signer`, another member of the meeting, has signed as a witness."""
+        """Return a copy of this meeting event with `signer`'s signature added to `witnesses`.
+
+        A meeting is an event that several agents use together. `signer` should be one of them,
+        other than the event's author.
+        """
         others = [witness for witness in self.witnesses if witness[0] != signer.author]
         witnesses = sorted([*others, (signer.author, signer.sign(self.body))])
         return dataclasses.replace(self, witnesses=tuple(witnesses))

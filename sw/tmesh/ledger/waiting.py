@@ -1,4 +1,4 @@
-"""Events that a ledger cannot admit yet, within limits for each author."""
+"""A buffer for events that a ledger cannot admit yet, with a size limit for each author."""
 
 from collections.abc import Iterator
 
@@ -12,10 +12,13 @@ EVENTS, BYTES = 256, 1 << 18
 class Waiting:
     """A bounded buffer for events that a ledger cannot admit yet, usually for lack of a parent.
 
-    If an author exceeds its limit, its events with the highest sequence numbers are evicted first.
-    They would be admitted last, and reconciliation fetches them again. Events that another author's
-    waiting event depends on are evicted last, oldest first. A Byzantine author thus cannot block
-    that event by flooding the buffer.
+    Each author has a limit on its waiting events. Above it, the author's events with the highest
+    sequence numbers are evicted first. The ledger would admit these last anyway, and can fetch them
+    again from a peer.
+
+    An event is protected if a waiting event of another author depends on it. Protected events are
+    evicted last, oldest first. A Byzantine author thus cannot block other authors' events by
+    flooding the buffer.
     """
 
     def __init__(self) -> None:
@@ -42,7 +45,9 @@ class Waiting:
     def complete(self, name: bytes) -> bool:
         """Return whether the event with the id `name` waits although it lacks no parent.
 
-        Such an event is a surplus equivocation, admitted only once another author cites it.
+        That happens if its author has signed several events with one sequence number. The ledger
+        admits two of them, which prove the fraud. A further one waits until another author cites
+        it.
         """
         return name in self._events and name not in self._lacks
 

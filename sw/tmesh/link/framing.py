@@ -183,7 +183,11 @@ def read_content(stuffed: bytes, link: int) -> Content | None:
 
 
 def split_words(body: bytes, link: int) -> tuple[Words, Bools]:
-    """Split the joined bodies of frames into words (n, link/32) and end-of-packet flags (n,)."""
+    """Parse the payload bytes of one or more link frames into data words of `link` bits.
+
+    Returns the n words as 32-bit integers (n, link/32), and flags (n,) that mark the last word of
+    each packet.
+    """
     groups = np.frombuffer(body, dtype=np.uint8).reshape(-1, link // 8 + 1)
     words = np.array(groups[:, :-1]).view("<u4").reshape(-1, link // 32)
     return words, groups[:, -1] & 1 == 1

@@ -64,17 +64,18 @@ class RadioMedium:
     Parameters
     ----------
     links
-        For each station, the stations in its range with the share of undisturbed frames that
-        reach them. Assign to the attribute when the mesh changes.
+        For each station, a mapping from each station in its range to the probability that a frame
+        arrives there, without collisions. Assign to this attribute when the mesh changes.
 
     Attributes
     ----------
     frames, bytes, airtime
         The totals that each station put on air: bytes with headers, and airtime in seconds.
     delivered, collided, faded
-        The pairs of a frame and a station in range, by their fate.
+        How often a frame reached a station in range, was lost there in a collision, or was lost
+        there on a weak link.
     dropped
-        The frames that never found the channel idle.
+        The number of frames that were never sent, because the channel stayed busy.
     """
 
     def __init__(

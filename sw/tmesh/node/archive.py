@@ -222,7 +222,8 @@ class Archive(Mapping[bytes, Certificate]):
     def _has_true_deciders(self, certificate: Certificate) -> bool:
         """Return whether a certificate names the right voters and fault bound for its slot.
 
-        Any genesis of the swarm may match. Earlier releases did not check this before archiving.
+        They must match the swarm's current genesis or an earlier one. The check is needed because
+        earlier releases archived certificates without it.
         """
         geneses = self._swarm.geneses if self._swarm else ()
         return not geneses or any(names_deciders_of(certificate, genesis) for genesis in geneses)

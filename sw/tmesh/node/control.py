@@ -144,8 +144,9 @@ class Control:
 def _check_arguments(command: object) -> None:
     """Raise `InvalidInput` for an unknown control command, or a missing or misspelt argument.
 
-    A misspelt `number`, for example, would decide slot 0 irrevocably. Keys that resemble no
-    argument are allowed, so that clients can attach extra data.
+    Ignoring a misspelt argument could do lasting harm. With `number` misspelt, for example, the
+    node would use the default 0 and decide the wrong slot for good. Keys that resemble no argument
+    are allowed, so that clients can attach extra data.
     """
     if not isinstance(command, dict) or not command.keys() & _ARGUMENTS.keys():
         raise InvalidInput(f"control: this command is unknown; use {', '.join(_ARGUMENTS)}")

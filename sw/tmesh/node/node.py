@@ -99,7 +99,10 @@ class Node:
 
     @property
     def succeeded(self) -> bool:
-        """Whether the node stopped because its swarm changed members. It can then start again."""
+        """Whether the node stopped because a new list of members replaced its swarm's genesis.
+
+        The node can then be started again, in the successor swarm.
+        """
         return hasattr(self, "_host") and self._host.succeeded
 
     def decision(self, resource: str, outcomes: Iterable[str] = (), number: int = 0) -> Decision:

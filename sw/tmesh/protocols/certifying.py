@@ -1,4 +1,4 @@
-"""The base of protocols that end in a certificate: the signed votes of a quorum."""
+"""The base class of the protocols for comparison that end in a quorum's certificate."""
 
 import abc
 
@@ -12,14 +12,15 @@ CERTIFIED = 1e6
 
 
 class Certifying(Protocol):
-    """A protocol in which a decided agent answers all later questions with its certificate."""
+    """A polling protocol in which an agent that has decided answers polls with its certificate."""
 
     lockstep = True
 
     def hear(self, heard: Heard) -> None:
-        """Handle one step's answers: agents that received a certificate adopt it, and stop.
+        """Update the agents from `heard`, the answers that their peers gave in one step.
 
-        The other agents run the protocol's normal step, `work`.
+        An agent that received a certificate adopts its outcome and stops. The other agents run the
+        protocol's normal step, `work`.
         """
         best = np.max(np.nan_to_num(heard.answers), axis=1)
         told = best >= CERTIFIED

@@ -35,9 +35,10 @@ class Arrows:
 
 
 def aim_arrows(result: SectionResult, answer: Answer) -> tuple[Arrows, Arrows]:
-    """Return the agents' arrows for one question's two maps of the swarm.
+    """Return the arrows to draw at the agents' positions, before and after a decision.
 
-    The first map shows each agent's evidence, and the second the certified value.
+    The first set shows each agent's evidence for the question of `answer`, and the second the
+    certified value.
     """
     aim = {"frames": _aim_frames, "choice": _aim_choices, "point": _aim_points}
     before, after = aim.get(answer.question.kind, _aim_directions)(result, answer)

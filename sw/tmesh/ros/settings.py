@@ -56,9 +56,10 @@ class BridgeSettings:
 
     @property
     def aligns_frames(self) -> bool:
-        """Whether the bridge has a resource of the kind frames.
+        """Whether the robots agree on a common frame, through a resource of the kind frames.
 
-        If so, directions and attitudes are in the robot's frame, instead of the world's.
+        If so, the bridge expresses directions and attitudes in each robot's own frame. Otherwise it
+        uses the world frame.
         """
         return "frames" in self.kinds.values()
 

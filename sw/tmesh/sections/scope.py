@@ -80,10 +80,10 @@ class AgentScope:
         self.effects.append(Persist(entry.encode()))
 
     def remember_entry(self, entry: JournalEntry) -> None:
-        """Add an entry to the in-memory copy of the journal.
+        """Add an entry to the in-memory copy of the agent's journal, from which slots can resume.
 
-        An entry with an offer replaces the same slot's earlier offer. Likewise, an entry with
-        unsigned evidence replaces the slot's earlier one of that type.
+        Most entries accumulate. Of a slot's offers only the newest is kept, and the same holds for
+        its unsigned evidence.
         """
         entries = self.journal.setdefault(entry.slot.id, [])
         if entry.is_replaceable:
@@ -92,7 +92,7 @@ class AgentScope:
 
 
 class SlotScope:
-    """The state shared by all code that works on one slot: its deciders, items and timers."""
+    """The state shared by all code that works on one slot: its voters, items and timers."""
 
     def __init__(self, agent: AgentScope, slot: Slot) -> None:
         self.agent, self.slot, self.me = agent, slot, agent.signer.author
@@ -129,8 +129,9 @@ class SlotScope:
     def precheck_votes(self, items: Iterable[Item]) -> set[Item]:
         """Verify the new BLS votes among `items` in batches, and return the ones that passed.
 
-        One pairing check covers many votes for a value. Checking stops at the first batch that
-        fails. The caller must verify any vote that is not returned with `check_item`.
+        This saves time, because one pairing check verifies many votes for the same value. Checking
+        stops at the first batch that fails. A vote that is not returned may still be valid, so the
+        caller must pass it to `check_item`.
         """
         keys, passed = self.agent.genesis.keys.votes, set[Item]()
         if keys is None:
@@ -156,8 +157,10 @@ class SlotScope:
         """Validate a received item, and raise `InvalidInput` if it must be refused.
 
         The item must be signed by an agent that decides this slot. An opening must also be well
-        formed, and allowed by the host's `Mandate`. As a side effect, a valid item clears its
-        author's mark of having been silent in an earlier slot.
+        formed, and allowed by the host's policy (`Mandate`).
+
+        A valid item shows that its author is alive. As a side effect, this agent stops treating
+        that author as absent.
         """
         keys = self.agent.genesis.keys
         if not self.deciders.members >> item.author & 1:

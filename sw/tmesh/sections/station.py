@@ -22,9 +22,10 @@ MAX_REPLIES = 64
 class Station:
     """An agent's radio interface: it turns messages into frames of at most `frame_bytes`, and back.
 
-    `replies` holds messages that wait to be broadcast, by slot id. They answer neighbours about
-    slots that are not open at this agent, such as final ones. They are sent after a random delay,
-    because all receivers of a question would otherwise answer at once and collide.
+    `replies` holds messages that wait to be broadcast, by slot id. They answer neighbours' requests
+    about slots that are not open at this agent, such as slots that are already final. Each reply
+    waits for a random delay. Otherwise all receivers of a request would answer at once, and their
+    frames would collide.
     """
 
     def __init__(self, signer: Signer, agents: int, frame_bytes: int) -> None:
@@ -65,7 +66,10 @@ class Station:
         return self.split(encode_frames(gossip, self._agents, size))
 
     def split(self, frames: Iterable[bytes]) -> list[Broadcast]:
-        """Return `Broadcast` effects for frames, fragmenting those over `frame_bytes`."""
+        """Return the effects that broadcast radio `frames`, splitting those that are too long.
+
+        A frame of more than `frame_bytes` bytes is sent as several fragments.
+        """
         return [
             Broadcast(part) for frame in frames for part in split_frame(frame, self.frame_bytes)
         ]

@@ -1,8 +1,9 @@
 """Routing in the tree that sums votes: each agent picks a parent from its neighbours' tallies.
 
-Each tally states its sender's depth, the hops to the root, and an agent prefers a parent of small
-depth. It then keeps that parent for as long as possible. After a switch, both the old and the new
-parent may hold its votes, and overlapping sums cannot be added.
+Each tally states its sender's depth, which is the number of hops to the root. An agent prefers a
+parent of small depth, and then keeps that parent for as long as possible. Switching is costly: the
+sums of the old and the new parent may both contain the agent's votes. Such overlapping sums cannot
+be added.
 """
 
 from tmesh.sections.notes import Tally
@@ -40,7 +41,7 @@ class Tree:
 
     @property
     def children(self) -> dict[int, Tally]:
-        """The tallies of the neighbours that name this agent as their parent."""
+        """The last tally of each neighbour that has this agent as its parent in the vote tree."""
         return {
             agent: tally
             for agent, tally in self.heard.items()
@@ -48,11 +49,11 @@ class Tree:
         }
 
     def needs_route(self) -> bool:
-        """Return whether the agent should look for a new parent in the vote tree.
+        """Return whether the agent should look for a new parent in the tree that sums votes.
 
-        It should unless it has a usable parent that is nearer to the root than itself. The answer
-        is always False for the root, and for an agent that has left the tree after too many
-        detours.
+        It should if it has no usable parent, or if its parent is no nearer to the root than itself.
+        The root never looks for a parent. Nor does an agent whose distance from the root has grown
+        more than `MAX_DETOURS` times, because it is probably cut off.
         """
         if self._root == self._me or self._detours > MAX_DETOURS:
             return False

@@ -260,9 +260,12 @@ class CellularSheaf:
     def explain(self, b: npt.ArrayLike) -> FloatArray:
         """Locate false edges, given the difference `b` that each edge claims between its nodes.
 
-        Fits node vectors to `b`, and returns the norm of each edge's residual. The fit minimises
-        the sum of these norms, not of their squares, which concentrates the error on few edges. It
-        cannot single out a false edge whose ends have only one other edge each.
+        Fits one vector per node to these differences, and returns the norm of each edge's residual.
+        A large norm suggests a false edge. The fit minimises the sum of the norms, not of their
+        squares, which concentrates the error on few edges.
+
+        Along an unbranched path, any edge could be the false one. The fit therefore cannot single
+        out an edge whose ends have only one other edge each.
         """
         claims, exponent = scaled(self._check_cochain("b", b, 1))
         if not np.any(claims):
@@ -287,8 +290,8 @@ class CellularSheaf:
     def without(self, nodes: npt.ArrayLike) -> Self:
         """Return the sheaf without `nodes` and their edges. It must be a sheaf on a graph.
 
-        The other nodes keep their numbers. Removed nodes get stalks of dimension 0, so cochains
-        leave their rows out.
+        The other nodes keep their numbers, because a removed node remains as a vector space of
+        dimension 0. An array of node vectors for the new sheaf has no entries for removed nodes.
         """
         if len(self.incidences) != 1:
             raise InvalidInput("only a graph can be pruned")
@@ -340,7 +343,7 @@ class CellularSheaf:
         return array.reshape(-1)
 
     def _measure_edges(self, y: FloatArray) -> FloatArray:
-        """Return the Euclidean norm of each edge's part of the flat 1-cochain `y`."""
+        """Return the Euclidean norm of each edge's vector; `y` is all these vectors, joined."""
         edge = np.repeat(np.arange(len(self.stalks[1])), self.stalks[1])
         return np.sqrt(np.bincount(edge, weights=y**2, minlength=len(self.stalks[1])))
 

@@ -24,7 +24,11 @@ _Quaternion = Sequence[int]
 
 
 class FrameSearch:
-    """Greedy searches for one frame per agent, (n, 4), that matches the rotations on the links."""
+    """Greedy searches for the agents' frames, given a measured rotation on each link of a mesh.
+
+    A search returns one unit quaternion per agent, (agents, 4). It tries to make the rotation
+    between two neighbours' frames match the measurement, on as many links as possible.
+    """
 
     def __init__(self, cocycle: Cocycle, tolerance: int) -> None:
         self._min_overlap = quaternions.to_overlap(tolerance)
@@ -36,7 +40,11 @@ class FrameSearch:
             self._outward[low][high] = _invert(rotation)
 
     def grow_frames(self, root: int) -> IntArray:
-        """Assign frames outwards from `root`, first to the agents whose neighbours agree most."""
+        """Compute the agents' frames as quaternions (agents, 4), outwards from the agent `root`.
+
+        An agent with a frame proposes one for each neighbour, from the rotation on their link. The
+        agent whose proposals agree most clearly gets its frame next.
+        """
         proposals = [_Proposals(self._min_overlap) for _ in self._outward]
         proposals[root].add_frame(IDENTITY)
         frames: dict[int, _Quaternion] = {}

@@ -1,4 +1,4 @@
-"""The table `[question]` of a scenario."""
+"""The table `[question]` of a scenario file, which says what the simulated swarm fuses."""
 
 from functools import partial
 from typing import Annotated, Literal, Self
@@ -17,8 +17,9 @@ Magnitude = Annotated[float, Field(ge=0, le=1e6, allow_inf_nan=False)]
 class Question(Settings):
     """A measurement that the swarm fuses.
 
-    Without a file, the evidence is a drawn truth plus noise, and the run reports its error. The
-    evidence of a choice follows the scenario's `outcomes`, `majority`, `confidence` and `noise`.
+    Without a `file`, the simulator picks a random true value and adds noise to make each agent's
+    evidence. The run then reports how far the result is from that truth. For a choice, the
+    scenario's `outcomes`, `majority`, `confidence` and `noise` determine the evidence.
     """
 
     kind: Annotated[str, AfterValidator(partial(checks.choice, "it", options=list(KINDS)))]

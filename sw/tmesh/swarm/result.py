@@ -53,11 +53,13 @@ class Suspect:
 
 @dataclasses.dataclass(frozen=True)
 class Snapshot:
-    """The state of all agents in a run's first decision, at one simulated time.
+    """The state of all agents in a run's first decision, at the simulated `time` in seconds.
 
-    Each array has one entry for each agent. `opinions`: its opinion on the outcome's first bit, as
-    a Bloch z component. `decided`: whether it has a certificate. `excluded`: whether an honest
-    agent holds a fraud proof against it.
+    Each array has one entry for each agent:
+
+    - opinions: its opinion, from −1 to 1, at the first branching of the tree of outcomes.
+    - decided: whether it has a certificate.
+    - excluded: whether an honest agent holds a fraud proof against it.
     """
 
     time: float
@@ -146,7 +148,10 @@ class Result:
 
     @property
     def states(self) -> ComplexArray:
-        """The density matrices of `opinions`, (decisions, agents, 2, 2)."""
+        """The agents' opinions at the first branching, as 2×2 density matrices.
+
+        The shape is (decisions, agents, 2, 2).
+        """
         return density(np.stack([0 * self.opinions, 0 * self.opinions, self.opinions], axis=-1))
 
     @property
@@ -162,7 +167,10 @@ class Result:
 
     @property
     def stalls(self) -> int | None:
-        """The core's clock cycles in which it accepted no new opinion; None without a core."""
+        """The clock cycles that the core spent beyond one for each opinion sent to it.
+
+        It is None if the device has no core whose cycles are counted.
+        """
         return None if self.cycles is None else self.cycles - self.spent.opinions
 
     @property
@@ -173,12 +181,18 @@ class Result:
 
     @property
     def rounds(self) -> float:
-        """The median number of statements made, over honest agents in at least one decision."""
+        """The median number of statements that an honest agent made in the run.
+
+        Agents that are members of no decision are left out.
+        """
         return float(np.median(self.statements[self._deciding]))
 
     @property
     def delays(self) -> float:
-        """The median causal depth, in messages, of the honest agents in at least one decision."""
+        """The median number of messages on an honest agent's longest causal chain.
+
+        Agents that are members of no decision are left out.
+        """
         return float(np.median(self.depths[self._deciding]))
 
     @property

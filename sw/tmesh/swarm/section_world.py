@@ -95,7 +95,8 @@ class SectionWorld:
     def run(self, progress: Callable[[dict[str, float]], object] | None = None) -> SectionResult:
         """Simulate until all honest agents hold all certificates, or the scenario's time is up.
 
-        The callback `progress` gets each new row of the history, and returns true to stop early.
+        About once per beat, the callback `progress` gets a dict of figures on the swarm's state. It
+        can return true to stop the run early.
         """
         simulation, cycles = self.simulation, self.device.cycles
         for agent in range(self.scenario.agents):
@@ -124,9 +125,10 @@ class SectionWorld:
         return self._build_result(spent, parts)
 
     def _count_parts(self) -> tuple[int, ...]:
-        """Return the sizes of the mesh's connected components without its mute Byzantine agents.
+        """Return the sizes of the parts into which silent Byzantine agents split the mesh.
 
-        The largest comes first. The result is empty if no agent is mute, or if the agents move.
+        The parts are the connected components that remain without these agents, largest first. The
+        result is empty if the scenario has no such agent, or if the agents move.
         """
         mute = {a for a, kind in self.scene.colluders.items() if issubclass(kind, MuteColluder)}
         if not mute or self.scenario.topology.speed:

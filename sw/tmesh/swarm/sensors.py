@@ -28,10 +28,10 @@ def measure_links(
     Parameters
     ----------
     truth
-        n stacked rotations, from the common frame into each body.
+        The true rotations from the common frame into each agent's frame, as one SciPy stack.
     neighbours
-        The agents in range of each agent. Where those exceed 32, links are drawn; either both
-        ends measure a link, or neither does.
+        For each agent, the agents in its range. An agent measures at most 32 of them, picked with
+        `rng`. Either both ends measure a link, or neither does.
     noise_degrees
         The root mean square error of a measurement. The two ends of a link err independently.
     """

@@ -1,4 +1,8 @@
-"""The groups of BLS12-381 on arkworks: keys in G1, signatures in G2. It needs the extra `bls`."""
+"""BLS signatures on the curve BLS12-381, computed with the library arkworks.
+
+Public keys are points of the group G1, and signatures points of G2. The module needs the package's
+optional dependencies `bls`.
+"""
 
 import functools
 from collections.abc import Mapping

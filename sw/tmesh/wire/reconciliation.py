@@ -32,9 +32,10 @@ _FINGERPRINT_BYTES = 16
 
 
 class _Range(NamedTuple):
-    """The ids with `low` ≤ id < `high`, described by their fingerprint or by a full list.
+    """A part of a reconciliation message, about the sender's ids with `low` ≤ id < `high`.
 
-    A `final` list answers another list, and needs no answer itself.
+    It has either their `fingerprint`, a hash, or their full list `ids`. `final` marks a list that
+    answers the peer's list, and so needs no further answer.
     """
 
     low: bytes
@@ -47,10 +48,13 @@ class _Range(NamedTuple):
 class Reconciler:
     """One party of a set reconciliation, which compares its 32-byte `ids` with a peer's.
 
-    A fingerprint is the SHA-256 of the number of ids and their sum modulo 2²⁵⁶, cut to 16 bytes. An
-    author of tens of thousands of events can find two sets with equal sums (Wagner 2002), and give
-    one to each party. The parties then miss that difference while all other ids agree.
-    `Ledger.missing` still reports such an event once another event cites it.
+    The parties compare fingerprints of ranges of their ids. A fingerprint is the SHA-256 of the
+    number of ids and their sum modulo 2²⁵⁶, cut to 16 bytes.
+
+    Fingerprints can be made to collide. An attacker that creates tens of thousands of ledger events
+    can find two sets whose ids have equal sums (Wagner 2002). If it gives one set to each party,
+    they miss that difference as long as all their other ids agree. `Ledger.missing` still reports a
+    missed event once another event cites it.
     """
 
     def __init__(self, ids: Iterable[bytes]) -> None:

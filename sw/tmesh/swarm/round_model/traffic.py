@@ -31,9 +31,10 @@ class Traffic:
     """Estimates the bytes and signatures that a decision in the round model would cost.
 
     Pass the method `add` to `course.decide` as its callback `watch`. The attributes are means per
-    agent: `bytes` sent, signatures made (`signed`) and signatures verified (`checked`). At audit
-    level `sampled`, the estimate follows a few random agents and their spot checks, which `seed`
-    makes repeatable.
+    agent: `bytes` sent, signatures made (`signed`) and signatures verified (`checked`).
+
+    At audit level `sampled`, the estimate counts the traffic of only a few random agents, including
+    their random spot checks. `seed` makes these choices repeatable.
     """
 
     def __init__(self, seed: int) -> None:
@@ -122,9 +123,11 @@ class _Inbox:
     def _walk(self, walks: list[list[_Name]]) -> Iterator[_Name]:
         """Yield (round, author) of the statements that an agent fetches for its spot checks.
 
-        Each check starts at a neighbour's statement, and repeatedly steps to a random statement
-        that the current one cites. `walks` has the starting statements, by neighbour. If the agent
-        lacks an input of a visited statement, it fetches all inputs of that statement.
+        A spot check is a random walk from a neighbour's statement back along citations. After each
+        step it ends with probability ½. If the agent lacks a statement that the visited one cites,
+        it fetches all statements that the visited one cites.
+
+        `walks` has a list for each neighbour, with the first statement of each walk.
         """
         while any(walks):
             walks = [
