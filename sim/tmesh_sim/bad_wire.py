@@ -25,10 +25,10 @@ from tmesh_sim.loopback import Loopback
 
 
 class BadWire:
-    """A `tmesh.link.Transport` to a simulated board that injects faults in both directions.
+    """A test `tmesh.link.Transport` to a simulated board, which corrupts bytes in both directions.
 
-    Each byte suffers each fault with probability `rate`: a flipped bit, its loss, an extra byte, or
-    a delay. `there` and `back` count the bytes to and from the board.
+    Four faults can hit a byte, each with probability `rate`: a flipped bit, loss, an inserted byte,
+    and a delay. The attributes `there` and `back` count the bytes sent to and from the board.
     """
 
     def __init__(self, board: VerilatedBytes, rate: float, seed: int) -> None:
@@ -46,7 +46,7 @@ class BadWire:
             self._outward += self._spoiled(frame)
 
     def read(self) -> bytes:
-        """Run the board for a moment, and return its output with random faults."""
+        """Advance the simulated board, and return the bytes that it sent, with random faults."""
         now = len(self._outward) if self._draw_punctual(self._outward) else len(self._outward) // 2
         taken, came = self._board.clock(self._outward[:now])
         self._outward = self._outward[taken:]
@@ -79,10 +79,11 @@ class BadWire:
 def packets(
     rng: np.random.Generator, link: int, words: int
 ) -> tuple[npt.NDArray[np.uint32], npt.NDArray[np.bool_]]:
-    """Draw random test data for a link: words (words, link/32) and their end-of-packet flags.
+    """Draw `words` random words of `link` bits, to test the link between host and board.
 
-    The first half of the words has many zero bytes. The second half has none, not even in its
-    flags, which tests the longest blocks of the COBS byte stuffing.
+    Returns the words as a uint32 array (words, link/32), and an end-of-packet flag for each. The
+    first half of the words has many zero bytes. The second half has none and sets every flag, so
+    that the link's COBS byte stuffing meets long runs without a zero.
     """
     half = words // 2
     data = rng.integers(1, 256, (words, link // 8), dtype=np.uint8)
@@ -153,7 +154,10 @@ def carry(board: VerilatedBytes, link: int, payload: int, rate: float, seed: int
 
 
 def engine() -> VerilatedBytes:
-    """Build a Verilated engine with its link but no UART, in the configuration named "board"."""
+    """Build a Verilator simulation of the engine that exchanges the link's bytes directly.
+
+    It has no UART, and uses the core configuration named "board".
+    """
     config = core_config("board")
     digest = build_digest(config)
     top = LinkedEngine(config=config, digest=digest)
@@ -161,9 +165,11 @@ def engine() -> VerilatedBytes:
 
 
 def compute(board: VerilatedBytes, payload: int, rate: float, seed: int) -> Carried:
-    """Run device calls on an engine over a `BadWire`, and compare the results with the model.
+    """Test that a simulated engine computes correctly over a wire that corrupts bytes.
 
-    The run ends once `payload` bytes went each way. `wrong` counts the calls that differ.
+    Random operations run on `board` through a `BadWire` with the fault probability `rate`, and also
+    on the software model. The test ends once `payload` bytes have gone each way. In the returned
+    counts, `wrong` is the number of operations whose two results differ.
     """
     rng = np.random.default_rng(seed)
     config = core_config("board")

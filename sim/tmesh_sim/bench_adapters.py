@@ -37,11 +37,11 @@ class WholeTraces(wiring.Component):
 
     @property
     def interval(self) -> int:
-        """The clocks between two matrices at full rate."""
+        """The clock cycles between two input matrices at full throughput."""
         return self._traces.interval
 
     def model(self, x: IntArray) -> IntArray:
-        """Return both partial traces of `x`, from the wrapped block's integer model."""
+        """Return both 2×2 partial traces of the 4×4 integer matrices `x`, as the hardware does."""
         return self._traces.model(x)
 
     def elaborate(self, platform: Any) -> Module:

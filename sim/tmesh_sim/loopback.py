@@ -14,11 +14,13 @@ from tmesh_hw.link.wire import BYTE
 
 
 class Loopback(wiring.Component):
-    """A `tmesh_hw.link.Link` that echoes each word, and flips bit 0 of a packet's last word.
+    """Test gateware that receives the host's words through a `tmesh_hw.link.Link`, and echoes them.
+
+    In the last word of each packet, the echo has bit 0 flipped.
 
     Members
     -------
-    i, o: streams of bytes
+    i, o: streams of bytes from and to the host
     """
 
     def __init__(self, *, link: int, depth: int) -> None:
@@ -40,7 +42,11 @@ class Loopback(wiring.Component):
 
 
 class DatagramLoopback(wiring.Component):
-    """`Loopback` for a `tmesh_hw.ethernet.DatagramLink`, with its `socket` and `busy`."""
+    """Test gateware that echoes the host's words over UDP, through a `DatagramLink`.
+
+    In the last word of each packet, the echo has bit 0 flipped. The ports `socket` and `busy` are
+    those of `tmesh_hw.ethernet.DatagramLink`.
+    """
 
     def __init__(self, *, link: int, depth: int | None = None) -> None:
         self._link = DatagramLink(link=link, depth=depth)

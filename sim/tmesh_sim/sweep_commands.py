@@ -1,4 +1,7 @@
-"""Test commands for the sweep unit: valid sweeps with many hazards, extreme ones, and bad ones."""
+"""Random test commands for `SweepUnit`, the gateware that averages states along mesh links.
+
+They include valid commands with many pipeline hazards, extreme operands, and invalid commands.
+"""
 
 from collections.abc import Iterator
 
@@ -56,7 +59,10 @@ def draw_requests(config: CoreConfig, rng: np.random.Generator, scene: int) -> I
 
 
 def draw_rows(config: CoreConfig, rng: np.random.Generator, n: int) -> tuple[IntArray, IntArray]:
-    """Return about `n` rows of commands for a `tmesh_hw.sweeps.SweepUnit`, and of its replies."""
+    """Draw about `n` test commands for a `tmesh_hw.sweeps.SweepUnit`, and the expected replies.
+
+    Returns two integer arrays, each with one row for each command.
+    """
     model, sent, expected = SweepUnitModel(config), [], []
     for scene in range(4 * max(1, n // 400)):
         for command, argument, body in draw_requests(config, rng, scene):
@@ -68,9 +74,10 @@ def draw_rows(config: CoreConfig, rng: np.random.Generator, n: int) -> tuple[Int
 
 
 def to_row(command: Command, argument: int, body: IntArray) -> list[int]:
-    """Encode a command as a row of the sweep unit's input fields.
+    """Encode a command as a test input for `SweepUnit`: one integer for each input field.
 
-    A body shorter than eight integers is padded at the front, which is how the engine delivers it.
+    A `body` of fewer than eight integers gets leading zeros, because the engine aligns bodies at
+    their end.
     """
     integers = np.pad(body, (8 - len(body), 0))
     return [*(command == kind for kind in SWEEPS), argument, *integers[:2], *integers[4:]]

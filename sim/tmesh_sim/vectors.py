@@ -346,7 +346,11 @@ def spectra(rng: np.random.Generator, count: int, n: int, f: int) -> dict[str, I
 
 
 def vectors(name: str, dut: Any, n: int, seed: int) -> Vectors:
-    """Draw about `n` input rows for `dut` (fewer for a slow block), and the expected replies."""
+    """Draw about `n` test inputs for the hardware block `dut`, and their expected outputs.
+
+    `name` selects the generator for that kind of block. Blocks that simulate slowly get fewer
+    inputs.
+    """
     rng = np.random.default_rng(seed)
     kind = name.rstrip("0123456789").rstrip("_")
     return _VECTORS[kind](dut, rng, max(2, n // share(name, dut)))
@@ -500,10 +504,11 @@ def _jacobi(dut: HermitianJacobi, rng: np.random.Generator, count: int) -> Vecto
 
 
 def _real_jacobi(dut: HermitianJacobi, rng: np.random.Generator, count: int) -> Vectors:
-    """Draw `count` inputs for the version 2 eigensolver `dut`, and their expected replies.
+    """Draw `count` test inputs and expected replies for an eigensolver with ``arithmetic=2``.
 
-    The inputs mix four modes in runs of random length: 2×2 or full size, with or without
-    eigenvectors. Eigenvector entries that a mode does not compute are expected to be zero.
+    Each input asks for a 2×2 or a full-size matrix, with or without eigenvectors. These four modes
+    alternate after random numbers of inputs. Eigenvector entries that a mode does not compute are
+    expected to be zero.
     """
     n, f = dut.n, dut.format.f
     x, carry = _mixture(rng, count, n, f), rng.integers(0, 32, count)

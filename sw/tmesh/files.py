@@ -49,12 +49,13 @@ def cache_folder() -> Path:
 
 @contextlib.contextmanager
 def replacing(path: Path) -> Iterator[Path]:
-    """Yield a temporary path, which atomically replaces `path` if the block succeeds.
+    """Yield a temporary path to write to, which replaces `path` if the ``with`` block succeeds.
 
-    A reader finds the old file or the new one, with the permissions of the old one; a link stays a
-    link. Devices and pipes are written directly, and so is a file that cannot be replaced, such as
-    a mount point. Missing folders are made. The file and its folder are synced, so the new content
-    outlives a power failure. Raises `FileError`, naming `path`.
+    The replacement is atomic, and synced to survive a power failure. It keeps the old file's
+    permissions, follows symbolic links, and creates missing folders.
+
+    Devices, pipes and files that cannot be replaced, such as mount points, are overwritten in place
+    instead. Raises `FileError`, naming `path`.
     """
     with named(path):
         special = path.exists() and not path.is_file()
@@ -80,7 +81,7 @@ def replacing(path: Path) -> Iterator[Path]:
 
 
 def _make_folders(folder: Path) -> None:
-    """Make a folder and its missing parents, and sync each new name."""
+    """Create a folder and its missing parents, and sync them to survive a power failure."""
     missing = [path for path in (folder, *folder.parents) if not path.exists()]
     folder.mkdir(parents=True, exist_ok=True)
     for path in missing:

@@ -1,7 +1,8 @@
-"""Monogamy: qubits cannot share entanglement freely, and an agent cannot share its vote.
+"""Two kinds of monogamy: a qubit's entanglement is limited, and an agent has only one vote.
 
-The monogamy of entanglement is here for illustration: classical copies of a density matrix do not
-obey it. The monogamy of votes forbids a double spend, and the protocol enforces it with signatures.
+The functions that measure entanglement only illustrate the analogy. Agents hold classical copies of
+density matrices, so physics does not limit them. The limit of one vote does matter, because it
+prevents a double spend. The protocol enforces it with signatures.
 """
 
 import numpy as np
@@ -35,13 +36,11 @@ def concurrence(device: Device, rho: npt.ArrayLike) -> FloatArray:
 
 
 def residual_tangle(psi: npt.ArrayLike) -> FloatArray:
-    """Return the residual tangle (...,) of pure three-qubit states (..., 8), in float64.
+    """Return the three-way entanglement (residual tangle) of pure three-qubit states (..., 8).
 
-    It is 4 det ρ_A − C²(A:B) − C²(A:C), and never negative (Coffman, Kundu, Wootters, Phys. Rev. A
-    61, 052306, 2000).
-
-    A is the first qubit. For pure three-qubit states ρ_AB has rank two, so C² = Tr R − 2√(e₂(R))
-    with R = ρ ρ̃ and e₂ the second symmetric function of its eigenvalues.
+    For qubits A, B and C, it is 4 det ρ_A − c_AB² − c_AC². Here ρ_A is the reduced state of the
+    first qubit, and c is the concurrence of a pair. The result is float64 (...,), and never
+    negative in theory (Coffman, Kundu, Wootters, Phys. Rev. A 61, 052306, 2000).
     """
     amplitudes = checks.complexes("psi", psi)
     if amplitudes.ndim < 1 or amplitudes.shape[-1] != 8:
@@ -66,6 +65,8 @@ def residual_tangle(psi: npt.ArrayLike) -> FloatArray:
 
 def _square_concurrence(rho: ComplexArray) -> FloatArray:
     """Return the squared concurrence of two-qubit states (..., 4, 4) of rank at most two."""
+    # At rank two, it is Tr R − 2√e₂, with R = ρ ρ̃ and e₂ the second elementary symmetric
+    # polynomial of the eigenvalues of R.
     r = rho @ (_YY @ rho.conj() @ _YY)
     trace = np.trace(r, axis1=-2, axis2=-1).real
     second = (trace**2 - np.trace(r @ r, axis1=-2, axis2=-1).real) / 2

@@ -1,4 +1,4 @@
-"""`tmesh measure asic`: blocks in SG13G2, placed, with their area, clock and energy."""
+"""`tmesh measure asic`: area, clock rate and energy of blocks in IHP's SG13G2 ASIC process."""
 
 import json
 import re

@@ -27,9 +27,10 @@ class Normalise(wiring.Component):
     are rounded half to even to Q(2, f), and have trace exactly 1. If p < 2^-8, ``vanished`` is set
     and each result is I/2. If p ≥ 2, ``saturated`` is set.
 
-    The block shifts p into [½, 1) and takes its `Reciprocal`. It shifts each matrix's three
-    independent numbers equally, rounds them to f+2 bits, and multiplies them by that reciprocal.
-    They share one multiplier, so inputs are up to ``max(3·states + 1, interval)`` cycles apart.
+    To divide, the block shifts p into [½, 1) and takes its `Reciprocal`. A matrix's three Bloch
+    components are shifted by the same amount, rounded to f+2 bits, and multiplied by that
+    reciprocal. All components share one multiplier, so the block needs up to
+    ``max(3·states + 1, interval)`` cycles per input.
 
     Parameters
     ----------
@@ -85,8 +86,11 @@ class Normalise(wiring.Component):
         return max(3 * self.states + 1, self._reciprocal.interval)
 
     def model(self, y: IntArray) -> fixed.Normalised:
-        """Return the hardware's result for integers (..., states, 2, 2, 2), ignoring
-        ``i.saturated``."""
+        """Divide the 2×2 matrices `y` by their trace, with exactly the hardware's rounding.
+
+        `y` holds complex integers (..., states, 2, 2, 2). Unlike the hardware, this model has no
+        input flag ``saturated`` to forward.
+        """
         return fixed.normalise(y, self.f)
 
     def elaborate(self, platform: Any) -> Module:
@@ -97,9 +101,10 @@ class Normalise(wiring.Component):
         return m
 
     def _reserve_output(self, m: Module, begins: ValueLike, register: StreamRegister) -> Value:
-        """Return a bit that lets a pipeline start only if `register` will be free for the result.
+        """Return a bit that is high when a pipeline, which cannot stall, may start a new input.
 
-        The pipeline then never has to stall. begins: high when the pipeline starts a transaction.
+        The bit is high only if `register`, at the pipeline's end, will have room for the result.
+        `begins` must be high in each cycle in which the pipeline starts an input.
         """
         ahead, moves = Signal(2), register.i.valid & register.i.ready
         m.d.sync += ahead.eq(ahead + begins - moves)
@@ -174,10 +179,11 @@ class Normalise(wiring.Component):
     def _measure(
         self, m: Module, free: ValueLike, begins: ValueLike
     ) -> tuple[Signal, data.View, Signal]:
-        """Find the left shift that brings the input matrix's trace into [½, 1).
+        """Add logic that finds the shift that scales an input matrix's trace into [½, 1).
 
-        Return three signals: the shift; the rounded trace, with flags for too small and too large;
-        and the shifted trace. The shifted trace is valid one cycle after the shift.
+        Returns the shift amount, the trace's status, and the scaled trace, which is valid one cycle
+        after the amount. The status has the unscaled trace in Q(2, f), and flags for a trace that
+        is too small or too large.
         """
         f, full = self.f, 2 * self.f + 2
         p = Signal(signed(self.width + 1), reset_less=True)
@@ -217,9 +223,10 @@ class Normalise(wiring.Component):
         return shift, held, held_p
 
     def _multiply(self, m: Module, platform: Any) -> None:
-        """Add the last stage, which multiplies each Bloch component by 1/trace and rounds it.
+        """Add the last stage of dividing 2×2 matrices by their trace, which drives the output.
 
-        The products fill the output's density matrices.
+        It multiplies each matrix's three Bloch components by 1/trace, rounds the products, and
+        assembles them into a density matrix.
         """
         f, elements = self.f, 3 * self.states
         i = self._reciprocal.o

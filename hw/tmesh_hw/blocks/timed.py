@@ -5,10 +5,10 @@ from typing import Protocol, runtime_checkable
 
 @runtime_checkable
 class Timed(Protocol):
-    """A block with known timing. The tests measure both numbers for each block.
+    """A hardware block that declares its `latency` and `interval`, which tests then verify.
 
-    Where transactions take different times, `latency` and `interval` are methods, and their
-    arguments say which transaction is meant.
+    If a block's timing depends on the kind of input, both are methods, and their arguments describe
+    that input.
     """
 
     @property

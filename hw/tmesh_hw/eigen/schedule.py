@@ -64,11 +64,11 @@ def operations(n: int, vectors: bool) -> list[Operation]:
 
 @dataclasses.dataclass(frozen=True)
 class Schedule:
-    """Assigns each operation of a Jacobi step to one of `units` CORDIC units, and to a cycle.
+    """A fixed timetable that gives each operation of a Jacobi step a CORDIC unit and a cycle.
 
-    The matrices are n×n, and `vectors` includes the operations for eigenvectors. An operation takes
-    `latency` cycles. A unit accepts one every `occupancy` cycles: 1 if the unit is pipelined,
-    `latency` if it is iterative.
+    The eigensolver works on n×n matrices, and has `units` CORDIC units. If `vectors` is set, it
+    also computes eigenvectors. An operation takes `latency` cycles. A unit accepts a new operation
+    every `occupancy` cycles: 1 if the unit is pipelined, `latency` if it is iterative.
     """
 
     n: int
@@ -79,9 +79,10 @@ class Schedule:
 
     @cached_property
     def interval(self) -> int:
-        """Cycles between matrices that begin a Jacobi step.
+        """The cycles between two successive matrices entering the pipeline of a Jacobi step.
 
-        With iterative CORDIC units, this includes one extra cycle to end the step.
+        Iterative (not pipelined) CORDIC units need one extra cycle to end a step, which is
+        included.
         """
         rounds = -(-len(operations(self.n, self.vectors)) // self.units)
         return rounds * self.occupancy + (self.occupancy > 1)
@@ -90,8 +91,8 @@ class Schedule:
     def places(self) -> dict[Operation, tuple[int, int]]:
         """The CORDIC unit and the start cycle of each operation of a Jacobi step.
 
-        Starting some operations late can free a unit for others. This therefore builds a greedy
-        schedule for each possible delay, and takes the one that finishes soonest.
+        Postponing some operations can free a unit for more urgent ones. Greedy schedules with
+        different postponements are therefore compared, and the one that finishes soonest is used.
         """
         delays = range(self.interval if self.occupancy == 1 else 1)
         return min(map(self._place_operations, delays), key=lambda p: max(t for _, t in p.values()))

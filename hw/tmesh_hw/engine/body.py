@@ -52,10 +52,10 @@ class BodyReader(wiring.Component):
         )
 
     def last(self, count: int) -> list[Value]:
-        """Return the signals that hold a received packet body of `count` integers.
+        """Return the `count` signals that hold the integers of a received packet body, in order.
 
-        They are the last `count` entries of the output `integers`, because that shift register
-        fills from its end.
+        A body is shifted into the output array `integers` from the end, so it occupies that array's
+        last `count` entries.
         """
         first = len(self.integers) - count
         return [self.integers[first + n] for n in range(count)]
@@ -93,11 +93,10 @@ class BodyReader(wiring.Component):
         return m
 
     def _shift(self, m: Module, came: ValueLike, word: Value, platform: Any) -> None:
-        """Add the shift register that collects a packet's body, and drives the output `integers`.
+        """Add the shift register that collects a packet's body, word by word, for output.
 
-        `word` holds the integers of the current input word. `came` is high if an input word was
-        accepted in the previous cycle. An accepted word enters the top of the register two cycles
-        later.
+        `word` is the data on the input stream. `came` is high if the stream delivered a word in the
+        previous cycle. Each delivered word is shifted in two cycles after its delivery.
         """
         low, late = (Signal(len(word), name=name, reset_less=True) for name in ("low", "late"))
         kept = Signal.like(self.integers, reset_less=True)

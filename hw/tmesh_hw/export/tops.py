@@ -36,7 +36,7 @@ class StreamTop(Elaboratable):
 
     @property
     def ports(self) -> list[Signal]:
-        """Every port of the top."""
+        """The signals that become the Verilog module's ports: clock, reset and all stream pins."""
         streams = [part for stream in self.streams.values() for part in stream.values()]
         signals = [pin for part in streams for pin in getattr(part, "parts", [part])]
         return [self.aclk, self.aresetn, *signals]

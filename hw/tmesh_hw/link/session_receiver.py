@@ -1,4 +1,4 @@
-"""Filtering of incoming frames by session and position."""
+"""Gateware that parses the host's frames, and drops words that are stale or out of sequence."""
 
 from typing import Any
 

@@ -1,10 +1,11 @@
-"""Arithmetic on 4×4 matrices: Kronecker product, operator, partial trace.
+"""Gateware for 4×4 matrices: Kronecker product, applying an operator, and partial trace.
 
-`TwoBodyDatapath` joins them into one pipeline that takes matrices entry by entry, with
-`EntrywiseMac` and `EntrywisePartialTrace`. `Core` puts an eigensolver beside it.
+`TwoBodyDatapath` chains these operations into one pipeline. Its stages `EntrywiseMac` and
+`EntrywisePartialTrace` process matrices entry by entry. `Core` adds an eigensolver to that
+pipeline.
 
-`Kronecker`, `OperatorMac` and `PartialTrace` take a whole matrix per transaction. They are for
-other designs.
+`Kronecker`, `OperatorMac` and `PartialTrace` take whole matrices at once. They are standalone
+blocks for users' own designs.
 """
 
 from .core import Core, core_layouts

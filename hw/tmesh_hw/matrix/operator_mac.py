@@ -1,4 +1,4 @@
-"""The 4×4 operator MAC: Y = L X R†."""
+"""A multiply-accumulate block that computes L X R† for complex 4×4 matrices L, X and R."""
 
 from typing import Any
 

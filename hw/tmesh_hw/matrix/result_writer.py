@@ -1,4 +1,4 @@
-"""The last part of the two-body datapath, which assembles result entries into replies."""
+"""The last stage of `TwoBodyDatapath`, which collects matrix entries into complete replies."""
 
 import itertools
 from typing import Any
@@ -87,9 +87,10 @@ class ResultWriter(wiring.Component):
         return m
 
     def _read_traces(self, m: Module, tag: data.View) -> data.View:
-        """Step through the input's partial traces, one entry per cycle, and return that entry.
+        """Add logic that serialises an input pair of 2×2 partial traces, one entry per cycle.
 
-        Also drive `tag`, the control bits of the entry that enters the rounding pipeline.
+        Returns the signal that holds the current entry. It also drives `tag`, the control bits that
+        tell later stages where an entry belongs and whether it is the last.
         """
         i, tracing = self.i, self.traces.valid
         piece, last_piece = Signal(range(len(_TRACE_ENTRIES))), len(_TRACE_ENTRIES) - 1
@@ -112,15 +113,14 @@ class ResultWriter(wiring.Component):
     def _round(
         self, m: Module, unit: int, tracing: ValueLike, trace: data.View, tag: data.View
     ) -> tuple[dict[str, Signal], list[Value]]:
-        """Round and clip one complex entry of a result matrix to Q(2, f), in three cycles.
+        """Add three pipeline stages that round and clip a complex matrix entry to Q(2, f).
 
-        While `tracing` is high the entry is `trace`, from a partial trace. Otherwise it is output
-        number `unit` of the matrix multiplier. `tag` holds the entry's control bits, two cycles
-        late.
+        While `tracing` is high, the entry is `trace`, an entry of a partial trace. Otherwise it
+        comes from the matrix multiplier's parallel output number `unit`. `tag` must hold the
+        entry's control bits, delayed by two cycles.
 
-        Return a dict of its parts ``re``, ``im`` and
-        ``mirror``, and their overflow flags. ``mirror`` is −im, for the conjugate entry of a
-        Hermitian matrix.
+        Returns a dict with the signals ``re``, ``im`` and ``mirror``, and a list of their overflow
+        flags. ``mirror`` is −im, which a Hermitian matrix needs for the entry across the diagonal.
         """
         f, units, i = self.f, self.units, self.i
         steps = range(16 // units)
@@ -173,11 +173,10 @@ class ResultWriter(wiring.Component):
         return y
 
     def _reply(self, m: Module, y: data.View, flags: list[Value], tag: data.View) -> None:
-        """Drive the output with the rounded 4×4 matrix `y`, or with two normalised 2×2 states.
+        """Drive the output stream with the result that is ready: a 4×4 matrix, or two 2×2 states.
 
-        Earlier stages ensure that only one of these results is ready at a time.
-
-        flags: the overflow bits from rounding `y`.
+        The matrix is `y`, and `flags` are the overflow bits from rounding it. The states come from
+        the input stream `states`. Earlier pipeline stages ensure that both are never ready at once.
         """
         overflow, saturated, first = Signal(), Signal(), Signal(init=1)
         # Three copies, to limit fan-out: `valid` of the reply, `selected` for its diagonal blocks,

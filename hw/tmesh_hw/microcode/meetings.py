@@ -90,10 +90,11 @@ class Meetings(Macros):
         p.branch(Flow.JUMP, "reply")
 
     def _vector(self) -> None:
-        """Emit the routine that computes an agent's new Bloch vector from its old one and a peer's.
+        """Emit the microcode that combines an agent's Bloch vector with a peer's into a new one.
 
-        The routine applies the gossip operator at which the address register P points, exactly as
-        `pauli.evolve` does. It also increments the performance counter EVENTS.
+        The processor's address register P must point at the coefficients of the two-qubit operator
+        to apply. The result equals that of the integer model `pauli.evolve`. The routine also
+        increments the performance counter EVENTS.
         """
         p = self._p
         p.label("vector")
@@ -108,14 +109,14 @@ class Meetings(Macros):
         p.branch(Flow.JUMP, "note")
 
     def _row(self) -> None:
-        """Emit the routine that computes one component of the result of combining two states.
+        """Emit microcode that computes the x, y or z component of an agent's new Bloch vector.
 
-        The component is the bilinear form Σ C_jk a_j b_k. Here a and b are the Bloch vectors of the
-        agent and of its peer, each with a 1 prepended. C is the block of 16 operator coefficients
-        at which the address register P points.
+        The component is Σ C_jk a_j b_k, where a and b are the old Bloch vectors of the agent and
+        its peer. Each has a 1 prepended. C is a 4×4 block of an operator's coefficients, which the
+        processor's address register P points at.
 
-        The routine leaves the sum in the accumulator, with 2f + 1 fraction bits for the format Q(2,
-        f). It advances P to the next block.
+        The routine leaves the sum in the accumulator, with 2f + 1 fraction bits where the vectors
+        have f. It advances P to the next block.
         """
         p = self._p
         p.label("row")
@@ -138,9 +139,10 @@ class Meetings(Macros):
         p.add(Operand.MEMORY, Register.W, flow=Flow.RETURN)
 
     def _renormalise(self) -> None:
-        """Emit the routine that shortens the Bloch vector in `Page.RESULT` if it is longer than 1.
+        """Emit the microcode that scales a newly computed Bloch vector back if it is longer than 1.
 
-        The result equals that of `pauli.renormalise`.
+        It changes the vector in place, at the memory address `Page.RESULT`. The result equals that
+        of the integer model `pauli.renormalise`.
         """
         p = self._p
         p.label("renormalise")

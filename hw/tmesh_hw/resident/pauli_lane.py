@@ -66,7 +66,7 @@ class PauliLane(wiring.Component):
 
     @property
     def latency(self) -> int:
-        """Cycles from a pair of vectors to the result."""
+        """The cycles from the input of two Bloch vectors to the output of the combined vector."""
         return self.latency_of(self.long_wires)
 
     @staticmethod
@@ -80,9 +80,10 @@ class PauliLane(wiring.Component):
         return 2 + 2 * (product + 5) + product + 8
 
     def model(self, c: IntArray, own: IntArray, other: IntArray) -> tuple[IntArray, BoolArray]:
-        """Return the new vectors (m, 3) and their saturation flags, as the hardware computes them.
+        """Combine the Bloch vectors `own` and `other` (m, 3), with exactly the hardware's rounding.
 
-        The integer coefficients `c` are (3, 4, 4), and `own` and `other` are (m, 3).
+        `c` (3, 4, 4) holds the integer coefficients of the two-qubit operator to apply. Returns the
+        new values of `own` (m, 3), and an overflow flag for each.
         """
         forms, r, t = (x.astype(np.float64) for x in (c, own.T, other.T))
         result, saturated = pauli.evolve(forms, r, t, self.f)
@@ -217,5 +218,5 @@ class PauliLane(wiring.Component):
 
 
 def _sum(p: Pipeline, a: ValueLike, b: ValueLike, c: ValueLike, d: ValueLike) -> Value:
-    """Return a + b + c + d, two stages later."""
+    """Return a + b + c + d from an adder tree that takes two stages of the pipeline `p`."""
     return p.register(p.register(a + b) + p.register(c + d))

@@ -54,11 +54,17 @@ class Auditor(wiring.Component):
         )
 
     def latency(self, squarings: int = 0) -> int:
-        """Return the cycles from a statement's last input, its stated opinion, to the result."""
+        """Return the cycles from the last input of a statement to the result of its audit.
+
+        `squarings` is how often the audit squares the mean of the cited opinions, to amplify it.
+        """
         return self._quotient.latency(squarings)
 
     def interval(self, squarings: int = 0, opinions: int = 0) -> float:
-        """Return the cycles between statements that cite `opinions` opinions."""
+        """Return the cycles per audited statement at full throughput.
+
+        Each statement cites `opinions` opinions, whose mean is amplified by `squarings` squarings.
+        """
         return max(opinions + 1, self._quotient.interval(squarings))
 
     @staticmethod

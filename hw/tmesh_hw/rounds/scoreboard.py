@@ -1,4 +1,4 @@
-"""The scoreboard, which tracks the states that commands in progress have yet to write."""
+"""A scoreboard that keeps a command from reading a state before an earlier one has written it."""
 
 import operator
 from typing import Any
@@ -15,12 +15,13 @@ class Scoreboard(wiring.Component):
     """Tells whether a state may be read, or whether an earlier command has yet to write it.
 
     Commands claim the addresses that they will write, and release them in the same order. Before a
-    read, the caller has its address compared with all claims. `conflict` gives the answer from the
-    next cycle on, and falls when the matching claims are released.
+    read, the caller puts the address on `place` and raises `compares`. From the next cycle on,
+    `conflict` is high until all earlier claims of that address are released.
 
     Parameters
     ----------
-    rows: rows of a memory bank. claims: the largest number of claims at once.
+    rows: the number of rows in each memory bank of states.
+    claims: the largest number of claims at once.
 
     Members
     -------

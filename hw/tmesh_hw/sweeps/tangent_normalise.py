@@ -84,10 +84,12 @@ class TangentNormalise(wiring.Component):
         return m
 
     def _split_gain(self, m: Module, weight: Value) -> tuple[Value, Value, Value]:
-        """Approximate 1/`weight` as a constant plus a small correction; `weight` is a trace near 1.
+        """Add logic that approximates 1/`weight`, where `weight` is a trace close to 1.
 
-        Return three signals: whether the trace is below 1, the correction, and whether the trace is
-        too far from 1 for this approximation. The correction is valid a cycle later than the flags.
+        The scaled reciprocal is a power of two plus a small correction, so no divider is needed.
+        Returns three signals: whether `weight` is below 1, the correction, and whether `weight` is
+        too far from 1 for this approximation. The correction is valid one cycle after the two
+        flags.
         """
         f = self.f
         # `fixed.normalise` doubles a weight below 1, and truncates the result to an integer p. Its

@@ -1,6 +1,6 @@
-"""`tmesh measure timing`: place and route on ECP5, for the clock rate of a design alone.
+"""`tmesh measure timing`: clock rates of single blocks, from place and route on an ECP5 FPGA.
 
-Each design is kept once it is routed, so an interrupted run continues with ``--missing``.
+Each result is saved as soon as it is known, so ``--missing`` can resume an interrupted run.
 """
 
 import dataclasses
@@ -91,12 +91,12 @@ def place(
     speed: int = 6,
     large: bool = False,
 ) -> Placed:
-    """Place and route `component` once for each seed, through Yosys and nextpnr-ecp5.
+    """Place and route `component` on an ECP5 FPGA once per seed; return clock rates and cells.
 
-    device: a key of `DEVICES`. speed: the speed grade. large: the design fills an 85F, and gets a
-    floorplan.
+    `device` is a key of `DEVICES`, and `speed` is the FPGA's speed grade. Set `large` for a design
+    that fills an LFE5U-85F: its multipliers and memories then get fixed sites before placement.
 
-    Raises ``RuntimeError`` with nextpnr's last lines when it does not fit or cannot be routed.
+    Raises `ToolError` with nextpnr's last lines if the design does not fit or cannot be routed.
     """
     top = FewPins(component)
     text = rtlil.convert(top, platform=Ecp5(), name="top", ports=top.ports, emit_src=False)
@@ -139,10 +139,10 @@ class Design:
 
 
 def designs() -> Iterator[Design]:
-    """Yield the Q(2, 16) designs to route, each on devices that it fits.
+    """Yield the designs whose clock rates are measured, each with an FPGA that it fits.
 
-    They are eigenvalue-only solvers with 1 to 8 CORDIC units, and engines with 1 to 3 lanes and no
-    `Rounds` unit.
+    They are eigenvalue solvers with 1 to 8 CORDIC units, and engines with 1 to 3 lanes that only
+    combine states. All use the format Q(2, 16).
     """
     solvers = (("25F", 4, 1), ("25F", 4, 4), ("85F", 4, 1), ("85F", 4, 4), ("85F", 4, 8))
     for device, n, cordics in (*solvers, ("85F", 8, 4)):
@@ -204,7 +204,10 @@ def tables(rows: list[dict[str, Any]]) -> Iterator[str]:
 
 
 def draw(rows: list[dict[str, Any]], path: Path) -> None:
-    """Plot results per second against LUTs for engine and eigensolver, at the worst seed."""
+    """Save a plot of throughput against LUT count, for the routed engines and eigensolvers.
+
+    Each design was placed with several seeds, and its slowest placement gives the throughput.
+    """
     figure, axes = plt.subplots(1, 2, figsize=(9, 3.4), layout="constrained")
     for axis, kind, title in zip(
         axes, ("engine", "eigensolver"), ("updated states", "eigenvalues of 4×4"), strict=True

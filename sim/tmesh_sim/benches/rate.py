@@ -1,4 +1,4 @@
-"""A benchmark of the engine's two-body operations when cocotb drives the Verilated core."""
+"""A benchmark of how fast the engine combines pairs of states, in Verilator under cocotb."""
 
 import tempfile
 from collections.abc import Iterator

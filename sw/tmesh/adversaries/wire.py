@@ -36,7 +36,7 @@ class Replay(Byzantine):
 
 
 class Garbage(Byzantine):
-    """Sends random bytes beside each message."""
+    """A Byzantine agent that sends an extra message of random bytes with each real message."""
 
     name = "garbage"
 

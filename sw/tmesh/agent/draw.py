@@ -49,10 +49,10 @@ class Draw:
         return tuple(tuple(bits(near)) for near in self.neighbours)
 
     def heard(self, author: int, list_: int) -> tuple[int, ...]:
-        """Return the agents that the bitmask `list_` selects among the author's drawn neighbours.
+        """Decode a statement's list: return the neighbours that its `author` still hears.
 
-        Bit n marks the n-th neighbour in ascending order. Raises `InvalidInput` for a bit beyond
-        the last neighbour.
+        `list_` is a bitmask. Bit n stands for the author's n-th neighbour in this draw, in
+        ascending order. Raises `InvalidInput` for a bit beyond the last neighbour.
         """
         agents = self._heard.get((author, list_))
         if agents is None:

@@ -44,7 +44,10 @@ class Frontier(NamedTuple):
 
 
 def joined(levels: Iterable[Level]) -> Level:
-    """Merge summaries of statements into one: each opinion's extremes, and all authors."""
+    """Merge several summaries of a round's statements into one summary that covers them all.
+
+    It has each opinion's overall minimum and maximum, and the union of the authors.
+    """
     low, high, authors = zip(*levels, strict=True)
     together = 0
     for mask in authors:
@@ -55,13 +58,14 @@ def joined(levels: Iterable[Level]) -> Level:
 
 
 def frontier(sight: Sight, horizon: int, branchings: int) -> Frontier:
-    """Run the frontier test on `sight`, a new statement's summary of the rounds before it.
+    """Run the frontier test: find the opinions on whose sign all influential authors agree.
 
-    Returns the authors that the statement depends on in the oldest summarised round. For each of
-    the `branchings` opinions, it also returns the sign that these authors shared then, or 0.
+    `sight` summarises, round by round, the statements that a new statement depends on. The test
+    looks at the oldest of these rounds. It returns that round's authors and, for each of the
+    `branchings` opinions, the sign that they all shared, or 0.
 
-    All signs are 0 unless the summary covers `horizon` rounds, and its two oldest rounds have the
-    same authors. Equal sets show that these authors cite only each other.
+    All signs are 0 unless `sight` covers `horizon` rounds, and its two oldest rounds have the same
+    authors. The second condition shows that these authors cite only each other.
     """
     last = sight[-1]
     none = (0,) * branchings

@@ -10,7 +10,7 @@ journal = typer.Typer(no_args_is_help=True, help="The records of a node.")
 
 @journal.callback()
 def _describe() -> None:
-    """The records of a node."""
+    """Inspect a node's journal, its record on disk of everything that it signed."""
 
 
 @journal.command()

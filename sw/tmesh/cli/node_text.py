@@ -34,7 +34,10 @@ def parse_words(
     one_sided: bool,
     abstain: bool,
 ) -> Evidence | None:
-    """Read evidence from a command's words and options. Raises `InvalidInput`."""
+    """Parse evidence from command-line arguments, such as ``east=0.7 west=0.3``.
+
+    Returns None if `abstain` is set. Raises `InvalidInput` for bad arguments.
+    """
     for word in words:
         if word.startswith("--"):
             raise InvalidInput(f"No such option: {word}")
@@ -96,7 +99,7 @@ def print_result(
     named: bool = False,
     own_frame: bool = False,
 ) -> None:
-    """Print a result in one line: as JSON, or in the words that `parse_words` reads."""
+    """Print a node's result on one line: as JSON, or in the command line's syntax for evidence."""
     fields = describe_result(result)
     if as_json:
         print(json.dumps(fields), flush=True)

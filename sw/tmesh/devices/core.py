@@ -19,7 +19,7 @@ from tmesh.numeric import ComplexArray, FloatArray, IntArray
 
 
 def device_info(device: str, config: CoreConfig, clock_hz: float | None, digest: str) -> DeviceInfo:
-    """Build the `DeviceInfo` of a device with the core's arithmetic."""
+    """Build the `DeviceInfo` that describes a fixed-point core with the configuration `config`."""
     kinds = {"pauli": config.gossip_lanes, "matrix": config.lanes}
     arithmetic = "+".join(kind for kind, lanes in kinds.items() if lanes)
     lanes, capacity = config.gossip_lanes or config.lanes, config.capacity
@@ -37,7 +37,10 @@ class CoreDevice(Device):
 
     @abc.abstractmethod
     def _execute(self, opcode: Opcode, u: IntArray, x: IntArray) -> fixed.Reply:
-        """Run one command on a batch of (n, 4, 4, 2) operands."""
+        """Run the matrix operation `opcode` on n pairs of operands `u` and `x`.
+
+        Both hold complex 4×4 matrices as integers (n, 4, 4, 2) in Q(2, f).
+        """
 
     def has_command(self, opcode: Opcode) -> bool:
         return opcode.available(self.config)

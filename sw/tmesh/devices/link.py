@@ -1,4 +1,4 @@
-"""The core behind a link: a board at a serial port or on Ethernet, real or simulated."""
+"""Devices that compute on a real or simulated FPGA board, over a serial port or Ethernet."""
 
 import secrets
 import time
@@ -91,7 +91,11 @@ class LinkDevice(EngineDevice):
         return np.pad(words, (0, -len(words) % parts)).reshape(-1, parts)
 
     def _exchange(self, words: Words, last: npt.NDArray[np.bool_], answers: int) -> Words:
-        """Exchange words with the board, reading its cycle counter before and after."""
+        """Send command `words` to the board, and return the `answers` words of its replies.
+
+        `last` marks each word that ends a packet. The board's cycle counter is read before and
+        after, and the difference is added to this device's total of cycles.
+        """
         mark = np.arange(len(self._clock)) == len(self._clock) - 1
         size = -(-8 * packets.REPLY.itemsize // self.config.link)
         replies = self.link.exchange(

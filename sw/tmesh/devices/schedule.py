@@ -14,14 +14,15 @@ from tmesh.numeric import BoolArray, IntArray
 
 
 def bundles(pairs: IntArray, both: bool, agents: int, lanes: int, distance: int) -> IntArray:
-    """Schedule the gossip of `pairs` (m, 2) of agents; return each pair's bundle number (m,).
+    """Pack gossip between `pairs` (m, 2) of agents into bundles; return each pair's bundle (m,).
 
-    A pair updates its first agent, and with `both` the second too. The core has `lanes` lanes, and
-    only lane i mod `lanes` can update agent i. A written state can be read `distance` cycles later.
+    A bundle is the work that the core's `lanes` parallel lanes start in one cycle. A pair updates
+    its first agent's state, and with `both` the second's too. Only lane i mod `lanes` can update
+    agent i, and the new state is readable `distance` cycles later.
 
-    Each pair gets the earliest cycle in which its states are ready and its lanes are free. If one
-    lane must update both agents, it also uses its next free cycle. Cycles without work get no
-    bundle, because the core stalls by itself.
+    Each pair gets the earliest cycle in which its states are readable and its lanes are free. If
+    both updates fall to one lane, the second takes that lane's next free cycle. Idle cycles get no
+    bundle number, because the core inserts the necessary stalls itself.
     """
     agents, lanes = checks.integer("agents", agents), checks.integer("lanes", lanes, least=1)
     distance = checks.integer("distance", distance, least=1)
@@ -42,10 +43,11 @@ def _assign_cycles(
     """
 
     def free(taken: IntArray, time: int) -> int:
-        """Return a lane's first free cycle from `time` on, with path compression as in union-find.
+        """Return the first cycle, from `time` on, in which a lane has no work scheduled.
 
-        `taken` is 0 for a free cycle. For a busy cycle, it is the distance to the next cycle to
-        try.
+        ``taken[t]`` is 0 if the lane is free in cycle t, and otherwise the number of cycles to
+        skip. The search updates these skips to speed up later searches, like path compression in
+        union-find.
         """
         end = time
         while taken[end]:

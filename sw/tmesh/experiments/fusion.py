@@ -1,6 +1,6 @@
 """`tmesh measure fusion`: accuracy and cost of fusion, on random evidence with a known truth.
 
-Each measurement yields the rows of one table, as figures by column title.
+Each `measure_*` function yields the rows of one table, as dicts from column title to value.
 """
 
 import time

@@ -232,8 +232,9 @@ def _ours_in_rounds(scenario: Scenario, seed: int) -> dict[str, Any]:
 class Comparison:
     """Compares T-MESH with the baseline protocols, for each attack and share of Byzantine agents.
 
-    An empty `channel` selects synchronous rounds, and `topology` is a kind of mesh. `only` is a
-    pattern that selects protocols by name, and `adversary` one that selects attacks.
+    `channel` names the simulated network's profile of delays and losses; if it is empty, the
+    protocols run in synchronous rounds. `topology` names the kind of mesh. `only` and `adversary`
+    are regular expressions that select protocols and attacks by name.
     """
 
     def __init__(

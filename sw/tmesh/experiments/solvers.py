@@ -1,4 +1,7 @@
-"""Floating-point solvers for frames: baselines that share no code with T-MESH's fusion."""
+"""Floating-point solvers that estimate each agent's orientation from relative rotations.
+
+They are baselines for T-MESH's fusion of frames, and share no code with it.
+"""
 
 import math
 
@@ -29,9 +32,11 @@ def average_ends(links: Links) -> MeanLinks:
 
 
 def solve_least_squares(links: MeanLinks) -> dict[int, Rotation]:
-    """Return the frames of a connected mesh with the least chordal cost, trusting every link.
+    """Estimate each agent's frame from the relative rotations in `links`, by least squares.
 
-    A linear relaxation gives the start, and Gauss–Newton steps refine it.
+    The links must form a connected graph, and all are trusted. The error to minimise is the chordal
+    distance: the Frobenius norm of the difference of two rotation matrices. A linear relaxation
+    gives a first estimate, and Gauss–Newton steps refine it.
     """
     agents = np.unique(list(links))
     low, high = np.searchsorted(agents, list(links)).T

@@ -82,7 +82,11 @@ def _coin(genesis: Genesis, signers: list[Signer], decision: Decision) -> dict[s
 
 
 def _play(swarm: list[Agent], genesis: Genesis, decision: Decision) -> Iterator[Bundle]:
-    """Run a decision to its end, in a fixed order; yield each message with statements or votes."""
+    """Let the agents in `swarm` exchange messages until each has a certificate for `decision`.
+
+    Messages are delivered in a fixed order, so the run is reproducible. Yields each sent message
+    that carries statements or votes.
+    """
     queue, timers = deque[tuple[int, Effect]](), list[tuple[int, tuple[bytes, int]]]()
     for number, agent in enumerate(swarm):
         evidence = [0.2, 0.8] if number == 3 else [0.9, 0.1]
@@ -113,7 +117,10 @@ def _play(swarm: list[Agent], genesis: Genesis, decision: Decision) -> Iterator[
 def _proofs(
     first: list[Statement], signers: list[Signer], genesis: Genesis, decision: Decision
 ) -> Iterator[Proof]:
-    """Yield a fraud proof of each kind against agent 2."""
+    """Yield an example of each kind of fraud proof, by making agent 2 sign faulty messages.
+
+    The faulty statements are altered copies of the honest statements in `first`.
+    """
     by_round = {(stated.author, stated.round): stated for stated in first}
 
     def changed(one: Statement, **fields: Any) -> Statement:

@@ -1,8 +1,12 @@
-"""The collapse that directions and attitudes share: mix pure states, and prune until they agree.
+"""Fusion of reported directions or attitudes into their mean, after pruning outliers.
 
-Reports that agree mix to an almost pure state, whose dominant eigenvector is their mean. Reports
-that disagree raise its entropy. Liars could drag the mean of all reports towards themselves, so
-pruning starts from the tightest majority instead.
+Each report becomes the density matrix of a pure state, and these matrices are averaged. The
+average's dominant eigenvector is the reports' mean, and its entropy measures their disagreement.
+The report farthest from the mean is pruned until the entropy is low, or only a bare majority is
+left.
+
+Liars could drag the mean of all reports towards themselves. Pruning therefore starts from the
+tightest cluster of reports, not from all of them.
 """
 
 import abc
@@ -23,9 +27,9 @@ from tmesh.numeric import BoolArray, IntArray
 
 @runtime_checkable
 class FramesValue(Protocol):
-    """The members of `tmesh.fusion.Value` that evidence needs to refer to a common frame.
+    """The result of fusing frames, as far as needed to rotate evidence into the common frame.
 
-    This structural type stands in for `Value`, whose import here would be circular.
+    This structural type stands in for `tmesh.fusion.Value`, whose import here would be circular.
     """
 
     @property
@@ -38,7 +42,11 @@ class FramesValue(Protocol):
 
 
 def check_frames(frames: object) -> FramesValue:
-    """Return `frames` if it is the value of a frames decision, or raise `InvalidInput`."""
+    """Check a user's argument `frames`, and return the fused frames that it holds.
+
+    It must be a `Value` of the kind "frames", or a certificate or `fuse` result with such a value.
+    Raises `InvalidInput` otherwise.
+    """
     frames = getattr(frames, "verdict", frames)  # a certificate, or the result of `fuse`
     if not isinstance(frames, FramesValue):
         raise InvalidInput(
@@ -117,9 +125,11 @@ class PureStateKind(Kind[EvidenceT, Ray, Mean]):
         )
 
     def _select_cluster(self, units: IntArray, majority: int, tolerance: int) -> BoolArray:
-        """Return a mask (m,) of the unit vectors within `tolerance` of the most central one.
+        """Find the tightest cluster among m unit vectors, and return its members as a mask (m,).
 
-        The most central vector is the one that has `majority` vectors within the smallest angle.
+        The cluster's centre is the vector that needs the smallest angle around it to enclose
+        `majority` vectors. The members lie within `tolerance` of that centre, in hundredths of a
+        degree.
         """
         tightness = [
             np.partition(self.measure_closeness(units, unit), -majority)[-majority]
@@ -129,9 +139,10 @@ class PureStateKind(Kind[EvidenceT, Ray, Mean]):
         return self.measure_closeness(units, centre) >= self.to_closeness(tolerance)
 
     def _mix_states(self, pure_states: IntArray, core: CountingCore) -> tuple[IntArray, int]:
-        """Average density matrices, and return the mixture's dominant direction and its entropy.
+        """Average the density matrices `pure_states`; return their mean unit vector and an entropy.
 
-        The direction is the dominant eigenvector as a unit vector (k,). The entropy is in Q(2, f).
+        The unit vector, a direction or a quaternion, comes from the average's dominant eigenvector.
+        The average's entropy, in Q(2, f), measures how much the states disagree.
         """
         total = pure_states.sum(axis=0, keepdims=True)
         mixture = quaternions.divide_nearest(total, len(pure_states) << (quaternions.BITS - core.f))

@@ -1,4 +1,4 @@
-"""Reports: the canonical bytes of one author's question and evidence."""
+"""Encodes and checks reports: the bytes in which an agent states a question and its evidence."""
 
 import functools
 import reprlib

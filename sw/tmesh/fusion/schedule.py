@@ -1,6 +1,7 @@
-"""The schedule of the gossip that averages frames: its number of sweeps, and their strengths.
+"""Plans the gossip that averages agents' frames: how many sweeps run, and how strong each is.
 
-A sweep averages once along every link. Its coupling sets how far the two ends move together.
+In a sweep, the two agents of every link average their states once. The sweep's strength, or
+*coupling*, sets how far each state moves towards the other.
 """
 
 import math
@@ -31,14 +32,15 @@ FINAL_COUPLING = series.ONE // 64
 def plan_couplings(graph: Graph, f: int) -> IntArray:
     """Plan how strongly neighbours average their states in each gossip sweep over the links.
 
-    Returns cos η and sin η of each sweep's coupling angle η, (sweeps, 2) in Q(2, f). Each end of a
-    link moves by the fraction sin² η towards the other. `graph` must have a link.
+    Each sweep has an angle η, and moves each end of a link by the fraction sin² η towards the
+    other. Returns cos η and sin η, (sweeps, 2) in Q(2, f). `graph` must have a link.
 
-    Early sweeps almost exchange the states, which carries an error across the mesh in linear time.
-    Late sweeps couple weakly, so that an agent weighs all its links equally. In between, tan² η
-    falls geometrically.
+    Early sweeps have a large η and almost swap the states, which spreads differences across the
+    mesh quickly. Late sweeps have a small η, so that an agent's last link does not outweigh its
+    others. From sweep to sweep, tan² η falls by a constant factor.
     """
     sweeps = _count_sweeps(graph)
+    # Near-swaps carry a difference across the mesh in a time linear in the distance.
     tan_squared = sweeps * INITIAL_COUPLING_PER_SWEEP
     decay = series.exp((series.log(tan_squared) - series.log(FINAL_COUPLING)) // (sweeps - 1))
     unit_squared = quaternions.ONE**2

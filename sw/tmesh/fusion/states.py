@@ -30,7 +30,10 @@ def to_qubits(vectors: IntArray, f: int) -> IntArray:
 
 
 def to_projectors(rotations: IntArray, f: int) -> IntArray:
-    """Return q qᵀ, (m, 4, 4, 2) with f fraction bits, for unit quaternions q (m, 4)."""
+    """Convert unit quaternions q (m, 4) to the density matrices q qᵀ of their pure states.
+
+    The result holds complex integers (m, 4, 4, 2) with `f` fraction bits.
+    """
     products = rotations[:, :, None] * rotations[:, None, :]
     return to_complex(round_shift(products, 2 * quaternions.BITS - f))
 
@@ -44,9 +47,10 @@ def to_directions(kets: IntArray) -> IntArray:
 
 
 def to_rotations(kets: IntArray) -> IntArray:
-    """Convert eigenvectors (m, 4, 2) in Q(2, f), real up to a phase, to unit quaternions (m, 4).
+    """Convert complex eigenvectors (m, 4, 2) in Q(2, f) to unit quaternions (m, 4).
 
-    The eigensolver leaves the phase open. The largest component shows it most precisely.
+    Each eigenvector must be a real vector times an arbitrary complex phase. That phase is removed
+    using the vector's largest component, which has the least relative rounding error.
     """
     largest = kets[np.arange(len(kets)), np.argmax(quaternions.dot(kets, kets), axis=1)]
     return quaternions.normalise(round_shift(quaternions.dot(kets, largest[:, None]), 4))
@@ -54,12 +58,14 @@ def to_rotations(kets: IntArray) -> IntArray:
 
 @functools.lru_cache(maxsize=256)
 def compute_entropy_limit(tolerance: int, size: int, f: int) -> int:
-    """Return the entropy, in Q(2, f), below which mixed states count as being in agreement.
+    """Return the entropy, in Q(2, f), below which averaged directions or attitudes agree.
 
-    It is the entropy of `size`×`size` pure states that scatter evenly around their mean, at half
-    the tolerance τ. Each has the weight sin²(τ/4) outside the dominant eigenvector, shared equally
-    among the other eigenvectors.
+    The entropy is that of their mean density matrix, which is `size`×`size`. The limit corresponds
+    to reports that scatter evenly around their mean, at half the angle `tolerance`. That angle is
+    in hundredths of a degree.
     """
+    # Each state has the weight sin²(tolerance/4) outside the dominant eigenvector, shared equally
+    # among the other eigenvectors.
     outside = (series.ONE - series.cos(series.to_radians(tolerance) // 2)) // 2
     inside = series.ONE - outside
     entropy = -inside * series.log(inside) - outside * series.log(outside // (size - 1))

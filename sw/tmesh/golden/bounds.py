@@ -1,9 +1,9 @@
 """Error bounds of the fixed-point model against exact mathematics, in LSB of Q(2, f).
 
-The bounds assume operands that the format represents exactly, and tests check them. The
-eigensolver's bounds are limits of measured errors, and the others are derived worst cases. They
-hold for the real and the imaginary part of every entry of a result. Terms of second order in the
-LSB are ignored, except where a division amplifies them.
+Tests check every bound. The eigensolver's bounds come from measured errors, and the others are
+derived worst cases. A bound holds for the real and the imaginary part of every entry of a result,
+if the format represents the operands exactly. Products of two rounding errors are ignored, except
+where a division amplifies them.
 
 The derivations follow `tmesh.golden.fixed`, which applies an operator U to two states a and b. It
 computes K = a ⊗ b, then T = U K, and finally divides by the weight p = Tr T U†.

@@ -30,11 +30,11 @@ from tmesh.numeric import BoolArray, IntArray, round_shift, saturate
 
 @dataclasses.dataclass(frozen=True)
 class Fraction:
-    """Bloch vectors as undivided fractions: numerators (m, 3) and denominators (m,).
+    """A batch of m Bloch vectors before their final division, as numerators and denominators.
 
-    A vector is numerator·2ᶠ/denominator, in LSB of Q(2, f). `saturated` flags an overflow on the
-    way. `vanished` flags a denominator that was too small to divide by, and was raised to
-    `least_weight`.
+    Each vector is `numerator` (m, 3) over `denominator` (m,); multiplying by 2ᶠ gives its integers
+    in Q(2, f). `saturated` (m,) marks vectors whose calculation overflowed. `vanished` (m,) marks
+    denominators that were too small to divide by, and were replaced by the minimum, `least_weight`.
     """
 
     numerator: IntArray
@@ -105,12 +105,18 @@ def least_weight(f: int) -> int:
 
 
 def weight(fraction: Fraction, f: int) -> IntArray:
-    """Return the weights Tr U(a⊗b)U† in Q(2, f): the denominators of a result of `weigh`."""
+    """Round the denominators of `fraction`, a result of the function `weigh`, to Q(2, f).
+
+    Each is a *weight*: the trace Tr U(a⊗b)U† after an operator U acts on two states a and b.
+    """
     return saturate(round_shift(fraction.denominator, f + 1), f + 2)[0]
 
 
 def visibility(fraction: Fraction, f: int) -> IntArray:
-    """Return the swap test's success probabilities in Q(2, f), from a result of `interfere`."""
+    """Return the probability that a swap test of two states succeeds, (m,) in Q(2, f).
+
+    `fraction` is the result of the function `interfere` for m pairs of states.
+    """
     return round_shift(fraction.denominator, f + 2)
 
 
@@ -136,19 +142,19 @@ def _fraction(numerator: IntArray, denominator: IntArray) -> Fraction:
 
 
 def longest(f: int) -> int:
-    """Return the largest correction, in LSB, to the length of a Bloch vector after a division.
+    """Return the most, in LSB, by which the core shortens a Bloch vector that is longer than 1.
 
-    Rounding can leave a vector longer than 1, and `settle` then shortens it by up to a quarter. The
-    limit is this large because dividing by a trace as small as 2⁻⁸ amplifies earlier rounding
-    errors.
+    The limit is a quarter of the unit length. Such an excess comes from rounding errors, which grow
+    when the core divides by a trace as small as 2⁻⁸.
     """
     return 1 << (f - 2)
 
 
 def quotient(n: IntArray, d: IntArray, f: int) -> tuple[IntArray, BoolArray]:
-    """Return n·2ᶠ/d for n (m, 3) and d (m,), and flags (m,) for the vectors that were clipped.
+    """Divide integer vectors `n` (m, 3) by positive integers `d` (m,), giving results in Q(2, f).
 
-    The quotient is rounded half to even, and clipped to ±(2^(f+1) − 1).
+    Each component n·2ᶠ/d is rounded half to even, and clipped to ±(2^(f+1) − 1). Returns the
+    quotients, and flags (m,) for the vectors that were clipped.
     """
     q, rest = np.divmod(np.abs(n) << f, d[:, None])
     up = (2 * rest > d[:, None]) | ((2 * rest == d[:, None]) & (q & 1 == 1))
@@ -157,10 +163,10 @@ def quotient(n: IntArray, d: IntArray, f: int) -> tuple[IntArray, BoolArray]:
 
 
 def outcome_entropy(r: IntArray, f: int) -> IntArray:
-    """Return the entropy of the two outcome probabilities of each Bloch vector in `r` (m, 3).
+    """Return how uncertain a measurement along z is, for each Bloch vector in `r` (m, 3).
 
-    The probabilities are ½(1 ± z). The result is in nats, in Q(2, f). It is low if the state is
-    nearly certain of one outcome.
+    A vector (x, y, z) gives its two outcomes the probabilities ½(1 ± z). The result is their
+    entropy in nats, (m,) in Q(2, f).
     """
     return _entropy(np.abs(r[:, 2]) << (CordicFormat(f).fraction - f - 1), f)
 
@@ -187,9 +193,10 @@ def square_root(n: IntArray) -> IntArray:
 
 
 def _eigenvalues(length: IntArray, f: int) -> IntArray:
-    """Return the eigenvalues ½(1 ∓ |r|), (m, 2), of qubits whose Bloch length |r| is `length`.
+    """Return the eigenvalues (m, 2) of qubit states, given the lengths of their Bloch vectors.
 
-    The result has ``CordicFormat(f).fraction`` fraction bits, and `length` has one fewer.
+    A length L gives ½(1 − L) and ½(1 + L). The result is in fixed point with
+    ``CordicFormat(f).fraction`` fraction bits, and `length` must have one fraction bit fewer.
     """
     half = 1 << (CordicFormat(f).fraction - 1)
     return np.stack([half - length, half + length], axis=1)

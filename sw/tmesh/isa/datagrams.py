@@ -1,12 +1,13 @@
-"""Frames of the link as UDP datagrams: one definition for gateware, host and documentation.
+"""The format of the UDP datagrams between host and board, for gateware, host and docs alike.
 
-The protocol is that of `tmesh.isa.frames`, with one frame in each datagram and no stuffing. A
-network may also repeat and reorder datagrams. That needs two changes:
+The protocol is that of the serial link, `tmesh.isa.frames`, with one frame per datagram and no byte
+stuffing. Unlike a serial line, a network may repeat and reorder datagrams. That needs two changes:
 
-- Positions have 32 bits. At 1 Gb/s, 16 bits recur every 4 ms, so a late copy would pass as new.
-- A RESET names the session that it ends, so a late copy cannot end a newer one.
+- A word's position (sequence number) has 32 bits. At 1 Gb/s, 16 bits would wrap every 4 ms, so a
+  late duplicate could pass as new.
+- A RESET frame names the session that it ends, so a late duplicate cannot end a newer session.
 
-A datagram is a header, `count` words, and the CRC-32 of both. Fields are little-endian.
+A datagram is a header, data words, and the CRC-32 of both. Fields are little-endian.
 """
 
 import numpy as np

@@ -39,10 +39,12 @@ class Partition(Settings):
 
 
 class Network:
-    """A simulated network: a queue of messages and timers by time, deterministic in `rng`.
+    """A simulated network that delivers messages and timers in the order of simulated time.
 
-    `frames` and `bytes` count everything sent, lost or not. `lost` and `parted` count the messages
-    that the channel or a partition dropped. `moved` is the time when the mesh last changed.
+    All randomness comes from `rng`, so a run is reproducible. `frames` and `bytes` count the
+    messages and bytes sent, including lost ones. `lost` counts the messages that the channel
+    dropped, and `parted` those that a partition blocked. `moved` is the time when the mesh last
+    changed.
     """
 
     def __init__(
@@ -94,11 +96,13 @@ class Network:
         self._push(max(self.now + seconds, self._end), agent, token)
 
     def window(self, until: float) -> list[tuple[float, int, Any]]:
-        """Remove and return the next batch of arrivals, as (time, agent, message).
+        """Remove and return the next batch of arrivals, each as (time, agent, message).
 
-        The batch is empty if nothing arrives before `until`. It spans the channel's minimum delay,
-        so a reply to one of its messages always lands in a later batch. The clock `now` moves to
-        the batch's end; set it back to a message's time before sending a reply.
+        The batch is empty if nothing arrives before the time `until`. A batch lasts at most the
+        channel's minimum delay, so a reply to one of its messages always arrives in a later batch.
+
+        This call advances the clock `now` to the batch's end. Before replying to a message, the
+        caller must set `now` back to that message's time.
         """
         if not self._queue or self._queue[0][0] >= until:
             return []

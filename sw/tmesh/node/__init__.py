@@ -1,4 +1,4 @@
-"""One agent on a real network: clock, sockets, disk, and the files of its machine.
+"""The node: runs one agent on a real network, with a real clock, sockets and files.
 
-This package imports nothing, so that a command to a running node starts quickly.
+This file imports no submodules, so that command-line calls to a running node start quickly.
 """

@@ -5,14 +5,14 @@ from tmesh.node.members import Swarm
 
 
 class Directory:
-    """The cards and station numbers of the nodes that one node exchanges messages with.
+    """A node's address book: the cards and station numbers of all nodes that it talks to.
 
     These are the present members, and former members whose seals may still be needed. `public` is
     this node's public key; `InvalidInput` is raised if it belongs to neither group.
 
-    Stations number the nodes in the order in which they joined. In the protocol *sections*,
-    stations and link keys survive a change of members. So a node that missed a change can still be
-    told of it.
+    Station numbers follow the order in which nodes joined. In the protocol *sections*, these
+    numbers and the links' encryption keys stay the same when members change. A node that missed a
+    change can therefore still be reached and told of it.
     """
 
     def __init__(self, swarm: Swarm, public: bytes) -> None:

@@ -88,7 +88,10 @@ class Peer:
         return self.measure_silence(now) <= SILENCE
 
     def needs_hello(self, now: float) -> bool:
-        """Tell whether to send the peer a hello now, as a keep-alive or to find it again."""
+        """Tell whether the peer is due for a hello, a handshake datagram that asks for an answer.
+
+        Hellos go only to a silent peer, to keep its link alive or to reconnect.
+        """
         if self.measure_silence(now) < QUIET:
             return False
         if self.is_answering(now):
@@ -107,7 +110,11 @@ class Peer:
         return "no answer any more: it is off or out of reach"
 
     def status(self, now: float) -> dict[str, object]:
-        """Return the link's address, state, silence and delay, as a dict for JSON."""
+        """Describe the link to this peer for a status report, as a dict for JSON.
+
+        It has the peer's address, whether the peer answers, and if not, why. It also has the time
+        since the peer was last heard and the one-way delay, both in seconds.
+        """
         answers = self.is_answering(now)
         return {
             "address": format_address(self.address) if self.address else None,
@@ -125,7 +132,12 @@ class Exchange:
     `receive` and `tick` return the datagrams to transmit. Received messages collect in `arrived`,
     as (sender, message).
 
-    secret: this agent's X25519 key. keys: the peers' public keys, by number. swarm: the swarm id.
+    Parameters
+    ----------
+    me: this agent's number.
+    secret: this agent's private X25519 key.
+    keys: the peers' public keys, by agent number.
+    swarm: the swarm id.
     """
 
     def __init__(
@@ -150,7 +162,10 @@ class Exchange:
         return []
 
     def receive(self, data: bytes, source: Address, now: float) -> list[Datagram]:
-        """Handle a datagram and return the replies. A forged one is dropped in microseconds."""
+        """Handle a datagram from the address `source`, and return the datagrams to send in reply.
+
+        Malformed and forged datagrams are dropped, which takes only microseconds.
+        """
         if not HEAD.size < len(data) <= DATAGRAM_BYTES:
             return []
         version, kind, sender = HEAD.unpack_from(data)
@@ -167,7 +182,7 @@ class Exchange:
         return self._handle_content(peer, content, source, now)
 
     def tick(self, now: float) -> list[Datagram]:
-        """Return the datagrams now due: keep-alive hellos, and requests for lost message parts.
+        """Run the timers, and return the datagrams to send: keep-alives and requests to resend.
 
         Call it ten times a second, and more often while `is_urgent` returns true.
         """
@@ -183,7 +198,10 @@ class Exchange:
         return datagrams
 
     def is_urgent(self) -> bool:
-        """Tell whether to call `tick` more often: a message is incomplete or a hello unanswered."""
+        """Tell whether `tick` should be called more often than usual, so that it can retry soon.
+
+        That is so while a connected peer's message is incomplete, or a keep-alive is unanswered.
+        """
         peers = (self.peers[number] for number in self.answering)
         return any(peer.receiver.is_waiting or peer.unanswered for peer in peers)
 
@@ -193,10 +211,10 @@ class Exchange:
         self.answering.add(peer.number)
 
     def _send_due_hellos(self, peer: Peer, now: float) -> list[Datagram]:
-        """Return the hello datagrams to send to a quiet peer now, if any are due.
+        """Return the hellos (handshake datagrams) that are due to probe a silent peer, if any.
 
-        One goes to its last address. After `SILENCE` seconds, its other known addresses get one
-        too.
+        One goes to the peer's latest address. Once the peer has been silent for `SILENCE` seconds,
+        each of its other known addresses gets one too.
         """
         if peer.address is None or not peer.needs_hello(now):
             return []
@@ -229,9 +247,9 @@ class Exchange:
         return replies
 
     def _accept_address(self, peer: Peer, source: Address, now: float) -> list[Datagram]:
-        """Switch to the address from which a peer answered a challenge.
+        """Make `source` the peer's address, after a handshake proved that it receives there.
 
-        Returns the datagrams of the messages that were queued until the peer answered.
+        Returns the datagrams of any messages that were queued while the peer was unreachable.
         """
         # After several hellos, the answer may belong to any of them (Karn's algorithm).
         if peer.greeted is not None and (peer.unanswered == 1 or peer.delay is None):

@@ -107,9 +107,9 @@ def round_shift(x: IntArray, shift: int) -> IntArray:
 def saturate(x: IntArray, width: int, slack: int = 0) -> tuple[IntArray, BoolArray]:
     """Clip `x` to signed `width`-bit integers; return them with a mask of the overflows.
 
-    A value at most `slack` beyond the range is clipped without a flag. A block uses that where
-    valid inputs can reach the edge, such as exactly 1.0 in Q(1,17). Its error bound accounts for
-    the clip.
+    A value at most `slack` beyond the range is clipped, but not marked as an overflow. That suits
+    valid results that just miss the range, such as 1.0 in Q(1, 17). The caller's error bound must
+    then allow for the clipping.
     """
     x, width = checks.integers("x", x), checks.integer("width", width, 1, 62)
     slack = checks.integer("slack", slack, least=0)

@@ -32,14 +32,15 @@ class FloodedSum(Certifying):
         self._state(np.arange(n), 0, np.zeros(n, dtype=np.int64))
 
     def ask(self, agents: IntArray, step: int) -> IntArray:
-        """Return all neighbours of each agent as its peers."""
+        """Return the peers that each of `agents` polls in a step: all its mesh neighbours."""
         return self.game.neighbours[agents]
 
     def claims(self, lies: IntArray, truth: FloatArray, step: int) -> FloatArray:
-        """Return the answers of Byzantine agents in a step of the flooded-sum protocol.
+        """Return the answers that Byzantine peers give to the agents that poll them in `step`.
 
-        `lies` has the outcome to claim to each asker. All attackers lie while votes are flooded. In
-        the earlier steps, which flood evidence, only the attack `equivocate` lies.
+        The protocol floods evidence first, and then votes. In the flood of votes, Byzantine peers
+        claim to each agent the outcome given in `lies`. In the flood of evidence, they lie only if
+        the simulated attack is `equivocate`.
         """
         if step < self._width and self.game.adversary != "equivocate":
             lies = np.zeros_like(lies)

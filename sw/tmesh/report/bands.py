@@ -1,4 +1,4 @@
-"""Plotting a campaign's metric against a varied key, with confidence bands."""
+"""Plots a metric of many simulated runs against a setting that varied, with confidence bands."""
 
 from pathlib import Path
 

@@ -1,6 +1,6 @@
-"""A run of *sections* for people: the result in a sentence, a short table, and any caveats.
+"""The printed summary of a simulation of *sections*: the result, a short table, and caveats.
 
-The text is plain, as labels and ids may come from the user's file.
+It uses no markup, because labels and ids from a user's file could be mistaken for markup.
 """
 
 import textwrap
@@ -64,7 +64,11 @@ def state_outcome(result: SectionResult) -> str:
 
 
 def list_answer_rows(answer: Answer) -> list[Row]:
-    """Return the summary rows of one answer: its error, and its witnesses or pruned evidence."""
+    """Return the rows of a run's summary table for the swarm's answer to one question.
+
+    They give the answer's error, if known, and the number of witnesses or of pruned reports or
+    links.
+    """
     kind, fused, rows = answer.question.kind, answer.fused, list[Row]()
     if answer.error is not None and kind == "choice":
         truth = f"most honest agents favour '{answer.truth}'"

@@ -1,4 +1,4 @@
-"""A host's limits on its agent, for swarms whose members change."""
+"""The policy by which a host restricts its agent's votes while the swarm's members change."""
 
 from tmesh.finality.slot import Slot
 from tmesh.fusion import Value
@@ -20,10 +20,10 @@ class Mandate:
         return True
 
     def find_inherited(self, slot: Slot) -> Value | None:
-        """Return the value that a slot had locked before a change of members, or None.
+        """Return the value that the swarm's former members locked for `slot`, or None.
 
-        If the slot was locked under earlier members, this is the value of the highest such lock.
-        The agent then uses it instead of fusing evidence. It attests another value only if the
-        current members have locked that value.
+        If they locked several, it is that of the latest lock. The agent adopts this value instead
+        of fusing evidence. It attests a different value only if the current members have locked
+        that one. This base class always returns None.
         """
         return None

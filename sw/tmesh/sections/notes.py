@@ -22,7 +22,10 @@ _MAX_NOTE_BYTES = MAX_AGGREGATES * AGENTS // 8 + 1024
 
 
 class Aggregate(NamedTuple):
-    """The sum of the votes of `signers`, a bitmask, for the value with this digest."""
+    """Several agents' votes for one value, summed into a single BLS signature.
+
+    `digest` identifies the value, and `signers` is a bitmask of the agents that voted.
+    """
 
     digest: bytes
     signers: int
@@ -57,7 +60,10 @@ class Tally(NamedTuple):
 
 
 class Quorum(NamedTuple):
-    """A note with a quorum's summed votes of epoch 1: a lock or certificate without its value."""
+    """A message that carries a quorum's votes in a slot's first epoch, as one summed signature.
+
+    It is a compact lock or certificate: it has only the value's digest, not the value.
+    """
 
     form: Form
     aggregate: Aggregate

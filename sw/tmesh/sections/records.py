@@ -26,7 +26,8 @@ class Content(enum.IntEnum):
 class JournalEntry(NamedTuple):
     """One record in an agent's crash-recovery journal: a type code, a slot and a body.
 
-    Encoded, it begins with the type and an id, like a record of the protocol *rounds*.
+    Its encoding begins with the type code and the slot's id. Journal records of the older protocol,
+    *rounds*, begin the same way.
     """
 
     content: Content

@@ -49,10 +49,11 @@ class Cocycle:
         return Cocycle(self.agents[indices], pairs, self.rotations[inside])
 
     def measure_fit(self, frames: IntArray, compose: Compose) -> IntArray:
-        """Measure how well the agents' `frames` (n, 4) match each link's rotation; returns (m,).
+        """Score how well the agents' `frames` (n, 4) match the rotation of each of the m links.
 
-        For the link qᵢⱼ between frames Rᵢ and Rⱼ, the fit is the quaternion dot product |Rᵢ · qᵢⱼ
-        Rⱼ|. It is 1, in fixed point, for an exact match.
+        A link's rotation and the frame at one end predict the frame at the other end. The score is
+        the absolute dot product of the predicted and the given quaternion. Scores (m,) are in fixed
+        point, and 1 means an exact match.
         """
         low, high = self.pairs.T
         return np.abs(quaternions.dot(frames[low], compose(self.rotations, frames[high])))

@@ -23,9 +23,10 @@ def coherence(z: FloatArray) -> float:
 
 
 def entropies(z: IntArray, f: int) -> FloatArray:
-    """Return each opinion's entropy S(diag ρ) in nats, computed in the core's integers.
+    """Return how undecided each opinion is: the entropy of the probabilities ½(1 ± z), in nats.
 
-    `z` has the shape (agents,), in units of 2⁻ᶠ.
+    `z` (agents,) holds the opinions as integers in units of 2⁻ᶠ. The calculation uses the core's
+    fixed-point arithmetic.
     """
     r = np.stack([0 * z, 0 * z, z], axis=1)
     return np.asarray(fractions.outcome_entropy(r, f) / 2.0**f)
@@ -43,11 +44,12 @@ def consistency_radius(z: FloatArray, links: list[tuple[int, int]]) -> float:
 
 
 def obstruction(z: FloatArray, heard: FloatArray, links: list[tuple[int, int]]) -> float:
-    """Measure how inconsistent the differences of opinion are that agents see along their links.
+    """Measure how far the agents' views of their neighbours' opinions contradict each other.
 
     `z` has each agent's opinion. For each link (i, j), `heard` has the opinion of j as i last heard
-    it, so i sees the difference b = heard − z[i]. The result is the least-squares residual ‖b −
-    δδ⁺b‖, where δ is the incidence matrix. It is 0 if one set of opinions explains all links.
+    it, so i sees the difference ``heard − z[i]``. One opinion per agent is fitted to all these
+    differences by least squares. The result is the norm of that fit's residual, so 0 means no
+    contradiction.
     """
     if not links:
         return 0.0

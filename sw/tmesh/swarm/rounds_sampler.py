@@ -1,4 +1,4 @@
-"""Sampling a swarm of *rounds* while it runs."""
+"""Records metrics and snapshots during a simulation of the protocol *rounds*."""
 
 import numpy as np
 
@@ -10,10 +10,11 @@ from tmesh.swarm.rounds_swarm import RoundsSwarm
 
 
 class Sampler:
-    """Records a simulated swarm of *rounds* over time, for the run's `Result`.
+    """Records the course of a simulation of the protocol *rounds*, for the run's `Result`.
 
-    `history` has metrics of the honest agents in the first decision, and `snapshots` all agents'
-    states. `glued` says for each partition how far its sides agreed when it ended.
+    Each sample adds the honest agents' metrics to `history`, and all agents' states to `snapshots`.
+    Both cover only the run's first decision. `glued` gets an entry when a network partition ends:
+    the numbers of decisions on which its sides agree, conflict, or are still undecided.
     """
 
     def __init__(self, swarm: RoundsSwarm) -> None:
@@ -35,9 +36,10 @@ class Sampler:
         return self.history[-1]
 
     def compare_sides(self, partition: Partition) -> None:
-        """Compare the outcomes on which honest agents settled on the sides of a partition.
+        """Record whether the sides of a network partition settled on the same outcomes.
 
-        Appends to `glued` the number of decisions that are agreed, conflicting and still open.
+        Each decision counts as agreed, conflicting or still open, judging by honest agents only.
+        The three counts are appended to the list `glued`.
         """
         swarm, counts = self._swarm, {"agreed": 0, "conflicting": 0, "open": 0}
         sides = [set(group) for group in partition.groups]
@@ -55,10 +57,10 @@ class Sampler:
         self.glued.append(counts)
 
     def read_links(self) -> dict[tuple[int, int], float]:
-        """Return the opinion of j as i last heard it, for each link (i, j) in the first decision.
+        """Return, for each link (i, j), the opinion that agent i last heard from agent j.
 
-        Only links in use between honest agents count, with i < j. If i has finished or has not
-        heard j yet, the present opinion of j is used.
+        This covers the run's first decision, and the links in use between honest agents, with i <
+        j. If i has finished or has not heard from j yet, j's current opinion is returned instead.
         """
         swarm, heard = self._swarm, dict[tuple[int, int], float]()
         opinions, unit = swarm.read_opinions(0), swarm.genesis.rules.one

@@ -7,10 +7,11 @@ from tmesh.wire.keys import NO_SWARM
 
 
 class CountingKeys(KeySet):
-    """A key set that all simulated agents share, and that counts their signature checks.
+    """The public keys that all simulated agents share, with a count of their signature checks.
 
-    The simulation sets `reader` to the agent that acts. A signature counts once for each agent that
-    checks it, as an agent remembers the result. An agent's own signatures do not count.
+    Before an agent acts, the simulation sets `reader` to that agent's number, so that checks are
+    charged to it. Repeated checks of one signature by one agent count once, because a real agent
+    would cache the result. An agent's checks of its own signatures do not count.
     """
 
     def __init__(self, keys: tuple[bytes, ...] = (), swarm: bytes = NO_SWARM) -> None:
@@ -20,10 +21,10 @@ class CountingKeys(KeySet):
         self._subjects: dict[bytes, object] = {}
 
     def recall_check(self, author: int, signature: bytes, subject: object) -> bool:
-        """Return whether a signature is already known to be valid for `subject`.
+        """Tell whether a simulated agent already verified `signature` for the content `subject`.
 
-        If so, count it as a check by the agent `reader`, which can skip the real verification. An
-        agent's own signature always gives False.
+        If so, the agent that is now acting may skip the verification, but is still charged for one
+        check. The answer is always False if that agent is the signature's `author`.
         """
         if author == self.reader or self._subjects.get(signature) != subject:
             return False
@@ -31,7 +32,10 @@ class CountingKeys(KeySet):
         return True
 
     def record_check(self, signature: bytes, subject: object) -> None:
-        """Remember that a signature is valid for `subject`, so other agents need not verify it."""
+        """Cache that `signature` is valid for the content `subject`, to speed up the simulation.
+
+        Other simulated agents can then skip verifying it.
+        """
         if signature in self._readers:
             self._subjects[signature] = subject
 

@@ -26,8 +26,9 @@ def read_choices(
 ) -> list[Choices]:
     """Read the agents' evidence for choice questions. Raises `InvalidInput`.
 
-    Each of `groups` holds the rows of `table` for one question. `columns_chosen` is True if the
-    user selected the columns. That skips the check for a column that was included by mistake.
+    Each of `groups` holds the rows of `table` for one question. Set `columns_chosen` if the user
+    named the evidence columns. Otherwise, in a table with one column per agent, a column whose
+    title does not look like an agent's is refused.
     """
     if layout.form is Form.LABEL:
         check_decimal_marks(table, layout.values[1:])
@@ -69,7 +70,7 @@ def _read_label_column(table: Table, layout: Layout) -> Choices:
 
 
 def _read_agent_columns(table: Table, layout: Layout) -> Choices:
-    """Read a single row in which each column holds an agent's label."""
+    """Read each agent's choice from a one-row table, whose column titles are the agents' ids."""
     [row] = table.rows
     return {column.title: _read_answer(table, row, column) for column in layout.values}
 

@@ -100,7 +100,10 @@ def read_evidence(
 
 
 def read_questions(path: Path, options: ReadOptions) -> list[EvidenceTable]:
-    """Read a question from each group of rows, in the order of the file.
+    """Read the agents' evidence from a CSV or g2o file; return one table for each question.
+
+    Rows belong to one question if they agree in the columns `options.by`. Questions keep the order
+    of the file.
 
     Raises
     ------

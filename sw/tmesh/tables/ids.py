@@ -23,7 +23,7 @@ SPREADSHEET_ERROR = re.compile(r"#(REF!|VALUE!|DIV/0!|NUM!|NULL!|NAME\?)")
 
 
 def read_name(table: Table, row: Row, column: Column) -> str:
-    """Read an id or a label, which must not be missing. Raises `InvalidInput`."""
+    """Read an agent's id or a choice's label from a cell. Raises `InvalidInput` if missing."""
     cell = table.require_cell(row, column)
     if cell in MISSING or SPREADSHEET_ERROR.fullmatch(cell):
         cause = f"{quote_cell(cell)} in column {quote_cell(column.title)} marks a missing value"
@@ -45,10 +45,10 @@ def sort_ids(ids: Iterable[str]) -> list[str]:
 
 
 def check_same_ids(ids_by_file: Mapping[str, Sequence[str]]) -> None:
-    """Raise `InvalidInput` if two files use different ids for a swarm's agents.
+    """Raise `InvalidInput` if an input file has an agent id that the previous file lacks.
 
-    Agents are numbered by sorting their ids, so such files would disagree on the numbers. A file
-    with the ids 0 to n − 1, or without ids, is compatible with every other file.
+    Agents are numbered by sorting their ids, so such files would disagree on the numbers. Files
+    with the ids 0 to n − 1, or without ids, are skipped.
     """
     named = [(f, ids) for f, ids in ids_by_file.items() if [*ids] != [*map(str, range(len(ids)))]]
     for (first, expected), (file, ids) in itertools.pairwise(named):

@@ -7,9 +7,10 @@ from tmesh.tables.messages import blame_line
 
 
 def read_delivery(path: Path, channel: int) -> dict[tuple[str, str], float]:
-    """Return the mean share of delivered frames on a channel, by the ids of sender and receiver.
+    """Read a K7 radio trace, and return each link's packet delivery ratio on a radio `channel`.
 
-    Raises `InvalidInput` with line, cause and fix.
+    The result maps (sender id, receiver id) to the mean ratio. Raises `InvalidInput` for a bad
+    file, with the line, the cause and the fix.
     """
     survey = read_edges(path, EdgeOptions(where=(("channel", str(channel)),)))
     if survey.delivery is None:

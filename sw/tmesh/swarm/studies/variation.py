@@ -134,7 +134,8 @@ def _nest_value(path: list[str], value: Any) -> dict[str, Any]:
 def _merge_change(table: object, change: dict[str, Any], depth: int) -> dict[str, Any]:
     """Return a copy of the nested settings `table`, with one value replaced.
 
-    `change` gives the path and the value as `depth` nested dicts, such as `{"a": {"b": 1}}` for 2.
+    `change` is `depth` nested dicts with one key each. For example, ``{"a": {"b": 1}}`` with a
+    `depth` of 2 sets the key ``a.b`` to 1.
     """
     if isinstance(table, Settings):
         table = {name: getattr(table, name) for name in table.model_fields_set}
