@@ -1,4 +1,4 @@
-"""A complete board, Verilated, behind a pseudo-terminal."""
+"""Simulates a whole FPGA board with Verilator, and offers its serial port as a pseudo-terminal."""
 
 import abc
 import ctypes
@@ -41,9 +41,10 @@ SWEEP_IDLE = 1_000_000
 
 
 class VerilatedBytes:
-    """A running Verilated design that sends and receives bytes.
+    """A running Verilator simulation of a design that sends and receives bytes.
 
-    `divisor` is the clocks per bit of its serial line; 0 means AXI4-Streams of bytes instead.
+    If the design has a serial line, `divisor` is its clock cycles per bit. A `divisor` of 0 means
+    that the design has byte-wide AXI4-Stream ports instead.
     """
 
     def __init__(self, source: str | Source, divisor: int = 0, trace: Path | None = None) -> None:
@@ -115,7 +116,10 @@ class ServedBoard(abc.ABC):
 
     @abc.abstractmethod
     def serve(self) -> None:
-        """Simulate the board until `stop` is called, which makes the pipe `_wake` readable."""
+        """Run the board's simulation in the calling thread until `stop` is called.
+
+        An implementation must watch the file descriptor `_wake`, which `stop` makes readable.
+        """
 
     def stop(self) -> None:
         """Ask the board's simulation loop, `serve`, to return. Any thread may call this."""

@@ -60,7 +60,11 @@ class Findings:
 
     @property
     def clean(self) -> bool:
-        """Whether the export has no warning or combinational path, and Yosys read it in time."""
+        """Whether the exported Verilog passed all checks.
+
+        It must cause no lint message, and have no combinational path from an input to an output.
+        Yosys must also read it in under `SECONDS` seconds.
+        """
         return not (self.icarus or self.verilator or self.paths) and self.seconds < SECONDS
 
 
@@ -129,7 +133,10 @@ def _export_block(name: str, f: int, lanes: int) -> str:
 
 
 def exports() -> Iterator[tuple[str, Callable[[], str]]]:
-    """Yield the name and a Verilog generator of each named configuration, solver and block."""
+    """Yield (name, function that returns Verilog) for each design whose export is checked.
+
+    The designs are the named core configurations, the eigensolvers and the single blocks.
+    """
     for name in CONFIGS:
         yield name, partial(_export_config, name)
     for n in (2, 4, 8):
@@ -142,7 +149,10 @@ def exports() -> Iterator[tuple[str, Callable[[], str]]]:
 
 
 def report(wanted: Sequence[str]) -> int:
-    """Check each export whose name contains one of `wanted`. Return 1 if any is faulty, else 0."""
+    """Lint each exported Verilog design whose name contains one of the strings in `wanted`.
+
+    Prints a line for each design. Returns the exit status: 1 if any failed, else 0.
+    """
     failed = 0
     warnings.filterwarnings("ignore", category=UnusedElaboratable)  # blocks that are only looked at
     for name, make in exports():

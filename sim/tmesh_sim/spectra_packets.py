@@ -32,9 +32,11 @@ def draw_bodies(
 
 
 def draw_rows(dut: EchoedSpectra, rng: np.random.Generator, n: int) -> tuple[IntArray, IntArray]:
-    """Draw test vectors for `dut`: about `n` rows of input words, and the expected output rows.
+    """Draw random test packets for the batch eigenvalue command SPECTRA, with expected replies.
 
-    The vectors can be split into four independent parts of equal length.
+    Returns the input words and the expected output words of `dut`, with a row for each word. `n` is
+    roughly the number of input words. The packets come in four independent parts of equal length,
+    so a bench can run each part separately.
     """
     config, parts = dut.config, dut.config.link // INTEGER
     sent, expected = list[IntArray](), list[IntArray]()

@@ -119,9 +119,10 @@ class CoreConfig:
             )
 
     def with_arithmetic(self, version: int) -> Self:
-        """Return a copy with that version of the eigensolver, or `self` if the core has none.
+        """Return a copy that uses the given `version` of the eigensolver's arithmetic.
 
-        Raises `NotSupported` for an unknown version, which a later release may have named.
+        Returns `self` if the core has no eigensolver. Raises `NotSupported` if this release does
+        not know the version.
         """
         if version not in ARITHMETICS:
             raise NotSupported(f"this release lacks arithmetic {version}")
@@ -129,12 +130,15 @@ class CoreConfig:
 
     @property
     def has_engine(self) -> bool:
-        """Whether the core takes packets, as a board needs. Other cores have wide ports."""
+        """Whether the core has an engine: a packet interface for commands, which a board needs.
+
+        A core without one takes its operands on wide parallel ports.
+        """
         return self.gossip_lanes > 0 or self.links > 0
 
     @property
     def capacity(self) -> int:
-        """The number of resident states that the core can hold; 0 without gossip lanes."""
+        """The number of agents' states that fit on the chip; 0 if the core has no gossip lanes."""
         return self.agents if self.gossip_lanes else 0
 
     @property

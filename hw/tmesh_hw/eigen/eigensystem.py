@@ -118,9 +118,10 @@ class Eigensystem(wiring.Component):
         return solver
 
     def _round_result(self, m: Module, solver: HermitianJacobi) -> data.View:
-        """Return the solver's eigenvalues, rounded to Q(2, f), and eigenvectors, a cycle later.
+        """Add a register that holds the eigensolver's result in the output format, and return it.
 
-        Values that the command did not ask for are zero.
+        Eigenvalues are rounded to Q(2, f). Eigenvalues and eigenvectors that the current command
+        did not ask for are set to zero.
         """
         width, result = self.config.f + 2, solver.o.payload
         keep = Signal(self._kept, reset_less=True)

@@ -106,20 +106,27 @@ class HermitianJacobi(wiring.Component):
         return lane.ring.timing.schedule
 
     def interval(self, small: bool = False, vectors: bool = False) -> float:
-        """Return the cycles between matrices at full throughput."""
+        """Return the clock cycles between two input matrices at full throughput.
+
+        small: only the top left 2×2 block is solved. vectors: eigenvectors are wanted.
+        """
         interval = self._lanes[0].interval(small, vectors and self.vectors)
         # There is one input for all lanes.
         return interval if self.iterative else max(1, interval / len(self._lanes))
 
     def latency(self, small: bool = False, vectors: bool = False) -> int:
-        """Return the cycles from accepting a matrix to its result, with sorting and queueing."""
+        """Return the clock cycles from accepting a matrix to offering its sorted eigenvalues.
+
+        small: only the top left 2×2 block is solved. vectors: eigenvectors are wanted.
+        """
         return self._lanes[0].latency(small, vectors and self.vectors)
 
     def model(self, x: IntArray, vectors: bool = True) -> jacobi.Spectrum:
-        """Return the eigenvalues that the hardware computes for integer matrices (..., n, n, 2).
+        """Compute in software the exact eigenvalues that the hardware gives for the matrices `x`.
 
-        The result also has eigenvectors if `vectors` is true and the solver was built with them. To
-        model an input with the flag ``small``, pass only its top left 2×2 block.
+        `x` holds fixed-point integers, (..., n, n, 2), with real and imaginary parts last. The
+        result also has eigenvectors if `vectors` is true and the solver was built with them. To
+        model the hardware's 2×2 mode, ``i.small``, pass only each matrix's top left 2×2 block.
         """
         wanted = vectors and self.vectors
         return jacobi.eigh(x, self.format.f, vectors=wanted, arithmetic=self.arithmetic)
@@ -182,7 +189,10 @@ class _Lane(wiring.Component):
         return timing.steps(small, vectors) * step
 
     def latency(self, small: bool, vectors: bool) -> int:
-        """Return the cycles from accepting a matrix to its result, with sorting and queueing."""
+        """Return the clock cycles from accepting a matrix to offering its sorted eigenvalues.
+
+        small: only the top left 2×2 block is solved. vectors: eigenvectors are wanted.
+        """
         return self.ring.timing.latency(small, vectors) + self._sorting + self._columns + 2
 
     def elaborate(self, platform: Any) -> Module:
@@ -226,11 +236,13 @@ class _Lane(wiring.Component):
         return m
 
     def _sort_values(self, m: Module) -> tuple[list[tuple[Value, Value]], Value, Value]:
-        """Add the network that sorts the eigenvalues once the Jacobi iteration has finished.
+        """Add the network that sorts a matrix's eigenvalues after the Jacobi iteration.
 
-        Return the sorted (value, original position) pairs, a shift register that times them, and
-        their saturation flag. Bit k of the shift register is high k + 1 cycles after the iteration
-        outputs a result.
+        Return three things:
+
+        - The (eigenvalue, position before sorting) pairs, in ascending order.
+        - Delayed valid bits: bit k is high k + 1 cycles after the iteration outputs a result.
+        - A flag that says whether the iteration overflowed, delayed to match the sorted pairs.
         """
         n, delay, o = self.n, self._sorting, self.ring.o
         largest = (1 << (self.format.width - 1)) - 1
@@ -258,9 +270,10 @@ class _Lane(wiring.Component):
         arrived: ValueLike,
         saturated: ValueLike,
     ) -> tuple[Signal, Value]:
-        """Output the sorted eigenvalues one per cycle, each with its rounded eigenvector.
+        """Add logic that outputs a matrix's sorted eigenvalues one per cycle, with eigenvectors.
 
-        Return the register that holds the current eigenpair, and its valid bit.
+        Return a register that holds one eigenvalue and its rounded eigenvector, and a bit that is
+        high while that register is valid.
         """
         n, f, interval = self.n, self.format.f, self.ring.timing.schedule.interval
         vectors = self.ring.o.vectors
@@ -304,9 +317,11 @@ class _Lane(wiring.Component):
         return pair, is_pair[2]
 
     def _collect(self, m: Module, depth: int, pair: Value, arrives: ValueLike) -> Value:
-        """Queue the eigenpairs that arrive one by one, and gather them in the output register.
+        """Add a FIFO that gathers a matrix's eigenvalues and eigenvectors into the output port.
 
-        Return a bit that is high when that register holds all eigenpairs of a matrix.
+        `pair` holds one eigenvalue and its eigenvector in each cycle in which `arrives` is high.
+        The FIFO has room for `depth` matrices. Return a bit that is high when the output port holds
+        the complete result of a matrix.
         """
         n, f = self.n, self.format.f
         memory = Memory(
@@ -362,11 +377,13 @@ def _add_queue(
     of: ValueLike,
     ready: ValueLike,
 ) -> Value:
-    """Add a FIFO from `value` to the registered output `of`, and return the output's valid bit.
+    """Add a FIFO with external write pointers, and return the valid bit of its output.
 
-    The caller supplies two pointers. `value` is written at pointer `entering` in every cycle, so
-    the caller pushes a word by advancing that pointer. The words before pointer `ending` may be
-    output, and one leaves whenever `ready` is high.
+    value: the input word, which is written in every cycle.
+    entering: the write address. The caller pushes a word by advancing it.
+    ending: the address at which reading stops. The caller releases a word by advancing it.
+    of: the signal to drive with the registered output word.
+    ready: high when the consumer takes the output word.
     """
     # The memory is distributed, because a block memory would be slower. `keep` stops synthesis
     # from merging the control of parallel queues.

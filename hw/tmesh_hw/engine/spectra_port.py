@@ -107,9 +107,10 @@ class SpectraPort(wiring.Component):
         return m
 
     def _capture_words(self, m: Module) -> Signal:
-        """Add the register that collects one packed matrix from the input words.
+        """Add the register that assembles one matrix from successive words of the input stream.
 
-        Return its write enables, one bit per word, for the caller to drive.
+        Return the register's write enables, for the caller to drive. While bit k is high, the
+        current input word is stored as word k of the matrix.
         """
         link, words = self.config.link, spectra.count_words(len(spectra.TRIANGLE), self.config)
         turn, record = Signal(words), Signal(words * link, reset_less=True)

@@ -1,4 +1,4 @@
-"""A module for other people's systems, and the files that describe it to their tools."""
+"""Writes an exported Verilog module, and the files that describe it to a user's design tools."""
 
 import dataclasses
 import hashlib
@@ -190,15 +190,19 @@ def _c_header(design: Design) -> str:
 
 
 def _padding(packets: Packets, side: str) -> int:
-    """Return the unused words in the last AXI beat of an operand (side "i") or a result ("o")."""
+    """Count the 32-bit words of padding that fill the last AXI-Stream beat of a packet.
+
+    `side` is "i" for an exported block's input packet, or "o" for its output packet.
+    """
     beats = packets.beats[side] * len(getattr(packets, side).payload.data)
     return beats // WORD - packets.count_words(side)
 
 
 def _members(design: Design, side: str) -> Iterator[tuple[str, int]]:
-    """Yield the name and size in words of each numeric member of an exported block's payload.
+    """Yield the name and the size, in 32-bit words, of each field in an exported block's packet.
 
-    `side` is "i" for the input payload, or "o" for the output. The order is that of the packet.
+    `side` is "i" for the input packet, or "o" for the output packet. Fields come in packet order,
+    and flags are left out.
     """
     assert design.packets is not None
     counts: dict[str, int] = {}

@@ -1,4 +1,4 @@
-"""Initiation interval and latency of blocks, for their data sheets and the ASIC measurement."""
+"""The initiation interval and latency of hardware blocks, for data sheets and ASIC figures."""
 
 from typing import Any, NamedTuple
 
@@ -25,8 +25,8 @@ class Pace(NamedTuple):
 def pace(component: Any) -> Pace:
     """Return a hardware block's initiation interval and latency, in clock cycles.
 
-    The timing of an `Auditor` depends on its input. Its figures are for checking one typical
-    statement, which cites `OPINIONS` opinions.
+    The timing of an `Auditor`, the block that rechecks an agent's update, depends on its input. Its
+    figures are for a typical update, which averages `OPINIONS` opinions.
     """
     interval, latency = component.interval, component.latency
     match component:

@@ -45,7 +45,7 @@ class Assembler:
         self._fresh = 0
 
     def label(self, name: str) -> None:
-        """Name the next instruction."""
+        """Attach the label `name` to the next instruction emitted, so that jumps can target it."""
         if name in self._labels:
             raise InvalidInput(f"label {name!r} exists twice")
         self._labels[name] = len(self._instructions)
@@ -69,11 +69,12 @@ class Assembler:
     ) -> None:
         """Append one instruction to the microcode program.
 
-        `operand` is an `Operand` or an integer constant. `at` is the `Page` offset of a variable to
-        read or write. `to` is the label of a jump, and `repeat` the count of a loop.
+        operation, operand, register: the arithmetic and its inputs. `operand` may be a constant.
+        access, at: a memory read or write, and the address of the variable to access.
+        flow, to, repeat: the control flow, the label to jump to, and the count of a loop.
 
-        A constant, `at`, `to` and `repeat` all use the instruction's one immediate field, so at
-        most one of them may be given.
+        An instruction has only one immediate field. So at most one of `at`, `to`, `repeat` and a
+        constant operand may be given.
         """
         wanted: list[int | str] = [value for value in (at, to, repeat) if value is not None]
         if not isinstance(operand, Operand):
@@ -112,7 +113,7 @@ class Assembler:
         self.emit(Operation.STORE, register=register, **rest)
 
     def do(self, *operations: Operation) -> None:
-        """Emit one instruction for each operation, without operands."""
+        """Emit one instruction for each of `operations`, which must need no operands."""
         for operation in operations:
             self.emit(operation)
 
@@ -127,15 +128,25 @@ class Assembler:
         self.emit(flow=flow, to=to)
 
     def read(self, at: int) -> None:
-        """Emit a read of the variable at `Page` offset `at` into the memory output register M."""
+        """Emit an instruction that reads a variable into the memory's output register, M.
+
+        `at` is the variable's address within the microcode's variable area, as listed in `Page`.
+        """
         self.emit(access=Access.READ_AT, at=at)
 
     def write(self, at: int) -> None:
-        """Emit a write of the accumulator A to the variable `at`, a `Page` offset."""
+        """Emit an instruction that writes the accumulator to a variable in memory.
+
+        `at` is the variable's address within the microcode's variable area, as listed in `Page`.
+        """
         self.emit(access=Access.WRITE_AT, at=at)
 
     def words(self) -> list[int]:
-        """Return the program as machine words, adjusted for the multiplier's one-cycle delay."""
+        """Assemble the program, and return its machine words.
+
+        Instructions are first rescheduled, because the hardware's multiplier delivers each product
+        one cycle late.
+        """
         scheduled, addresses = self._scheduled()
         return [_encode(instruction, addresses) for instruction in scheduled]
 
@@ -195,10 +206,12 @@ _BLIND = (Flow.JUMP, Flow.CALL, Flow.RETURN, Flow.LOOP, Flow.IF_LAST, Flow.IF_NO
 
 
 def _can_share_word(source: Instruction) -> bool:
-    """Return whether instruction `source` may run while an earlier product is being accumulated.
+    """Return whether instruction `source` can share a machine word with a pending accumulation.
 
-    A product arrives one cycle after its factors. The assembler saves a cycle by accumulating it
-    during the next instruction, provided that this instruction does not need the accumulator.
+    The multiplier delivers each product one cycle late, so adding it to the accumulator would take
+    an extra instruction. The assembler saves that cycle by merging the addition into the next
+    instruction, `source`. That is possible only if `source` does not need the updated accumulator
+    in the same cycle.
     """
     if source.access in (Access.WRITE_NEXT, Access.WRITE_AT):
         return False

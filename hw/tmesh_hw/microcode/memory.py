@@ -1,4 +1,4 @@
-"""A memory with one port."""
+"""A single-port RAM for the microcoded engine: one read or one write in each cycle."""
 
 from typing import Any
 

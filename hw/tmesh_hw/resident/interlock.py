@@ -93,11 +93,12 @@ class Interlock(wiring.Component):
         return m
 
     def _add_decision(self, m: Module, between: Value, span: int) -> Value:
-        """Add the read-after-write stall logic; return a bit that is high if the next cycle stalls.
+        """Add the read-after-write hazard check; return a bit that is high to stall the next cycle.
 
-        A bundle is in flight for `span` cycles after its issue. `between` is the number of bundles
-        that separate a new bundle from the last writer of its inputs. If more bundles than that are
-        in flight, the writer is among them, so the new bundle stalls.
+        A bundle (one cycle's operations) writes its results `span` cycles after its issue, and is
+        in flight until then. A new bundle must stall while the bundle that last wrote its inputs is
+        in flight. `between` counts the bundles between those two. So the stall lasts while more
+        than `between` bundles are in flight.
         """
         advance = ~self.held
         issued, in_flight = Signal(span), Signal(range(span + 1))

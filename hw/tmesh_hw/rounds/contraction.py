@@ -86,11 +86,16 @@ class Contraction(wiring.Component):
         return m
 
     def _add_inner_sums(self, m: Module, platform: Any, tags: list[Any]) -> None:
-        """Add the multiply-accumulator that applies an operator to the Bloch vector `other`.
+        """Add the first of two multiply-accumulators that apply an operator to two Bloch vectors.
 
-        It sums four of the operator's coefficients times (1, x, y, z) of that vector into `inner`,
-        one product per cycle. While `evolving` is low, it sums the dot product of `own` and `other`
-        instead. `interfering` adds 3 to that, which gives the denominator of the command INTERFERE.
+        It multiplies four operator coefficients by (1, x, y, z) of the input vector `other`, one
+        per cycle, and sums them in the port `inner`. The input `second` swaps the two vectors.
+
+        While the input `evolving` is low, it computes the dot product of the two vectors instead.
+        The input `interfering` adds 3 to that, which gives the denominator of the command
+        INTERFERE.
+
+        tags: the summation indices and the valid bit in each pipeline stage.
         """
         f = self.f
         own, other, left, right = (
@@ -115,13 +120,14 @@ class Contraction(wiring.Component):
             m.d.sync += self.inner.eq(Mux(now.k == 0, start, self.inner) + product)
 
     def _add_outer_sums(self, m: Module, platform: Any, tags: list[Any]) -> None:
-        """Add the second multiply-accumulator for applying an operator to two Bloch vectors.
+        """Add the second of two multiply-accumulators that apply an operator to two Bloch vectors.
 
-        The first one has multiplied the operator's coefficients by the vector `other`, giving four
-        sums per result. This one weights those sums by (1, x, y, z) of the vector `own`, and adds
-        them up in `outer`.
+        The first accumulator multiplies the operator's coefficients by one vector, and gives four
+        partial sums for each result. This one multiplies those sums by (1, x, y, z) of the other
+        vector, and adds them up in the port `outer`.
 
-        tags: the summation indices in each pipeline stage, from the first accumulator's output on.
+        tags: the summation indices and the valid bit in each pipeline stage after the first
+        accumulator.
         """
         f = self.f
         complete, rounded_tag, last = tags[0], tags[1], tags[-1]

@@ -1,4 +1,4 @@
-"""Computes the new Bloch vector of a command such as UPDATE, as numerators and a denominator."""
+"""Computes an agent's new Bloch vector for a command such as UPDATE, up to the final division."""
 
 from typing import Any
 
@@ -16,14 +16,15 @@ from tmesh_hw.rounds.operand_fetch import KIND, round_layout
 
 
 def ticket_layout(config: CoreConfig) -> data.StructLayout:
-    """Return the layout of the data that travel through the divider with a command's Bloch vector.
+    """Return the layout of the side data that pass through the divider with each Bloch vector.
 
-    The stage after the divider needs them to store the vector and to reply.
+    The divider normalises the vector that a command has computed. The next pipeline stage needs
+    these fields to store that vector and to reply to the command:
 
-    place: the address at which to store the vector.
-    answers: whether to send a reply, with `status`, for this vector.
-    weight: the division's denominator; for OBSERVE, the observed vector's squared length.
-    z: for OBSERVE, that vector's z component; for AUDIT, the opinion to be checked.
+    place: the memory address at which to store the vector.
+    answers: whether to send a reply, with the code `status`, after this vector.
+    weight: the division's denominator. For the command OBSERVE, a state's squared length instead.
+    z: for OBSERVE, that state's z component. For the command AUDIT, the opinion to be checked.
     """
     return data.StructLayout(
         {
@@ -39,10 +40,10 @@ def ticket_layout(config: CoreConfig) -> data.StructLayout:
 
 
 def fraction_layout(config: CoreConfig) -> data.StructLayout:
-    """Return the layout of an undivided Bloch vector: three numerators `n` and a denominator `d`.
+    """Return the layout of the divider's input: a Bloch vector that is yet to be normalised.
 
-    This is the input of the divider `Quotient`. Its field `carry` holds the command's other data,
-    in `ticket_layout`.
+    The divider, `Quotient`, divides the three numerators `n` by the denominator `d`. The field
+    `carry` passes through unchanged, and says where to store the result and how to reply.
     """
     return data.StructLayout(
         {
@@ -179,10 +180,11 @@ class FractionUnit(wiring.Component):
         return m
 
     def _is_small(self, contraction: Contraction, now: data.View) -> Value:
-        """Return a bit that is high if the current command's denominator is too small to divide by.
+        """Return a bit that is high if the denominator of a new Bloch vector is too small.
 
-        Only the commands EVOLVE and INTERFERE are checked, against the limits in `_least`. A
-        denominator that is too small is later replaced by its limit.
+        The denominator must be at least 2⁻⁸ for the command EVOLVE, and at least 2 for INTERFERE.
+        For other commands the bit is low. `contraction` is the block that computed the denominator,
+        and the flags in `now` identify the current command.
         """
         outer, inner = contraction.outer, contraction.inner
         least, half = self._least
@@ -193,21 +195,23 @@ class FractionUnit(wiring.Component):
 
     @property
     def _least(self) -> tuple[int, int]:
-        """The lower limits to which the commands EVOLVE and INTERFERE clamp their denominators.
+        """The smallest denominators by which the commands EVOLVE and INTERFERE may divide.
 
-        EVOLVE's limit is 2⁻⁸, as an integer with 2f+1 fraction bits. INTERFERE's limit is 2, with
-        2f fraction bits. INTERFERE divides by 3 + a·b for Bloch vectors a and b, so only vectors
-        longer than 1 are clamped.
+        A smaller denominator is raised to this minimum. The pair holds fixed-point integers: 2⁻⁸
+        with 2f+1 fraction bits for EVOLVE, and 2.0 with 2f fraction bits for INTERFERE.
         """
+        # INTERFERE divides by 3 + a·b, which is below 2 only for Bloch vectors longer than 1.
         return fractions.least_weight(self.config.f), 2 << (2 * self.config.f)
 
     def _add_fraction(
         self, m: Module, contraction: Contraction, now: data.View, settles: ValueLike
     ) -> None:
-        """Drive the output with the numerators and the denominator of a command's new Bloch vector.
+        """Add the output registers, which hold an agent's new Bloch vector before its division.
 
-        contraction: the block that computes the sums of products for them.
-        now: flags that describe the current command.
+        The vector is given as three numerators and one denominator.
+
+        contraction: the multiplier block that computes the sums of products for them.
+        now: flags that describe the current command, such as its type.
         settles: high in the cycle in which those sums are complete and are to be stored.
         """
         i, o, f = self.i.payload, self.o.payload, self.config.f

@@ -16,11 +16,16 @@ from tmesh_hw.rounds.operand_fetch import START, OperandFetch
 
 
 class Rounds(wiring.Component):
-    """The pipeline that executes UPDATE and the other commands of `tmesh.isa.commands.ROUNDS`.
+    """The pipeline that executes the engine's per-agent commands, such as UPDATE and AUDIT.
 
-    `OperandFetch` reads the states that a command names, and `FractionUnit` combines them into
-    numerators and a denominator. For the command AUDIT, `Audit` computes these from opinions in the
-    packet instead. `Quotient` divides, and `Completion` stores the new Bloch vector and replies.
+    `tmesh.isa.commands.ROUNDS` lists these commands. Each passes through three steps:
+
+    1. `OperandFetch` reads the stored states that the command names, and `FractionUnit` combines
+       them into a Bloch vector, given as numerators and a denominator. AUDIT carries its opinions
+       in its packet, so the block `Audit` computes its fraction instead.
+    2. `Quotient` divides.
+    3. `Completion` stores the new Bloch vector and replies.
+
     The stages work on different commands at once, and replies keep their order.
 
     Parameters
@@ -29,9 +34,9 @@ class Rounds(wiring.Component):
 
     Members
     -------
-    start, i, read, r, waits: see `OperandFetch`
-    address, coefficient: see `FractionUnit`
-    write, counts, saturates, o: see `Completion`
+    start, i, read, r, waits: the incoming command and the state reads, see `OperandFetch`
+    address, coefficient: the read port of the operator memory, see `FractionUnit`
+    write, counts, saturates, o: the state writes and the replies, see `Completion`
     idle: no command was in progress in the cycle before
     """
 

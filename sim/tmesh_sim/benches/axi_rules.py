@@ -43,10 +43,10 @@ def write_waits(clocks: Counter[str]) -> None:
 
 
 async def valid_is_low_in_reset(dut: Any, channels: list[Channel]) -> None:
-    """Assert that VALID is low during a reset (IHI 0022, A3.1.2).
+    """Assert that each channel's VALID is low during a reset, as AXI requires.
 
-    The reset lasts from the fall of ARESETn until the first clock edge after its rise. The monitor
-    samples before each rising edge, and between two.
+    A reset lasts from the fall of ARESETn until the first rising clock edge after its rise. VALID
+    is checked on both clock edges. The rule is A3.1.2 of Arm's specification IHI 0022.
     """
     held = True
     while True:

@@ -60,19 +60,28 @@ def run(name: str, f: int, lanes: int, folder: Path, *, transactions: int, seed:
 
 
 def run_ethernet(folder: Path) -> None:
-    """Run the bench of the Ethernet pins in `folder`, and raise like `run`."""
+    """Build and run the cocotb bench that tests the design through its Ethernet pins.
+
+    The build goes into `folder`. Raises ``AssertionError`` if a test fails.
+    """
     folder.mkdir(parents=True, exist_ok=True)
     text = ethernet_top.ethernet_verilog()
     simulate(text, "ethernet_bench", folder, {}, ethernet_top.PORTS, quick())
 
 
 def ip_signals(config: CoreConfig) -> list[str]:
-    """List the signals that `ip_bench` needs: the AXI ports, and the counters that it presets."""
+    """List the signals that cocotb must access to test the exported engine (`ip_bench`).
+
+    They are the AXI ports, and four internal counters whose values the bench sets.
+    """
     return [*(port.name for port in ports(config)), "commands", "replies", "waited", "blocked"]
 
 
 def stimuli(name: str, dut: Any, folder: Path, transactions: int, seed: int) -> dict[str, str]:
-    """Write a block's vectors to `folder`, and return the environment variables for its bench."""
+    """Write a hardware block's test inputs and expected outputs to a file in `folder`.
+
+    Returns the environment variables that give this file and the seed to the cocotb bench.
+    """
     sent, expected = vectors(name, dut, transactions, seed)
     i, o = (fields(port.payload.shape()) for port in (dut.i, dut.o))
     folder.mkdir(parents=True, exist_ok=True)

@@ -30,7 +30,7 @@ ANSWERS = [Channel("m_axis_tvalid", "m_axis_tready", ("m_axis_tdata",))]
 
 
 class StreamBench:
-    """Clock, reset, driver, monitor and scoreboard of one block."""
+    """A cocotb test bench that feeds one block's input stream, and checks its output stream."""
 
     def __init__(self, dut: Any, sent: list[int], expected: list[int], seed: int) -> None:
         self.dut = dut
@@ -55,7 +55,10 @@ class StreamBench:
         await RisingEdge(dut.aclk)
 
     async def drive(self, stall: float) -> None:
-        """Send every payload, pausing with probability `stall` in each cycle before it."""
+        """Send all test inputs to the block, with random gaps.
+
+        Before each input, every cycle is left idle with probability `stall`.
+        """
         dut = self.dut
         for payload in self.sent:
             while self.rng.random() < stall:

@@ -13,7 +13,7 @@ from tmesh.errors import InvalidInput
 
 
 class Mute(Byzantine):
-    """Never sends anything."""
+    """A Byzantine agent that never sends a message."""
 
     name = "mute"
     silent_from = 0
@@ -23,16 +23,16 @@ class Mute(Byzantine):
 
 
 class Crash(Byzantine):
-    """Keeps the rules for two rounds, and then sends nothing."""
+    """A Byzantine agent that follows the protocol through round 2, and then sends nothing."""
 
     name = "crash"
     silent_from = 2
 
 
 class Dwindle(Byzantine):
-    """A Byzantine agent that falls silent, a round after the previous attacker did.
+    """A Byzantine agent that falls silent one round later than the previous such agent.
 
-    The first attacker falls silent after round 2.
+    The first of them falls silent after round 2, the second after round 3, and so on.
     """
 
     name = "dwindle"
@@ -71,7 +71,10 @@ class EvidenceLiar(Byzantine):
 
 
 class Deaf(EvidenceLiar):
-    """Opens with false evidence, and cites only its accomplices and one honest neighbour."""
+    """A Byzantine agent that states false evidence, and ignores all honest neighbours but one.
+
+    Its updates average only the statements of that neighbour and of its accomplices.
+    """
 
     name = "deaf"
 
@@ -161,7 +164,8 @@ class Launder(Byzantine):
 class Slow(EvidenceLiar):
     """A Byzantine agent that states false evidence, and delays every message.
 
-    The delay is three quarters of `grace`, the time that neighbours wait without penalty.
+    Agents wait for all their neighbours in each round, for a time set by the swarm rule `grace`.
+    The delay is three quarters of that time, so this agent is slow but is not given up on.
     """
 
     name = "slow"
@@ -190,9 +194,10 @@ class Slow(EvidenceLiar):
 
 
 class Drip(Slow):
-    """A Byzantine agent that sends its false evidence shortly before its neighbours give up on it.
+    """A Byzantine agent that stalls a decision by sending its false evidence very late.
 
-    From round 2 on, its messages are on time.
+    Its first messages leave shortly before its neighbours would stop waiting for them. From round 2
+    on, its messages are on time.
     """
 
     name = "drip"

@@ -4,8 +4,9 @@ Byzantine agents could show false statements only to each other, and cite them i
 updates. So an agent follows random walks back from each received statement, and checks each update
 on the way.
 
-The statement's hash of its citations seeds the walks, so all agents take the same ones. An honest
-author can supply every statement on them. An author that fails to do so is treated as silent.
+A hash of the received statement's citations seeds the walks, so all agents take the same ones. An
+honest author can therefore supply every statement on the walks that start at its statement. An
+author that fails to supply one is treated as silent.
 """
 
 import hashlib
@@ -42,9 +43,10 @@ class Spots:
         self._seen = set[bytes]()
 
     def begun(self, statement: Statement) -> bool:
-        """Tell whether the random spot checks of a statement's past have started but not ended.
+        """Tell whether the random audits of the statements behind `statement` are in progress.
 
-        They start only after the statement's own update passed its audit.
+        These spot checks follow its citations back. They start only after the update in `statement`
+        itself has passed its audit.
         """
         return statement.id in self._walks
 
@@ -76,9 +78,10 @@ class Spots:
         return [statement for statement, _ in self._walks.values()]
 
     def missing(self) -> Iterator[tuple[int, Statement]]:
-        """Yield a pair for each spot check that is paused because statements are missing.
+        """Yield (agent, statement) for each spot check that waits for missing statements.
 
-        The pair has the agent to ask for them, and the statement that cites them.
+        The missing statements are among those that `statement` cites, and `agent` is the one to ask
+        for them.
         """
         for statement, walks in self._walks.values():
             yield from ((statement.author, walk.statement) for walk in walks)
@@ -103,8 +106,8 @@ class Spots:
     def _next(self, statement: Statement, number: int) -> Walk:
         """Take one step of a random walk: pick one of the statements that `statement` cites.
 
-        The choice comes from SHA-256(`statement.cites` ‖ `number`), so all agents make the same
-        one.
+        The pick depends only on a hash of those citations and the seed `number`, so all agents make
+        the same one. Returns the walk's new position.
         """
         cited = self._citations(statement)
         assert cited is not None

@@ -41,7 +41,7 @@ class Effort:
 
     @property
     def overhead_seconds(self) -> float:
-        """The workers' idle time per run, which includes their start."""
+        """The mean seconds per run that workers spent outside runs, such as starting or waiting."""
         return (self.workers * self.seconds - self.busy_seconds) / max(1, self.runs)
 
 

@@ -21,7 +21,11 @@ SECONDS = 2.0
 
 
 class Run(NamedTuple):
-    """One call of a campaign's function. `key` is a digest of function, cell, seed and code."""
+    """One call of a campaign's function, with the parameter set `cell` and a `seed`.
+
+    `key` names the call's stored result. It is a hash of the function's name, the parameters, the
+    seed and the source code.
+    """
 
     cell: Mapping[str, Any]
     seed: int
@@ -29,7 +33,7 @@ class Run(NamedTuple):
 
 
 class Answer(NamedTuple):
-    """A worker's reply to a batch of runs: the results that it finished, in order, and its time.
+    """A worker's reply to a batch of runs: the finished results, in order, and the seconds spent.
 
     The worker may stop before the end of the batch. If a run failed, `error` is its exception.
     """
@@ -48,7 +52,10 @@ def _unpack_answer(results: list[Any], seconds: float, packed: PackedError | Non
 
 
 def as_json(name: str, value: object) -> str:
-    """Encode `value` as JSON with sorted keys. Raises `InvalidInput`, which cites `name`."""
+    """Encode `value` as JSON with sorted keys.
+
+    Raises `InvalidInput` if that is impossible; `name` labels the value in the error message.
+    """
     try:
         return json.dumps(value, sort_keys=True, allow_nan=False)
     except (TypeError, ValueError, RecursionError) as error:

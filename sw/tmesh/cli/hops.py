@@ -18,9 +18,10 @@ def hops(
     decisions: Annotated[int, typer.Option(min=1, help="Decisions on each mesh.")] = 10,
     json_path: JsonPath = None,
 ) -> None:
-    """Measure real nodes on a chain of relays, on recorded radio links, and split in half.
+    """Measure how long real nodes take to decide when their messages must be relayed.
 
-    It needs Linux and root, for networks between processes of this machine.
+    The meshes are a chain of nodes, recorded radio links if --trace is given, and a swarm that
+    splits in half and heals. It needs Linux and root, to create network namespaces.
     """
     import statistics
 

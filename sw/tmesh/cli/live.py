@@ -13,8 +13,10 @@ def live(
     only: Annotated[str, typer.Option(help="A pattern for the names of cases.")] = "",
     json_path: JsonPath = Path("build/live.json"),
 ) -> None:
-    """Measure decisions of real processes over UDP, and writes to etcd and PySyncObj if they are
-    installed."""
+    """Measure how long real node processes take to decide over UDP.
+
+    For comparison, it also times writes to etcd and PySyncObj, if they are installed.
+    """
     from tmesh.experiments.live import report
 
     check_outputs(json_path)

@@ -134,7 +134,10 @@ def _choose_scenario(path: Path | None, device: str | None, config: str | None) 
 
 
 def _check_drawing(scenario: "Scenario", picture: Path | None, page: Path | None) -> None:
-    """Fail before a run if --picture or --report lacks a package or has a bad picture suffix."""
+    """Check, before a long run starts, that its --picture and --report can be drawn.
+
+    Raises if a plotting package is missing, or if the picture's file suffix is not supported.
+    """
     if page is not None:
         require_package("matplotlib" if scenario.question else "plotly", "plot", "--report")
     if picture is not None:
@@ -168,7 +171,7 @@ def _save_page(result: "Result | SectionResult", scenario: "Scenario", path: Pat
 
 
 def _is_folder(path: Path) -> bool:
-    """Tell whether a path is a folder, or does not exist yet and has no suffix."""
+    """Tell whether `path` names a folder. A path that does not exist counts if it has no suffix."""
     return path.is_dir() if path.exists() else not path.suffix
 
 

@@ -1,4 +1,4 @@
-"""`tmesh measure scale`: time and memory of the round model."""
+"""`tmesh measure scale`: time and memory of simulating the protocol *rounds* without messages."""
 
 from typing import Annotated
 

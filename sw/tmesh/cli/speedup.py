@@ -1,4 +1,4 @@
-"""`tmesh measure speedup`: the Ethernet board beside software, for sweeps and for spectra."""
+"""`tmesh measure speedup`: times gossip and eigenvalues on a simulated board and in software."""
 
 import dataclasses
 from typing import Annotated
@@ -14,7 +14,7 @@ def speedup(
     seed: Seed = 0,
     json_path: JsonPath = None,
 ) -> None:
-    """Time gossip and eigenvalues on the simulated Ethernet board, beside NumPy and the model."""
+    """Time gossip and eigenvalues on a simulated Ethernet board, its software model and NumPy."""
     from tmesh.experiments.speedup import BOARD, NUMPY, compare_methods
 
     check_outputs(json_path)

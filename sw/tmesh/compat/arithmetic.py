@@ -8,12 +8,12 @@ from tmesh_hw.vendor import vendor_of
 def add_subtract(
     m: Any, a: Any, b: Any, subtract: Any, platform: Any, *, inverted: bool = False
 ) -> Any:
-    """Return ``a - b`` where `subtract` is high, or else ``a + b``."""
+    """Add hardware that computes ``a - b`` while the bit `subtract` is high, else ``a + b``."""
     return vendor_of(platform).add_subtract(m, a, b, subtract, inverted=inverted)
 
 
 def copies(m: Any, value: Any, count: int, platform: Any, *, name: str, init: int = 0) -> list[Any]:
-    """Return `count` copies of a bit, one cycle later, to spread its fan-out."""
+    """Register the bit `value` in `count` flip-flops to spread its fan-out, and return them."""
     return vendor_of(platform).duplicate_register(m, value, count, name=name, init=init)
 
 

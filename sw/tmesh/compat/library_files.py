@@ -33,7 +33,10 @@ _JOURNAL = b"tmesh journal "
 
 
 def describe_library_journal(path: Path) -> list[str] | None:
-    """Describe each record of a journal that a program wrote. Return None for a node's journal."""
+    """Return lines of text that describe the records in a journal file of a user's own program.
+
+    Returns None if a T-MESH node wrote the journal instead.
+    """
     records = stored(path)
     contents = [_load_or_none(record) for record in records]
     if all(isinstance(each, list) and all(type(x) is bytes for x in each) for each in contents):
@@ -76,7 +79,11 @@ def verify_library_file(path: Path, keys: str | None) -> list[dict[str, Any]]:
 
 
 def read_keys(source: str) -> KeySet:
-    """Read `simulated:AGENTS:SEED`, or a file with the agents' public keys in hexadecimal."""
+    """Return the agents' public keys, for verifying a file's signatures.
+
+    `source` is the path of a file with one hexadecimal key for each agent. It may instead be
+    `simulated:AGENTS:SEED`, which derives the keys of a simulated swarm from its size and seed.
+    """
     if simulated := re.fullmatch(r"simulated:(\d{1,9}):(\d{1,30})", source):
         return _simulate_keys(int(simulated[1]), int(simulated[2]))
     words = read_at_most(Path(source), BYTES).decode("utf-8-sig", "replace").split()
@@ -144,8 +151,9 @@ def _describe_certificate(certificate: Certificate) -> str:
 def _verify_certificate(data: bytes, keys: KeySet) -> dict[str, Any]:
     """Verify an encoded certificate against `keys`, and return a description of it.
 
-    A certificate itself states which agents were entitled to vote. The description therefore gives
-    their number beside the number of keys, so that the user notices a small subset.
+    A certificate itself lists the agents that may vote, so a few agents could issue a valid one
+    among themselves. To expose that, the description gives both the number of these voters and the
+    number of agents in `keys`.
     """
     certificate = Certificate.decode(data)
     certificate.verify(keys)

@@ -30,14 +30,15 @@ ABSENT = np.iinfo(np.int32).min
 
 
 class EngineClient:
-    """A client that sends the commands of `tmesh.isa` in batches, and decodes their replies.
+    """A client that sends the commands of `tmesh.isa` to the engine, and decodes their replies.
 
-    exchange: a function that sends an array of link words with their end-of-packet flags. It waits
-    for a given number of reply words, and returns them.
-    distance: how many bundles must pass before the engine can read a newly written state without
-    stalling. A wrong value only costs speed.
+    exchange: the transport, called as ``exchange(words, last, count)``. It sends `words`, in which
+    the mask `last` marks the end of each packet. It then waits for `count` reply words, and returns
+    them.
+    distance: how many bundles (cycles of lane operations) must pass before the engine can read a
+    newly written state without stalling. A wrong value only costs speed.
 
-    All numbers are integers of Q(2, f). A refused command raises `EngineError`.
+    All numbers are fixed-point integers in Q(2, f). A refused command raises `EngineError`.
     """
 
     def __init__(
@@ -97,39 +98,51 @@ class EngineClient:
         return replies["r"].astype(np.int64)
 
     def write_operator(self, number: int, c: IntArray) -> None:
-        """Store operator `number`, given as the rows (8, 16) of `tmesh.golden.pauli.rows`."""
+        """Store a two-qubit operator in the engine's operator memory, at index `number`.
+
+        `c` (8, 16) holds its coefficients in the Pauli basis, from `tmesh.golden.pauli.rows`.
+        """
         arguments = (number << packets.OPERATOR_SHIFT) + np.arange(len(c))
         self._send(Command.WRITE_OPERATOR, arguments, c.astype(np.int32))
 
     def gossip(self, number: int, pairs: IntArray, both: bool) -> None:
-        """Combine `pairs` (m, 2) of agents, as if in order, under the stored unitary `number`."""
+        """Apply the stored unitary with index `number` to the states of each pair of agents.
+
+        `pairs` is (m, 2). The engine may overlap pairs, but the result is that of running them in
+        order. The first agent of a pair gets a new state, and with `both` the second does too.
+        """
         for first in range(0, len(pairs), EVENTS):
             body = self._bundles(pairs[first : first + EVENTS], both)
             self._send(Command.GOSSIP, np.array([number]), body.reshape(1, -1))
 
     def evolve(self, number: int, pairs: IntArray, both: bool) -> BoolArray:
-        """Combine `pairs` (m, 2) of agents under the stored operator `number`, unitary or not.
+        """Apply the stored operator with index `number` to the states of each pair of agents.
 
-        Returns a mask (m,) of the pairs that stayed unchanged, because their weight Tr U(a⊗b)U† was
-        too small to divide by.
+        The operator U need not be unitary, so states a and b give a result that is divided by its
+        trace, Tr U(a⊗b)U†. The first agent of each of `pairs` (m, 2) gets a new state, and with
+        `both` the second does too. Returns a mask (m,) of the pairs that stayed unchanged, because
+        the trace was too small to divide by.
         """
         replies = self._rounds(Command.EVOLVE, pairs, both=both, operator=number)
         return np.asarray(replies["status"] == Status.VANISHED)
 
     def interfere(self, pairs: IntArray) -> IntArray:
-        """Apply the swap test to the states of `pairs` (m, 2) of agents, one pair after another.
+        """Merge the states of each of `pairs` (m, 2) of agents by a quantum swap test, in order.
 
-        The first agent of each pair takes the resulting state. Returns each test's success
-        probability, (m,).
+        For Bloch vectors a and b, the pair's first agent gets the state 2 (a + b) / (3 + a·b).
+        Returns each test's success probability, (m,), which is higher for similar states.
         """
         return self._rounds(Command.INTERFERE, pairs)["visibility"].astype(np.int64)
 
     def update(self, members: IntArray, squarings: int, dephase: bool) -> tuple[IntArray, IntArray]:
-        """Replace the state of the first agent in each row of `members` (m, n) by the row's mean.
+        """Average groups of stored states, and store each mean as the state of one agent.
 
-        −1 in a row means no agent. With `dephase`, the mean keeps only its z component. The mean ρ
-        is then purified by applying ρ → ρ²/Tr ρ² `squarings` times. For each new state, returns the
-        entropy of its two outcome probabilities, and the likelier outcome.
+        Each row of `members` (m, n) lists the agents of a group, padded with −1. The row's first
+        agent gets the mean. With `dephase`, the mean keeps only its Bloch z component. The mean ρ
+        is then purified by applying ρ → ρ²/Tr ρ² `squarings` times.
+
+        The diagonal of a new state holds the probabilities of outcomes 0 and 1. Returns the entropy
+        of these probabilities (m,), and the likelier outcome (m,).
         """
         replies = self._rounds(Command.UPDATE, members, squarings=squarings, dephase=dephase)
         return replies["entropy"].astype(np.int64), replies["outcome"].astype(np.int64)
@@ -143,11 +156,12 @@ class EngineClient:
     def recompute(
         self, own: IntArray, heard: IntArray, claimed: IntArray | int, squarings: int
     ) -> tuple[IntArray, BoolArray]:
-        """Have the engine average each opinion of `own` (m,) with its row of `heard` (m, k).
+        """Recompute m agents' opinion updates on the engine, to check the results that they claim.
 
-        An opinion is the z component of a Bloch vector, and `ABSENT` marks a missing one. Each mean
-        ρ is purified by applying ρ → ρ²/Tr ρ² `squarings` times. Returns the new opinions (m,), and
-        whether each equals its entry of `claimed`.
+        An opinion is the z component of a Bloch vector. Each agent's opinion in `own` (m,) is
+        averaged with its neighbours' in `heard` (m, k), where `ABSENT` marks a missing one. Each
+        mean, as a density matrix ρ, is purified by applying ρ → ρ²/Tr ρ² `squarings` times. Returns
+        the new opinions (m,), and whether each equals its entry of `claimed`.
         """
         cited, others = _present_first(heard, heard != ABSENT)
         body = np.zeros((len(own), heard.shape[1] + 2), dtype=np.int32)
@@ -214,15 +228,17 @@ class EngineClient:
         return np.asarray(row | (bank << packets.ROW_BITS))
 
     def _places(self, agents: IntArray) -> tuple[IntArray, IntArray]:
-        """Return the row and the bank at which the engine stores the state of each of `agents`.
-
-        This equals `np.divmod` by the number of lanes, but is several times faster.
-        """
+        """Return the memory row and the memory bank of the stored state of each of `agents`."""
+        # Several times faster than `np.divmod`.
         rows = agents // self.config.gossip_lanes
         return rows, agents - rows * self.config.gossip_lanes
 
     def _bundles(self, pairs: IntArray, both: bool) -> npt.NDArray[np.uint32]:
-        """Schedule the gossip of `pairs` (m, 2) into bundles; encode each as a row of uint32."""
+        """Build the body of a GOSSIP packet, which combines the states of `pairs` (m, 2) of agents.
+
+        The pairs are scheduled into bundles, each with at most one operation for each lane. Returns
+        a row of uint32 for each bundle. With `both`, each pair's second agent is updated too.
+        """
         lanes = self.config.gossip_lanes
         where = schedule.bundles(pairs, both, self.config.agents, lanes, self._distance)
         slots = np.zeros((where.max(initial=-1) + 1, lanes), dtype=np.uint64)
@@ -285,11 +301,14 @@ def _present_first(values: IntArray, present: BoolArray) -> tuple[IntArray, IntA
 def _slot(
     own: IntArray, other: IntArray, bank: IntArray, second: npt.ArrayLike, double: npt.ArrayLike
 ) -> npt.NDArray[np.uint64]:
-    """Encode lane operations, each combining two stored states, as integers in `packets.SLOT`.
+    """Encode operations for a GOSSIP packet, each as one integer in the bit layout `packets.SLOT`.
 
-    `own` is the row of the state to update, and `other` and `bank` locate its partner. `second`
-    marks the update of a pair's second agent. `double` makes one lane update both agents, if they
-    share a bank.
+    An operation updates one agent's stored state by combining it with a partner's state.
+
+    own: the memory row of the state to update.
+    other, bank: the memory row and memory bank of the partner's state.
+    second: whether the updated agent is the second of its pair.
+    double: whether the operation updates both agents, whose states must then share a bank.
     """
     values = {"own": own, "other": other, "bank": bank, "second": second, "double": double}
     return packets.packed(packets.SLOT, {**values, "valid": 1})

@@ -1,4 +1,4 @@
-"""`tmesh measure arena`: one swarm of *rounds* against every kind of Byzantine agent."""
+"""`tmesh measure arena`: runs the protocol *rounds* against every kind of Byzantine agent."""
 
 import dataclasses
 import itertools
@@ -16,23 +16,27 @@ from tmesh.text import escape_controls
 
 @dataclasses.dataclass(frozen=True)
 class Row:
-    """Statistics over all runs with one kind and number of Byzantine agents.
+    """Statistics over all simulated runs with one kind and number of Byzantine agents.
 
-    These fields are shares of the runs:
+    Runs either simulate every message, or use the round model, which simulates none. These fields
+    are shares of the runs:
 
-    - decided: every honest agent got a certificate. In the round model, which simulates no
-      messages, enough agents settled for a certificate that could reach all.
+    - decided: every honest agent got a certificate. In the round model: enough agents settled on an
+      outcome to form a certificate that could reach all.
     - stalled: not decided, although the honest agents were connected among themselves.
     - split: honest agents ended with different outcomes.
     - wrong: an honest agent ended with an outcome that the honest majority did not prefer.
     - followed: the honest majority got the outcome that it preferred.
-    - stated: the winner was the outcome that the stated evidence favoured, lies included. Runs
-      count only if that evidence averages at least a tenth of its cap. None if no run counts.
+    - stated: the winner was the outcome that all stated evidence favoured, lies included. A run
+      counts only if the mean evidence is at least a tenth of the strongest allowed. None if no run
+      counts.
 
-    `rounds_p50` and `rounds_p95` are percentiles of an agent's statements, in the runs that
-    decided. `delays_p50`, `frames`, `bytes` (of the whole swarm) and `seconds` are medians. These
-    four and `channel` are None in the round model. `excluded` is the most honest agents that any
-    run excluded.
+    `rounds_p50` and `rounds_p95` are percentiles of the number of rounds, in the runs that decided.
+    `excluded` is the largest number of honest agents that any run excluded as liars.
+
+    Four fields are medians over the runs: `delays_p50` (messages on an agent's longest causal
+    chain), `frames` (radio frames sent), `bytes` (sent by the whole swarm) and `seconds`. These
+    four and `channel` are None in the round model.
     """
 
     protocol: str
@@ -116,7 +120,7 @@ class Arena:
         return len(self._rounds.missing) + len(self._messages.missing)
 
     def measure(self, done: Callable[[object], object]) -> None:
-        """Measure the missing runs; `done` is called after each."""
+        """Simulate each run that has no stored result yet, and call `done` after each."""
         self._rounds.measure(done)
         self._messages.measure(done)
 
@@ -198,9 +202,10 @@ def table(measured: Sequence[Row]) -> Iterator[str]:
 
 
 def _describe_swarm(row: Row) -> str:
-    """Label a table row with its mesh, its initial split of opinions (as 60/40), and its channel.
+    """Label a row of results with its mesh topology, initial opinions and channel.
 
-    The audit level is added unless it is the default.
+    Initial opinions appear as the percentages for and against, such as 60/40. The audit level is
+    added unless it is the default.
     """
     percent = round(100 * row.majority)
     parts = [row.topology, f"{percent}/{100 - percent}" if percent < 100 else "unanimous"]

@@ -40,9 +40,10 @@ NUMPY = "NumPy"
 
 @dataclasses.dataclass(frozen=True)
 class Comparison:
-    """The sizes and timings of two benchmarks: refining frames by gossip, and eigenvalues.
+    """The sizes and timings of two benchmarks: refining frames by gossip, and finding eigenvalues.
 
-    `sweeps` has the seconds of the gossip by method, and `spectra` those of the eigenvalues.
+    `sweeps` maps each way of computing, such as NumPy or a board, to its seconds for the gossip.
+    `spectra` does the same for the eigenvalues.
     """
 
     agents: int
@@ -70,15 +71,19 @@ def draw_density_matrices(count: int, seed: int) -> ComplexArray:
 
 
 def run_pass(cocycle: Cocycle, frames: IntArray, core: CountingCore) -> IntArray:
-    """Refine `frames` by one pass of gossip on `core`, over the measured links in `cocycle`."""
+    """Run the job that the gossip benchmark times: refine the agents' `frames` once on `core`.
+
+    `cocycle` holds the mesh links, with the rotation measured on each.
+    """
     return Gossip(core, traced=False).refine_frames(cocycle, frames)
 
 
 def compare_methods(agents: int, matrices: int, seed: int) -> Comparison:
-    """Time gossip on frames, and a batch of eigenvalues, in NumPy, `model` and a simulated board.
+    """Time two jobs in NumPy, on the core's software model and on a simulated board.
 
-    Raises `SimulationError` if the board's bits differ from the model's, or if NumPy's frames are
-    not close to the model's.
+    One job refines the frames of `agents` agents by gossip. The other finds the eigenvalues of
+    `matrices` matrices. Raises `SimulationError` if the board's bits differ from the model's, or if
+    NumPy's frames are not close to the model's.
     """
     cocycle, frames = draw_pass(agents, seed)
     refine = functools.partial(run_pass, cocycle, frames)

@@ -110,7 +110,10 @@ class Decision:
         return quorum(self.agents.bit_count(), self.faults)
 
     def is_of_all(self, agents: int, faults: int) -> bool:
-        """Return whether agents 0 to `agents` − 1 decide, and tolerate `faults` Byzantine ones."""
+        """Return whether this decision has the fault bound `faults`, and all `agents` as voters.
+
+        `agents` is a count: the voters must be exactly the agents 0 to `agents` − 1.
+        """
         return (self.agents, self.faults) == ((1 << agents) - 1, faults)
 
     def body(self, vote: Vote) -> bytes:
@@ -185,11 +188,13 @@ def _encode_vote(decision: bytes, vote: Vote) -> bytes:
 
 @dataclasses.dataclass(frozen=True)
 class Certificate:
-    """A quorum's signatures of one vote. Attestations make a lock, and commits a final decision.
+    """A quorum's signatures of one vote in a decision.
 
-    Anyone with the key set can verify it, but must also check that `decision` has the expected
-    resource, agents and faults. `signers` is a bitmask. `signatures` has 64 bytes for each signer,
-    in order, or is one aggregate of 96 bytes.
+    Signatures of a commit vote make the decision final. Those of an attest vote form a lock.
+
+    Anyone with the agents' public keys can verify the signatures. A verifier must also check that
+    `decision` has the expected resource, agents and fault bound. `signers` is a bitmask of agents.
+    `signatures` has 64 bytes for each signer, in order, or is one BLS aggregate of 96 bytes.
     """
 
     decision: Decision
@@ -242,7 +247,7 @@ class Certificate:
 
     @property
     def value(self) -> Any:
-        """The decided result, which for this class is `label`."""
+        """The decided result, which is the winning outcome's label. Subclasses have other types."""
         return self.label
 
     @property
@@ -257,7 +262,10 @@ class Certificate:
 
     @property
     def signed(self) -> dict[int, bytes]:
-        """The signatures by author. Raises `InvalidInput` for an aggregate."""
+        """A mapping from each signer's agent number to its signature.
+
+        Raises `InvalidInput` if the certificate holds one aggregate signature instead.
+        """
         if len(self.signatures) == BLS_SIGNATURE_BYTES:
             raise InvalidInput(
                 "certificate: its votes are one aggregate, with no single signatures"
@@ -327,15 +335,16 @@ class Certificate:
 
 @dataclasses.dataclass(frozen=True)
 class ValueCertificate(Certificate):
-    """The certificate that a node returns in the protocol *sections*.
+    """A certificate for a fused value, as a node returns it in the protocol *sections*.
 
-    It proves that a quorum signed `verdict` as the value of `slot`. The signatures do not cover the
-    list of deciders, so check that with `tmesh.node.members.Swarm.verify`.
+    It proves that a quorum signed the value `verdict` for `slot`. The signatures do not cover the
+    list of agents that may vote, so check that list with `tmesh.node.members.Swarm.verify`.
 
-    For a choice, `decision.labels` holds the winning label and the labels that the caller asked
-    about. `outcome` is the winner's index there. Only the winner is signed.
+    If the value is a choice, `decision.labels` holds the winning label and any other labels that
+    the caller asked about. `outcome` is the winner's index among them. Only the winner is signed.
 
-    The fields after `verdict` describe the call that returned the certificate, and are not encoded.
+    The fields `late`, `stood`, `own_value` and `warnings` describe the local call that returned the
+    certificate. They are not part of its encoding.
     """
 
     verdict: Value
@@ -357,15 +366,20 @@ class ValueCertificate(Certificate):
     def label_votes(
         cls, decision: Decision, vote: Vote, signers: int, signatures: bytes, verdict: Value
     ) -> Self:
-        """Build a certificate for `verdict`, adding a choice's winner to the decision's labels."""
+        """Build a certificate from a quorum's `signatures` of the fused value `verdict`.
+
+        If the value is a choice, its winning label is added to the labels of `decision`, and
+        becomes the certificate's outcome.
+        """
         labels, outcome = _place_winner(decision.slot, verdict, decision.labels)
         labelled = dataclasses.replace(decision, labels=labels)
         return cls(labelled, vote._replace(outcome=outcome), signers, signatures, verdict)
 
     def with_labels(self, labels: Iterable[str]) -> Self:
-        """Return a copy of a choice's certificate that lists `labels` besides the winning label.
+        """Return a copy of this certificate whose list of options is `labels` plus the winner.
 
-        Only the winning label is signed, so the signatures stay valid.
+        This applies to a choice between labels. Only the winning label is signed, so the signatures
+        stay valid.
         """
         placed, outcome = _place_winner(self.slot, self.verdict, labels)
         decision = dataclasses.replace(self.decision, labels=placed)
@@ -374,14 +388,22 @@ class ValueCertificate(Certificate):
 
     @property
     def label(self) -> str:
-        """The winning label of a choice; otherwise the name of the kind, or `inconclusive`."""
+        """The result as short text: the winning label, if the question was a choice.
+
+        For other questions it is the name of their kind, such as "point". Without a result it is
+        "inconclusive".
+        """
         if self.decision.labels:
             return super().label
         return "inconclusive" if self.value is None else self.verdict.kind
 
     @property
     def value(self) -> Any:
-        """The result: a label, array, Rotation, or Rotations by agent; None if inconclusive."""
+        """The decided result as a user's object, or None if the evidence was inconclusive.
+
+        A choice gives a label, a point or direction an array, and an attitude a `Rotation`. Frames
+        give a dict from agent to `Rotation`.
+        """
         return self.verdict.result
 
     @cached_property
@@ -418,11 +440,11 @@ def _read_first_certificate(parts: list[Any], data: bytes) -> Certificate:
 
 
 def _place_winner(slot: Slot, verdict: Value, labels: Iterable[str]) -> tuple[tuple[str, ...], int]:
-    """Return the sorted labels for a choice's certificate, and the index of the winning label.
+    """Return the sorted labels that a certificate of `verdict` lists, and the winner's index.
 
-    The winner, which `verdict` names, is added to `labels` if it is missing. A verdict that is not
-    a choice gives no labels and index 0. A decision on a change of members always gives
-    ("no", "yes") and index 1.
+    If the value `verdict` is a choice, these are `labels` plus its winning label. Any other kind of
+    value gives no labels and index 0. If `slot` is the one that decides a change of members, the
+    result is (("no", "yes"), 1).
     """
     if verdict.kind != "choice":
         return (), 0
@@ -443,7 +465,11 @@ def split(signers: int, signatures: bytes, size: int = SIGNATURE_BYTES) -> dict[
 
 
 def _check_labels(labels: object) -> tuple[str, ...]:
-    """Return labels as a tuple. Raises `InvalidInput` unless they are short, ascending texts."""
+    """Validate a decision's outcome labels, and return them as a tuple.
+
+    Raises `InvalidInput` unless they are at most `LABELS` strings of at most `LABEL_BYTES` bytes
+    each, in strictly ascending UTF-8 order.
+    """
     texts = array("labels", labels)
     integer("labels", len(texts), below=LABELS + 1)
     for label in texts:

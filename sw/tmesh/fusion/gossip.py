@@ -1,8 +1,8 @@
-"""The swarm's gossip about frames, replayed on one core.
+"""Refines the agents' frames by replaying their gossip on one core.
 
-Each agent holds the three axes of the common frame, as it sees them, in three qubits. Neighbours
-average these along their links, which spreads the noise of each cycle evenly over it. A projection
-then turns each agent's axes back into one rotation.
+Each agent's estimate of the common frame is three axes, stored as the Bloch vectors of three
+qubits. Neighbours repeatedly average these axes. That spreads the measurement error around each
+loop of the mesh evenly over the loop's links. Finally, one rotation is fitted to each agent's axes.
 """
 
 import numpy as np
@@ -25,8 +25,9 @@ _UNIT_AXES = np.eye(AXES, dtype=np.int64) * quaternions.ONE
 class Gossip:
     """Refines the agents' frames by simulating, on a core, how neighbours average them.
 
-    If `traced`, `trace` collects pairs of a sweep's number and the mean entropy after that sweep. A
-    sweep averages once along every link.
+    The work proceeds in sweeps, each of which averages once along every link. If `traced` is set,
+    the list `trace` records the progress as pairs of (sweep number, mean entropy). That entropy
+    measures how much neighbours still disagree.
     """
 
     def __init__(self, core: CountingCore, traced: bool) -> None:
@@ -36,7 +37,10 @@ class Gossip:
         self.trace: list[tuple[int, float]] = []
 
     def refine_frames(self, cocycle: Cocycle, frames: IntArray) -> IntArray:
-        """Average the agents' `frames` (n, 4) along the links, and return the refined frames."""
+        """Refine the agents' `frames`, quaternions (n, 4), by averaging between neighbours.
+
+        `cocycle` holds the links and the rotation measured on each. Returns the new frames (n, 4).
+        """
         if not len(cocycle.pairs):
             return frames
         f = self._core.f
@@ -74,10 +78,11 @@ class Gossip:
 def measure_disagreement(cocycle: Cocycle, frames: IntArray, core: CountingCore) -> IntArray:
     """Measure how much each agent's neighbours disagree about its frame, as an entropy.
 
-    `frames` is (n, 4), and the result is (n,) in Q(2, f).
+    `frames` has a quaternion for each agent, (n, 4). `cocycle` has the rotation measured on each
+    link. A neighbour's frame and the rotation of its link together predict the agent's frame.
 
-    Each neighbour's frame, carried over their link, is an opinion about the agent's frame. The
-    entropy is that of the mixed opinions.
+    Each prediction is a 4×4 density matrix. The result, (n,) in Q(2, f), is the entropy of each
+    agent's mean prediction, which is 0 if all its neighbours agree.
     """
     low, high = cocycle.pairs.T
     totals = np.zeros((len(frames), 4, 4, 2), dtype=np.int64)
@@ -97,9 +102,11 @@ def _order_links(cocycle: Cocycle, f: int) -> ColouredLinks:
 
 
 def _prepare_axes(frames: IntArray, f: int) -> IntArray:
-    """Encode the common frame's x, y and z axes, as each of n agents sees them, as qubits.
+    """Convert each agent's frame into three qubits, so that the core can average frames.
 
-    `frames` is (n, 4). The result is (n, 3, 2, 2, 2), with `f` fraction bits.
+    The qubits' Bloch vectors are the common frame's x, y and z axes, as the agent sees them.
+    `frames` holds n quaternions, (n, 4). The result holds 2×2 complex density matrices with `f`
+    fraction bits, (n, 3, 2, 2, 2).
     """
     # The length is ½: pure qubits would precess about each other instead of converging.
     return states.to_qubits(quaternions.rotate_vectors(frames[:, None], _UNIT_AXES // 2), f)
@@ -108,10 +115,13 @@ def _prepare_axes(frames: IntArray, f: int) -> IntArray:
 def _project_axes(axes: IntArray, core: CountingCore) -> IntArray:
     """Fit a rotation to each agent's three averaged axes, and return the quaternions (n, 4).
 
-    The best rotation R takes the unit vectors eₖ closest to the axes aₖ (Wahba's problem). Read R's
-    2×2 unitary as a vector v, and let ρ(a) be the qubit with Bloch vector a. For M = Σ ρ(±aₖ) ⊗
-    ρ(±eₖ)*, the form v† M v grows with Σ aₖ · R eₖ. So the dominant eigenvector of M gives R.
+    `axes` holds each agent's estimates of the x, y and z axes, as the Bloch vectors of qubits. The
+    best rotation takes the unit axes closest to these estimates (Wahba's problem). The core finds
+    it as the dominant eigenvector of a 4×4 matrix.
     """
+    # Let eₖ be the unit axes, aₖ their estimates, and ρ(a) the qubit with Bloch vector a. Read the
+    # 2×2 unitary of a rotation R as a vector v. For M = Σ ρ(±aₖ) ⊗ ρ(±eₖ)*, the form v† M v grows
+    # with Σ aₖ · R eₖ. So the dominant eigenvector of M gives the best R.
     identity = states.to_complex(np.eye(2, dtype=np.int64) << core.f)
     signed_axes = np.concatenate([axes, identity - axes], axis=1)
     signed_units = states.to_qubits(np.concatenate([_UNIT_AXES, -_UNIT_AXES]), core.f)

@@ -30,7 +30,7 @@ Link = tuple[int, int]
 
 @dataclasses.dataclass(frozen=True)
 class Report(Generic[ReadingT]):
-    """One author's question and evidence, decoded."""
+    """One agent's decoded report: its evidence, and the options that define its question."""
 
     reading: ReadingT
     options: bytes = b""  #: reports of a kind answer the same question only if these are equal
@@ -39,9 +39,11 @@ class Report(Generic[ReadingT]):
 
 @dataclasses.dataclass(frozen=True)
 class Testimony(Generic[ReadingT]):
-    """The input of a collapse: the decoded evidence of all witnesses that answer one question.
+    """The input of one fusion: the decoded evidence of all agents that answer the same question.
 
-    A question is a kind with its options. The one with the most witnesses is collapsed.
+    Two reports answer the same question if they have the same kind, such as choice or point, and
+    the same options. If a slot's reports answer several questions, only the most common one is
+    fused.
     """
 
     readings: Mapping[int, ReadingT]  #: by author, in ascending order; never empty
@@ -53,7 +55,7 @@ class Testimony(Generic[ReadingT]):
 
 @dataclasses.dataclass(frozen=True, kw_only=True)
 class Diagnostics:
-    """Facts about a collapse that explain its value. Agents do not vote on them."""
+    """Details that explain a fused value, such as pruned reports. Agents do not vote on them."""
 
     pruned: tuple[Any, ...] = ()  #: the pruned authors, or for frames the pruned links (i, j)
     entropy: float = 0.0  #: of the final mixture, in nat; for frames, the mean over the agents
@@ -63,7 +65,10 @@ class Diagnostics:
 
 
 class Kind(abc.ABC, Generic[EvidenceT, ReadingT, AnswerT]):
-    """The formats and the arithmetic of one kind of question. Instances hold no state."""
+    """The base class that defines how one kind of evidence, such as points, is encoded and fused.
+
+    Instances hold no state.
+    """
 
     name: ClassVar[str]
     code: ClassVar[int]  #: the first byte of reports and values, from 1 on
@@ -72,14 +77,20 @@ class Kind(abc.ABC, Generic[EvidenceT, ReadingT, AnswerT]):
 
     @abc.abstractmethod
     def encode_report(self, evidence: EvidenceT, author: int) -> bytes:
-        """Quantise the evidence, and encode it as a report, without the leading kind byte."""
+        """Round an agent's evidence to integers, and encode it as the bytes of a report.
+
+        The caller prepends the byte that identifies the kind of evidence.
+        """
 
     @abc.abstractmethod
     def read_report(self, reader: Reader) -> Report[ReadingT]:
         """Read the output of `encode_report`. Raise `InvalidInput` for any other bytes."""
 
     def check_reading(self, reading: ReadingT, author: int, agents: int) -> None:
-        """Raise `InvalidInput` if `reading` is impossible for `author` in a swarm of this size."""
+        """Raise `InvalidInput` if `author` cannot have measured the decoded evidence `reading`.
+
+        `agents` is the size of the swarm. By default, every reading is accepted.
+        """
 
     @abc.abstractmethod
     def collapse(
@@ -103,7 +114,7 @@ class Kind(abc.ABC, Generic[EvidenceT, ReadingT, AnswerT]):
 
     @abc.abstractmethod
     def encode_answer(self, answer: AnswerT) -> bytes:
-        """Encode an answer as the bytes that follow the header of a `Value`."""
+        """Encode a fused answer as bytes; `Value` prepends a header to form its encoding."""
 
     @abc.abstractmethod
     def read_answer(self, reader: Reader) -> AnswerT:
@@ -111,16 +122,23 @@ class Kind(abc.ABC, Generic[EvidenceT, ReadingT, AnswerT]):
 
     @abc.abstractmethod
     def to_result(self, answer: AnswerT) -> object:
-        """Convert an answer to the user's type, or to None if it is inconclusive."""
+        """Convert a fused answer from its exact internal form to the object that users get.
+
+        Returns None if the answer is inconclusive.
+        """
 
     def get_frame(self, answer: AnswerT, agent: int) -> IntArray:
-        """Return the unit quaternion (4,) from the common frame into an agent's frame."""
+        """Return the rotation from the common frame into an agent's frame, as a quaternion (4,).
+
+        `answer` must hold the swarm's fused frames. Every other kind raises `InvalidInput`.
+        """
         raise InvalidInput(f"frames must be a value of the kind frames, not {self.name}")
 
     def turn_answer(self, answer: AnswerT, frames_digest: bytes, frame: IntArray) -> AnswerT:
-        """Rotate an answer from the common frame into an agent's `frame` (4,).
+        """Rotate a fused direction or attitude from the common frame into one agent's frame.
 
-        `frames_digest` names the frames value that `frame` came from. Raises `InvalidInput` if the
-        answer was decided in other frames, or if the kind cannot be rotated.
+        `frame` is that agent's quaternion (4,), taken from the agreed frames whose digest is
+        `frames_digest`. Raises `InvalidInput` if the evidence behind `answer` referred to different
+        frames, or if this kind of answer cannot be rotated.
         """
         raise InvalidInput(f"a value of the kind {self.name} cannot be read in another frame")

@@ -20,10 +20,12 @@ _DIGEST_PREFIX = b"tmesh value\0"
 
 @dataclasses.dataclass(frozen=True)
 class Value:
-    """The outcome of a collapse. Values are equal if their bytes are; `decode` makes one.
+    """The result of fusing a slot's evidence, in the canonical form that agents vote on.
 
-    A value holds no counts, sums or losing labels. Agents whose sections differ slightly therefore
-    still vote for the same choice.
+    Two values are equal if their encoded bytes are. `decode` builds a value from such bytes.
+
+    The value of a choice names the winning label, but no vote counts, sums or losing labels. Agents
+    with slightly different evidence therefore still vote for identical bytes.
     """
 
     encoded: bytes = dataclasses.field(repr=False)  #: the canonical bytes
@@ -47,7 +49,10 @@ class Value:
 
     @classmethod
     def from_answer(cls, kind: AnyKind, answer: object, backed: bool) -> Self:
-        """Make the value of an answer that `kind` computed."""
+        """Wrap the fused `answer` of the evidence kind `kind` in a `Value`, with its encoding.
+
+        `backed` says whether enough agents gave evidence for the kind's accuracy guarantee to hold.
+        """
         encoded = bytes([kind.code, backed]) + kind.encode_answer(answer)
         return cls(encoded, kind.name, backed, kind.is_contested(answer), answer)
 
@@ -58,16 +63,23 @@ class Value:
 
     @functools.cached_property
     def result(self) -> Any:
-        """The label, array, Rotation, or dict of Rotations by agent; None if inconclusive."""
+        """The fused result as a user's object, or None if the evidence was inconclusive.
+
+        A choice gives a label, a point or direction an array, and an attitude a `Rotation`. Frames
+        give a dict from agent to `Rotation`.
+        """
         return KINDS[self.kind].to_result(self.answer) if self.kind else None
 
     def in_frame(self, frames: "Value", agent: int) -> Any:
-        """Return a direction (3,) or an attitude in an agent's own frame; None if inconclusive.
+        """Convert this direction (3,) or attitude from the common frame into an agent's frame.
+
+        `frames` is the value in which the swarm agreed on its frames. Returns None if this value is
+        inconclusive.
 
         Raises
         ------
         InvalidInput
-            If the witnesses did not refer to `frames`, or the agent has no frame in it.
+            If this value's evidence did not refer to `frames`, or `frames` lacks the agent.
         """
         common = check_frames(frames)
         frame = common.get_frame(agent)
@@ -77,9 +89,10 @@ class Value:
         return kind.to_result(kind.turn_answer(self.answer, common.digest, frame))
 
     def get_frame(self, agent: int) -> IntArray:
-        """Return an agent's rotation in this frames value, as an integer unit quaternion (4,).
+        """Return one agent's rotation from a value of the kind frames, as a quaternion (4,).
 
-        Raises `InvalidInput` for another kind, or an agent without a frame.
+        The quaternion is in fixed point. Raises `InvalidInput` if this value is of another kind, or
+        has no frame for the agent.
         """
         check_frames(self)
         return KINDS[self.kind].get_frame(self.answer, checks.integer("agent", agent))

@@ -73,11 +73,14 @@ class SwarmRules(Settings):
 
     @cached_property
     def most(self) -> int:
-        """The rule `cap`, the strongest belief that an agent may start with, in fixed point."""
+        """The largest magnitude of an agent's initial opinion: the setting `cap` in fixed point."""
         return int(self.cap * self.one)
 
     def limit(self, epoch: int) -> int:
-        """Return the round of `epoch` from which an agent amplifies without the frontier test."""
+        """Return the round of `epoch` from which an agent amplifies its opinion unconditionally.
+
+        Before that round, the agent amplifies only if the frontier test passes.
+        """
         return self.averaging * min(epoch, LONGEST_EPOCH)
 
     def last(self, epoch: int) -> int:
@@ -86,10 +89,9 @@ class SwarmRules(Settings):
 
     @cached_property
     def certain(self) -> int:
-        """The threshold at which an opinion counts as certain, in fixed point.
+        """The magnitude from which an opinion counts as certain, in fixed point.
 
-        If the magnitude of the opinion's Bloch component z reaches it, the entropy is below the
-        rule `epsilon`.
+        An opinion at least this far from 0 has an entropy below the setting `epsilon`.
         """
         return _find_certainty_threshold(self.f, self.epsilon)
 

@@ -44,7 +44,7 @@ class Units(Protocol[W]):
     one: W
 
     def vector(self, x: W, y: W) -> tuple[W, W]:
-        """Return the signed length and the angle of (x, y)."""
+        """Convert (x, y) to polar form, and return its length, which may be negative, and angle."""
 
     def rotate(self, x: W, y: W, *angles: W, halve: bool = False) -> tuple[W, W]:
         """Rotate (x, y) by the sum of one or two angles, or by half of that sum."""
@@ -54,10 +54,11 @@ class Units(Protocol[W]):
 
 
 class IntegerUnits:
-    """The eigensolver's three operations (`Units`) on integer arrays, one element for each matrix.
+    """The eigensolver's arithmetic operations (`Units`) in fixed point, for a batch of matrices.
 
-    `saturated` flags a matrix once one of its operands reaches ±`limit`. Below that limit no value
-    in the gateware overflows, so model and gateware agree on every input.
+    Each operand is an integer array with one element for each matrix. The mask `saturated` marks a
+    matrix once one of its operands leaves the range [−`limit`, `limit`). Within that range the
+    gateware cannot overflow, so it gives the same bits as this model.
     """
 
     def __init__(self, fmt: CordicFormat, shape: tuple[int, ...], limit: int) -> None:
@@ -67,12 +68,15 @@ class IntegerUnits:
         self.saturated: BoolArray = np.zeros(shape, dtype=np.bool_)
 
     def check_range(self, *words: IntArray) -> None:
-        """Set `saturated` for each matrix whose value in any of `words` is out of range."""
+        """Mark in `saturated` each matrix with an operand outside the eigensolver's number range.
+
+        Each of `words` is an array of operands, with one element for each matrix of the batch.
+        """
         for word in words:
             self.saturated |= (word < -self._limit) | (word >= self._limit)
 
     def vector(self, x: IntArray, y: IntArray) -> tuple[IntArray, IntArray]:
-        """Return the signed length and the angle of (x, y), by integer CORDIC vectoring."""
+        """Convert (x, y) to polar form by integer CORDIC; return its signed length and angle."""
         self.check_range(x, y)
         return cordic.vector(x, y, self._format)
 
@@ -196,9 +200,10 @@ def _diagonalise(
 
 
 def _accumulate(units: Units[W], angles: list[list[W]], n: int) -> list[list[W]]:
-    """Compute the real eigenvectors, by applying the Jacobi rotations to an n×n identity matrix.
+    """Compute the eigenvectors of a real n×n matrix from the Jacobi rotations that diagonalised it.
 
-    `angles` lists, for each Jacobi step, twice the angle of each of its rotations.
+    The rotations are applied in order to the identity matrix, whose columns are then returned.
+    `angles` has a list for each Jacobi step, with twice the angle of each rotation in that step.
     """
     columns = [[units.one if i == j else units.zero for i in range(n)] for j in range(n)]
     for step, pair_angles in enumerate(angles):
@@ -212,10 +217,11 @@ def _accumulate(units: Units[W], angles: list[list[W]], n: int) -> list[list[W]]
 
 
 def _undo_reduction(units: Units[W], real: list[W], turns: list[_Turn[W]]) -> list[tuple[W, W]]:
-    """Convert an eigenvector of the real tridiagonal matrix into one of the original matrix.
+    """Convert an eigenvector of a Hermitian matrix's real tridiagonal form into one of the matrix.
 
-    `turns` are the phases and rotations that made the Hermitian matrix real; they are undone in
-    reverse order. Returns (real, imaginary) pairs.
+    `real` is the given eigenvector. `turns` are the phase shifts and rotations that made the matrix
+    real and tridiagonal; they are undone in reverse order. Returns the entries of the new vector as
+    (real, imaginary) pairs.
     """
     re, im = list(real), [units.zero] * len(real)
     for turn in reversed(turns):

@@ -1,8 +1,8 @@
-"""An integer model of the engine's sweep unit, which evolves qubits along stored mesh links.
+"""An integer model of the sweep unit, the hardware that mixes neighbours' qubits link by link.
 
-The unit is built for unitary operators, so it has neither a divider nor logic that clips. It skips
-and counts a step that would need either. All other steps give the same bits as
-`tmesh.golden.fixed.evolve`.
+One step applies an operator to the qubits at the two ends of a mesh link. The unit expects unitary
+operators, so it can neither divide by a trace nor clip an overflow. It skips and counts a step that
+would need either. All other steps give the same bits as `tmesh.golden.fixed.evolve`.
 """
 
 import numpy as np
@@ -16,10 +16,11 @@ from tmesh.numeric import BoolArray, IntArray, round_shift
 
 
 def count_window_bits(f: int) -> int:
-    """Return n such that the sweep unit can normalise a state whose trace is within 2ⁿ LSB of 1.
+    """Return log₂ of the largest trace error, in LSB, that the sweep unit can normalise away.
 
-    The unit has no divider. Instead of dividing by the trace p, it multiplies by 2 − p. Within this
-    range, 2 − p and 1/p truncate to the same bits. An LSB is 2⁻ᶠ.
+    The sweep unit is the hardware that mixes neighbours' qubits, and it has no divider. Instead of
+    dividing a state by its trace p, it multiplies by 2 − p. For p this close to 1, both factors
+    truncate to the same bits. An LSB is 2⁻ᶠ.
     """
     return (f - 6) // 2
 
@@ -33,11 +34,12 @@ def fits_qubit(qubits: IntArray, f: int) -> bool:
 
 
 def mark_skipped(exchange: IntArray, u: IntArray, a: IntArray, b: IntArray, f: int) -> BoolArray:
-    """Flag the pairs of states `a` and `b` (m, 2, 2, 2) that the sweep unit cannot evolve exactly.
+    """Flag the pairs of qubits whose update the hardware's sweep unit skips as inexact.
 
-    The unit leaves such a pair unchanged. That happens if an intermediate value overflows, or if
-    the trace of U(a⊗b)U† is too far from 1. U = `u` is the 4×4 operator of one mesh link.
-    `exchange` is the link's swap operator, from which U was built; it can overflow too.
+    The unit applies a mesh link's 4×4 operator U = `u` to each pair of density matrices `a` and
+    `b`, each (m, 2, 2, 2). It leaves a pair unchanged if an intermediate value overflows, or if the
+    trace of U(a⊗b)U† is too far from 1. It skips all pairs if an entry of `exchange`, the swap
+    operator from which U was built, is too large.
     """
     products = fixed.complex_multiply(a[:, :, None, :, None], b[:, None, :, None, :])
     k = round_shift(products.reshape(-1, 4, 4, 2), f - 1)
@@ -57,7 +59,11 @@ def mark_skipped(exchange: IntArray, u: IntArray, a: IntArray, b: IntArray, f: i
 
 
 class SweepUnitModel:
-    """An integer model of the sweep unit, with its memories of qubits, links and couplings."""
+    """An integer model of the sweep unit, the hardware that mixes neighbours' qubits link by link.
+
+    Like the hardware, it stores the agents' qubits, the mesh links, and the couplings that set how
+    strongly qubits are mixed.
+    """
 
     def __init__(self, config: CoreConfig) -> None:
         self._f = config.f
@@ -96,10 +102,11 @@ class SweepUnitModel:
         return Status.OK
 
     def _run_sweeps(self, links: int, couplings: IntArray) -> int:
-        """Evolve the qubits along the first `links` stored links, once for each row of `couplings`.
+        """Mix the qubits at the two ends of each of the first `links` stored links, repeatedly.
 
-        Returns the number of steps that the sweep unit skips because it cannot compute them
-        exactly.
+        Each row of `couplings` gives one pass over these links. The row holds the cosine and sine
+        of an angle that sets how strongly qubits mix. Returns the number of qubit pairs that were
+        skipped, because the hardware cannot compute them exactly.
         """
         f, skipped_steps = self._f, 0
         exchanges = sweeps.build_exchanges(self.rotations[:links], f)

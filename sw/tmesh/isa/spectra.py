@@ -1,8 +1,8 @@
-"""The body and the results of SPECTRA: many Hermitian 4×4 matrices in one packet.
+"""The data format of SPECTRA, the command that finds eigenvalues of many Hermitian 4×4 matrices.
 
-Each matrix and each result is a *record*. A record starts at a word, and holds signed numbers of
-f + 2 bits without gaps, lowest first. The engine ignores the spare bits of a matrix, and clears
-those of a result.
+Each matrix and each result is a *record*. A record starts at a word boundary, and holds signed
+numbers of f + 2 bits without gaps, from the lowest bit up. The rest of its last word is padding.
+The engine ignores a matrix's padding, and sets a result's padding to zero.
 """
 
 from tmesh.config import CoreConfig
@@ -24,10 +24,16 @@ RESULT_NUMBERS = 6
 
 
 def count_words(numbers: int, config: CoreConfig) -> int:
-    """Count the packet words for one matrix or result; `numbers` is the count of its entries."""
+    """Count the packet words that a matrix or result with `numbers` entries takes in SPECTRA.
+
+    SPECTRA is the engine's batch eigenvalue command. It packs each entry into f + 2 bits.
+    """
     return -(-numbers * (config.f + 2) // config.link)
 
 
 def count_integers(numbers: int, config: CoreConfig) -> int:
-    """Count the 32-bit integers, padding included, of a SPECTRA matrix or result of `numbers`."""
+    """Count the 32-bit integers that a matrix or result with `numbers` entries takes in SPECTRA.
+
+    SPECTRA is the engine's batch eigenvalue command. The count includes padding to whole words.
+    """
     return count_words(numbers, config) * config.link // INTEGER

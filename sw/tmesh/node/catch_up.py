@@ -20,7 +20,11 @@ WANTED, BYTES = 512, 1 << 18
 
 
 class Kind(enum.IntEnum):
-    """The types of catch-up messages, numbered so as not to clash with the agent's messages."""
+    """The types of the messages by which a node fetches missed certificates.
+
+    Their numbers differ from those of the agent's own message types, so that a receiver can tell
+    the two protocols apart.
+    """
 
     RANGES = 4  # a message of a `Reconciler`
     WANTED = 5  # ids of decisions
@@ -45,7 +49,7 @@ class CatchUp:
         self._archive, self._adopt = archive, adopt
 
     def open(self) -> bytes:
-        """Return the message that starts a comparison of archives with another node."""
+        """Return the first message to another node, to find out which certificates either lacks."""
         return _encode_message(Kind.RANGES, self._archive.reconciler.open())
 
     def receive(self, message: bytes) -> Iterator[bytes]:

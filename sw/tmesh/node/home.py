@@ -153,7 +153,7 @@ class Home:
 
     @cached_property
     def swarm(self) -> Swarm:
-        """The swarm file, which `tmesh genesis` makes."""
+        """The swarm's members and rules, loaded from the file that `tmesh genesis` wrote."""
         path = self.folder / SWARM
         if not path.exists():
             raise InvalidInput(f"{path}: missing: `tmesh genesis` makes it from all members' cards")
@@ -177,21 +177,24 @@ class Home:
         return self.find_archive(self.swarm.genesis)
 
     def find_archive(self, genesis: Genesis) -> Path:
-        """Return the path of the archive of a genesis. All geneses of *sections* share one."""
+        """Return the path of the file that stores the certificates decided under `genesis`.
+
+        With the protocol *sections*, the swarm keeps one such file across all changes of members.
+        """
         if genesis.sections is not None:
             genesis = next(first for first in self.swarm.geneses if first.sections is not None)
         return self.find_journal(genesis).with_suffix(".certificates")
 
     @property
     def proposal(self) -> Swarm | None:
-        """The successor of the present swarm that the user approved, if there is one."""
+        """The proposed next swarm file that this node's user approved, or None if there is none."""
         path = self.folder / NEXT
         proposal = Swarm.load(path) if path.exists() else None
         return proposal if proposal and proposal.genesis.previous == self.swarm.genesis.id else None
 
     @cached_property
     def signer(self) -> Signer:
-        """The signer with this node's secret key and its agent number in the present genesis."""
+        """A `Signer` that signs with this node's secret key, under its present agent number."""
         public = Signer(0, self.secret).public
         number = self.swarm.number(public)
         return self.swarm.genesis.signer(number, self.secret)

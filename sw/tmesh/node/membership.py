@@ -1,4 +1,8 @@
-"""A node's part in a change of members: approving a successor, then exchanging seals."""
+"""A node's part in changing the swarm's members.
+
+The members first approve and choose the next swarm file. They then hand over their certificates and
+locks in signed records called seals.
+"""
 
 import hashlib
 import itertools
@@ -28,9 +32,11 @@ Letter = tuple[Subject, bytes]
 
 
 class Membership(Mandate):
-    """A node's part in a change of members: it exchanges approvals, locks and seals.
+    """A node's part in changing the swarm's members.
 
-    It also tells the node's agent in which slots it may vote, and which values it inherits.
+    It exchanges approvals of the new member list with other nodes, and the old members' locks and
+    seals (signed records of their decisions). It also tells the node's agent in which slots it may
+    vote, and which values earlier members have already locked or decided.
     """
 
     def __init__(self, home: Home, archive: Archive) -> None:
@@ -72,8 +78,10 @@ class Membership(Mandate):
     def advance(self) -> None:
         """Take all steps of a change of members that are possible now.
 
-        Store downloaded seals, sign this node's seals, and sign a receipt once it has enough seals.
-        Also sign the proposals of new members that the user approved.
+        Old members hand over their decisions in signed records called seals. This stores the seals
+        that have been downloaded, and signs those that this node owes. Once the node holds enough
+        seals, it signs a receipt that says so. It also signs the proposed member list that its user
+        approved.
         """
         self.transfer.store_complete()
         self.heritage.sign_seals()
@@ -85,10 +93,11 @@ class Membership(Mandate):
             self.successors.nominate(self.signer)
 
     def list_duties(self) -> Iterator[tuple[Slot, Evidence | None]]:
-        """Yield (slot, evidence) for each slot that the node must open on its own initiative.
+        """Yield (slot, evidence) for each slot that a change of members requires this node to open.
 
-        It abstains in each slot that an earlier genesis locked but did not finish. Once a quorum
-        has approved a proposal of new members, it also opens the slot that chooses among proposals.
+        Slots that earlier members locked but did not finish come with the evidence None, which
+        abstains. The slot that chooses the next member list is included once a quorum has approved
+        a proposal. Its evidence is the lowest id among the approved proposals.
         """
         for _, lock in self.heritage.list_locks():
             yield lock.slot, None
@@ -109,10 +118,11 @@ class Membership(Mandate):
 
     @property
     def may_leave(self) -> bool:
-        """Whether this node is a former member that is no longer needed, and may shut down.
+        """Whether this node has been removed from the swarm, and may now shut down.
 
-        Enough present members must have confirmed that they stored the seals: n − f in the whole
-        swarm and in each team, for n members and the fault bound f.
+        It must stay until enough present members confirm that they stored the old members' seals
+        (signed records of their decisions). Enough is n − f in the whole swarm and in each team,
+        for n members of which f may be Byzantine.
         """
         receipts = self.successors.endorsements.find_signers(RECEIPT)
         return self.signer is None and all(
@@ -122,28 +132,33 @@ class Membership(Mandate):
 
     @property
     def has_all_receipts(self) -> bool:
-        """Whether every present member has confirmed that it stored the seals that it needs."""
+        """Whether all present members have confirmed the handover after a change of members.
+
+        A member confirms once it has stored enough of the old members' seals.
+        """
         receipts = self.successors.endorsements.find_signers(RECEIPT)
         return receipts == self._genesis.deciders[""].members
 
     # Messages
 
     def take_fingerprints(self) -> list[bytes]:
-        """Return three hashes by which neighbours compare their state in a change of members.
+        """Return three hashes by which neighbours compare their progress in a change of members.
 
-        They cover the members' signed approvals and receipts, the proposals that a quorum approved,
-        and the locks from earlier geneses.
+        The first covers the members' signatures that approve a new member list or confirm a
+        handover. The second covers the proposed member lists that a quorum approved. The third
+        covers the locks that earlier members left unfinished.
         """
         locks = sorted((lock.slot.id, rank) for rank, lock in self.heritage.list_locks())
         parts = self.successors.endorsements.encode(), sorted(self.successors.candidates), locks
         return [hashlib.sha256(cbor2.dumps(part)).digest()[:16] for part in parts]
 
     def answer_fingerprints(self, theirs: object) -> Iterator[Letter]:
-        """Yield the messages that update a neighbour whose state in a change of members differs.
+        """Yield the messages that bring a neighbour up to date on a change of members.
 
-        `theirs` has the three hashes from the neighbour's `take_fingerprints`. Each mismatch sends
-        the data behind that hash: signed approvals, approved proposals or locks. Raises
-        `InvalidInput` if `theirs` is malformed.
+        `theirs` is the result of the neighbour's `take_fingerprints`. It has one hash each of its
+        signed approvals, its approved proposals and its locks. Where a hash differs from this
+        node's, the messages carry this node's data of that type. Raises `InvalidInput` if `theirs`
+        is malformed.
         """
         pairs = zip(self.take_fingerprints(), array("fingerprints", theirs, 3), strict=True)
         endorsements_differ, candidates_differ, locks_differ = (
@@ -180,7 +195,10 @@ class Membership(Mandate):
 
 
 def _draw_sample(encodings: Iterable[bytes]) -> list[bytes]:
-    """Return a random sample of the encodings that fits into `SAMPLE_BYTES`, but at least one."""
+    """Pick a random subset of the byte strings `encodings`, of at most `SAMPLE_BYTES` in total.
+
+    If the first pick alone is larger than that, it is still returned.
+    """
     shuffled = list(encodings)
     random.shuffle(shuffled)
     fitting = sum(size <= SAMPLE_BYTES for size in itertools.accumulate(map(len, shuffled)))

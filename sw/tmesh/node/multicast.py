@@ -19,9 +19,10 @@ _GROUP_PREFIX = bytes.fromhex("ff12") + bytes(10)
 
 
 class Multicast:
-    """The socket of the station `me` in its swarm's multicast group, on one interface.
+    """A node's socket in its swarm's IPv6 multicast group, on one network interface.
 
-    Raises `LinkError` if the interface does not exist, or cannot join a group.
+    `me` is the node's station number. Raises `LinkError` if the interface does not exist, or cannot
+    join the group.
     """
 
     def __init__(self, interface: str, network_id: bytes, me: int) -> None:
@@ -37,7 +38,10 @@ class Multicast:
         self._loop = asyncio.get_running_loop()
 
     def listen(self, deliver: Callable[[Iterable[tuple[int, bytes]]], None]) -> None:
-        """Pass authentic messages to `deliver`, each with its sender's station."""
+        """Start receiving multicast messages, and pass the authentic ones to a callback.
+
+        `deliver` is called with an iterable of (sender's station number, message).
+        """
         self._loop.add_reader(self._socket, lambda: deliver(self._read_messages()))
 
     def send(self, message: bytes) -> int:

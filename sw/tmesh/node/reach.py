@@ -11,9 +11,10 @@ MIN_GAIN = 0.5
 
 
 class Reach:
-    """Tracks when each of a swarm's `agents` members was last heard, and over how many relays.
+    """Tracks when this node last heard from each member, and through how many relaying nodes.
 
-    Neighbours' reports are not signed, so a Byzantine one can make an absent member look reachable.
+    `agents` is the number of members. News of distant members comes from neighbours and is not
+    signed, so a Byzantine neighbour can make an absent member look reachable.
     """
 
     def __init__(self, agents: int) -> None:
@@ -26,7 +27,10 @@ class Reach:
             self._heard[agent] = time, 0
 
     def list_reachable(self, now: float) -> list[tuple[int, int, int]]:
-        """Return (agent, silence in tenths of a second, relays) for each reachable member."""
+        """List the members that this node heard from recently, directly or through other nodes.
+
+        Each entry is (agent, tenths of a second since it was heard, number of relaying nodes).
+        """
         return [
             (agent, max(0, round(10 * (now - time))), relays)
             for agent, (time, relays) in self._heard.items()

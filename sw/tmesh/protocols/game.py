@@ -65,10 +65,11 @@ class Game:
         mesh: Topology | None = None,
         most: int = 2000,
     ) -> Self:
-        """Build a game in which `share` of the honest agents prefer outcome 0, and the rest 1.
+        """Set up a run in which `share` of the honest agents prefer outcome 0, and the rest 1.
 
-        `liars` agents are Byzantine, of the kind `adversary`. The mesh is complete by default, and
-        `faults` the largest tolerable number. The run ends after `most` steps.
+        `liars` agents are Byzantine, and run the attack `adversary`. By default, all agents are
+        linked, and the protocol's fault bound `faults` is the largest that `agents` agents allow.
+        The run ends after `most` steps.
         """
         rng = np.random.default_rng(seed)
         order = rng.permutation(agents)
@@ -91,7 +92,7 @@ class Game:
 
     @cached_property
     def neighbours(self) -> IntArray:
-        """Each agent's neighbours, padded with `NONE`: (agents, largest degree)."""
+        """The neighbours' agent numbers, with a row for each agent, padded with `NONE` (−1)."""
         order = np.argsort(~self.near, axis=1, kind="stable")[:, : self._degree.max()]
         return np.where(np.arange(order.shape[1]) < self._degree[:, None], order, NONE)
 
@@ -110,15 +111,16 @@ class Game:
         return self.neighbours[agents[:, None], places.astype(np.int64)]
 
     def common(self, step: int) -> float:
-        """Return a step's common random number in [0, 1), which is the same for all agents."""
+        """Return the shared random number in [0, 1) that all agents see in protocol step `step`."""
         while len(self._common) <= step:
             self._common.append(self.rng.random())
         return self._common[step]
 
     def lies(self, opinions: IntArray, askers: IntArray) -> IntArray:
-        """Return the outcome that Byzantine agents claim to each asker, or `NONE` for silence.
+        """Return the outcome that a Byzantine agent claims when each of `askers` polls it.
 
-        `opinions` has the true opinion of every agent.
+        `NONE` means no answer. `opinions` has every agent's current outcome, 0 or 1, which lets an
+        attack side with the honest minority.
         """
         match self.adversary:
             case "mute":

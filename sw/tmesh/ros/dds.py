@@ -65,7 +65,10 @@ class Participant:
         return DataWriter(self._participant, self._create_topic(topic, message_type), qos)
 
     def create_reader(self, topic: str, message_type: type, *, reliable: bool = True) -> DataReader:
-        """Return a reader. One that is not `reliable` keeps only the newest message."""
+        """Subscribe to a ROS 2 topic, and return its DDS reader.
+
+        Unless `reliable` is set, messages may be lost, and the reader keeps only the newest one.
+        """
         qos = _build_qos(message_type, *(_RELIABLE if reliable else _SENSOR_DATA))
         reader = DataReader(self._participant, self._create_topic(topic, message_type), qos)
         any_state = SampleState.Any | ViewState.Any | InstanceState.Any
@@ -78,7 +81,10 @@ class Participant:
         self._wake_up.take()
 
     def interrupt_wait(self) -> None:
-        """End the present or next `await_messages`. Any thread may call this."""
+        """Wake the thread that is blocked in `await_messages`. Any thread may call this.
+
+        If no thread is waiting, the next call of `await_messages` returns at once.
+        """
         self._wake_up.set(True)
 
     def _create_topic(self, topic: str, message_type: type) -> Topic:

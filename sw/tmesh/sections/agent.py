@@ -108,15 +108,20 @@ class SectionAgent:
         return self._state_evidence(slot, evidence, Content.BELIEF)
 
     def open(self, slot: Slot, evidence: Evidence | None) -> list[SectionEffect]:
-        """Ask the swarm to decide a slot, with this agent's evidence. None abstains.
+        """Ask the swarm to decide a slot, and submit this agent's `evidence`; None abstains.
 
-        The effect `Late` says that the evidence came too late to be signed. Raises `InvalidInput`
-        for bad evidence, or if the slot belongs to a team without this agent.
+        Returns the effects for the host. They include `Late` if the evidence came too late to be
+        signed. Raises `InvalidInput` for bad evidence, or if the slot belongs to a team without
+        this agent.
         """
         return self._state_evidence(slot, evidence, Content.CALL)
 
     def request_provisional(self, slot: Slot) -> list[SectionEffect]:
-        """Request a `Provisional` value from the openings so far, if this agent holds the slot."""
+        """Ask for a preliminary result of a slot, fused from the evidence received so far.
+
+        The host gets the result as a `Provisional` effect. Nothing happens if this agent is not
+        working on the slot.
+        """
         instance = self.instances.get(slot.id)
         if instance is not None:
             instance.request_provisional()
@@ -155,7 +160,10 @@ class SectionAgent:
         return self._take_effects()
 
     def computed(self, token: bytes, value: Value) -> list[SectionEffect]:
-        """Handle the `value` that the host computed for the `Collapse` effect with this token."""
+        """Give the agent a fused `value` that it asked the host to compute; return the effects.
+
+        The request was a `Collapse` effect, and `token` is the identifier that came with it.
+        """
         instance = self.instances.get(token[:DIGEST_BYTES])
         if instance is not None:
             instance.take_value(token, value)
@@ -189,8 +197,9 @@ class SectionAgent:
     def abandon(self, slot: Slot) -> list[SectionEffect]:
         """Stop working on a slot, because the host obtained its certificate elsewhere.
 
-        The host must then put that certificate into `archive`, or make its `mandate` refuse the
-        slot. Otherwise a neighbour's message could reopen the slot.
+        The host must then prevent a neighbour's message from reopening the slot. It can add the
+        certificate to the `archive` that it gave this agent, or make the agent's `mandate` refuse
+        the slot.
         """
         if self._beliefs.get(slot):
             self._scope.effects.append(Late(slot))
@@ -341,10 +350,11 @@ class SectionAgent:
     # Holding slots
 
     def _admit(self, instance: Instance) -> bool:
-        """Decide whether to keep a slot in memory, and return True if it is kept.
+        """Decide whether to keep a slot's state, `instance`, in memory; return True if it is kept.
 
-        Each member can make this agent hold only a limited number of slots. The slot counts against
-        the quota of each member that offered it, which may evict another slot.
+        To bound memory, each member has a quota of slots that it can ask this agent to hold. This
+        slot is charged to each member that asked for it. If that exceeds a member's quota, another
+        of its slots may be evicted.
         """
         slot = instance.scope.slot
         for (form, number), members in instance.scope.pool.authors.items():
@@ -436,8 +446,9 @@ class SectionAgent:
     def _take_effects(self) -> list[SectionEffect]:
         """Return the effects that the current call has queued for the host, and clear the queue.
 
-        Before that, the agent offers the swarm its waiting slots, as many as `OFFERED_SLOTS`
-        allows. It also starts the timer after which old offers give way to slots that still wait.
+        First, the agent announces slots that it has opened but not yet asked other members to hold.
+        At most `OFFERED_SLOTS` are announced at a time, and the rest wait. A timer is started so
+        that the waiting slots get a turn even if the announced ones stay undecided.
         """
         scope = self._scope
         while (slot := self._queue.offer_next()) is not None:

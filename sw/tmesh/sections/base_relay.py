@@ -1,4 +1,4 @@
-"""The common interface of the two relays: by unicast to each neighbour, and by broadcast."""
+"""The base class of the two ways to spread a slot's items: by unicast, and by radio broadcast."""
 
 import abc
 from collections.abc import Hashable
@@ -16,7 +16,11 @@ YOUNG_BEATS = 4
 
 
 class BaseRelay(abc.ABC):
-    """Base class of relays, which exchange one slot's items and highest lock with neighbours."""
+    """The base class of relays, which keep neighbours up to date on one slot.
+
+    A relay exchanges the slot's signed items, such as evidence and votes, and the lock of the
+    latest epoch.
+    """
 
     def __init__(self, scope: SlotScope, ballot: Ballot) -> None:
         self._scope, self._pool, self._ballot = scope, scope.pool, ballot
@@ -28,7 +32,7 @@ class BaseRelay(abc.ABC):
         return 0 if best is None else FINAL if best.final else best.epoch
 
     def post_note(self, key: Hashable, data: bytes, to: int | None = None) -> None:
-        """Queue a note about summed votes for the neighbour `to`, or with None for all.
+        """Queue a note (a message for aggregating votes) for the neighbour `to`; None means all.
 
         It replaces an unsent note with the same `key`. A note is sent only once and may be lost. On
         a radio, every neighbour hears it.

@@ -76,9 +76,10 @@ class Reassembly:
     def _join(self, name: _Name, own: dict[int, bytes]) -> bytes | None:
         """Try to reassemble a long radio frame from its stored fragments; return it, or None.
 
-        `name` is the frame's hash and its number of fragments. `own` holds the fragments from the
-        neighbour that was just heard, and fragments from other neighbours fill the gaps. If such a
-        mix has failed the hash check before, only `own` is used.
+        `name` identifies the frame by its hash and its number of fragments. `own` maps positions to
+        the fragments received from the latest sender. Other senders' fragments fill any gaps. Once
+        a reassembly of this frame has failed its hash check, senders are no longer mixed, since one
+        of them may be lying.
         """
         digest, count = name
         sources = [own] if name in self._spoiled else list(self._pieces[name].values())

@@ -45,10 +45,11 @@ BODY_BYTES = {
 
 
 class Topic(NamedTuple):
-    """The key of a group of items: their type, `form`, and their `epoch`.
+    """The key of a group of signed items, such as all commit votes of epoch 2.
 
-    Each author has at most one item in a topic, so a bitmask of authors describes the group.
-    `epoch` is 0 for openings and fraud proofs. For an offer it is the author's sequence number.
+    `form` is the items' type. Each author has at most one item in a topic, so a bitmask of authors
+    describes the group. `epoch` is 0 for openings and fraud proofs. For an offer, it holds the
+    author's sequence number instead of an epoch.
     """
 
     form: Form
@@ -89,7 +90,10 @@ def hash_body(body: bytes) -> bytes:
 
 
 def build_vote_bytes(slot: Slot, topic: Topic, digest: bytes) -> bytes:
-    """Return the bytes that all voters for the value with this digest sign."""
+    """Return the bytes that an agent signs to vote for the value with hash `digest` in `slot`.
+
+    `topic` gives the vote's type and epoch. The bytes are the same for every voter.
+    """
     return slot.build_signed_bytes(*topic, hash_body(digest))
 
 

@@ -26,13 +26,19 @@ def scaled(x: FloatArray) -> tuple[FloatArray, int]:
 
 
 def rescaled(name: str, x: FloatArray, exponent: int) -> FloatArray:
-    """Undo `scaled`: multiply `x` by 2^exponent. Raises `InvalidInput` for `name` on overflow."""
+    """Multiply `x` by 2^exponent, to restore the magnitude that the function `scaled` removed.
+
+    Raises `InvalidInput` on overflow; `name` labels `x` in the error message.
+    """
     with np.errstate(over="ignore"):
         return checks.finite(name, np.ldexp(x, exponent))
 
 
 def scaled_matrix(delta: Matrix) -> Matrix:
-    """Return a sparse matrix scaled as by `scaled`, which keeps its rank and its image."""
+    """Return a sparse matrix divided by a power of two, so that its largest magnitude is ½ to 1.
+
+    The scaling keeps squares from overflowing or vanishing, and changes neither rank nor image.
+    """
     result = delta.copy()
     result.data = scaled(delta.data)[0]
     return result

@@ -1,8 +1,9 @@
-"""A baseline that shows that linear averaging alone cannot decide.
+"""A baseline which shows that averaging alone cannot bring a swarm to a decision.
 
-N = 5 agents start in random pure states, and 15 times a random pair averages its states. Averaging
-never lowers the entropy, and it conserves the swarm's mean state ρ̄. So the coherence Tr ρ̄² stays
-constant during a run. Its expected value is (1 + 1/N)/2 = 0.6.
+N = 5 agents start in random pure qubit states. Then, 15 times, a random pair averages its states. A
+decision would need all agents to reach the same pure state. But averaging never lowers the entropy,
+and it conserves the swarm's mean state ρ̄. So the coherence Tr ρ̄², which is 1 for a decided swarm,
+stays constant. Its expected value is (1 + 1/N)/2 = 0.6.
 """
 
 import dataclasses
@@ -19,7 +20,11 @@ AGENTS, STEPS = 5, 15
 
 @dataclasses.dataclass(frozen=True)
 class Linear:
-    """Coherence and entropy before and after plain pairwise averaging, as means over many runs."""
+    """The results of a baseline in which agents only average their states, as means over runs.
+
+    Coherence is the purity Tr ρ̄² of the swarm's mean state ρ̄, and entropy is that of a single
+    agent's state. Both are given before and after the averaging.
+    """
 
     seeds: int
     coherence_before: float

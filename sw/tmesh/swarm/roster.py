@@ -15,8 +15,10 @@ from tmesh.swarm.scenario import Scenario
 class Group:
     """A group of agents that decide together: the whole swarm, or one of a scenario's subsets.
 
-    name: empty for the whole swarm. there: the boolean mask of its members, (agents,). faults: how
-    many of them may lie. decisions: the indices of its decisions among all decisions of the run.
+    name: the subset's name; empty for the whole swarm.
+    there: a boolean mask over all agents that marks the group's members.
+    faults: how many members may be Byzantine.
+    decisions: the indices of the group's decisions among all decisions of the simulated run.
     """
 
     name: str
@@ -35,13 +37,19 @@ class Group:
 
 @dataclasses.dataclass(frozen=True)
 class Roster:
-    """All groups of agents that take decisions in a run, with the decisions numbered throughout."""
+    """All groups of agents that take decisions in a simulated run.
+
+    The decisions are numbered consecutively across the groups.
+    """
 
     groups: tuple[Group, ...]
 
     @classmethod
     def of(cls, scenario: Scenario) -> Self:
-        """Build a scenario's groups: the whole swarm, then each subset, if they take decisions."""
+        """Build a scenario's groups of deciding agents: first the whole swarm, then each subset.
+
+        A group that has no decision to take is left out.
+        """
         everyone = np.ones(scenario.agents, dtype=np.bool_)
         digits = len(str(scenario.outcomes - 1))
         labels = tuple(f"{outcome:0{digits}}" for outcome in range(scenario.outcomes))

@@ -1,4 +1,4 @@
-"""Building the simulated swarm of a scenario of *rounds*."""
+"""Builds a simulated swarm that runs the protocol *rounds*, from a scenario."""
 
 import random
 
@@ -22,9 +22,10 @@ from tmesh.swarm.simulation import Simulation
 
 
 class RoundsSwarm:
-    """A simulated swarm of *rounds*, with liars, mesh and evidence drawn from a seed.
+    """A simulated swarm that runs the protocol *rounds*; a seed draws liars, mesh and evidence.
 
-    Raises `InvalidInput` if a subset of the scenario cannot decide.
+    A scenario may name subsets of agents that decide among themselves. Raises `InvalidInput` if
+    such a subset is unable to decide.
     """
 
     def __init__(self, scenario: Scenario, device: Device, seed: int) -> None:
@@ -60,13 +61,18 @@ class RoundsSwarm:
             self.simulation.kill(agent, KILLING * rng.random())
 
     def find_deliberation(self, agent: int, place: int) -> Deliberation | None:
-        """Return an agent's state in the run's decision number `place`; None if not yet opened."""
+        """Return an agent's protocol state for the decision with index `place` in this run.
+
+        Returns None if the agent has not started that decision yet.
+        """
         return self.simulation.agents[agent].deliberations.get(self.decisions[place].id)
 
     def read_opinions(self, place: int) -> FloatArray:
-        """Return each agent's opinion on the first bit of the run's decision number `place`.
+        """Return each agent's current opinion in the decision with index `place` in this run.
 
-        An opinion is a Bloch z component in [−1, 1]. Agents outside the decision get NaN.
+        An opinion lies in [−1, 1], and its sign picks an outcome. With more than two outcomes, this
+        is the opinion at the root of the binary tree of outcomes. Agents that are not members of
+        the decision get NaN.
         """
         opinions = np.full(self.scenario.agents, np.nan)
         for agent in np.flatnonzero(self.roster.members[place]).tolist():

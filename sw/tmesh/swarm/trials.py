@@ -42,10 +42,11 @@ class Scene:
 
 
 class Trial(abc.ABC):
-    """The truth and all agents' evidence for one question of a run.
+    """The true answer and all agents' evidence for one question of a simulated run.
 
-    `truth` is None for evidence from a file. `measured` has each agent's evidence, or None.
-    Raises `InvalidInput` for a file that does not fit the scenario.
+    `truth` is the true answer, or None if the evidence comes from a file. `measured` lists each
+    agent's evidence, with None for an agent that has none. Raises `InvalidInput` for a file that
+    does not fit the scenario.
     """
 
     #: The unit of an error.
@@ -70,7 +71,8 @@ class Trial(abc.ABC):
     def measure_errors(self, value: Value, frames: Value | None) -> FloatArray:
         """Return each honest agent's error: the distance of the swarm's `value` from the truth.
 
-        If the value must be converted with `frames`, agents without a frame are left out.
+        If the swarm has agreed on `frames`, each agent reads a direction or attitude in its own
+        frame. Agents that have no frame are then left out.
         """
 
     def accepts(self, errors: FloatArray) -> bool:
@@ -87,7 +89,10 @@ class Trial(abc.ABC):
 
     @abc.abstractmethod
     def _falsify(self, evidence: Any, agent: int) -> Evidence:
-        """Return a Byzantine agent's false version of its measurement; all liars push one way."""
+        """Return the lie that a Byzantine agent reports in place of its measurement, `evidence`.
+
+        All liars distort their measurements in the same direction, so that their lies add up.
+        """
 
     def _generate_table(self) -> EvidenceTable:
         names = [str(agent) for agent in range(self._scene.scenario.agents)]
@@ -159,10 +164,9 @@ class PointTrial(Trial):
 
     @property
     def _tolerance(self) -> float:
-        """The largest error that still counts as correct.
+        """The largest distance from the true point at which the swarm's result counts as correct.
 
-        It is the distance from the truth to the farthest corner of the honest reports' bounding
-        box.
+        It is the distance to the farthest corner of the bounding box of the honest measurements.
         """
         reports = np.array([self.measured[agent].coordinates for agent in self._scene.honest])
         return float(np.linalg.norm(np.abs(reports - self.truth).max(axis=0)))

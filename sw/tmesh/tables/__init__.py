@@ -1,17 +1,19 @@
 """Readers for users' tables. Column names in the header determine how each column is read.
 
-The lower layer knows no meaning of a column. `text` decodes a file, and `delimited`,
-`optional_header` or `g2o` parses it into a `table`. `numbers`, `ids` and `times` read the cells.
+The lower modules only parse. `text` decodes a file, and `delimited`, `optional_header` or `g2o`
+parses it into a `table`. `numbers`, `ids` and `times` read single cells.
 
-The upper layer has three entries:
+Three modules interpret a parsed table:
 
 - `evidence` reads measurements. `layouts` gives the columns their roles, and `choices`,
   `measurements` or `links` turns the rows into evidence.
-- `edges` reads a mesh, with `edge_formats`, `edge_columns` and `delivery`.
-- `beliefs` reads a scenario's probabilities. `npz` reads the last two from arrays.
+- `edges` reads a mesh, with the help of `edge_formats`, `edge_columns` and `delivery`.
+- `beliefs` reads each agent's probabilities for a scenario.
 
-A bad or ambiguous file raises `InvalidInput` with its line, the cause and the fix. Each assumption
-leaves a note for the user.
+`npz` reads meshes and probabilities from NumPy archives instead.
+
+A bad or ambiguous file raises `InvalidInput` with its line, the cause and the fix. Whenever a
+reader has to guess, it records a note for the user.
 """
 
 from tmesh.tables.edges import EdgeList, EdgeOptions, read_edges

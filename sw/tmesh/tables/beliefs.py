@@ -61,10 +61,11 @@ def _has_numbers(row: Row) -> bool:
 
 
 def _find_agent_column(table: Table, outcomes: int) -> Column | None:
-    """Find the column that holds the agents' ids, or return None.
+    """Find the column that holds the agents' ids in a table of probabilities, or return None.
 
-    A column with a known title, such as ``agent``, is preferred. Otherwise the first column
-    qualifies if it holds distinct names, or is a row index that is out of order.
+    A column with a known title, such as ``agent``, is preferred. Otherwise the first column is used
+    if its cells are distinct and are not probabilities. An untitled first column of row numbers is
+    used only if they are out of order, since it adds nothing otherwise.
     """
     if len(table.columns) > outcomes and (agent := table.find_column(AGENT_KEYS)):
         return agent
@@ -110,7 +111,8 @@ def _list_numbers(table: Table, column: Column) -> list[float]:
 def _sort_rows(table: Table, agent: Column) -> dict[str, Row]:
     """Map each agent's id to its row, sorted by id. Raises `InvalidInput` for a repeated id.
 
-    Edge lists are sorted in the same way, so an agent gets the same number in both files.
+    Agents are numbered in this order. The reader of mesh files sorts ids in the same way, so an
+    agent gets the same number in the evidence file and in the mesh file.
     """
     rows: dict[str, Row] = {}
     for row in table.rows:

@@ -177,10 +177,11 @@ def _refuse_lone_link_end(table: Table) -> None:
 
 
 def _use_all_columns(table: Table, kind: str | None, agent: Column | None) -> Layout:
-    """Build a layout from all columns, for a header that matches no known set of names.
+    """Read every column as evidence, for a table whose header has no recognised set of names.
 
-    For a point, each column is a coordinate. For a choice, each column stands for a label or for an
-    agent. Raises `InvalidInput` if neither applies.
+    For the `kind` "point", each column is a coordinate. Otherwise the table is read as a choice,
+    with one column for each label or for each agent. Returns that `Layout`, or raises
+    `InvalidInput` if neither reading fits.
     """
     _check_own_titles(table)
     if kind == "point" and table.columns:

@@ -34,9 +34,10 @@ _SAVE_AS_UTF8 = "save the table as CSV in UTF-8"
 
 
 def read_text(path: Path, limits: Limits = MEASUREMENT_LIMITS) -> str:
-    """Read a file or pipe as `decode_text` does. Raises `InvalidInput`.
+    """Read a user's file or pipe as text, in UTF-8 or UTF-16, and decompress it if it is gzip.
 
-    Gzip data is detected by its first bytes, whatever the file's name.
+    Gzip data is detected by its first bytes, whatever the file's name. Raises `InvalidInput` if the
+    content is not text, or exceeds `limits`.
     """
     try:
         data = read_at_most(path, limits.bytes)

@@ -1,7 +1,8 @@
 """BLS signatures with proofs of possession (draft-irtf-cfrg-bls-signature), on abstract groups.
 
-Signatures of one message add up to a signature under the sum of the keys. A liar could register
-its own key minus the others', and then sign for all. A proof of possession rules that out.
+Signatures of one message add up to one signature, which is valid under the sum of the signers'
+keys. An attacker could publish its real key minus the others' keys, and then sign for all of them.
+To prevent that, each key comes with a proof that its owner knows the secret key.
 """
 
 import abc
@@ -34,7 +35,7 @@ Element = Any
 
 
 class Claim(NamedTuple):
-    """The statement that the owner of a key signed a message."""
+    """A BLS signature to be verified, with the public key and the message that it should match."""
 
     key: bytes
     message: bytes
@@ -42,7 +43,10 @@ class Claim(NamedTuple):
 
 
 def derive_secret(seed: bytes) -> int:
-    """Derive a secret key from at least 32 secret bytes, by the draft's KeyGen."""
+    """Derive a BLS secret key from a `seed` of at least 32 secret bytes.
+
+    The algorithm is KeyGen of the IETF specification draft-irtf-cfrg-bls-signature.
+    """
     salt, secret = b"BLS-SIG-KEYGEN-SALT-", 0
     while not secret:
         salt = hashlib.sha256(salt).digest()
@@ -52,7 +56,7 @@ def derive_secret(seed: bytes) -> int:
 
 
 def add_elements(elements: Iterable[Element]) -> Element:
-    """Return the sum of one or more elements."""
+    """Add up one or more BLS public keys, or signatures, given as elements of their group."""
     return functools.reduce(operator.add, elements)
 
 
@@ -72,14 +76,21 @@ class Scheme(abc.ABC):
         return self.encode_signature(add_elements(map(self.decode_signature, signatures)))
 
     def read_key(self, data: bytes) -> Element:
-        """Decode a public key. Raises `InvalidInput` for a malformed key, or for the identity."""
+        """Decode a BLS public key, and check that it is safe to use.
+
+        Raises `InvalidInput` for malformed bytes. It also does so for the group's identity element,
+        because anybody can sign for that key.
+        """
         key = self.decode_key(data)
         if self.is_identity(key):
             raise InvalidInput("it is the identity")
         return key
 
     def verify(self, keys: Mapping[bytes, Element], signature: bytes) -> bool:
-        """Verify an aggregate signature; `keys` maps each message to its signers' summed key."""
+        """Return whether an aggregate BLS signature is valid.
+
+        `keys` maps each signed message to the sum of the public keys of its signers.
+        """
         if not keys or any(map(self.is_identity, keys.values())):
             return False
         try:
@@ -129,20 +140,25 @@ class Scheme(abc.ABC):
 
     @abc.abstractmethod
     def encode_signature(self, signature: Element) -> bytes:
-        """Invert `decode_signature`."""
+        """Serialise a BLS signature from a group element into bytes."""
 
     @abc.abstractmethod
     def is_identity(self, key: Element) -> bool:
-        """Return whether a key is the neutral element."""
+        """Return whether a BLS public key is the identity element of its elliptic-curve group."""
 
     @abc.abstractmethod
     def hash_message(self, message: bytes, tag: bytes) -> Element:
-        """Map a message into the signatures' group."""
+        """Hash a message to a point of the group of BLS signatures; `tag` separates domains."""
 
     @abc.abstractmethod
     def sum_weighted(self, elements: list[Element], weights: list[int]) -> Element:
-        """Return the sum of elements of one group, each times its weight."""
+        """Return Σ weights[i] · elements[i], for BLS keys or signatures as group elements."""
 
     @abc.abstractmethod
     def check_pairing(self, keys: Mapping[bytes, Element], signature: Element, tag: bytes) -> bool:
-        """Return whether e(generator, signature) is the product of all e(key, hash(message))."""
+        """Return whether an aggregate `signature` satisfies the BLS verification equation.
+
+        `keys` maps each message to the sum of its signers' public keys. With the curve's pairing e,
+        e(generator, signature) must equal the product of e(key, hash(message)) over all messages.
+        `tag` is the domain separation tag of the hash.
+        """

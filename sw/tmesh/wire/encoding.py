@@ -35,9 +35,10 @@ def number(name: str, value: Any, least: int = 0, below: int = NUMBERS) -> int:
 
 
 def octets(name: str, value: Any, size: int | None = None, most: int | None = None) -> bytes:
-    """Return `value` if it is bytes, of exactly `size` or at most `most` bytes where given.
+    """Check that `value` is a byte string of a permitted length, and return it.
 
-    Raises `InvalidInput` otherwise. `name` labels the field in the error.
+    If given, `size` is the exact length and `most` the largest. Raises `InvalidInput` otherwise;
+    `name` labels the field in the error.
     """
     if not isinstance(value, bytes) or size not in (None, len(value)):
         raise InvalidInput(f"{name}: not {'' if size is None else f'{size} '}bytes")
@@ -94,8 +95,8 @@ def decoded_once(
 ) -> Callable[[Callable[[bytes], _Decoded]], Callable[[bytes], _Decoded]]:
     """Return a decorator that caches a decoder, so that equal bytes share one decoded object.
 
-    It keeps the last `count` inputs of at most `size` bytes. Longer ones are decoded each time, as
-    anybody can send them.
+    The cache keeps the last `count` inputs. Inputs longer than `size` bytes are not cached, so that
+    an attacker cannot fill the memory with them.
     """
 
     def wrap(decode: Callable[[bytes], _Decoded]) -> Callable[[bytes], _Decoded]:

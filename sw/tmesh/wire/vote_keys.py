@@ -28,7 +28,10 @@ PROOFS_PER_BATCH = 64
 
 @functools.cache
 def load_bls() -> Scheme:
-    """Return BLS12-381. Raises `NotSupported` without the extra `bls`."""
+    """Load the BLS signature scheme on the curve BLS12-381.
+
+    Raises `NotSupported` unless T-MESH was installed with its optional dependency group `bls`.
+    """
     require_package("py_arkworks_bls12381", "bls", "aggregating votes")
     from tmesh.wire.bls12_381 import Bls12381
 
@@ -36,7 +39,7 @@ def load_bls() -> Scheme:
 
 
 class VoteKey(NamedTuple):
-    """A public key with its proof of possession."""
+    """A member's public BLS key for votes, with a proof that the member knows the secret key."""
 
     key: bytes
     proof: bytes
@@ -55,19 +58,20 @@ class VoteSigner:
         return VoteKey(self.public, self._scheme.sign(self._secret, self.public, POSSESSION))
 
     def sign(self, message: bytes) -> bytes:
-        """Return the signature of swarm id and message."""
+        """Return this member's BLS signature of `message`, with the swarm's id prepended."""
         return self._scheme.sign(self._secret, self._swarm + message)
 
 
 class VoteKeys:
-    """The public BLS keys of agents 0 to n − 1. Call `check_proofs` on keys from outside.
+    """The public BLS keys with which the votes of agents 0 to n − 1 are verified.
 
-    Raises `InvalidInput` for two equal keys, or for a wrong size.
+    Call `check_proofs` before trusting keys that came from a file or from the network. Raises
+    `InvalidInput` if two keys are equal, or if a key or its proof has the wrong length.
 
     Attributes
     ----------
     checks
-        The number of pairing checks that callers asked for, including cached ones.
+        The number of verifications requested so far, including those answered from the cache.
     """
 
     def __init__(self, members: Sequence[VoteKey], scheme: Scheme | None = None) -> None:
@@ -104,7 +108,7 @@ class VoteKeys:
         return self
 
     def within(self, swarm: bytes) -> Self:
-        """Return the same keys for the swarm with this id."""
+        """Return a copy of these keys that accepts only signatures for the swarm id `swarm`."""
         keys = copy.copy(self)
         keys.swarm, keys.checks, keys._verdicts = swarm, 0, {}
         return keys
@@ -136,7 +140,10 @@ class VoteKeys:
         return self._verdicts[question]
 
     def verify_each(self, message: bytes, signed: Mapping[int, bytes]) -> bool:
-        """Return whether all signatures of `message`, by author, are valid, in one batch check."""
+        """Return whether every signature of `message` in `signed` is valid, in one batch check.
+
+        `signed` maps each author's agent number to its signature.
+        """
         self.checks += 1
         questions = {(1 << author, message, signed[author]): author for author in signed}
         claims = [
