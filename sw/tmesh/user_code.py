@@ -26,7 +26,10 @@ class Imports(NamedTuple):
 
 
 def scan_imports(path: Path, package: str = "") -> Imports:
-    """Follow the import statements of a file in `package`, without running any of them."""
+    """Find all modules that the file `path` imports, directly or through the user's modules.
+
+    No code is run. `package` is the file's package, which resolves relative imports.
+    """
     imports, waiting = Imports({}, set()), [(path, package)]
     while waiting:
         for name in _list_imported_names(*waiting.pop()):
@@ -50,9 +53,10 @@ def digest_bytes(data: bytes) -> str:
 
 
 def digest_loaded(name: str) -> str | None:
-    """Hash an imported module's file as it was at the first call. Return None without a file.
+    """Return a hash of the source file of the imported module `name`, or None if it has no file.
 
-    A later edit of the file does not change the code that this process runs.
+    The hash is cached from the first call, because later edits of the file do not affect the
+    running process. Reloading the module renews it.
     """
     module = sys.modules.get(name)
     file = getattr(module, "__file__", None)

@@ -1,1 +1,1 @@
-"""Blocks in an open process for ASICs: area, placement and timing."""
+"""Measures the area and timing of the core's blocks as ASICs, in an open fabrication process."""

@@ -17,7 +17,10 @@ COLOURS = {"registers": "#c0392b", "buffers": "#2c6fbb", "logic": "#c9ced6"}
 
 
 def draw(netlist: Netlist, places: FloatArray, path: Path) -> None:
-    """Draw the cells at their `places`, (cells, 2) in µm, into the file `path`."""
+    """Draw the placed cells of an ASIC netlist, and save the picture at `path`.
+
+    `places` (cells, 2) has the centre of each cell, in µm.
+    """
     kinds = [cell.kind for cell in netlist.cells.values()]
     groups = [
         "registers" if "_dfr" in kind else "buffers" if kind == BUFFER else "logic"

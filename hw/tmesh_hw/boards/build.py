@@ -30,8 +30,12 @@ CELLS = ("lut", "ff", "dsp", "bram", "spram")
 
 @dataclasses.dataclass(frozen=True)
 class Report:
-    """The result of placement and routing: cells used, the clock in MHz that the design reaches,
-    and the clock that it runs at."""
+    """The result of placing and routing a design on an FPGA.
+
+    - cells: the number of cells used, by type.
+    - reached: the highest clock rate that the routed design allows, in MHz.
+    - wanted: the clock rate at which the board runs it, in MHz.
+    """
 
     cells: dict[str, int]
     reached: float
@@ -53,11 +57,11 @@ class Bitstream:
 
 
 def plan(board: Board) -> tuple[BuildPlan, int]:
-    """Return Amaranth's build plan for `board`, and the build's 128-bit digest.
+    """Return Amaranth's build plan for `board`, and the 128-bit digest that identifies the build.
 
-    The design contains its digest as a constant, so the hash is taken with that constant set to
-    zero. The hash covers the circuit, not the source: an edit that keeps the circuit also keeps the
-    placement.
+    The digest is a hash of the generated circuit, so source edits that keep the circuit do not
+    change it. The design reports its digest to the host, and so contains it as a constant. That
+    constant is set to zero for hashing.
     """
     circuit = _plan(board, 0).files["top.il"]
     text = circuit.encode() if isinstance(circuit, str) else circuit
@@ -142,9 +146,11 @@ def route(bitstream: Bitstream, seed: int) -> Report:
 
 
 def read_report(path: Path, family: Vendor) -> Report:
-    """Read nextpnr's report. Of several clocks, take the one with the least relative margin.
+    """Read the cell counts and the clock rate from nextpnr's JSON report.
 
-    The clock of the Ethernet pins counts only if it is missed: it says nothing about the core.
+    If the design has several clocks, the result has the one with the least relative timing margin.
+    The clock of the Ethernet pins is ignored unless it fails timing, since it does not drive the
+    core.
     """
     report: Mapping[str, Any] = json.loads(path.read_text(encoding="utf-8"))
     used = {kind: entry["used"] for kind, entry in report["utilization"].items()}

@@ -1,4 +1,4 @@
-"""The engine: packets in, packets out, with states that stay on the chip."""
+"""The engine: gateware that executes command packets, and keeps agents' states on the chip."""
 
 from typing import Any
 

@@ -1,4 +1,4 @@
-"""The engine's unit for MATRIX commands, whose operands travel in the packet."""
+"""The engine's unit for MATRIX commands, which carry their operand matrices in the packet."""
 
 from typing import Any
 
@@ -18,7 +18,7 @@ from tmesh_hw.matrix.core import Core, core_layouts
 
 
 def answer_layout(config: CoreConfig) -> data.StructLayout:
-    """Return the layout of a MATRIX answer: a reply, and the result integers that follow it."""
+    """Return the bit layout of the answer to a MATRIX command: a reply header, and the results."""
     results = data.ArrayLayout(signed(config.f + 2), packets.RESULTS)
     return data.StructLayout({"reply": reply_layout(), "results": results})
 

@@ -57,7 +57,7 @@ class Layout:
 
     @property
     def operators(self) -> int:
-        """The address of the first operator."""
+        """The memory address of the first stored gossip operator, just after the agents' states."""
         return STATE * self.config.rows
 
     @property
@@ -71,7 +71,10 @@ class Layout:
         return 1 << (self.used + PAGE - 1).bit_length()
 
     def page(self, at: int) -> int:
-        """Return the memory address of the microcode variable `at`, a `Page` offset."""
+        """Return the absolute memory address of a microcode variable.
+
+        `at` is its offset in the variable area at the end of memory, as listed in `Page`.
+        """
         return self.depth - PAGE + at
 
 
@@ -82,14 +85,18 @@ DOUBLINGS = LOGARITHMS + 3 * (1 << entropy.SEGMENT_BITS)
 
 
 def identities(f: int) -> int:
-    """Return where the reply data of the command IDENTIFY start in the table of constants."""
+    """Return the index in the microcode's constant table at which the engine's description starts.
+
+    The engine sends that description in reply to the command IDENTIFY.
+    """
     return DOUBLINGS + 2 * len(entropy.doublings(f))
 
 
 def table(config: CoreConfig, digest: int) -> list[int]:
-    """Return the microcode's table of signed 16-bit constants.
+    """Return the table of signed 16-bit constants that the microcode can read.
 
-    It holds logarithms and multiples of ln 2 for the entropy, then the reply data of IDENTIFY.
+    The table starts with logarithms and multiples of ln 2, which serve to compute entropies. It
+    ends with the engine's description of itself, which the command IDENTIFY returns.
     """
     words = []
     for start, rise in zip(*entropy.logarithms(), strict=True):

@@ -50,14 +50,18 @@ class Macros:
             self._p.emit(then, low)
 
     def _point(self, at: int) -> None:
-        """Emit code that points the address register P at the variable `at`, a `Page` offset."""
+        """Emit code that loads the address register with the address of a microcode variable.
+
+        `at` is the variable's offset, as listed in `Page`.
+        """
         self._constant(self._layout.page(at))
         self._p.do(Operation.POINT)
 
     def _put(self, at: int) -> None:
-        """Emit code that stores the accumulator as a 32-bit integer at `Page` offset `at`.
+        """Emit code that stores the accumulator as a 32-bit integer in a microcode variable.
 
-        The integer takes two words, the low one first. This overwrites the accumulator.
+        `at` is the variable's offset, as listed in `Page`. The integer takes two 16-bit words, the
+        low one first. The code overwrites the accumulator.
         """
         p = self._p
         p.write(at)
@@ -65,13 +69,16 @@ class Macros:
         p.write(at + 1)
 
     def _body(self, n: int) -> int:
-        """Return the `Page` offset at which integer `n` of the reply's body is assembled."""
+        """Return where the microcode assembles the `n`-th integer of a reply's body.
+
+        The result is an offset in the memory area for variables, like those in `Page`.
+        """
         return Page.BODY + layout.INTEGER * n
 
     def _stash(self, at: int) -> None:
-        """Emit code that saves the accumulator in two words at `Page` offset `at`.
+        """Emit code that saves the accumulator in a two-word variable, for `_unstash` to restore.
 
-        This overwrites the accumulator, and `_unstash` restores it.
+        `at` is the variable's offset, as listed in `Page`. The code overwrites the accumulator.
         """
         p = self._p
         p.write(at)
@@ -81,7 +88,10 @@ class Macros:
         p.write(at + 1)
 
     def _unstash(self, at: int) -> None:
-        """Emit code that restores the accumulator that `_stash` saved at `Page` offset `at`."""
+        """Emit code that reloads the accumulator from the variable in which `_stash` saved it.
+
+        `at` is the variable's offset, as listed in `Page`.
+        """
         p = self._p
         p.read(at + 1)
         p.set(Operand.MEMORY, Register.UNIT)
@@ -93,9 +103,10 @@ class Macros:
         self._p.do(*[Operation.QUADRUPLE] * (places // 2), *[Operation.DOUBLE] * (places % 2))
 
     def _keep(self, source: int, place: Register) -> None:
-        """Emit code that copies a Bloch vector from `Page` offset `source` to an agent's state.
+        """Emit code that copies a Bloch vector from a microcode variable to an agent's state.
 
-        The register `place` holds the address of that state.
+        `source` is the variable's offset, as listed in `Page`. The register `place` holds the
+        address of the state.
         """
         p = self._p
         p.load(place)
@@ -106,11 +117,11 @@ class Macros:
             p.emit(**WRITE)
 
     def _command(self, *commands: Command) -> None:
-        """Emit the entry point for the microcode of `commands`, with the checks of their header.
+        """Emit the start of the routine that executes `commands`: labels and checks of the packet.
 
-        Commands that share an entry point must take the same kind of argument, and all have a body
-        or all have none. The emitted code refuses a packet with an invalid argument, or with a
-        missing or unexpected body.
+        The emitted code refuses a packet with an invalid argument, or with a missing or unexpected
+        body. All `commands` share these checks, so they must agree in their kind of argument and in
+        having a body.
 
         If the argument names an agent, the code leaves the address of that agent's state in the
         accumulator. Otherwise the accumulator is undefined.
@@ -176,5 +187,5 @@ class Macros:
 
 
 def entry(command: Command) -> str:
-    """Return the label of a command's entry point."""
+    """Return the jump label of the microcode routine that executes `command`."""
     return f"command {command.name}"

@@ -58,9 +58,10 @@ class _State:
 class Sequencer(wiring.Component):
     """The processor of the microcoded engine, which runs one instruction per cycle.
 
-    It fetches the next instruction while the current one executes. To need no stalls or delay
-    slots, a conditional jump tests an earlier value of the accumulator. That is the value before
-    the jump instruction, or, in a test for zero, the value one instruction before that.
+    It fetches the next instruction while the current one executes, and has no branch stalls or
+    delay slots. The price is that conditional jumps test an old value of the accumulator. A jump
+    does not see the result of its own instruction. A test for zero does not see the result of the
+    preceding instruction either.
 
     Parameters
     ----------
@@ -72,7 +73,7 @@ class Sequencer(wiring.Component):
 
     Members
     -------
-    i, o: streams of ``{data: 32, last: 1}``
+    i, o: the words of commands and of replies, as streams of ``{data: 32, last: 1}``
     """
 
     def __init__(
@@ -105,7 +106,10 @@ class Sequencer(wiring.Component):
         return m
 
     def _access(self, m: Module, state: "_State") -> Value:
-        """Add the memory, its pointer and the table of constants. Return the table's output."""
+        """Add the processor's data memory, address register and read-only table of constants.
+
+        Returns the value that is read from the table.
+        """
         m.submodules.memory = memory = self._memory
         m.submodules.table = self._table
         constant = self._table.read_port()

@@ -1,4 +1,4 @@
-"""The first stage of commands such as UPDATE: parse the packet, and read the states it names."""
+"""Fetches the operands of commands on stored states: parses a packet, and reads its states."""
 
 from typing import Any
 
@@ -140,11 +140,13 @@ class OperandFetch(wiring.Component):
     def _take_packet(
         self, m: Module, coming: data.View, free: ValueLike
     ) -> tuple[data.View, Value]:
-        """Add the FSM that parses a command's packet into the addresses of the states to read.
+        """Add the state machine that parses a command packet into the addresses of agents' states.
 
-        It writes one address to the register `coming` whenever `free` is high. After the addresses
-        it writes an end marker, with the flag ``last``. Return the packet's other fields and a busy
-        flag. The fields stay valid until the end marker has left `coming`.
+        The addresses go to the register `coming`, one at a time, while `free` says that it has
+        room. An entry with the flag ``last`` follows them.
+
+        Returns a register with the packet's other fields, and a flag that is high while parsing.
+        The fields stay valid until the ``last`` entry has left `coming`.
         """
         config = self.config
         m.submodules.integers = integers = Integers(link=config.link)
@@ -234,7 +236,11 @@ class OperandFetch(wiring.Component):
         return packet, ~fsm.ongoing("START")
 
     def _accumulate_states(self, m: Module, reading: data.View, issued: data.View) -> None:
-        """Sum a command's Bloch vectors as they arrive from memory; raise `o.valid` at the end."""
+        """Add the logic that sums the Bloch vectors that one command reads from the state memory.
+
+        The output stream `o` gets the sum, the first vector and the last. It becomes valid once all
+        have arrived.
+        """
         o = self.o.payload
         flags = data.StructLayout({"reads": 1, "first": 1, "last": 1})
         arriving = Signal(flags)

@@ -10,9 +10,10 @@ from tmesh_sim.payload_rows import Field, fields
 
 
 def covered(dut: Any, sent: IntArray) -> str:
-    """Describe the coverage of the input rows `sent`, such as "12 of 14 commands".
+    """Describe how much of the block `dut` the test inputs `sent` cover: "12 of 14 commands".
 
-    An engine counts its commands. Any other block counts the corner values of its input fields.
+    For an engine, the text counts the commands that were sent. For any other block, it counts the
+    corner values, such as zero and the maximum, that its input fields received.
     """
     layout = fields(dut.i.payload.shape())
     if hasattr(dut, "digest"):  # words of packets

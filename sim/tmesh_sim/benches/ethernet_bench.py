@@ -130,7 +130,10 @@ class Host:
         """Do nothing: the simulated cable needs no closing."""
 
     async def carry(self, count: int) -> float:
-        """Have the board echo `count` random words, check them; return the simulated seconds."""
+        """Send `count` random words to the board, and check that it echoes them.
+
+        Returns the simulated seconds that the exchange took.
+        """
         words, last = packets(np.random.default_rng(count), CONFIG.link, count)
         draw = random.Random(count).randrange
         link = DatagramLink("pins", lambda: self, CONFIG.link, 3e-4, 5e-5, lambda: self.now, draw)

@@ -97,10 +97,10 @@ class Byzantine(Agent):
 
     @classmethod
     def publishes(cls, favours: bool) -> bool:
-        """Tell whether the agent reveals the tie-breaking coin, when it is drawn to sign that coin.
+        """Tell whether this agent reveals the tie-breaking coin when it is the coin's leader.
 
-        If not, it falls silent. `favours` says whether the coin picks the attackers' target
-        outcome.
+        The leader sees the coin's result first, and can withhold it by falling silent. `favours`
+        says whether that result is the outcome that the attackers want.
         """
         return True
 
@@ -117,10 +117,10 @@ class Byzantine(Agent):
         return statement
 
     def listen(self, before: int, rule: Listen) -> list[int] | None:
-        """Return the neighbours that the next statement cites, or None to wait.
+        """Choose the neighbours that this agent's next statement cites, or return None to wait.
 
-        `before` is the bitmask of the previously cited neighbours. `rule` gives an honest agent's
-        choice.
+        `before` is the bitmask of the neighbours that it cited last. The callback `rule` returns
+        the neighbours that an honest agent would cite.
         """
         heard = rule(before)
         if heard is None:
@@ -259,9 +259,10 @@ class _LyingStage(Stage):
 
 
 def kind(name: str) -> type[Byzantine]:
-    """Return the class of Byzantine agent for a name, `module:Class` or `path/file.py:Class`.
+    """Return the class of Byzantine agent that `name` selects.
 
-    Raises `InvalidInput` for a name that no kind has.
+    `name` is a registered name such as "flip", or `module:Class`, or `path/file.py:Class`. Raises
+    `InvalidInput` for an unknown name.
     """
     agent_class: type[Byzantine] = plugins.named("byzantine", name, Byzantine, Byzantine.kinds)
     return agent_class

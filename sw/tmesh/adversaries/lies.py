@@ -44,7 +44,7 @@ class Flip(_Liar):
 
 
 class Random(_Liar):
-    """States a random opinion."""
+    """A Byzantine agent that states random opinions in every round after round 0."""
 
     name = "random"
 
@@ -130,7 +130,10 @@ class Sacrifice(Byzantine):
 
 
 class Equivocate(Rewriting):
-    """States its opinions to half of its neighbours, and the opposite to the rest."""
+    """A Byzantine agent that sends contradictory statements to different neighbours.
+
+    Neighbours with odd numbers get its true opinions, and the others get them negated.
+    """
 
     name = "equivocate"
 

@@ -33,13 +33,15 @@ BEAT, FLUSH, RESUME = 0, -1, -2
 
 
 class Deliberation:
-    """One agent's state in one decision. Its methods append effects to `context.effects`.
+    """Runs one decision of the protocol *rounds* for one agent.
 
-    - opening: the agent's evidence, as its initial opinions in fixed point.
-    - records: the agent's journal from before a restart.
-    - stage: the object that runs the rounds of the current epoch and generation. It is None once
-      the decision is final and the last votes have been sent.
-    - starts: how often the agent has started at round 0, once for each epoch and generation.
+    Its methods do no input or output. They append effects, such as messages to send, to
+    `context.effects`. The argument `opening` has the agent's initial opinions in fixed point, and
+    `records` its journal from before a restart.
+
+    The attribute `stage` runs the rounds of the current epoch and generation. It is None once the
+    decision is final and the last votes have been sent. The attribute `starts` counts how often the
+    agent has started at round 0, which it does in each new epoch or generation.
     """
 
     def __init__(
@@ -184,10 +186,10 @@ class Deliberation:
     # State
 
     def _follow(self) -> None:
-        """Bring the decision up to date after any input.
+        """Take all steps that an input, such as a message or a timeout, has made possible.
 
-        This acts on the `Voter`'s outputs (a new epoch, a timer, a certificate), starts the next
-        round if possible, and schedules new votes for sending.
+        First, act on the results of voting: a new epoch, a timer to start, or a certificate. Then
+        start the next round if possible, and schedule new votes for sending.
         """
         while self.voter.replies:
             match self.voter.replies.pop(0):
@@ -262,11 +264,11 @@ class Deliberation:
         self._flush()
 
     def _foresee(self, stage: Stage, statement: Statement) -> None:
-        """Send this agent's new statement, or vote at once if the outcome is already known.
+        """Send this agent's new statement, unless the outcome is already known; then vote instead.
 
         The outcome can be known after round 1, if this agent averaged the initial opinions of all
-        members. The agent then votes, and postpones the statement for one beat. A certificate
-        usually arrives in that time, which makes further rounds unnecessary.
+        members. In that case the statement is postponed for one beat. A certificate usually arrives
+        in that time, which makes further rounds unnecessary.
         """
         outcome = stage.foreseen(statement)
         if outcome is None:
@@ -278,9 +280,10 @@ class Deliberation:
         self._flush()
 
     def _resume(self) -> None:
-        """Send the statement that this agent postponed while it hoped for an early certificate.
+        """Send this agent's postponed statement, if the decision still has no certificate.
 
-        Does nothing if the certificate has arrived.
+        An agent that knows the outcome early postpones its statement, because a quick certificate
+        would make further rounds unnecessary.
         """
         stage = self.stage
         if stage is not None and stage.held is not None and self.certificate is None:
@@ -322,9 +325,9 @@ class Deliberation:
     def _ask(self, stage: Stage, other: int, heights: tuple[int, ...]) -> None:
         """Ask agent `other` for the statements and votes that this agent lacks.
 
-        `heights` says how many statements of each author this agent has checked. If `other` is a
-        drawn neighbour that has never answered, it may not know of the decision. It is then also
-        sent the decision itself and this agent's latest statement.
+        `heights` says how many statements of each author this agent has checked. A neighbour that
+        has never answered may not know that the decision exists. If this epoch uses the link to it,
+        it also gets the decision's description and this agent's latest statement.
         """
         last = stage.history.last(self._context.me)
         if last and other in stage.spread.neighbours and not self._outbox.acquainted >> other & 1:
@@ -362,7 +365,7 @@ class Deliberation:
                 self._forget()
 
     def _forget(self) -> None:
-        """Free the statements of a decision that has its certificate."""
+        """Release the memory of a decision's statements, once the decision has its certificate."""
         self._opinions, self.stage = self.opinions, None
         self._openings.clear()
         self._early = Early()

@@ -12,11 +12,13 @@ __all__ = ["Compute", "Decided", "Effect", "Exposed", "Failed", "Persist", "Send
 
 @dataclasses.dataclass(frozen=True)
 class Compute:
-    """Asks the host to compute opinion updates on its device, and to call `Agent.computed`.
+    """Asks the host to compute opinion updates on its device.
 
-    `works` has the inputs of each update, and `token` identifies the request. Without `claimed`,
-    the results are the new opinions. In an audit, `claimed` has the opinions that an author stated,
-    and each result says whether the update gives that value.
+    `works` has the inputs of each update. The host passes the results to `Agent.computed`, with the
+    `token` that identifies this request.
+
+    Normally `claimed` is None, and the results are the new opinions. In an audit, `claimed` has the
+    opinions that an author stated, and each result says whether that opinion is correct.
     """
 
     token: bytes

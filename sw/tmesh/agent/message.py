@@ -56,7 +56,7 @@ class Bundle:
 
     @cached_property
     def ballots(self) -> bytes:
-        """The encoded votes."""
+        """The votes that this message carries, packed into bytes for sending."""
         return pack(self.votes)
 
 
@@ -64,11 +64,11 @@ class Bundle:
 class Request:
     """A message that asks a neighbour for the statements and votes that the sender lacks.
 
-    - heights: for each author, the number of statements that the sender has checked in this epoch
-      and generation. It is empty if the sender only wants the answers to `doubts`.
-    - doubts: (author, round) of statements that the sender cannot check yet. It requests the
-      statements that these cite.
-    - summary: the votes that the sender has.
+    - heights: for each author, how many of its statements the sender has checked in this epoch and
+      generation. It is empty if the sender asks only about its `doubts`.
+    - doubts: the (author, round) of each statement that the sender cannot check yet. The neighbour
+      should reply with the statements that these cite.
+    - summary: the votes that the sender already has.
     """
 
     sender: int

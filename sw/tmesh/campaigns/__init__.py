@@ -1,7 +1,7 @@
 """Parameter sweeps: run a function for every parameter set (*cell*) and seed, on all cores.
 
-Workers hand in their results every few seconds, and a file keeps them. After Ctrl-C, a kill or a
-power failure the same campaign measures only the missing runs.
+Results are saved to a file every few seconds. If a sweep is interrupted, even by a power failure,
+starting it again performs only the missing runs.
 """
 
 from tmesh.campaigns.campaign import Campaign, Effort

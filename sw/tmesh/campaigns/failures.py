@@ -29,7 +29,7 @@ class PackedError(NamedTuple):
 
 
 def pack_error(error: Exception) -> PackedError:
-    """Prepare an exception for another process."""
+    """Pickle a worker's exception for the parent process, with a description as a fallback."""
     description, notes = f"{type(error).__name__}: {error}", getattr(error, "__notes__", [])
     for form in (error, _WithoutConstructor(error)):
         with contextlib.suppress(Exception):
@@ -40,7 +40,11 @@ def pack_error(error: Exception) -> PackedError:
 
 
 class _WithoutConstructor:
-    """Pickles an exception whose constructor takes other arguments than its `args`."""
+    """Wraps an exception so that unpickling rebuilds it without calling its constructor.
+
+    Normal unpickling passes the exception's `args` to the constructor, which fails if that expects
+    other arguments.
+    """
 
     def __init__(self, error: Exception) -> None:
         self._error = error

@@ -22,7 +22,7 @@ def count_cores() -> int:
 
 @contextlib.contextmanager
 def open_processes(workers: int) -> Iterator[Executor]:
-    """Start a pool of processes that end with this context, however that ends."""
+    """Start a pool of worker processes for a `with` block. They stop even if the block fails."""
     context = multiprocessing.get_context("spawn")
     ends, here = context.Pipe(duplex=False)
     pool = ProcessPoolExecutor(workers, context, _start_worker, (ends,))
@@ -39,7 +39,11 @@ def open_processes(workers: int) -> Iterator[Executor]:
 
 @contextlib.contextmanager
 def defer_interrupt() -> Iterator[None]:
-    """Postpone Ctrl-C until the `with` block ends, so that it spares processes started inside."""
+    """Postpone Ctrl-C until the `with` block ends.
+
+    Child processes started in the block inherit the blocked signal, so Ctrl-C cannot kill them
+    while they start.
+    """
     before = signal.pthread_sigmask(signal.SIG_BLOCK, {signal.SIGINT})
     try:
         yield

@@ -21,9 +21,10 @@ def asic(
     ] = None,
     json_path: JsonPath = Path("build/asic.json"),
 ) -> None:
-    """Measure blocks in SG13G2, an open 130 nm process: area, clock and energy after placement.
+    """Measure the area, clock rate and energy of blocks in SG13G2, an open 130 nm ASIC process.
 
-    Cells are proven to follow their source. PDK_ROOT names a checkout of IHP-Open-PDK.
+    Each block is synthesised and placed, and its netlist is formally checked against its source.
+    Set the environment variable PDK_ROOT to a checkout of IHP-Open-PDK.
     """
     from tmesh_hw.asic.report import BLOCKS, layouts, report
 

@@ -13,7 +13,7 @@ def growth(
     picture: Annotated[Path, typer.Option(help="Picture to write.")] = Path("build/growth.svg"),
     json_path: JsonPath = None,
 ) -> None:
-    """Measure operations on the core's stored states as agents, events and lanes grow."""
+    """Measure how the core's gossip scales with the numbers of agents, operations and lanes."""
     from tmesh.experiments.growth import report
 
     check_outputs(picture, json_path)

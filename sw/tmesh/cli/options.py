@@ -37,7 +37,10 @@ def resumable(path: Path) -> Iterator[None]:
 
 
 def check_outputs(*paths: Path | None) -> None:
-    """Check that a command can safely write `paths`: `check_files` for a command without inputs."""
+    """Check before a command starts that it can write the output files `paths` without harm.
+
+    Use `check_files` instead if the command also reads files, which an output must not replace.
+    """
     check_files({f"output {number}": path for number, path in enumerate(paths, 1)})
 
 
@@ -55,7 +58,7 @@ def warn_of_unused_settings(scenario: "Scenario") -> None:
 
 
 def print_file_notes(file_notes: Iterable[str]) -> None:
-    """Print the assumptions with which a scenario's tables are read."""
+    """Print notes on how a scenario's data files were interpreted, such as assumed units."""
     for note in file_notes:
         notes.out(f"tmesh: note: {escape_controls(note)}")
 

@@ -6,9 +6,9 @@ from tmesh.cli.options import JsonPath, check_outputs, write_json
 
 
 def outage(json_path: JsonPath = Path("build/outage.json")) -> None:
-    """Cut two of seven machines off for ten seconds, with T-MESH and etcd.
+    """Measure how T-MESH and etcd cope when two of seven machines are cut off for ten seconds.
 
-    It needs Linux and root, for networks between processes of this machine.
+    The machines are network namespaces on this computer, so it needs Linux and root.
     """
     from tmesh.experiments.outage import report
 

@@ -1,4 +1,4 @@
-"""`tmesh measure traces`: time and memory to read and replay ever longer traces of links."""
+"""`tmesh measure traces`: the time and memory to load and replay recordings of changing links."""
 
 from typing import Annotated
 
@@ -14,7 +14,7 @@ def traces(
     ] = None,
     seed: Seed = 0,
 ) -> None:
-    """Measure time and memory to read a trace of links, and to play it."""
+    """Measure the time and memory to load and replay a recording of changing links."""
     from tmesh.experiments.traces import measure_trace
 
     print("| trace | load, processor s | play all moments, processor s | peak, MB |")

@@ -23,9 +23,10 @@ class Round(NamedTuple):
 
 
 class Coin:
-    """A common coin: a number in [−1, 1] for each round, derived from `name`.
+    """A simulated common coin: one random number in [−1, 1] per round, the same for all agents.
 
-    A round's number is revealed, or *open*, once `needed` agents have committed to that round.
+    The string `name` seeds the numbers. A round's number is revealed once `needed` agents have
+    asked for it by calling `commit`.
     """
 
     def __init__(self, kind: Kind, name: str, needed: int) -> None:
@@ -35,17 +36,20 @@ class Coin:
         self._last_of_agent: dict[int, Round] = {}
 
     def next(self, agent: int, epoch: int) -> Round:
-        """Return the round for which an agent will next ask the common coin.
+        """Return the round whose shared random number an agent will ask for next.
 
-        That is the round after its previous one. An agent that lags skips to the latest round whose
-        number is already revealed.
+        Normally that is the round after the one that it last asked for. An agent that lags behind
+        skips to the latest round whose number is already revealed.
         """
         last = self._last_of_agent.get(agent, Round(0, 0))
         own = last.round + 1 if last.epoch == epoch else 1
         return Round(epoch, max(own, self._last_open.get(epoch, 1)))
 
     def commit(self, agent: int, epoch: int) -> Round:
-        """Count an agent towards revealing its next round's random number; return that round."""
+        """Record that an agent asks for its next round's shared random number; return that round.
+
+        The number is revealed once enough agents have asked for it.
+        """
         round_ = self._last_of_agent[agent] = self.next(agent, epoch)
         self._committed.setdefault(round_, set()).add(agent)
         if self.opened(round_):
@@ -53,11 +57,11 @@ class Coin:
         return round_
 
     def opened(self, round_: Round) -> bool:
-        """Tell whether enough agents have committed to a round to reveal its number."""
+        """Tell whether a round's random number is revealed, because enough agents asked for it."""
         return len(self._committed.get(round_, ())) >= self._needed
 
     def number(self, round_: Round) -> float:
-        """Return the coin's number for a round, in [−1, 1]; 0 for the kind `none`."""
+        """Return a round's shared random number, in [−1, 1], or 0 if the coin's kind is `none`."""
         if self.kind == "none":
             return 0.0
         text = f"tmesh coin {self._name} {round_.epoch} {round_.round}"

@@ -1,4 +1,7 @@
-"""The tables of old names. To move a module or a name, add a row to `MOVED`."""
+"""Maps the names of earlier releases to today's, so that old imports keep working.
+
+When you move or rename a module or one of its names, add a row to `MOVED`.
+"""
 
 #: Maps each old import path, `module` or `module:name`, to today's. The row of a module also covers
 #: its names and submodules, unless these have their own rows.

@@ -89,10 +89,11 @@ class ModelDevice(CoreDevice):
         return entropy, (result[:, 2] < 0).astype(np.int64)
 
     def _advance(self, own: FloatArray, heard: FloatArray, kappa: int, how: str) -> FloatArray:
-        """Compute the updated opinions for `advance`, bypassing the state memory where possible.
+        """Average each agent's opinion with those that it heard, and amplify the result.
 
-        For a small batch, loading the opinions as resident states would take longer than the
-        update.
+        This is a faster version of the base class's method, for the amplification "purify". It
+        skips loading the opinions into the modelled state memory, which would dominate a small
+        batch's time.
         """
         if how != "purify":
             return super()._advance(own, heard, kappa, how)

@@ -145,7 +145,8 @@ class Use:
 def uses(seed: int, most: int = 3, events: int = EVENTS[-1]) -> Iterator[Use]:
     """Measure how busy cores with 1 to `most` lanes are, in gossip among 4,096 agents.
 
-    Each core combines `events` random pairs twice: updating the first state of each, then both.
+    `events` is the number of random pairs of states to combine. Each core is measured in two modes:
+    writing back only the first state of each pair, and writing back both.
     """
     kinds: tuple[Literal["first", "both"], ...] = ("first", "both")
     pairs = _draw_pairs(4096, events, seed)
@@ -167,7 +168,11 @@ def uses(seed: int, most: int = 3, events: int = EVENTS[-1]) -> Iterator[Use]:
 
 
 def _count_bundles(pairs: IntArray, both: bool, lanes: int) -> Iterator[int]:
-    """Split gossip `pairs` into packets, and yield the number of bundles that each one needs."""
+    """Yield how many bundles (cycles of the lanes) the core needs for each packet of gossip.
+
+    `pairs` lists the agents to combine, and is split into packets of `PACKET` pairs. `both` says
+    whether both states of a pair are written back.
+    """
     from tmesh_hw.resident import distance
 
     for first in range(0, len(pairs), PACKET):

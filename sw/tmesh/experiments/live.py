@@ -52,14 +52,15 @@ class Pauses(NamedTuple):
 
 @dataclasses.dataclass(frozen=True)
 class Case:
-    """The setup of one measured swarm.
+    """The setup of one swarm of real nodes whose decisions are timed.
 
-    - loss, delay: the share of lost datagrams, and their delay in seconds.
-    - byzantine: the attack that the last ⌊(nodes − 1)/3⌋ nodes run, or empty for none.
-    - far: a different delay in seconds for the last node.
-    - pauses: a cycle in which the last node's process runs and is suspended.
-    - kind: the kind of evidence.
-    - rounds: whether the swarm runs *rounds* instead of *sections*.
+    - loss: the share of datagrams that are lost.
+    - delay: the seconds by which each node delays its outgoing datagrams.
+    - byzantine: the name of the attack that the last ⌊(nodes − 1)/3⌋ nodes run, or empty for none.
+    - far: if set, it replaces `delay` for the last node, to imitate a distant robot.
+    - pauses: if set, the last node's process is suspended periodically, to imitate a slow robot.
+    - kind: the kind of evidence, such as "choice".
+    - rounds: whether the swarm runs the protocol *rounds* instead of *sections*.
     """
 
     nodes: int = NODES
@@ -77,7 +78,11 @@ class Case:
         return self.nodes - (self.nodes - 1) // 3 if self.byzantine else self.nodes
 
     def list_evidence(self) -> list[Evidence]:
-        """Return each node's evidence. Points have Gaussian noise of 2, and angles of 2°."""
+        """Generate test evidence of this case's `kind`, with one entry for each node.
+
+        Points get Gaussian noise with a standard deviation of 2 in each coordinate. Directions and
+        rotations get 2° of noise.
+        """
         rng, nodes = np.random.default_rng(0), np.arange(self.nodes)
         match self.kind:
             case "point":
@@ -119,9 +124,11 @@ CASES = (
 
 
 def report(decisions: int, only: str) -> list[dict[str, Any]]:
-    """Time real swarms whose description matches `only`, print a table, and return its rows.
+    """Time the decisions of swarms of real nodes, print a table, and return its rows.
 
-    A swarm of seven nodes makes `decisions` decisions, and larger ones proportionally fewer.
+    The regular expression `only` selects the setups to measure, by their names in the table.
+    `decisions` is the number of decisions for a swarm of seven nodes; larger swarms make
+    proportionally fewer.
     """
     print("| channel and agents | certificate, ms, p50 | p99 | kB sent | CPU, ms | memory, MB |")
     print("|---|--:|--:|--:|--:|--:|")
@@ -168,10 +175,10 @@ def measure(case: Case, decisions: int, port: int) -> dict[str, Any]:
 
 @contextlib.contextmanager
 def run_case(case: Case, port: int) -> Iterator[tuple[list[Path], Process]]:
-    """Run real nodes as `case` describes, for the duration of a `with` block.
+    """Run a swarm of real nodes as `case` describes, for the duration of a `with` block.
 
-    Each node gets evidence for the resource "slot". Yields the nodes' folders, and the process of
-    the last node.
+    Each node is given its evidence in advance, for a resource that is named "slot". Yields the
+    nodes' folders, and the last node's process so that the caller can suspend it.
     """
     with tempfile.TemporaryDirectory() as place:
         swarm = folders(Path(place), case.nodes, port, rules=ROUNDS_RULES if case.rounds else None)
@@ -189,7 +196,10 @@ def run_case(case: Case, port: int) -> Iterator[tuple[list[Path], Process]]:
 
 
 def _decide(swarm: Sequence[Path], evidence: Sequence[Evidence], decisions: int) -> Iterator[float]:
-    """Yield the seconds until each decision is final. The nodes take turns to ask."""
+    """Run `decisions` decisions one after another, and yield the seconds that each one takes.
+
+    `swarm` has the nodes' folders. The nodes take turns to start a decision.
+    """
     for number in range(decisions):
         node, start = number % len(swarm), time.perf_counter()
         Client(swarm[node]).decide("slot", evidence[node], number)
@@ -198,7 +208,10 @@ def _decide(swarm: Sequence[Path], evidence: Sequence[Evidence], decisions: int)
 
 @contextlib.contextmanager
 def _pausing(process: Process, pauses: Pauses | None) -> Iterator[None]:
-    """Suspend and resume a process in the cycle `pauses`, for the duration of a `with` block."""
+    """Suspend a process periodically during a `with` block, to imitate a slow node.
+
+    `pauses` gives the seconds that it runs and stops in turn. With None, it is never suspended.
+    """
     ended = threading.Event()
 
     def work() -> None:
@@ -217,7 +230,7 @@ def _pausing(process: Process, pauses: Pauses | None) -> Iterator[None]:
 
 
 def read_costs(swarm: Sequence[Path]) -> list[tuple[float, float, int]]:
-    """Return each node's bytes, processor seconds and statements since its start."""
+    """Return each node's bytes sent, processor seconds and number of statements so far."""
     states = [Client(folder).status() for folder in swarm]
     return [(state["sent_bytes"], state["cpu_seconds"], state["statements"]) for state in states]
 

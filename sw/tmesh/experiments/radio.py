@@ -50,11 +50,16 @@ def compute_radius(agents: int, neighbours: float) -> float:
 
 
 def build_scenario(agents: int, neighbours: float, radio: str, kind: str, variant: str) -> Scenario:
-    """Build a variant of the shipped scenario `thousand`, with this size, density and radio model.
+    """Build a scenario for the radio benchmark, by varying the shipped scenario `thousand`.
 
-    `kind` is the kind of evidence. The `variant` "droppers" adds agents that relay nothing, and
-    "sections" keeps the shipped rules. Any other variant turns off aggregate votes. Raises
-    `InvalidInput` for invalid settings.
+    `neighbours` is the mean number of agents in range, `radio` the channel model, and `kind` the
+    kind of evidence. `variant` selects the rules:
+
+    - "sections" keeps the shipped rules, which aggregate votes.
+    - "droppers" also makes some agents Byzantine, so that they relay nothing.
+    - Any other name sends votes singly, without aggregating them.
+
+    Raises `InvalidInput` for invalid settings.
     """
     shipped = Scenario.shipped("thousand")
     changes: dict[str, Any] = {
@@ -71,9 +76,9 @@ def build_scenario(agents: int, neighbours: float, radio: str, kind: str, varian
 
 
 def measure_run(scenario: Scenario, variant: str, seed: int) -> dict[str, float]:
-    """Simulate one run of a scenario on a shared radio channel, and return its results and costs.
+    """Simulate one run of a scenario on a shared radio channel, and return its metrics by name.
 
-    `bytes` and `airtime` are means over the honest agents.
+    The metrics `bytes` and `airtime` are means over the honest agents.
     """
     costs, start = measure_costs(), time.process_time()
     world = FloodedSumWorld if variant == "flooded-sum" else SectionWorld

@@ -35,7 +35,7 @@ def quantise_vector(vector: Sequence[float]) -> Ray:
 
 
 def quantise_rotation(rotation: "Rotation") -> Ray:
-    """Quantise a single SciPy rotation to the ray of its quaternion (w, x, y, z)."""
+    """Quantise one SciPy rotation for the wire, as a quaternion (w, x, y, z) of 16-bit integers."""
     x, y, z, w = rotation.as_quat().tolist()
     return quantise_vector((w, x, y, z))
 
@@ -96,12 +96,12 @@ def check_tolerance(degrees: float) -> float:
 
 
 def encode_tolerance(degrees: float) -> bytes:
-    """Encode a checked tolerance in hundredths of a degree."""
+    """Encode an angular tolerance, already validated, as two bytes in hundredths of a degree."""
     return round(degrees * DEGREE).to_bytes(2)
 
 
 def read_tolerance(reader: Reader) -> int:
-    """Read a tolerance in hundredths of a degree."""
+    """Read a report's two-byte angular tolerance, and return it in hundredths of a degree."""
     return reader.read_unsigned("the tolerance", 2, 1, HALF_TURN)
 
 

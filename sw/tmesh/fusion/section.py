@@ -1,4 +1,4 @@
-"""The collapse of a section: from the reports of a slot to one value."""
+"""Fuses the reports that agents gave for one slot into a single value, the *collapse*."""
 
 import contextlib
 import dataclasses
@@ -27,9 +27,9 @@ ARITHMETIC = 1
 
 @dataclasses.dataclass(frozen=True)
 class Fused(Diagnostics):
-    """The result of fusing reports: the value that agents vote on, and diagnostics about it.
+    """The result of fusing reports: the value that agents vote on, and diagnostics that explain it.
 
-    The diagnostics are `pruned`, `entropy`, `links`, `unmatched` and `trace`; see `Diagnostics`.
+    The diagnostics, such as the list of `pruned` outliers, are inherited from `Diagnostics`.
     """
 
     verdict: Value  #: the value that agents vote on
@@ -38,7 +38,11 @@ class Fused(Diagnostics):
 
     @property
     def value(self) -> Any:
-        """The label, array, Rotation, or dict of Rotations by agent; None if inconclusive."""
+        """The fused result, or None if the evidence is inconclusive.
+
+        A choice gives a label, a point or direction an array, and an attitude a SciPy `Rotation`.
+        Frames give a dict with a `Rotation` for each agent.
+        """
         return self.verdict.result
 
     @property
@@ -62,8 +66,9 @@ def collapse(
 ) -> Fused:
     """Fuse the reports of a section into the value that every honest agent computes from them.
 
-    The question with most witnesses wins. Reports for other questions abstain, and so do malformed
-    ones. docs/fusion.md specifies the bits and bounds the work.
+    Each report answers a *question*: a kind of evidence, with that kind's options. Only the reports
+    for the most common question are fused. Other reports, and malformed ones, count as abstentions.
+    docs/fusion.md specifies the exact arithmetic and its worst-case cost.
 
     Parameters
     ----------
@@ -72,14 +77,16 @@ def collapse(
     agents, faults
         The size of the swarm, and the number of Byzantine agents that it tolerates.
     device
-        All exact devices with the same fraction bits and arithmetic give the same value.
+        The device that computes. All bit-exact devices give the same value, if they have the same
+        fraction bits and version of the arithmetic.
     trace
-        Whether to fill `Fused.trace`. The host computes it, and no other field changes.
+        Whether to record in `Fused.trace` how the entropy changes during the fusion. This is
+        computed in software, and changes no other field.
 
     Raises
     ------
     NotSupported
-        If the device lacks a block that the winning kind needs; see `check_device`.
+        If the device lacks a block that this kind of evidence needs; see `check_device`.
     InvalidInput
         If `agents` or `faults` is out of range. No report causes an error.
     """
@@ -108,9 +115,9 @@ def collapse(
 def early_value(reports: Mapping[int, bytes], agents: int, faults: int) -> Value | None:
     """Return a choice's value before all reports are in, if it is already certain; else None.
 
-    It is certain once `agents` − `faults` witnesses favour the same label. At most `faults` authors
-    can then dissent, so `collapse` gives this value for any superset of `reports`. Raises
-    `InvalidInput` if `agents` or `faults` is out of range.
+    It is certain once all but `faults` of the `agents`, and more than `faults`, favour the same
+    label. Further reports then cannot change the value that `collapse` gives. Raises `InvalidInput`
+    if `agents` or `faults` is out of range.
     """
     agents, faults = _check_swarm(agents, faults)
     needed = max(agents - faults, faults + 1)
@@ -132,7 +139,10 @@ def _check_swarm(agents: int, faults: int) -> tuple[int, int]:
 def _group_by_question(
     reports: Mapping[int, bytes], agents: int
 ) -> dict[tuple[str, bytes], dict[int, Report[Any]]]:
-    """Group the well-formed reports by kind and options, each group by ascending author."""
+    """Decode reports, and group them by the question that they answer: a kind and its options.
+
+    Each group maps authors, in ascending order, to their reports. Malformed reports are skipped.
+    """
     questions: dict[tuple[str, bytes], dict[int, Report[Any]]] = defaultdict(dict)
     for author in sorted(reports):
         with contextlib.suppress(InvalidInput):

@@ -66,10 +66,11 @@ def transfer(u: ComplexArray) -> FloatArray:
 
 
 def weights(u: ComplexArray) -> FloatArray:
-    """Express the weight p = Tr U(a⊗b)U† of operators U (..., 4, 4) as bilinear forms.
+    """Express the trace that normalises a gossip result as a bilinear form of two Bloch vectors.
 
-    The result (..., 2, 4, 4) has one form for each of the two agents. A form's arguments are the
-    agent's Bloch vector and then its partner's, each with a leading 1.
+    An operator U turns two agents' density matrices a and b into U(a⊗b)U†. The trace of that matrix
+    is its *weight*. For operators `u` (..., 4, 4), the result (..., 2, 4, 4) has one 4×4 form for
+    each agent. Its rows multiply that agent's (1, x, y, z), and its columns the partner's.
     """
     gram = reference.dagger(u) @ u
     first = np.einsum("jkab,...ba->...jk", _PAIRS, gram).real / 4
@@ -114,7 +115,10 @@ def evolve(
 
 
 def _round_and_clip(x: FloatArray, f: int, slack: int) -> tuple[FloatArray, BoolArray]:
-    """Round and clip to f+2 bits, and flag the values that overflow by more than `slack`."""
+    """Round `x` to integers, and saturate them to signed numbers of f + 2 bits.
+
+    Also returns a mask of the values that were out of range by more than `slack` LSB.
+    """
     rounded, limit = np.rint(x), 2.0 ** (f + 1)
     outside = np.abs(rounded + 0.5) > limit + slack
     return np.clip(rounded, -limit, limit - 1), outside
@@ -133,11 +137,13 @@ def renormalise(r: FloatArray, f: int, longest: int = LONGEST) -> FloatArray:
 def gossip(
     r: IntArray, rows: IntArray, pairs: IntArray, both: bool, f: int
 ) -> tuple[IntArray, int]:
-    """Combine pairs of the Bloch vectors `r` (n, 3) in order, under one unitary operator.
+    """Apply a two-agent unitary to pairs of the Bloch vectors `r` (n, 3), one pair after another.
 
-    `rows` (8, 16) is the operator, from the function `rows`. Each of `pairs` (m, 2) names the agent
-    to write and its partner; `both` writes both, from their old states. Returns the new vectors and
-    the number of results that saturated.
+    `rows` (8, 16) has the unitary's coefficients, as the engine stores them. `pairs` (m, 2) has the
+    agents' numbers. Only the first agent of each pair is updated, unless `both` is true. In that
+    case, both updates use the old vectors.
+
+    Returns the new vectors, and the number of updates that saturated.
     """
     states, c = r.T.astype(np.float64), rows[:6].reshape(2, 3, 4, 4).astype(np.float64)
     saturations = 0

@@ -14,9 +14,10 @@ Records = npt.NDArray[np.uint32]
 
 
 def pack_records(numbers: IntArray, config: CoreConfig) -> Records:
-    """Pack each row of `numbers` (m, k) into a record of SPECTRA: a row of 32-bit integers.
+    """Pack each row of `numbers` (m, k) into 32-bit integers, as the command SPECTRA sends them.
 
-    Each number takes f + 2 bits, lowest first. Zeros pad the record to whole words of the link.
+    Each number takes f + 2 bits, where f is `config.f`, starting at the lowest bit. Each row is
+    padded with zeros to a multiple of the link's word size.
     """
     width, count = config.f + 2, numbers.shape[1]
     bits = np.zeros((len(numbers), INTEGER * spectra.count_integers(count, config)), np.uint8)

@@ -1,13 +1,13 @@
-"""Frames of the link: one definition for gateware, host and documentation.
+"""The format of frames on the serial link to a board, shared by gateware, host and docs.
 
-A link carries two streams of the engine's words, commands one way and replies the other. The
-transport must keep the order of bytes; it may lose, change or add some. Words are counted from the
-last reset, modulo 2¹⁶, and a frame says which of them it carries. So a receiver recognises repeated
-and missing words. Fields are little-endian.
+The link carries two streams of words: commands to the engine, and its replies. The transport must
+keep bytes in order, but may lose, change or add some. Words are therefore numbered from the last
+reset, modulo 2¹⁶. Each frame gives the number of its first word, so a receiver recognises repeated
+and missing words.
 
-A frame is a header, words, and the CRC-32 of all before it (ISO-HDLC, the one of zlib). Each word
-is followed by a byte that is 1 if it ends its packet. On the wire it is stuffed (COBS), and a zero
-byte ends it.
+A frame consists of a header, the words, and a CRC-32 of both (ISO-HDLC, as in zlib). Each word is
+followed by a byte that is 1 if the word ends its packet. Fields are little-endian. On the wire, the
+frame is encoded with COBS byte stuffing, and a zero byte ends it.
 """
 
 import numpy as np
@@ -65,13 +65,17 @@ def link_code(link: int) -> int:
 
 
 def first_byte(kind: Kind, link: int, version: int = VERSION) -> int:
-    """Pack the kind, the word size and the version into the first byte of a header."""
+    """Return the first byte of a frame's header: its kind, word size and format version.
+
+    `link` is the word size in bits.
+    """
     return kind | link_code(link) << KIND["kind"] | version << KIND["kind"] + KIND["link"]
 
 
 def words_per_frame(link: int) -> int:
-    """Return the most words of `link` bits that a sender puts into one frame.
+    """Return how many words of `link` bits a sender puts into one frame at most.
 
-    Longer frames would be damaged more often. Receivers accept other numbers too.
+    The limit keeps frames short, because long ones are damaged more often. Receivers do not enforce
+    it.
     """
     return 1024 // link

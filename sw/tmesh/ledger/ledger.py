@@ -72,35 +72,37 @@ class Equivocation:
 
 
 class Ledger:
-    """A causally closed set of signed events: it holds every event that its events cite.
+    """A set of signed events that cite each other, and that agents can merge in any order.
 
-    Merging is the union, so it is commutative, associative and idempotent; both sides of an
-    equivocation stay in, as evidence. An event that comes before its parents waits for them. A
-    third event with one author and number proves no more: it waits until an event of another
-    author depends on it.
+    Each event has an author and a sequence number. An event is *admitted* only after all events
+    that it cites, and waits in a buffer until then. Merging is the union of sets, so it is
+    commutative, associative and idempotent.
 
-    A call computes its changes, writes them, and only then changes anything. So if it raises
-    ``OSError``, the ledger is as before, and the same call works when the disk does again. One
-    record of the journal holds 128 KiB of events. A call that admits more takes several such
-    steps, and the next call continues after the last one.
+    Two different events with one author and number prove that the author lies, so both are
+    admitted. A third adds no proof, and is admitted only if another author's event depends on it.
 
-    At most 256 events and 256 KiB of each author wait, so a liar displaces nobody else's events.
-    The history itself grows until `prune` limits it. Agents should agree on its floors.
+    The buffer holds at most 256 events and 256 KiB per author, so a liar cannot displace other
+    authors' events. Admitted events accumulate until `prune` drops old ones. Agents should agree on
+    the events to drop.
+
+    With a journal, events are written to disk before they are admitted, in batches of up to 128
+    KiB. If a write raises ``OSError``, only the earlier batches are admitted. Repeating the call
+    admits the rest, once the disk works again.
 
     Parameters
     ----------
     keys
-        The keys of all agents.
+        The public keys of all agents.
     check
         Returns why an event's payload is invalid, or None. It must depend on nothing but
         the event, or agents will not agree on the valid events.
     journal
-        Keeps the admitted events. Events in it are read first, and checked.
+        Stores the admitted events. The constructor loads and checks any that it already has.
 
     Raises
     ------
     InvalidEvent
-        If the journal holds an event that is not valid or lacks its parents.
+        If the journal holds an event that is invalid, or lacks an event that it cites.
     CorruptJournal
         If the journal holds records that are not a ledger's.
     """
@@ -129,12 +131,14 @@ class Ledger:
             self._journal = journal
 
     def append(self, event: Event) -> Admission:
-        """Add one event, and admit the events that were waiting for it.
+        """Add one event, along with any buffered events that were waiting for it.
 
-        Raises `InvalidEvent` with the reason if its author or a witness did not sign it, if it
-        contradicts the events that it cites, or if it fails the check. The ledger is then as
-        before. With a journal the event is on disk when this returns. Raises ``OSError`` where it
-        cannot be written.
+        The result says whether the event was admitted, was already known, or has to wait for other
+        events. If the ledger has a journal, an admitted event is on disk when this returns.
+
+        Raises `InvalidEvent` if a signature is invalid, a citation is wrong, or the ledger's
+        `check` callback rejects the payload. The ledger is then unchanged. Raises ``OSError`` if
+        the journal cannot be written.
         """
         known = self._is_known(event.reference)
         self.merge([event])
@@ -245,14 +249,15 @@ class Ledger:
         return sorted(own, key=lambda event: (event.seq, event.id))
 
     def prune(self, floors: Mapping[int, int], keep: Iterable[bytes] = ()) -> int:
-        """Drop each author's events numbered below `floors[author]`; return how many were dropped.
+        """Drop old events to save space, and return how many were dropped.
 
-        Equivocations stay, and so do the events whose ids are in `keep`; pass these again in each
-        later call. The journal is rewritten with the remaining events.
+        `floors` gives, by author, the lowest sequence number to keep. A floor can only rise, and
+        the ledger must hold the event with that number. Events that prove an equivocation are kept.
+        So are the events whose ids are in `keep`, which each later call must list again. The
+        journal is rewritten with the remaining events.
 
-        An author's floor can only rise, and the ledger must hold the event at the new floor. Events
-        below the floor then count as known. New events may cite them, they are not admitted again,
-        and an equivocation among them goes undetected.
+        Afterwards, the ledger treats every event below a floor as already received. New events may
+        therefore cite it, it is never admitted again, and a new equivocation there goes undetected.
 
         Raises `InvalidInput` if the event at a new floor is missing, and `FileError` if the journal
         cannot be rewritten. In both cases, nothing is dropped.
@@ -343,10 +348,11 @@ class Ledger:
             raise InvalidEvent(reason)
 
     def _consider(self, event: Event, draft: "_Draft") -> None:
-        """Stage an event in `draft` for admission, along with the waiting events that it unblocks.
+        """Add an event to `draft`, the events that are about to enter the ledger.
 
-        An event that cannot be admitted yet goes to the waiting buffer instead. Raises
-        `InvalidEvent` if it cites an event under the wrong author or sequence number.
+        Buffered events that were waiting for it are added too. If the event cannot enter yet, it is
+        buffered instead. Raises `InvalidEvent` if it cites an event under the wrong author or
+        sequence number.
         """
         todo = self._draft_event(event, draft)
         while todo:
@@ -354,9 +360,9 @@ class Ledger:
                 todo += self._draft_event(todo.pop(), draft)
 
     def _draft_event(self, event: Event, draft: "_Draft") -> list[Event]:
-        """Stage one event in `draft` for admission, or buffer it if it cannot be admitted yet.
+        """Add one event to `draft`, the events about to enter the ledger, or buffer it for later.
 
-        Returns the buffered events that were waiting for it, and should now be tried again.
+        Returns the buffered events that depend on it, which the caller should now try again.
         """
         if event.id in draft.events:
             return []
@@ -371,11 +377,10 @@ class Ledger:
         return [citing for citing in wanting if citing.author != event.author]
 
     def _collect_ready(self, event: Event, draft: "_Draft") -> list[Event]:
-        """List the events to admit with `event`: its buffered ancestors, then the event itself.
+        """Return `event`, preceded by the buffered ancestors that must enter the ledger with it.
 
-        If an ancestor is missing, or the author already has two events with this sequence number,
-        buffer `event` and return []. Such a surplus event is admitted only as an ancestor of
-        another author's event. Otherwise a Byzantine author could grow a chain from each one.
+        If it cannot enter yet, buffer it and return []. That happens if an ancestor is missing, or
+        if the ledger already has two events with its author and sequence number.
         """
         ready: dict[bytes, Event] = {}
         stack = [(event, iter(event.cited))]
@@ -398,17 +403,21 @@ class Ledger:
                     return []
                 ready[current.id] = current
         place = event.author, event.seq
+        # A third event with one number enters only as an ancestor of another author's event.
+        # Otherwise a Byzantine author could grow a chain from each such event.
         if len(self._places.get(place, ())) + draft.places[place] >= FORKS:
             self._waiting.put(event, None)
             return []
         return list(ready.values())
 
     def _has_valid_citations(self, current: Event, event: Event, get: Get) -> bool:
-        """Return whether `current` cites each known event by its true author and number.
+        """Return whether `current` gives the right author and number for each event that it cites.
 
-        `current` is `event`, which is being admitted, or one of its ancestors. If the check fails,
-        `current` is dropped from the waiting buffer. If it is `event` itself, this raises
-        `InvalidEvent`.
+        This is part of admitting `event`: `current` is either that event or a buffered ancestor.
+        `get` looks up cited events by id, and unknown ones are skipped.
+
+        An invalid `current` is dropped from the buffer. If it is `event` itself, `InvalidEvent` is
+        raised instead of returning False.
         """
         try:
             _check_citations(current, get)
@@ -478,7 +487,10 @@ def _merge_floors(floors: Mapping[int, int], others: Mapping[int, int]) -> dict[
 
 
 def _encode_floors(floors: Mapping[int, int]) -> bytes:
-    """Encode a journal's first record: the number below which each author's events are pruned."""
+    """Encode the first record of a ledger's journal, which says how far the ledger is pruned.
+
+    `floors` gives, by author, the sequence number below which events were dropped.
+    """
     return cbor2.dumps(floors, canonical=True)
 
 
@@ -510,7 +522,10 @@ def _encode_batch(events: Iterable[Event]) -> bytes:
 
 
 def decode_batch(path: Path, record: bytes) -> list[Event]:
-    """Decode the events in a journal record: a batch, or the first release's single event."""
+    """Decode the events in one record of a ledger's journal.
+
+    A record holds a batch of events, or a single event if the first release wrote it.
+    """
     try:
         items = array("record", loaded(record, LARGEST_RECORD))
         is_single = len(items) == 3 and isinstance(items[2], list)  # an event ends in its witnesses

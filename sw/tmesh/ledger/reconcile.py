@@ -15,10 +15,10 @@ from tmesh.wire.reconciliation import Reconciler
 class Exchange:
     """The traffic that `reconcile` needed to make two ledgers equal.
 
-    - rounds: complete exchanges; the last one finds nothing more to move.
-    - messages, message_bytes: the traffic that found the difference.
-    - events, event_bytes: the events that were sent.
-    - refused: the reason for each refused event, by its id.
+    - rounds: how often the ledgers were compared. This repeats until no event is added.
+    - messages, message_bytes: the number and total size of the messages that compared them.
+    - events, event_bytes: the number and total size of the events that were sent.
+    - refused: the reason for each event that a ledger refused, by event id.
     """
 
     rounds: int
@@ -30,10 +30,10 @@ class Exchange:
 
 
 def reconcile(a: Ledger, b: Ledger) -> Exchange:
-    """Give each ledger the other's events, as over a network, and return the traffic.
+    """Copy the missing events between two ledgers, and return the traffic that a network would see.
 
-    Events that a ledger refuses are reported, not raised. Events in a range that either ledger has
-    pruned are not exchanged.
+    An event that a ledger refuses raises no error, but is listed in the result. Events that are old
+    enough for either ledger to have pruned them are not copied.
     """
     rounds = messages = events = event_bytes = 0
     size = len(cbor2.dumps(a.floors)) + len(cbor2.dumps(b.floors))
@@ -68,7 +68,10 @@ def reconcile(a: Ledger, b: Ledger) -> Exchange:
 
 
 def _select_ids(one: Ledger, other: Ledger) -> set[bytes]:
-    """Return the ids of the events in ledger `one`, except in ranges that either has pruned."""
+    """Return the ids of the events in ledger `one` that should be compared with ledger `other`.
+
+    Events that are old enough for either ledger to have pruned them are left out.
+    """
     floors = other.floors, one.floors
     return {
         event.id

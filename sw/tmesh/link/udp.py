@@ -34,9 +34,10 @@ _LONGEST = 2048
 
 
 def encode_datagrams(header: Header, words: Words, last: Bools) -> list[bytes]:
-    """Encode `words` as consecutive datagrams of the link; `last` marks the ends of packets.
+    """Split `words` into UDP datagrams for a board, and encode them.
 
-    The first datagram has `header`, and the others are DATA datagrams. If `words` is empty, the
+    `last` has a flag for each word, which is true if the word ends a packet. The first datagram has
+    the kind given in `header`, and any further ones have the kind DATA. If `words` is empty, the
     result is one datagram without payload.
     """
     kind, session, position, acknowledged, limit, link, version = header
@@ -62,7 +63,10 @@ def encode_datagrams(header: Header, words: Words, last: Bools) -> list[bytes]:
 
 @functools.cache
 def _encode_first_bytes(kind: Kind, link: int, version: int) -> tuple[int, int]:
-    """Return the first header byte of a datagram of `kind`, and of the DATA datagrams after it."""
+    """Return the first header byte for a datagram of `kind`, and the same for one of kind DATA.
+
+    That byte packs the kind, the word size of `link` bits, and the format's `version`.
+    """
     return frames.first_byte(kind, link, version), frames.first_byte(Kind.DATA, link, version)
 
 
@@ -83,7 +87,7 @@ def decode_datagram(datagram: bytes, link: int) -> Content | None:
 
 
 class DatagramLink(Link):
-    """A `Link` whose transport carries one datagram in each read and write, in any order."""
+    """A reliable link to a board over a transport of datagrams, which may arrive in any order."""
 
     _turn = _TURN
 
@@ -95,10 +99,10 @@ class DatagramLink(Link):
         return size, datagrams.words_per_datagram(self.bits), datagrams.WINDOW // size
 
     def _reset(self, transport: Transport) -> None:
-        """Reset the board, and start a session with a new random number.
+        """Reset the board, and start a new session, which a random number identifies.
 
-        The board obeys only a RESET that names its current session. So the host learns that session
-        from the board's answer, and then repeats the RESET.
+        The board obeys a RESET datagram only if it also names the session to be replaced. The host
+        may not know that session. It then learns it from the board's answer, and sends RESET again.
         """
         deadline, replaced = self._clock() + self._timeout, 0
         self._begin(0)
@@ -183,7 +187,7 @@ class UdpTransport:
             return b""
 
     def write(self, data: bytes) -> None:
-        """Send one datagram. A full queue loses it, as the network might."""
+        """Send one datagram to the board, or drop it silently if the socket's queue is full."""
         try:
             self._socket.send(data)
         except OSError as error:

@@ -51,7 +51,10 @@ class Channel(Settings, abc.ABC):
     @model_validator(mode="before")
     @classmethod
     def _fill_model_name(cls, values: Any) -> Any:
-        """Fill in `model`, so that the dumped settings load as this class again."""
+        """Add the class's name to a channel's settings as `model`, unless they have that key.
+
+        Saved settings need this key to load as the same channel class again.
+        """
         name = vars(cls).get("name") or f"{cls.__module__}:{cls.__qualname__}"
         return {"model": name, **values} if isinstance(values, dict) else values
 
@@ -152,7 +155,11 @@ class GilbertElliott(Channel):
 
 
 class _Links:
-    """The medium of a Gilbert–Elliott channel, with a good or bad state for each link."""
+    """Decides the delays, losses and duplicates of messages in one run of a simulated channel.
+
+    It follows the Gilbert–Elliott model: each link is in a good or a bad state, and each state has
+    a loss rate.
+    """
 
     def __init__(self, channel: GilbertElliott, rng: np.random.Generator) -> None:
         self._channel, self._rng = channel, rng
@@ -207,17 +214,18 @@ class RadioChannel(Channel):
         return self.minimum + self.profile.compute_airtime(self.profile.payload_bytes) / 1e6
 
     def compute_beat(self, neighbours: float) -> float:
-        """Return the period in seconds at which agents can broadcast without crowding the channel.
+        """Return a period in seconds at which agents can broadcast without crowding the channel.
 
-        If an agent and its `neighbours` each send one full frame in this period, they use the share
-        `RADIO_LOAD` of the airtime.
+        `neighbours` is the number of other agents in range. If an agent and all of these send one
+        full frame per period, they occupy about the fraction `RADIO_LOAD` of the airtime.
         """
         return (neighbours + 1) * (self.mean - self.minimum) / RADIO_LOAD + self.minimum
 
     def open(self, rng: np.random.Generator) -> Medium:
-        """Return the medium for messages to a single receiver, which never collide.
+        """Return a `Medium` that simulates messages to single receivers, without collisions.
 
-        It models a Byzantine agent's directional antenna. Broadcasts use `RadioMedium` instead.
+        Such messages model a Byzantine agent with a directional antenna. The class `RadioMedium`
+        simulates the ordinary broadcasts.
         """
         return GilbertElliott(delay="fixed", minimum=self.mean, spread=0.0, loss=self.loss).open(
             rng
@@ -225,13 +233,13 @@ class RadioChannel(Channel):
 
 
 class WifiBroadcast(RadioChannel):
-    """IEEE 802.11 at 6 Mbit/s."""
+    """A simulated Wi-Fi channel that all agents share: IEEE 802.11 broadcast at 6 Mbit/s."""
 
     name: ClassVar[str] = "802.11"
 
 
 class LowPowerRadio(RadioChannel):
-    """IEEE 802.15.4 at 250 kbit/s."""
+    """A simulated low-power radio channel that all agents share: IEEE 802.15.4 at 250 kbit/s."""
 
     name: ClassVar[str] = "802.15.4"
 

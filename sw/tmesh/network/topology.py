@@ -1,4 +1,4 @@
-"""Meshes: the pairs of agents in range, and their change while agents move."""
+"""The mesh of a simulated swarm: which agents hear each other, and how that changes over time."""
 
 from typing import Annotated, Literal, Self
 
@@ -102,7 +102,10 @@ class Mesh:
         return True
 
     def joins(self, there: BoolArray) -> bool:
-        """Return whether the agents in the mask `there` are connected without the others."""
+        """Return whether the agents selected by the boolean mask `there` form a connected graph.
+
+        Only links between two selected agents count.
+        """
         if all(len(near) == self.agents - 1 for near in self.ever):
             return True
         graph = nx.Graph()
@@ -114,7 +117,7 @@ class Mesh:
 
     @property
     def near(self) -> BoolArray:
-        """Whether two agents hear each other now, (agents, agents)."""
+        """The current adjacency matrix (agents, agents): True where two agents hear each other."""
         adjacency = np.zeros((self.agents, self.agents), dtype=np.bool_)
         for agent, others in enumerate(self.neighbours):
             adjacency[agent, others] = True

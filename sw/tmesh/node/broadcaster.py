@@ -11,7 +11,7 @@ AGENT_FRAME_BYTES = FRAME_BYTES - HEAD_BYTES
 
 
 class Broadcaster:
-    """Sends frames to every member in reach, whether or not multicast gets through to it."""
+    """Sends each radio frame to all neighbours: by multicast, or by unicast where that fails."""
 
     def __init__(
         self, group: Multicast, messenger: Messenger, directory: Directory, generation: int
@@ -22,7 +22,7 @@ class Broadcaster:
 
     @property
     def audience(self) -> set[int]:
-        """The stations of the live neighbours that confirm receiving this node's multicast."""
+        """The station numbers of the responsive neighbours that receive this node's multicast."""
         return self._group.keys.audience & self._messenger.answering
 
     @property
@@ -39,9 +39,10 @@ class Broadcaster:
             self._messenger.send(station, message)
 
     def introduce_keys(self, stations: set[int], now: float) -> None:
-        """Send this node's multicast keys to `stations`, and multicast a keep-alive.
+        """Send the keys for reading this node's multicast to the neighbours in `stations`.
 
-        The message with the keys also tells each station whether this node receives its multicast.
+        Each neighbour is also told whether its multicast reaches this node. An empty multicast
+        follows, so that the neighbours can tell whether this node's multicast reaches them.
         """
         for station in self._members & stations:
             introduction = self._group.keys.build_introduction(station, now)

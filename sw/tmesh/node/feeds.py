@@ -70,9 +70,9 @@ class Feed(Generic[EventT]):
                 del self._subscriptions[key]
 
     async def stream(self, first: Iterable[EventT] = ()) -> AsyncGenerator[EventT, None]:
-        """Yield the events in `first`, then each event that is published without a key.
+        """Yield the initial events `first`, and then new events as they are published.
 
-        Raises `LinkError` when the node stops.
+        Events that are published under a key are left out. Raises `LinkError` when the node stops.
         """
         with self.subscribe() as subscription:
             for event in list(first):

@@ -1,4 +1,4 @@
-"""Batching an agent's journal records, so that one write before each send stores them all."""
+"""Buffers an agent's journal records, to write them to disk together before it sends messages."""
 
 from collections.abc import Container, Iterable, Iterator
 from pathlib import Path
@@ -20,11 +20,12 @@ WASTE = 1 << 22
 class Records:
     """The journal records of one agent's open decisions, written to disk in batches.
 
-    On opening, records of the decisions in `final` are dropped, since their certificates are
-    archived.
+    `add` buffers a record, and `write` returns once all buffered records are on disk. A crash
+    during `write` may lose the later ones. That is safe, because the node sends no message that
+    depends on them until `write` has returned.
 
-    `add` buffers a record, and `write` returns once all are on disk. A crash during `write` may
-    store only the first of them. That is safe, since no message is sent before `write` returns.
+    `final` has the ids of decisions whose certificates are already archived. Their records are no
+    longer needed, and the constructor drops them.
     """
 
     def __init__(self, journal: Journal, final: Container[bytes]) -> None:
@@ -75,7 +76,8 @@ def stored(path: Path) -> list[bytes]:
 def _read_decision_id(record: bytes) -> bytes:
     """Return the id of the decision or slot that a journal record belongs to.
 
-    For a fraud proof of *rounds*, which outlasts its decision, return empty bytes.
+    A fraud proof of the protocol *rounds* must be kept after its decision ends. It therefore
+    belongs to no decision, and gives empty bytes.
     """
     return b"" if record[:1] == bytes([RecordKind.PROOF]) else record[1:33]
 

@@ -94,9 +94,10 @@ class RoundsHost(Host):
         return build_rounds_adversary(self.home.settings.byzantine, *given, self._find_evidence)
 
     def _find_evidence(self, decision: Decision) -> Sequence[float]:
-        """Return this node's probability for each outcome of a decision that a peer opened.
+        """Return this node's probability for each outcome of a decision that a peer started.
 
-        Raises `InvalidInput` to stay out of a final slot, or of an unapproved change of members.
+        Raises `InvalidInput` if the node must not take part. That is the case if the slot is
+        already final, or for a change of members that this node's user has not approved.
         """
         slot, proposal = decision.slot, self._proposal
         if slot.is_reserved:
@@ -196,7 +197,10 @@ class RoundsHost(Host):
         return successor is not None
 
     def _find_successor(self) -> Swarm | None:
-        """Return the swarm file that the user approved, once it is certified; else None."""
+        """Return the swarm with the new members that this node's user approved, if it is certified.
+
+        Returns None if the user approved no change, or the present members have not certified it.
+        """
         if self._proposal is None:
             return None
         certificate = self._find_final(succession(self.swarm.genesis, self._proposal.genesis))

@@ -1,14 +1,14 @@
 """Encrypted sessions between two running agents: handshake, keys and datagram format.
 
-Each pair of agents has a secret (X25519, RFC 7748), and each run of an agent a random id. First the
-two greet each other. A hello holds a challenge, and only a running agent that receives at that
-address can answer it. The keys of all later datagrams depend on the ids of both runs. So a datagram
-of an earlier run does not decrypt, and a replayed hello has no effect.
+Each pair of agents shares a secret (X25519, RFC 7748). Each time an agent starts, it also draws a
+random *run id*. A session begins with handshake datagrams, the *hellos*. A hello holds a challenge,
+which the peer can answer only if it is running and receives at the hello's destination address.
 
-::
+The keys for data depend on both agents' run ids. A datagram from before a restart therefore does
+not decrypt, and a replayed hello has no effect. The two formats are::
 
-    version 1, kind 1, sender | nonce   | ChaCha20-Poly1305 of: run, question, answer    a hello
-    version 1, kind 2, sender | counter | ChaCha20-Poly1305 of: content                  data
+    hello: version 1, kind 1, sender | nonce   | ChaCha20-Poly1305 of: run id, challenge, answer
+    data:  version 1, kind 2, sender | counter | ChaCha20-Poly1305 of: content
 """
 
 import hashlib
@@ -37,10 +37,11 @@ _NOTHING = bytes(QUESTION_BYTES)
 
 
 class Greeting(NamedTuple):
-    """The result of handling a hello, the handshake datagram of a session.
+    """The result of handling a *hello*, the handshake datagram of an encrypted session.
 
-    proven: whether the hello answered our challenge, which shows that the peer is alive and
-    receives at the hello's source address. reply: a hello to send back, or None.
+    - proven: whether the hello answered this agent's challenge. If so, the peer is alive and
+      receives at the hello's source address.
+    - reply: a hello to send back, or None.
     """
 
     proven: bool
@@ -50,8 +51,10 @@ class Greeting(NamedTuple):
 class Session:
     """One agent's end of an encrypted session with a peer.
 
-    me, peer: the two agents' numbers. secret: 32 bytes that they share. swarm: the swarm id. run: a
-    random id that this agent generates each time it starts.
+    - me, peer: the numbers of the two agents.
+    - secret: 32 bytes that only they share.
+    - swarm: the swarm id.
+    - run: a random id that this agent generates each time it starts.
     """
 
     def __init__(self, me: int, peer: int, secret: bytes, swarm: bytes, run: bytes) -> None:
@@ -117,18 +120,16 @@ class Session:
         return content
 
     def _derive_keys(self, run: bytes) -> None:
-        """Derive new session keys after the peer has started with the random id `run`.
-
-        The send counter, which is the nonce, is not reset. If two copies of the peer are running,
-        earlier keys can come back, and a nonce must never repeat under one key.
-        """
+        """Derive new session keys after the peer has started with the new random id `run`."""
+        # The send counter is the nonce, and must not be reset: if two copies of the peer are
+        # running, earlier keys can come back, and a nonce must never repeat under one key.
         self._theirs = run
         self._sending = self._derive_cipher(self._run + run)
         self._receiving = self._derive_cipher(run + self._run)
         self._window = ReplayWindow()
 
     def _make_challenge(self, address: object) -> bytes:
-        """Return the handshake challenge that a peer must echo from `address` to prove it."""
+        """Return a handshake challenge; echoing it proves that a peer receives at `address`."""
         text = repr(address).encode()
         return hashlib.blake2b(text, digest_size=QUESTION_BYTES, key=self._asking).digest()
 

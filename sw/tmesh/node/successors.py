@@ -32,10 +32,10 @@ _CERTIFICATE_BYTES, _SIGNER_BYTES = 1024, 130
 
 
 def check_runnable(proposal: Swarm) -> None:
-    """Refuse a proposed swarm that the nodes could not run; a change of members is irreversible.
+    """Check that the nodes could run a proposed swarm, before they switch to it irreversibly.
 
-    Raises `NotSupported` if this release lacks its version of the arithmetic, and `InvalidInput` if
-    its swarm file is too large for a message between nodes.
+    Raises `NotSupported` if the proposal needs a version of the core's arithmetic that this release
+    lacks. Raises `InvalidInput` if its swarm file is too large for a message between nodes.
     """
     if proposal.sections is None:
         return
@@ -47,10 +47,11 @@ def check_runnable(proposal: Swarm) -> None:
 
 
 class Endorsements:
-    """The signatures that members exchange in a change of members, by subject and author.
+    """Collects the signatures that nodes exchange while the swarm changes its members.
 
-    A subject is either the id of a proposed swarm that the author approves, or `RECEIPT`. Signing
-    `RECEIPT` confirms that the author has stored the old members' seals.
+    A member signs the id of a proposed swarm to approve it. It signs the constant `RECEIPT` to
+    confirm that it has stored the old members' seals. `signatures` maps each such *subject* to its
+    signatures by author.
     """
 
     def __init__(self, genesis: Genesis) -> None:
@@ -59,11 +60,17 @@ class Endorsements:
         self._counts = Counter[int]()
 
     def find_signers(self, subject: bytes) -> int:
-        """Return the bitmask of the members that signed `subject`: a proposal's id or `RECEIPT`."""
+        """Return the bitmask of the members whose signature of `subject` has been collected.
+
+        `subject` is the id of a proposed swarm, or `RECEIPT` to confirm that seals are stored.
+        """
         return bitmap(self.signatures.get(subject, ()))
 
     def sign(self, signer: Signer, subject: bytes) -> None:
-        """Sign `subject`, a proposed swarm's id or `RECEIPT`, and keep the signature."""
+        """Add this node's signature of `subject` to the collected signatures.
+
+        `subject` is the id of a proposed swarm, or `RECEIPT` to confirm that seals are stored.
+        """
         if signer.author not in self.signatures.get(subject, ()):
             self._add(subject, signer.author, signer.sign(_DOMAIN + subject))
 
@@ -72,7 +79,10 @@ class Endorsements:
         return cbor2.dumps(sorted((s, sorted(by.items())) for s, by in self.signatures.items()))
 
     def merge(self, message: bytes) -> None:
-        """Verify and add the signatures that a neighbour's `encode` made. Raises `InvalidInput`."""
+        """Verify the signatures in a neighbour's message, and add them to the collected ones.
+
+        `message` comes from `encode`. Raises `InvalidInput` if it is malformed or forged.
+        """
         entries = array("endorsements", loaded(message, LARGEST))
         number("subjects", len(entries), below=(MAX_APPROVALS + 1) * len(self._genesis.keys) + 1)
         for entry in entries:

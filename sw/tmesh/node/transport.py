@@ -1,4 +1,4 @@
-"""Messaging between nodes: the encrypted links with a clock, a socket and a receive queue."""
+"""Sends and receives encrypted messages between nodes, on an asyncio event loop."""
 
 import asyncio
 import logging
@@ -57,9 +57,10 @@ class Wire(Protocol):
     """Carries datagrams of up to 1,200 bytes, which may be lost, delayed or duplicated."""
 
     async def open(self, exchange: Exchange, receive: Receiver) -> None:
-        """Start passing incoming datagrams to `receive`, and give `exchange` the peers' addresses.
+        """Open the sockets, and start passing incoming datagrams to the callback `receive`.
 
-        Raises `LinkError` if the wire cannot be opened.
+        The peers' addresses are passed to `exchange`, which holds the node's encrypted sessions.
+        Raises `LinkError` if opening fails.
         """
 
     def put(self, datagram: Datagram) -> None:
@@ -193,7 +194,10 @@ class Messenger:
             self._hand_over()
 
     def _hand_over(self) -> None:
-        """Process queued messages for `READING` seconds, then yield to the event loop."""
+        """Pass received messages from the queue to the node, for about `READING` seconds at most.
+
+        Any remaining messages wait for a later turn of the event loop, so that other tasks can run.
+        """
         end = time.perf_counter() + READING
         try:
             while self._unread:

@@ -108,16 +108,17 @@ class Protocol(abc.ABC):
         """Update the state of `heard.agents` from their answers in one step."""
 
     def ready(self, heard: Heard) -> bool:
-        """Tell whether the answers so far let an agent end its step without waiting for more.
+        """Tell whether an agent has enough answers from the peers it polled to end its step early.
 
-        `heard` is for a single agent, and has at least `self.least` answers.
+        `heard` has the answers that this one agent has received so far, at least `self.least`.
         """
         return False
 
     def claims(self, lies: IntArray, truth: FloatArray, step: int) -> FloatArray:
-        """Return the answers that Byzantine peers give to m agents, each of which polls k peers.
+        """Return the false answers (m, k) that m agents would get if all k polled peers lied.
 
-        `lies` (m,) has the outcome to claim to each agent. `truth` (m, k) has the honest answers.
+        `lies` (m,) has the outcome that the attackers want each agent to hear. `truth` (m, k) has
+        the answers that honest peers would give.
         """
         return np.broadcast_to(lies[:, None].astype(np.float64), truth.shape)
 

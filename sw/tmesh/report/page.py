@@ -143,7 +143,7 @@ def _plot_swarm(result: Result, scenario: Scenario) -> go.Figure:
 
 
 def _plot_bloch(result: Result) -> go.Figure:
-    """Plot the honest opinions in the Bloch ball, animated in step with the mesh."""
+    """Plot the honest agents' opinions in a Bloch ball, animated over the run's snapshots."""
     frames = list[go.Frame]()
     for snapshot in _pick_snapshots(result):
         z = np.unique(snapshot.opinions[result.members[0] & ~result.byzantine].round(2))
@@ -180,7 +180,11 @@ def _plot_audit() -> go.Figure:
 def _group_links_by_cut(
     result: Result, scenario: Scenario
 ) -> dict[frozenset[int], list[tuple[int, int]]]:
-    """Group a run's links by the partitions that cut them; each key is a set of their indices."""
+    """Group a run's links by the network partitions that interrupt them.
+
+    Each key of the result is a set of indices into `scenario.partitions`. Its value lists the links
+    that exactly those partitions cut.
+    """
     sides = [
         {agent: side for side, group in enumerate(partition.groups) for agent in group}
         for partition in scenario.partitions
@@ -193,7 +197,7 @@ def _group_links_by_cut(
 
 
 def _trace_links(places: FloatArray, pairs: Sequence[tuple[int, int]]) -> go.Scatter:
-    """Return a trace with one line segment for each pair of agents."""
+    """Return a Plotly trace that draws a line for each pair of agents, between their `places`."""
     ends = np.full((3 * max(1, len(pairs)), 2), np.nan)
     for number, pair in enumerate(pairs):
         ends[3 * number : 3 * number + 2] = places[list(pair)]

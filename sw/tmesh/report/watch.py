@@ -43,7 +43,7 @@ def watched(name: str, total: float) -> Iterator[Show]:
 def counted(total: int, note: Callable[[], str] = lambda: "") -> Iterator[Callable[[object], None]]:
     """Show the progress of `total` runs, and yield a callback to call after each run.
 
-    The text that `note` returns ends each line.
+    The callback `note` returns extra text to append to each progress message.
     """
     start, done = time.monotonic(), 0
     with watched("runs", total) as show:

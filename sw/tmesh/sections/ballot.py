@@ -1,4 +1,4 @@
-"""An agent's votes on one slot: `ProposalRules` with signatures, values and the journal."""
+"""One agent's voting on one slot: applies the voting rules, signs votes and journals them."""
 
 import functools
 import operator
@@ -31,9 +31,10 @@ _ACTS = tuple(Act)
 
 
 class Ballot:
-    """One agent's voting state in one slot: it counts verified votes and signs its own.
+    """One agent's voting state in one slot: it counts verified votes and signs this agent's votes.
 
-    `best` is the final certificate, or else the highest lock, or None.
+    The attribute `best` is the slot's certificate if there is one. Otherwise it is the lock of the
+    latest epoch, or None without any lock.
     """
 
     def __init__(self, scope: SlotScope) -> None:
@@ -124,12 +125,13 @@ class Ballot:
             self._store_votes(lock.votes)
 
     def _recount_outcome(self, outcome: int) -> None:
-        """Count the stored votes for an outcome again, now that the value behind it is known.
+        """Count the stored votes for a value again, now that the value itself has arrived.
 
-        Votes name a value only by its digest, `outcome`, and a quorum is not counted until the
-        value itself arrives. Commits are counted before attestations.
+        Votes carry only the value's digest, `outcome`. A quorum of them therefore has no effect
+        until the value is known.
         """
         votes = [vote for vote in self._signers if vote.outcome == outcome]
+        # Commits are counted before attestations.
         self._tally(sorted(votes, reverse=True))
 
     def _tally(self, votes: Iterable[Vote]) -> None:
@@ -147,10 +149,10 @@ class Ballot:
             self._step(Heard(vote, signers))
 
     def _can_wait(self, vote: Vote) -> bool:
-        """Return whether counting `vote` can be put off, because it cannot trigger a voting rule.
+        """Return whether counting `vote` can be postponed to save work, because it changes nothing.
 
-        That holds only in epoch 1, while all known votes are for the same value. The voters must
-        also be too few to form a quorum or to start the epoch's timer.
+        That requires epoch 1, with all known votes for the same value. There must also be too few
+        voters to form a quorum, or to start the epoch's timeout.
         """
         if vote.epoch > 1 or self.state.epoch > 1:
             return False

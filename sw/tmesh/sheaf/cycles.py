@@ -30,12 +30,13 @@ _TRIANGLES_PER_BATCH = 4096
 def check_cycles(cocycle: Cocycle, tolerance: int, compose: Compose) -> tuple[IntArray, BoolArray]:
     """Find the links whose rotations are consistent around the cycles of a connected mesh.
 
-    Returns a rough frame for each agent, as quaternions (n, 4), and a mask (m,) of the links to
-    keep. A link is kept if it matches these frames within `tolerance`, in hundredths of a degree.
+    It searches for a rough frame for each of the n agents that fits the m links. Returns these
+    frames as quaternions (n, 4), and a mask (m,) of the links to keep. A link is kept if it matches
+    the frames within `tolerance`, in hundredths of a degree.
 
-    Honest noise adds up along a cycle, so the other links get a second test. Let L be the length of
-    a link's shortest cycle through matching links. The link is kept if it is within `tolerance` ·
-    √(L/2).
+    Honest noise adds up along a cycle, so a link that fails gets a second test. Let L be the length
+    of the shortest cycle that it forms with links that passed. It is kept if it matches within
+    `tolerance` · √(L/2).
     """
     frames = _find_best_frames(cocycle, tolerance, compose)
     fit = cocycle.measure_fit(frames, compose)
@@ -92,10 +93,10 @@ def _attempt_frames(cocycle: Cocycle, tolerance: int, compose: Compose) -> Itera
 
 
 def _draw_numbers(cocycle: Cocycle) -> IntArray:
-    """Derive pseudo-random numbers for the frame searches by hashing the links' rotations.
+    """Return pseudo-random numbers that vary the repeated searches for the agents' frames.
 
-    Every agent thus draws the same numbers. Each of the `ATTEMPTS` rows has one number to pick a
-    starting agent, and one for each link.
+    The numbers are a hash of the links' rotations, so every agent draws the same ones. The result
+    has one row for each search: a number to pick its starting agent, and then one for each link.
     """
     count = ATTEMPTS * (1 + len(cocycle.pairs))
     stream = hashlib.shake_128(cocycle.rotations.astype(">i4").tobytes())
@@ -123,10 +124,10 @@ def _count_triangles(
 
 
 def _measure_cycles(cocycle: Cocycle, explained: BoolArray) -> dict[int, int]:
-    """Return, by link, the length of the shortest cycle through each link not in `explained`.
+    """For each suspect link, find the length of the shortest cycle that it forms with good links.
 
-    All other links of the cycle must be in the mask `explained`. A link without such a cycle is
-    left out.
+    The mask `explained` marks the good links, and all others are suspect. The result maps link
+    indices to lengths, and leaves out links without such a cycle.
     """
     graph = cocycle.select_links(explained).graph
     far_ends = defaultdict(set)

@@ -39,7 +39,10 @@ class Graph:
         return distances
 
     def find_largest_part(self) -> list[int]:
-        """List the agents of the largest connected part. The lowest agent breaks a tie."""
+        """List the agents of the largest connected component, in ascending order.
+
+        Among components of equal size, the one with the lowest agent number is chosen.
+        """
         seen, largest = set[int](), set[int]()
         for start in range(len(self.neighbours)):
             if start not in seen:
@@ -58,7 +61,10 @@ class Graph:
         return len(list(self.walk_layers(min(farthest)))) - 1
 
     def colour_links(self) -> IntArray:
-        """Return a greedy edge colouring (m,), in which links that share an agent differ."""
+        """Colour the links greedily, so that no two links of one agent have the same colour.
+
+        Returns the number of each link's colour.
+        """
         bitmasks = [0] * len(self.neighbours)
         colours = []
         for low, high in self._pairs:

@@ -1,4 +1,4 @@
-"""An append-only file of records that survives being killed at any moment."""
+"""The journal: an append-only file of records that stays valid if its process is killed."""
 
 import contextlib
 import errno
@@ -158,8 +158,8 @@ class Journal:
     def _replace(self, data: bytes) -> None:
         """Atomically replace the journal file by a new one that holds `data`.
 
-        The old file stays open until the rename is on disk. If that fails, the next call restores
-        the old records.
+        If this fails, the journal keeps its old records. The old file stays open in that case, so
+        that a later write can restore them.
         """
         new = Path(f"{self.path}.new")
         file = os.open(new, os.O_RDWR | os.O_CREAT | os.O_TRUNC, 0o600)
@@ -201,7 +201,10 @@ def _digest(salt: bytes, data: bytes) -> bytes:
 
 
 def _derive_mask(salt: bytes) -> int:
-    """Derive from a journal's salt the 32-bit mask that is XORed with each record's length."""
+    """Derive the 32-bit XOR mask for a journal's length fields from the file's random salt.
+
+    The mask keeps bytes that other agents chose from looking like the start of a record.
+    """
     return int.from_bytes(_digest(salt, b"length")[:4], "little")
 
 

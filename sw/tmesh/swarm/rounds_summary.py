@@ -16,7 +16,10 @@ from tmesh.swarm.rounds_swarm import RoundsSwarm
 
 
 def summarise_run(swarm: RoundsSwarm, sampler: Sampler, cycles: int | None) -> Result:
-    """Build the `Result` of a finished run. `cycles` is None for a device without a core."""
+    """Build the `Result` of a finished simulation of *rounds*.
+
+    `cycles` is the number of clock cycles that the device used, or None if it counts none.
+    """
     simulation, places = swarm.simulation, range(len(swarm.decisions))
     honest = {number: simulation.agents[number] for number in swarm.honest}
     outcomes = np.full(swarm.roster.members.shape, -1)
@@ -81,9 +84,10 @@ def _collect_statements(swarm: RoundsSwarm) -> tuple[Statement, ...]:
 
 
 def _average_openings(swarm: RoundsSwarm, place: int, excluded: Collection[int]) -> FloatArray:
-    """Return each outcome's mean initial probability in the decision with the index `place`.
+    """Return the probability of each outcome of a decision, averaged over the stated evidence.
 
-    The mean is over the members that are not `excluded`, and includes Byzantine agents' lies.
+    `place` is the decision's index in the run. Agents in `excluded` are left out. Other Byzantine
+    agents count with the false evidence that they state.
     """
     beliefs, wanted = swarm.beliefs[place].copy(), swarm.plot.wanted[swarm.decisions[place].id]
     for agent, name in swarm.kinds.items():

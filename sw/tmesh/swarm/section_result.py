@@ -63,7 +63,10 @@ class Answer:
 
     @property
     def value(self) -> Any:
-        """The label, array, rotation or frames; None if undecided or inconclusive."""
+        """The swarm's result: a label, an array, a rotation or a set of frames, by kind.
+
+        It is None if the question is undecided or its result is inconclusive.
+        """
         return None if self.certificate is None else self.certificate.value
 
     @property
@@ -123,7 +126,7 @@ class Air:
 
 @dataclasses.dataclass(frozen=True, repr=False)
 class SectionResult:
-    """The result of a run with a `[question]`: the swarm's answers, the liars and the costs."""
+    """The result of a simulated run of *sections*: the swarm's answers, liars and costs."""
 
     device: str
     seed: int
@@ -193,7 +196,10 @@ class SectionResult:
 
     @property
     def quorum_connected(self) -> bool:
-        """Whether a quorum of agents stays connected when the mute Byzantine ones are removed."""
+        """Whether a quorum stays connected without the Byzantine agents that send nothing.
+
+        This is not checked for moving agents, and is then always True.
+        """
         return not self.parts or self.parts[0] >= self.genesis.deciders[""].quorum
 
     @property
@@ -208,7 +214,7 @@ class SectionResult:
 
     @property
     def disagreements(self) -> int:
-        """The number of honest agents' final values that differ from the swarm's answers."""
+        """How often an honest agent's final value differs from the swarm's, over all questions."""
         return sum(answer.disagreements for answer in self.answers)
 
     def trace_entropy(self, answer: Answer) -> tuple[tuple[int, float], ...]:
@@ -223,9 +229,10 @@ class SectionResult:
             return collapse(answer.reports, agents, faults, model, trace=True).trace
 
     def compute_entropy_limit(self, answer: Answer) -> float:
-        """Return the entropy threshold, in nats, that corresponds to an answer's angular tolerance.
+        """Return the entropy in nats below which the reports behind `answer` count as agreeing.
 
-        The state of a fused direction, attitude or frame must stay below it.
+        Fusion averages directions or rotations as density matrices, and the entropy of that average
+        measures their scatter. The limit follows from the question's angular tolerance.
         """
         size, f = 2 if answer.question.kind == "direction" else 4, self.rules.f
         hundredths = round(100 * answer.question.tolerance_degrees)

@@ -19,7 +19,10 @@ DELIVERY_KEYS = (*_FORWARD_KEYS, *_BACKWARD_KEYS)
 
 
 def find_delivery_columns(table: Table) -> list[Column]:
-    """Return the columns of delivery ratios: none, [forward], or [forward, backward]."""
+    """Return an edge list's columns for the share of frames that each link delivers.
+
+    The result has no column, one for the forward direction, or one each for forward and backward.
+    """
     forward, backward = table.find_column(_FORWARD_KEYS), table.find_column(_BACKWARD_KEYS)
     return [column for column in (forward, backward) if column] if forward else []
 
@@ -70,9 +73,9 @@ def _read_shares(table: Table, column: Column) -> list[float]:
 def _count_bursts(table: Table, channel: Column, pairs: Sequence[tuple[int, int]]) -> Counter[int]:
     """Estimate how many bursts of test frames each sender transmitted in a radio survey.
 
-    The survey has a row for each burst that a receiver heard, and none for a lost burst. The
-    estimate therefore takes the sender's link with the most rows on each channel, and sums over the
-    channels.
+    The survey has a row for each burst that a receiver heard, but does not record lost bursts. The
+    estimate assumes that, on each radio channel, the sender's best receiver heard every burst. It
+    sums these receivers' rows over the channels.
     """
     channels = [row.cells[channel.position] for row in table.rows]
     if len(set(channels)) > 1:

@@ -17,7 +17,7 @@ def quote_cell(text: str) -> str:
 
 
 def list_names(names: Sequence[str]) -> str:
-    """Quote the first few names, and count the rest."""
+    """Format names for an error message: the first few in quotes, then "and N more"."""
     listed = ", ".join(map(quote_cell, names[:_MAX_NAMES]))
     rest = len(names) - _MAX_NAMES
     return f"{listed} and {rest:,} more" if rest > 0 else listed

@@ -46,14 +46,15 @@ class Grid:
     title_lines: Sequence[int]
 
     def promote_first_row(self) -> Self:
-        """Take the first row for the header."""
+        """Return a copy in which the first data row has become the header."""
         return type(self)(self.path, self.separator, self.rows[0], self.rows[1:], self.title_lines)
 
     def to_table(self, min_columns: int, titles: Sequence[str] = ()) -> Table:
-        """Convert the grid to a `Table`. Raises `InvalidInput`.
+        """Convert these rows to a `Table` with named columns. Raises `InvalidInput`.
 
-        The column names are `titles` if given, else the file's header, else #1, #2 and so on. If
-        the file has exactly `min_columns` columns, none of them is dropped as a row index.
+        The column names are `titles` if given, else the file's header, else #1, #2 and so on. A
+        column that looks like a row index is normally dropped. It stays if the file has just the
+        `min_columns` columns that the caller needs.
         """
         header = self.header
         if titles:
@@ -96,7 +97,7 @@ def parse_grid(path: Path, text: str, known_keys: Set[str]) -> Grid:
 
 
 def is_counting(cells: Sequence[str]) -> bool:
-    """Tell whether cells count from 0 or 1, as the titles of an array's columns do."""
+    """Tell whether the cells read 0, 1, 2, … or 1, 2, 3, …, like automatic column titles."""
     return any(
         all(parse_share(cell) == number for number, cell in enumerate(cells, first))
         for first in (0, 1)
@@ -106,8 +107,9 @@ def is_counting(cells: Sequence[str]) -> bool:
 def _find_data(rows: Sequence[Row], start: int, known_keys: Set[str]) -> int:
     """Return the index of the first data row from `start` on, skipping rows of column names.
 
-    A row of words may hold column names or agent ids. It counts as data if one of its words recurs
-    in a later row, as ids do in the edge list of a connected mesh.
+    A row without numbers is ambiguous: it may hold column names, or the names of linked agents. It
+    counts as data if one of its names recurs in a later row, since an agent usually has several
+    links.
     """
     for index in range(start, min(len(rows), start + _MAX_PREAMBLE)):
         cells = rows[index].cells[: measure_width(rows[index])]
@@ -135,7 +137,10 @@ def _fits_rows(header: Row, body: Sequence[Row], known_keys: Set[str]) -> bool:
 
 
 def _find_commented_header(text: str, first_row: Row, known_keys: Set[str]) -> Row | None:
-    """Find a comment above the data that names each column, as SNAP and NumPy write it."""
+    """Return a header that is written as a comment above the data, or None.
+
+    NumPy's `savetxt` and the SNAP graph datasets write their column names that way.
+    """
     lines = text.split("\n", first_row.line - 1)[:-1]
     for number, line in reversed(list(enumerate(lines, 1))[-_MAX_PREAMBLE:]):
         if not _COMMENT_LINE.match(line):

@@ -48,7 +48,10 @@ class Row(NamedTuple):
 
 @dataclass(frozen=True)
 class Table:
-    """A file's header and rows, or a selection of them. Methods raise `InvalidInput`."""
+    """The header and rows of a table file, such as a CSV, or a selection of its rows and columns.
+
+    Methods raise `InvalidInput` if the table lacks the requested data.
+    """
 
     path: Path
     header_line: int
@@ -59,11 +62,11 @@ class Table:
     notes: list[str] = field(default_factory=list)
 
     def blame_header(self, cause: str, fix: str) -> InvalidInput:
-        """Build the error for a header that does not fit."""
+        """Build the error for a bad header, with its line, the `cause` and a suggested `fix`."""
         return blame_line(self.path, self.header_line, cause, fix)
 
     def blame_row(self, row: Row, cause: str, fix: str) -> InvalidInput:
-        """Build the error for a bad row."""
+        """Build the error for a bad row, with its line, the `cause` and a suggested `fix`."""
         return blame_line(self.path, row.line, cause, fix)
 
     @contextlib.contextmanager
@@ -80,7 +83,10 @@ class Table:
             self.notes.append(note)
 
     def find_column(self, keys: Iterable[str]) -> Column | None:
-        """Try `keys` in order, and return the column for the first that matches, or None."""
+        """Return the first column found by trying `keys` in order, or None.
+
+        A key is a column's title in normalised form, such as ``yaw`` for ``Yaw (deg)``.
+        """
         for key in keys:
             if matches := [column for column in self.columns if column.key == key]:
                 return self._require_single(matches)
@@ -109,7 +115,7 @@ class Table:
         return matches[0]
 
     def rename_columns(self, titles: Mapping[str, str]) -> Self:
-        """Replace titles, given as a mapping from old to new."""
+        """Return the table with renamed columns; `titles` maps old titles to new ones."""
         renamed = {self.require_column(old): new for old, new in titles.items()}
         columns = []
         for old in self.columns:
@@ -123,7 +129,10 @@ class Table:
         return replace(self, columns=[column for column in self.columns if column not in dropped])
 
     def keep_rows(self, column: Column, cell: str) -> Self:
-        """Keep the rows that have this text in a column. At least one must remain."""
+        """Return a table of the rows whose text in `column` equals `cell`.
+
+        Raises `InvalidInput` if no row does.
+        """
         wanted = clean_cell(cell)
         rows = [row for row in self.rows if row.cells[column.position] == wanted]
         if not rows:
@@ -133,7 +142,10 @@ class Table:
         return replace(self, rows=rows)
 
     def group_rows(self, columns: Sequence[Column]) -> dict[tuple[str, ...], Self]:
-        """Split the rows by their cells in `columns`, in order of first appearance."""
+        """Split the table into one table for each combination of values in `columns`.
+
+        The result is keyed by those values, in the order in which they first appear.
+        """
         groups: dict[tuple[str, ...], list[Row]] = {}
         for row in self.rows:
             cells = tuple(self.require_cell(row, column) for column in columns)
@@ -141,7 +153,7 @@ class Table:
         return {cells: replace(self, rows=rows) for cells, rows in groups.items()}
 
     def require_cell(self, row: Row, column: Column) -> str:
-        """Return a cell that must not be empty."""
+        """Return the text of `row` in `column`. Raises `InvalidInput` if that cell is empty."""
         if cell := row.cells[column.position]:
             return cell
         cause = f"column {quote_cell(column.title)} is empty"

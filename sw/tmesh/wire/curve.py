@@ -1,9 +1,11 @@
-"""The check that 32 bytes are an Ed25519 public key for which only its owner can sign.
+"""Checks that 32 bytes are a safe Ed25519 public key: one for which only its owner can sign.
 
-The curve −x² + y² = 1 + dx²y² over the integers modulo p = 2²⁵⁵ − 19 has 8L points, L prime
-(RFC 8032, 5.1). A signature by a point of order 1, 2, 4 or 8 can be made without a secret, and
-passes for any message. Adding such a point to a key gives a key that signs as before for some
-messages and not for others. Honest keys are multiples of the base point, so of order L.
+A key is a point of the curve −x² + y² = 1 + dx²y² over the integers modulo 2²⁵⁵ − 19. The curve has
+8L points, where L is a large prime (RFC 8032, 5.1). An honestly generated key has order L, and all
+other keys are refused, for two reasons:
+
+- For a key of order 1, 2, 4 or 8, anybody can make valid signatures without a secret.
+- The sum of such a point and an honest key is a key whose signatures verify for only some messages.
 """
 
 from functools import lru_cache
@@ -47,7 +49,10 @@ def _decode_point(key: bytes) -> Point | None:
 
 
 def _add_points(one: Point, other: Point) -> Point:
-    """Add two points (Hisil, Wong, Carter and Dawson 2008, 3.1; complete on this curve)."""
+    """Add two points of the Ed25519 curve, in extended coordinates (X, Y, Z, T).
+
+    The formula (Hisil, Wong, Carter and Dawson 2008, 3.1) holds for all pairs of points.
+    """
     a = (one[1] - one[0]) * (other[1] - other[0]) % P
     b = (one[1] + one[0]) * (other[1] + other[0]) % P
     c = 2 * one[3] * other[3] * _D % P
@@ -57,7 +62,7 @@ def _add_points(one: Point, other: Point) -> Point:
 
 
 def _double(point: Point) -> Point:
-    """Double a point (Hisil, Wong, Carter and Dawson 2008, 3.3)."""
+    """Add a point of the Ed25519 curve to itself (Hisil, Wong, Carter and Dawson 2008, 3.3)."""
     a, b = point[0] * point[0] % P, point[1] * point[1] % P
     h, g = a + b, a - b
     e = h - (point[0] + point[1]) ** 2 % P

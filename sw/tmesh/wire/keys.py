@@ -73,11 +73,12 @@ class Signer:
 
 
 class KeySet:
-    """The public keys (32 bytes each) of all agents, in the order of their numbers.
+    """The Ed25519 public keys of all agents, 32 bytes each, in the order of the agents' numbers.
 
-    Raises `InvalidInput` for two equal keys, because one agent would count twice. It also does for
-    a key outside of the group of the base point (`tmesh.wire.curve`), because others could sign
-    for it. Signatures count only in one `swarm`, whose id has 32 bytes.
+    It accepts only signatures that were made for the swarm with the 32-byte id `swarm`.
+
+    Raises `InvalidInput` for two equal keys, because one agent would then count twice. It also
+    refuses weak keys, whose signatures others could forge; see `tmesh.wire.curve`.
     """
 
     #: The keys for aggregate votes, which a genesis with that rule sets.
@@ -140,14 +141,15 @@ class KeySet:
     def verify(self, author: int, message: bytes, signature: bytes) -> bool:
         """Return whether agent `author` signed the message in this swarm.
 
-        OpenSSL does the cofactorless Ed25519 check of RFC 8032, 5.1.7. In the RFC's notation, it
-        requires S < L, and that [S]B − [k]A encodes to exactly the bytes of R. A non-canonical R is
-        therefore refused, and so is one outside the base point's group.
+        The check is OpenSSL's cofactorless Ed25519 verification (RFC 8032, 5.1.7). It refuses
+        signatures that are not encoded canonically, or whose curve point is outside the prime-order
+        subgroup.
         """
+        # In the RFC's notation: S < L, and [S]B − [k]A encodes to exactly the bytes of R.
         return author in self.holding(message, {author: signature})
 
     def holding(self, message: bytes, signed: Mapping[int, bytes]) -> dict[int, bytes]:
-        """Return the entries of `signed`, by author, that are valid signatures of `message`."""
+        """Filter `signed`, a dict of signatures by author, to the valid signatures of `message`."""
         valid = self._select_valid(self.swarm + message, signed)
         may_be_old = self.swarm == NO_SWARM and message.startswith(_FIRST_RELEASE)
         if may_be_old and len(valid) < len(signed):
@@ -163,9 +165,9 @@ class KeySet:
         return False
 
     def record_check(self, signature: bytes, subject: object) -> None:
-        """Remember that a signature of `subject` was verified, so that it is not checked again.
+        """Let a subclass remember that a signature of `subject` is valid, to skip later checks.
 
-        This class does nothing. A simulation's key set overrides it with a cache.
+        The base class does nothing. The key set of a simulation overrides this with a cache.
         """
 
     def _select_valid(self, message: bytes, signed: Mapping[int, bytes]) -> dict[int, bytes]:
