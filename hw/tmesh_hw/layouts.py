@@ -25,21 +25,27 @@ def place_layout(rows: int) -> data.StructLayout:
 
 
 def slot_layout(row: int) -> data.StructLayout:
-    """Return the layout of a slot: one lane's operation in a bundle. `row`: bits of a row address.
+    """Return the bit layout of one lane's operation in a GOSSIP bundle.
 
-    own: the row of the state to update, in the lane's memory bank. other, bank: the address of the
-    partner's state. second: use the operator's coefficients for the second agent. double: then also
-    update the partner from the same old values, with the second agent's coefficients. The partner
-    must be in the same bank.
+    The operation updates a stored state by combining it with a partner state. `row` is the width of
+    a row address in bits. The fields are:
+
+    - own: the row of the state to update, in the lane's memory bank.
+    - other, bank: the row and the bank of the partner.
+    - second: treat the state as the operator's second qubit, instead of its first.
+    - double: also update the partner, as the second qubit, from the same old values. The partner
+      must then be in the lane's bank.
+    - valid: the operation is enabled.
     """
     return data.StructLayout({**packets.SLOT, "own": row, "other": row})
 
 
 def issued_layout(row: int) -> data.StructLayout:
-    """Return the layout of a lane's operation as it is issued: `slot_layout` and a flag `repeat`.
+    """Return the layout of a gossip operation as it enters a lane's pipeline.
 
-    An operation that updates both agents is issued twice. `repeat` marks the second issue, which
-    reuses the states that the first one read.
+    It has the fields of `slot_layout`, and a flag `repeat`. An operation that updates both of its
+    agents enters twice. `repeat` marks the second pass, which reuses the states that the first one
+    read.
     """
     members = dict(slot_layout(row))
     return data.StructLayout({**{n: f.shape for n, f in members.items()}, "repeat": 1})

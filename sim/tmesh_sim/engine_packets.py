@@ -45,7 +45,10 @@ def packet(
     tag: int = 0,
     version: int = packets.VERSION,
 ) -> Words:
-    """Build one packet (words, link/32) from a command, its argument and a body of integers."""
+    """Build a command packet for the engine, from a command, its argument and a body of integers.
+
+    The result has one row for each word of `config.link` bits, split into 32-bit integers.
+    """
     parts = config.link // 32
     header = np.array([(command, version, tag, argument)], dtype=packets.HEADER).view(np.uint32)
     integers = np.asarray(body, dtype=np.int64).astype(np.uint32)
@@ -195,10 +198,10 @@ def list_refused(config: CoreConfig) -> Iterator[tuple[int, int, IntArray]]:
 def _draw_rounds(
     rng: np.random.Generator, places: list[int], parts: int, count: int
 ) -> Iterator[tuple[int, int, list[int]]]:
-    """Draw UPDATE, INTERFERE, EVOLVE and OBSERVE commands: first valid ones, then invalid ones.
+    """Generate random UPDATE, INTERFERE, EVOLVE and OBSERVE commands, valid and invalid.
 
-    All use the few state addresses in `places`, so most depend on the results of earlier commands.
-    Unused bits of their options are random, since the engine must ignore them.
+    The valid ones all use the few state addresses in `places`, so most depend on the results of
+    earlier commands. Unused option bits are set at random, to test that the engine ignores them.
     """
     width, rest = sum(packets.ROUND.values()), random.Random(count)
 
@@ -252,9 +255,10 @@ def _draw_audits(
 def _draw_matrices(
     rng: np.random.Generator, config: CoreConfig, count: int
 ) -> Iterator[tuple[int, int, IntArray]]:
-    """Draw `count` random MATRIX commands, and one with an opcode that the test engine lacks.
+    """Generate `count` random MATRIX commands, and one with an opcode that the test engine lacks.
 
-    In every fifth command the operator is nearly zero, so that its result cannot be normalised.
+    Every fifth command has an operator that is nearly zero, to test results that are too small to
+    normalise.
     """
     known = [code for code in Opcode if code.available(config)] or [Opcode.KRON]
     unit, diagonal = 1 << config.f, np.arange(4)
@@ -269,11 +273,13 @@ def _draw_matrices(
 
 
 def sections(config: CoreConfig, rng: np.random.Generator, count: int) -> tuple[IntArray, IntArray]:
-    """Draw an engine's test vectors: rows of input words, and the expected rows of reply words.
+    """Generate random test vectors for an engine: its input words, and the expected reply words.
 
-    The input consists of independent runs of equal length, each of which loads new operators and
-    states. `count` is the approximate total of gossip bundles in all runs. There are four runs for
-    a `count` up to 399, and more for a larger one.
+    Both arrays have a row for each word, whose last column marks the end of a packet. The input is
+    a series of equally long, independent tests, each of which loads new operators and states.
+
+    `count` sets the size: it is roughly the number of distinct GOSSIP bundles in all tests. There
+    are four tests for a `count` below 400, and more for a larger one.
     """
     model = EngineModel(config, DIGEST)
     sent: list[IntArray] = []

@@ -92,7 +92,7 @@ class Noise:
         self.inputs = [0, 0]
 
     def write(self, data: bytes) -> None:
-        """Feed the frames of `data` to the board, each after some bad frames."""
+        """Send the frames in `data` to the simulated board, with several bad frames before each."""
         data = self._insert_bad_frames(data, 0)
         came = b""
         while data:
@@ -101,7 +101,7 @@ class Noise:
         self._rest += came
 
     def read(self) -> bytes:
-        """Run the board for a moment, and return its complete frames, each after a bad frame."""
+        """Simulate the board briefly; return the frames it sent, with a bad frame before each."""
         _, came = self._board.clock(b"")
         whole, end, self._rest = (self._rest + came).rpartition(b"\0")
         return self._insert_bad_frames(whole + end, 1)
@@ -150,7 +150,10 @@ def fuzz(board: VerilatedBytes, inputs: int, seed: int) -> tuple[list[int], int,
 
 
 def report(inputs: int, seed: int) -> None:
-    """Run the fuzzer, and print the counts of bad frames, words and wrong words."""
+    """Fuzz the link to a simulated board with at least `inputs` bad frames each way.
+
+    Prints the numbers of bad frames, of data words sent, and of words that came back wrong.
+    """
     (there, back), words, wrong = fuzz(loopback_board(WORD, depth=32), inputs, seed)
     print(
         f"bad frames to the board {there:,}, to the host {back:,}; words {words:,}, wrong {wrong}"

@@ -17,10 +17,10 @@ _lock = threading.Lock()
 def compiled(function: Callable[P, R]) -> Callable[P, R]:
     """Decorate `function` so that Numba compiles it at its first call, and caches the code.
 
-    ``njit(cache=True)`` looks for a folder that it can write while its module is imported, and
-    refuses to be imported without one. Here the search happens at the first call and in
-    `tmesh.files.cache_folder`. If the folder is missing or full, the function is compiled without
-    being kept. Numba itself, which takes a second to import, waits for the first call too.
+    Numba's own ``njit(cache=True)`` makes the import of a module fail if no cache folder is
+    writable. This decorator instead waits for the first call, and caches in
+    `tmesh.files.cache_folder`. If that folder is missing or full, it compiles without caching.
+    Importing Numba takes a second, so that is also put off until the first call.
     """
 
     @functools.cache

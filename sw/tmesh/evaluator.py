@@ -40,10 +40,11 @@ class Evaluator:
         self.spent = Spent()
 
     def results(self, asked: Sequence[Compute]) -> list[list[int]]:
-        """Compute a list of results for each request in `asked`, to pass to `Agent.computed`.
+        """Run the agents' `Compute` requests on the device, and return a list of results for each.
 
-        An update gives an opinion in units of 2⁻ᶠ, and an audit gives whether the claimed opinion
-        is right. Identical requests are computed once.
+        An update's result is the new opinion, as a fixed-point integer. An audit's result says
+        whether the claimed opinion is right. Identical updates or audits are computed only once.
+        Pass each list to `Agent.computed`.
         """
         updates = dict.fromkeys(
             work for effect in asked if effect.claimed is None for work in effect.works
@@ -84,7 +85,11 @@ class Evaluator:
         return verdicts
 
     def _group_works(self, works: list[Work]) -> Iterator[_Batch]:
-        """Group opinion updates by amplification rule; yield the arrays for each device call."""
+        """Split opinion updates into batches, so that one device call can compute each batch.
+
+        The updates of a batch all amplify in the same way. Each batch is yielded as its indices in
+        `works`, the agents' own opinions, their neighbours' opinions, and the call's options.
+        """
         groups: dict[int, list[int]] = {}
         for place, work in enumerate(works):
             groups.setdefault(work.order, []).append(place)

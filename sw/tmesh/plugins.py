@@ -50,7 +50,11 @@ def named(key: str, name: str, base: type, built_in: Mapping[str, type]) -> Any:
 
 
 def beside(source: Path, name: str) -> str:
-    """Rewrite `module:Class` to `path.py:Class` if the module's file lies beside `source`."""
+    """Resolve a plug-in's class name against the folder of the file `source`.
+
+    If `name` is `module:Class` and that folder has `module.py`, returns `folder/module.py:Class`.
+    Otherwise returns `name` unchanged.
+    """
     module, separator, attribute = name.rpartition(":")
     path = source.parent / f"{module.removesuffix('.py')}.py"
     return f"{path}:{attribute}" if separator and path.is_file() else name
@@ -63,13 +67,19 @@ def list_sources(classes: Iterable[type]) -> list[Path]:
 
 
 def digest(classes: Iterable[type]) -> str:
-    """Hash the user's source files behind these classes, as loaded, to 16 hexadecimal digits."""
+    """Return a hash, as 16 hexadecimal digits, of the user's source files that define `classes`.
+
+    It covers the files as they were when loaded, so later edits do not change it.
+    """
     bases = (base for cls in classes for base in _list_user_classes(cls))
     return digest_bytes("".join("".join(_digest_sources(base).values()) for base in bases).encode())
 
 
 def blame_plugin(error: BaseException) -> str | None:
-    """Describe an exception by the innermost plug-in line of its traceback, or return None."""
+    """Return an error message that names the line of a user's plug-in where `error` arose.
+
+    Returns None if the traceback passes through no plug-in.
+    """
     for frame, line in reversed(list(traceback.walk_tb(error.__traceback__))):
         if frame.f_globals.get("__name__") in _user_modules:
             place = f"{frame.f_code.co_filename}: line {line}"
@@ -122,7 +132,10 @@ def _digest_sources(cls: type) -> dict[Path, str]:
 
 
 def _load_module(name: str) -> ModuleType:
-    """Import a module by name, or execute a `.py` file, again only if its content has changed."""
+    """Import a module by name, or execute a `.py` file as a module.
+
+    A file that was loaded before is executed again only if its content has changed.
+    """
     if not name.endswith(".py"):
         return importlib.import_module(name)
     path = Path(name).resolve()

@@ -15,7 +15,10 @@ Timer = tuple[bytes, int]
 
 @dataclasses.dataclass(frozen=True)
 class Send:
-    """Effect that sends bytes to another agent. They may be lost, delayed or duplicated."""
+    """An agent's request that its host send bytes to another agent.
+
+    The message may be lost, delayed or duplicated.
+    """
 
     to: int
     message: bytes
@@ -30,7 +33,10 @@ class Broadcast:
 
 @dataclasses.dataclass(frozen=True)
 class SetTimer:
-    """Effect that has the host call `expire(timer)` after `seconds`. A restart drops all timers."""
+    """An agent's request that its host call the agent's `expire(timer)` after `seconds`.
+
+    Timers do not survive a restart.
+    """
 
     seconds: float
     timer: Timer

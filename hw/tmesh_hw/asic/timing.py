@@ -40,10 +40,13 @@ def find_timer() -> None:
 
 
 def rate(netlist: Netlist, lengths: FloatArray, corner: str) -> float:
-    """Return the highest clock in MHz for paths between registers, including clock skew.
+    """Return a placed block's highest clock rate in MHz, from timing analysis with OpenSTA.
 
-    lengths: the nets' lengths in µm. corner: a key of `CORNERS`. Raises `ToolError` if OpenSTA
-    warns, because it would continue with a part of a file.
+    The analysis covers the paths between registers, and includes clock skew. `lengths` has each
+    net's length in µm. `corner` names the process corner, a key of `CORNERS`.
+
+    Raises `ToolError` even if OpenSTA only warns, because it may then have skipped part of an input
+    file.
     """
     with tempfile.TemporaryDirectory() as place:
         verilog, wires, script = (Path(place, f"block.{kind}") for kind in ("v", "spef", "tcl"))
@@ -71,10 +74,10 @@ def rate(netlist: Netlist, lengths: FloatArray, corner: str) -> float:
 
 
 def _wire(net: Net, length: float) -> str:
-    """Return a net's parasitics in SPEF.
+    """Describe a net's resistance and capacitance in SPEF, the format that OpenSTA reads.
 
-    Every load is `length` µm from the driver. Half of the capacitance is at the driver, and the
-    rest at the loads.
+    The model puts every load at `length` µm from the net's driver. Half of the capacitance is at
+    the driver, and the loads share the rest.
     """
     driver, *loads = net.pins
     whole = CAPACITANCE * length

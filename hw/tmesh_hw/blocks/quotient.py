@@ -93,13 +93,18 @@ class Quotient(wiring.Component):
     def interval(self, squarings: int = 0) -> float:
         """Return the mean cycles between input vectors at full throughput.
 
-        A vector needs 1 + `squarings` divisions, and each occupies the divider for three cycles.
-        The rate is lower if the limit `vectors`, on vectors in progress, is reached.
+        A vector needs one division, plus one for each of its `squarings` (purification steps). Each
+        division occupies the divider for three cycles. The interval is longer if `self.vectors`,
+        the limit on vectors in progress, is too small to keep the divider busy.
         """
         return max(3 * (squarings + 1), (self.latency(squarings) + 2) / self.vectors)
 
     def model(self, n: IntArray, d: IntArray, squarings: int) -> tuple[IntArray, BoolArray]:
-        """Return the vectors (m, 3) and saturation flags for integers `n` (m, 3) and `d` (m,)."""
+        """Compute in software the exact outputs of this block: Bloch vectors and saturation flags.
+
+        The integer numerators `n` (m, 3) are divided by the denominators `d` (m,). Each resulting
+        vector is then purified `squarings` times.
+        """
         never = np.zeros(len(d), dtype=np.bool_)
         fraction = fractions.Fraction(n, d, never, never)
         return fractions.settle(fraction, squarings, self.f)
@@ -131,11 +136,11 @@ class Quotient(wiring.Component):
         return m
 
     def _enter(self, m: Module, stages: "_Stages", into: Signal) -> tuple[Signal, Signal]:
-        """Feed the pipelined divider, and return its dividend and divisor registers.
+        """Add the input stage of the pipelined divider; return its dividend and divisor registers.
 
-        A vector that loops back for another division has priority over a new input.
-
-        into: the address in the output's reorder buffer that the next new vector gets.
+        Purifying a vector takes further divisions, so results can loop back to this stage. They
+        have priority over new inputs, and vectors may thus finish out of order. `into` is the
+        address that the next new vector gets in the buffer that restores their order.
         """
         f, i, tags, vectors = self.f, self.i.payload, stages.tags, self.vectors
         value = Signal(signed(2 * f + 8), reset_less=True)
@@ -189,9 +194,9 @@ class Quotient(wiring.Component):
     def _keep(self, m: Module, stages: "_Stages", into: Signal) -> None:
         """Add the reorder buffer, which outputs finished vectors in the order of their inputs.
 
-        The input fields ``carry`` and ``saturated`` bypass the divider, and wait in this buffer.
-
-        into: driven with the buffer address that the next input gets.
+        The input fields ``carry`` and ``saturated`` are not needed for dividing, so they wait in
+        this buffer for their vector. This method drives `into` with the buffer address of the next
+        input.
         """
         i, tags, vectors = self.i.payload, stages.tags, self.vectors
         enters, leaves = self.i.valid & self.i.ready, self.o.valid & self.o.ready
@@ -295,9 +300,10 @@ class Quotient(wiring.Component):
                 m.d.sync += stages.tags[self._rounded].saturated.eq(1)
 
     def _measure(self, m: Module, platform: Any, stages: "_Stages") -> None:
-        """Accumulate |r|² − 1 in ``stages.excess``, for the Bloch vector r that leaves the divider.
+        """Add the logic that computes |r|² − 1 for each Bloch vector r that leaves the divider.
 
-        Later stages need it for the next divisor, 1 + |r|², or to scale r back to length 1.
+        The result goes to ``stages.excess``. It serves two purposes: purifying r divides it by 1 +
+        |r|², and a finished r that is longer than 1 must be scaled back.
         """
         first = stages.r[self._rounded]
         product = vendor_of(platform).multiply(m, first, first)

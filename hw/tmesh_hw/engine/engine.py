@@ -1,4 +1,4 @@
-"""The engine, which executes command packets on resident states and sends replies."""
+"""The engine: hardware that executes command packets on states in its memory, and replies."""
 
 import dataclasses
 import operator
@@ -46,17 +46,17 @@ class StateParts:
 class Parts:
     """An engine's submodules, and the signals between them and its control FSM.
 
-    The signals describe the current command:
+    Each signal describes the command that the FSM is handling.
 
     Members
     -------
-    status: the status for its reply
-    ended: its packet has been read to the end
-    streams: the words of its packet are being passed to the gossip lanes
-    reads, writes: it is reading, or writing, an agent's stored state
-    arrived: the stored state that it reads has arrived from memory
-    asks: it is being offered to the submodule `matrices`
-    skipped: the number of steps that the submodule `sweeps` skipped for it
+    status: the status code for the command's reply
+    ended: the command's packet has been read to the end
+    streams: the packet's words are being passed to the gossip lanes
+    reads, writes: the command is reading, or writing, an agent's stored state
+    arrived: the state being read has arrived from memory
+    asks: the command is waiting for the submodule `matrices` to accept it
+    skipped: the number of gossip steps that the submodule `sweeps` skipped during the command
     """
 
     decoder: Decoder
@@ -82,15 +82,16 @@ class Engine(wiring.Component):
     """The hardware that executes the host's command packets (`tmesh.isa`), and replies in order.
 
     A GOSSIP command combines stored states, at one bundle per cycle if the input words are wide
-    enough. Its reply follows when the last result is stored. Switching to another operator first
-    costs 96 cycles.
+    enough. Its reply follows when the last result is stored. A GOSSIP that uses a different
+    operator than the previous one first spends 96 cycles loading it.
 
     Two units are pipelined: `Rounds`, for UPDATE and related commands, and `MatrixPort`, for
-    MATRIX. Consecutive commands for the same one overlap. Any other command waits until both are
-    idle, and then needs a cycle for each of its words and a few more.
+    MATRIX. Consecutive commands for the same unit overlap. Any other command waits until both units
+    are idle, and then takes one cycle per packet word, plus a few cycles.
 
-    A SWEEP command lasts until its last result is stored. A SPECTRA command has exclusive use of
-    `MatrixPort`, which contains the eigensolver.
+    A SWEEP command, which gossips along stored mesh links, lasts until its last result is stored. A
+    SPECTRA command, which finds the eigenvalues of many matrices, has exclusive use of the
+    eigensolver in `MatrixPort`.
 
     Parameters
     ----------
@@ -111,10 +112,10 @@ class Engine(wiring.Component):
 
     @property
     def interval(self) -> float:
-        """The clock cycles per gossip update, at full rate.
+        """The clock cycles that the engine needs for each gossip update, at full throughput.
 
-        An update is one new state in a GOSSIP command. In an engine without gossip lanes, it is the
-        step along one mesh link in a SWEEP command.
+        If the engine has gossip lanes, an update is one new state computed by a GOSSIP command.
+        Otherwise it is the processing of one mesh link by a SWEEP command.
         """
         lanes = self.config.gossip_lanes
         return 1 / lanes if lanes else SweepUnit.interval
@@ -295,7 +296,7 @@ class Engine(wiring.Component):
                     m.next = "START"
 
     def _start(self, m: Module, parts: Parts) -> None:
-        """Add the control FSM's dispatch: go from START to the state that handles each command."""
+        """Add the dispatch logic, which takes the control FSM to a new command's first state."""
         header, rounds, command = parts.decoder.o, parts.rounds, parts.decoder.o.payload.command
         if states := parts.states:
             m.d.sync += states.bundles.start.eq(1)
@@ -342,7 +343,11 @@ class Engine(wiring.Component):
                 m.next = "EXECUTE"
 
     def _stream_bundles(self, m: Module, parts: Parts, states: StateParts) -> None:
-        """Add the FSM states of a GOSSIP: load the operator, stream bundles, and drain."""
+        """Add the states of the control FSM that execute a GOSSIP command.
+
+        They load the command's operator, pass the packet's bundles to the lanes, and wait until all
+        results are stored.
+        """
         bundles = states.bundles
         with m.State("LOAD"):
             m.d.comb += states.operators.loads.eq(1)
@@ -356,7 +361,10 @@ class Engine(wiring.Component):
             m.next = "REPLY"
 
     def _await_sweeps(self, m: Module, parts: Parts, sweeps: SweepUnit) -> None:
-        """Add the FSM states that pass a command to the unit `sweeps`, and wait for its answer."""
+        """Add the control FSM's states that hand a command to `sweeps`, and wait for its answer.
+
+        `sweeps` is the unit that gossips along stored mesh links, in the command SWEEP.
+        """
         with m.State("ASK_SWEEPS"):
             m.d.comb += sweeps.i.valid.eq(1)
             with m.If(sweeps.i.ready):
@@ -370,9 +378,10 @@ class Engine(wiring.Component):
             m.next = "REPLY"
 
     def _await_spectra(self, m: Module, parts: Parts, spectra: SpectraPort) -> None:
-        """Add the FSM state that passes a SPECTRA packet's matrices to `spectra`.
+        """Add the control FSM's state for SPECTRA, the command that finds many matrices' spectra.
 
-        The state ends when `spectra` reports whether the packet had the right length.
+        In this state, the unit `spectra` reads the matrices from the packet. The state ends when
+        that unit reports whether the packet had the right length.
         """
         words, verdict = parts.decoder.body, spectra.o_verdict
         with m.State("SPECTRA"):
@@ -475,7 +484,8 @@ class Engine(wiring.Component):
     def _connect_rounds(self, m: Module, parts: Parts, rounds: Rounds, states: StateParts) -> None:
         """Connect the `Rounds` unit, which executes UPDATE and related commands, to the engine.
 
-        While that unit is busy, it addresses the operator memory and supplies the replies.
+        While that unit is busy, it controls the read address of the memory of operators, and it is
+        the source of the engine's replies.
         """
         header, replies = parts.decoder.o.payload, parts.replies
         m.d.comb += [
@@ -514,7 +524,7 @@ class Engine(wiring.Component):
             ]
 
     def _connect_sweeps(self, m: Module, parts: Parts, sweeps: SweepUnit) -> None:
-        """Drive the sweep unit's command input from the current packet's header and body."""
+        """Wire the current packet's header and body to `sweeps`, the unit that executes SWEEP."""
         header, command = parts.decoder.o.payload, sweeps.i.payload
         body = parts.body.last(Command.WRITE_LINK.spec.integers)
         m.d.comb += [
@@ -529,9 +539,10 @@ class Engine(wiring.Component):
     def _connect_spectra(
         self, m: Module, parts: Parts, spectra: SpectraPort, matrices: MatrixPort
     ) -> None:
-        """Connect `spectra`, which uses the eigensolver in `matrices` during a SPECTRA command.
+        """Connect the unit `spectra`, whose command SPECTRA finds the eigenvalues of many matrices.
 
-        All of the engine's replies pass through `spectra`, so that it can append its results.
+        During that command, it borrows the eigensolver of the unit `matrices`. All of the engine's
+        replies pass through `spectra`, so that it can append its results to a SPECTRA reply.
         """
         words, replies, answer = parts.decoder.body, parts.replies, matrices.o.payload
         command, result = matrices.i.payload.command, spectra.i_results.payload

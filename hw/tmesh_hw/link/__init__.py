@@ -1,4 +1,4 @@
-"""The link to the host: reliable frames over any byte transport, and a serial line for them."""
+"""Gateware for a board's link to the host: reliable framing over any byte stream, and a UART."""
 
 from .cobs import CobsDecoder, CobsEncoder
 from .link import Link

@@ -1,4 +1,4 @@
-"""LUT memory that holds a matrix operand beside the multipliers that read it."""
+"""Small LUT memories that give each multiplier its own copy of the matrix entries it needs."""
 
 import itertools
 from typing import Any

@@ -65,7 +65,7 @@ class TwoBodyDatapath(wiring.Component):
 
     @property
     def interval(self) -> int:
-        """Cycles between EVOLVE commands."""
+        """The clock cycles between the starts of consecutive EVOLVE operations, at full rate."""
         return self._mac.interval(True)
 
     @property
@@ -136,14 +136,14 @@ class TwoBodyDatapath(wiring.Component):
         return m
 
     def _grant(self, m: Module, to_normalise: stream.Interface, done: ValueLike) -> None:
-        """Let the matrix multiplier start a result only if the later stages will have room for it.
+        """Add the flow control that lets the matrix multiplier start its next product.
 
-        The multiplier cannot stall once it has started. Some results are normalised afterwards, and
-        the others are only rounded. The two kinds are never in flight together, which keeps replies
-        in order.
+        The multiplier cannot stall once it has started, so it must wait until the later stages are
+        sure to have room. Depending on the opcode, a product is then normalised, or only rounded.
+        Products of these two kinds are never in flight together, which keeps replies in order.
 
-        to_normalise: the input stream of the normalising stage.
-        done: high when a result that was only rounded leaves.
+        `to_normalise` is the input stream of the normalising stage. `done` is high when a product
+        that was only rounded leaves the datapath.
         """
         start, leaves = self._mac.next, self._normalise.o
         kind = start.payload.carry

@@ -26,7 +26,10 @@ from amaranth.lib import data
 
 
 class Register(enum.IntEnum):
-    """An instruction's register field: the multiplier's second factor, or the target of STORE."""
+    """The 16-bit registers that a microcode instruction can select.
+
+    The selected register is the multiplier's second factor, or the target of a STORE operation.
+    """
 
     ONE = 0  #: 1
     UNIT = 1  #: 2ᶠ, the number 1 in Q(2, f)
@@ -47,7 +50,10 @@ class Register(enum.IntEnum):
 
 
 class Operand(enum.IntEnum):
-    """An instruction's operand field: the multiplier's first factor, of 16 bits with sign."""
+    """The sources from which a microcode instruction can take the multiplier's first factor.
+
+    The factor is a signed 16-bit number.
+    """
 
     MEMORY = 0  #: M
     IMMEDIATE = 1
@@ -59,9 +65,10 @@ class Operand(enum.IntEnum):
 
 
 class Operation(enum.IntEnum):
-    """An instruction's arithmetic operation, on the accumulator A unless it names another register.
+    """The arithmetic operations that a microcode instruction can perform.
 
-    In the members' comments, p is the multiplier's product.
+    Most write their result to the accumulator A. The comment beside each member gives that result,
+    or names another target register. In those comments, p is the multiplier's product.
     """
 
     KEEP = 0
@@ -95,7 +102,10 @@ class Operation(enum.IntEnum):
 
 
 class Access(enum.IntEnum):
-    """An instruction's memory access. The register M holds the word read until the next access."""
+    """The memory accesses that a microcode instruction can make.
+
+    A word that is read stays in the register M until the next access.
+    """
 
     NONE = 0
     READ = 1  #: at P
@@ -106,9 +116,9 @@ class Access(enum.IntEnum):
 
 
 class Flow(enum.IntEnum):
-    """An instruction's control flow: a jump, call, loop or stream transfer.
+    """The control-flow actions of a microcode instruction: jumps, calls, loops, input and output.
 
-    The target of a jump is the instruction's immediate.
+    A jump takes its target address from the instruction's immediate field.
     """
 
     NEXT = 0

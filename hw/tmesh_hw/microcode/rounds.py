@@ -374,11 +374,13 @@ class Rounds(Macros):
         p.branch(Flow.RETURN)
 
     def _least_weight(self, operation: Operation) -> None:
-        """Emit an instruction that adds or subtracts the smallest divisor that EVOLVE accepts.
+        """Emit an instruction that adds EVOLVE's minimum trace to the accumulator, or subtracts it.
 
-        `operation` says which of the two is done to the accumulator. The divisor is
-        `fractions.least_weight`. Raises `InvalidInput` if it differs from the constant that the
-        microcode can form.
+        `operation` is ADD or SUBTRACT. The command EVOLVE divides states by their trace, and fails
+        if that is below the minimum, `fractions.least_weight`.
+
+        The instruction forms the minimum as a product of two built-in constants. Raises
+        `InvalidInput` if that product is not the right value for the configured number format.
         """
         product = (1 << self._config.f) * layout.OPERATOR
         if fractions.least_weight(self._config.f) != product:
@@ -393,9 +395,10 @@ class Rounds(Macros):
         self._p.branch(Flow.IF_ODD, label)
 
     def _form(self, row: int) -> None:
-        """Emit code that points the address register P at coefficients of an EVOLVE's operator.
+        """Emit microcode that points the address register P at one row of a stored operator.
 
-        `row` selects one of the operator's eight rows of coefficients.
+        The operator is the one that the current EVOLVE command applies. It is stored as eight rows
+        of coefficients, and `row` selects one.
         """
         self._p.load(Register.FORM)
         self._p.add(row * layout.ROW)

@@ -35,7 +35,10 @@ class Pipeline:
         self.retimed = self._vendor.retimes
 
     def stage(self, *statements: Any) -> None:
-        """Add the assignments `statements` as one pipeline stage; combinational for a simulator."""
+        """Add the assignments `statements` as one registered pipeline stage.
+
+        In a build for a simulator they are combinational, and `end` adds the delay instead.
+        """
         self._m.d["comb" if self.retimed else "sync"] += statements
 
     def register(self, value: ValueLike) -> Value:

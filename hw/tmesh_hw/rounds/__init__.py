@@ -1,6 +1,7 @@
-"""The pipeline for UPDATE and similar commands, which compute a Bloch vector from others.
+"""The hardware pipeline for UPDATE and similar commands, which compute an agent's new state.
 
-Its stages read the agents' states, combine them, divide, and store the result.
+Its stages read the Bloch vectors of several agents, combine them, normalise the result by a
+division, and store it.
 """
 
 from .auditor import Auditor

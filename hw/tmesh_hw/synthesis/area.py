@@ -21,7 +21,7 @@ LUT, FF, DSP, BRAM = "LUT4", "TRELLIS_FF", "MULT18X18D", "DP16KD"
 def ecp5_cells(
     component: wiring.Component, passes: tuple[str, ...] = Ecp5.synthesis
 ) -> dict[str, int]:
-    """Synthesise `component` for ECP5 with `passes`, and count its cells by type."""
+    """Synthesise `component` for ECP5 with the Yosys commands `passes`; count its cells by type."""
     report = yosys.run(to_rtlil(component, Ecp5()), *passes, "tee -o {out} stat -json")
     cells: dict[str, int] = json.loads(report)["design"]["num_cells_by_type"]
     return cells

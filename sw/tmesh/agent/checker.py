@@ -82,7 +82,7 @@ class Checker:
         return self._rules.sampled and height <= statement.round
 
     def resume(self, found: Checked) -> None:
-        """Continue the spot checks of earlier statements that paused because some were missing.
+        """Continue the spot checks that were paused because older statements had not arrived yet.
 
         Accepted statements and fraud proofs are appended to `found`.
         """
@@ -90,10 +90,11 @@ class Checker:
             self._run(self.spots.waiting(), found)
 
     def retry(self, found: Checked) -> None:
-        """Recheck the queued statements of round 0, after this agent learns of a new lock.
+        """Recheck the statements of round 0 that were waiting for this agent to learn of a lock.
 
-        Such a statement may start from a locked outcome, and is accepted only once that lock is
-        known. Accepted statements and fraud proofs are appended to `found`.
+        An author may begin an epoch from a locked outcome instead of its evidence. This agent
+        queues such a statement until it knows that lock too. Accepted statements and fraud proofs
+        are appended to `found`.
         """
         openings = [
             self.history.waiting(agent, 0) for agent in range(len(self._context.genesis.keys))
@@ -128,11 +129,13 @@ class Checker:
         self._run(self.history.followers(statement), found)
 
     def turn(self, before: int, author: int, count: int, heard: Sequence[int]) -> tuple[int, Toss]:
-        """Work out which opinions `author` must amplify in round `count`, and which ties it breaks.
+        """Work out how `author` must amplify its opinions, and use the coin, in round `count`.
 
         `before` is a bitmask of the opinions that the author amplified in the previous round.
-        `heard` lists the neighbours that it cites now. Returns the new bitmask, and a `Toss` that
-        names the tied opinions whose sign the coin sets.
+        `heard` lists the neighbours whose statements it cites in this round.
+
+        Returns a bitmask of the opinions to amplify, and a `Toss` with the tied opinions that take
+        their sign from the coin.
         """
         frontier = self.history.frontier(author, count, heard)
         amplified = self._rules.amplified(before, frontier, count)
@@ -143,10 +146,12 @@ class Checker:
     ) -> Toss:
         """Work out which of an author's opinions take their sign from the coin in round `count`.
 
-        Only tied opinions that the author starts to amplify in this round qualify. `begun` is a
-        bitmask of the opinions that it starts to amplify. `heard` lists the neighbours that it
-        cites, and `frontier` is the result of its frontier test. Returns `NO_TOSS` if no opinion
-        qualifies.
+        Only tied opinions that the author starts to amplify in this round qualify. Returns
+        `NO_TOSS` if there are none.
+
+        - begun: a bitmask of all opinions that the author starts to amplify.
+        - heard: the neighbours whose statements the author cites.
+        - frontier: the result of the author's frontier test.
         """
         coin = self._rules.coin
         if coin.leader is None or count != coin.tossed or not begun:
@@ -177,10 +182,10 @@ class Checker:
         found.admitted.append(statement)
 
     def _find_shared_entry(self, statement: Statement) -> Entry | None:
-        """Look up a statement in the cache of checked statements that a process's agents share.
+        """Return the cached result of another agent's check of `statement`, or None.
 
-        A hit saves this agent from repeating the check. Returns None on a miss. The cache is
-        consulted only at audit level `closure`.
+        Agents that run in one process share this cache, so that only one of them has to check each
+        statement. At any audit level other than `closure`, the result is always None.
         """
         entries = self._context.memo.entries
         return entries.get(statement.id) if self._rules.closure else None
@@ -244,10 +249,13 @@ class Checker:
         return True
 
     def _opening_holds(self, statement: Statement, found: Checked) -> bool:
-        """Tell whether a statement of round 0 is legal, and leaves its author's evidence unchanged.
+        """Tell whether an author's initial statement (round 0) is legal and consistent.
 
-        If not, a fraud proof is appended to `found`. Such a statement may start from a locked
-        outcome instead of evidence. The caller must then check that the lock exists.
+        It is consistent if its opinions equal those that the author stated as its evidence before.
+        If a check fails, a fraud proof is appended to `found`.
+
+        A statement may instead take its opinions from a locked outcome. Only its legality is
+        checked then, and the caller must check that the lock exists.
         """
         if self._rules.opening_fault(statement):
             self._prove(Kind.OPENING, (statement,), found)
@@ -263,8 +271,9 @@ class Checker:
     def _amplifies_rightly(self, statement: Statement, before: Statement) -> bool:
         """Tell whether a statement amplifies and uses the coin exactly as the protocol prescribes.
 
-        `before` is its author's previous statement. A statement that fails is ignored. It yields no
-        fraud proof, because the proof would need all earlier statements.
+        `before` is the same author's previous statement. A violation only makes this agent ignore
+        the statement. It yields no fraud proof, because such a proof would have to include all
+        earlier statements.
         """
         if statement.id in self._invalid:
             return False

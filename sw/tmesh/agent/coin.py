@@ -1,14 +1,15 @@
 """The coin of *rounds*: a shared random value that breaks ties between outcomes, from epoch 2 on.
 
-The coin is the signature of a randomly drawn leader. Agents apply it in the round in which plain
-averaging ends. The leader publishes it as late as possible, just in time to reach all agents.
+The coin is the signature of a randomly drawn leader. Agents apply it in the round in which they
+must start to amplify their opinions. The leader publishes it as late as possible, just in time to
+reach all agents by then.
 
-With a fault bound f, a side has support if more than f authors began on it. An agent applies the
-coin to an opinion only if all of this holds:
+Let f be the fault bound. A sign of an opinion, + or −, has support if more than f authors started
+with that sign. An agent takes an opinion's sign from the coin only if all of this holds:
 
-- Both sides have support, or neither has. The coin thus never overrides unanimous honest agents.
-- The agent's statement cites the leader's publication, directly or indirectly.
-- No statement that it cites, directly or indirectly, already amplifies the opinion.
+- Both signs have support, or neither has. The coin thus never overrides unanimous honest agents.
+- The agent's statement cites, directly or indirectly, the statement that published the coin.
+- None of the statements that it cites, directly or indirectly, already amplifies the opinion.
 
 A Byzantine leader that withholds or picks its coin can only waste an epoch, or choose between two
 tied outcomes.
@@ -67,10 +68,11 @@ class Coin:
 
     @classmethod
     def of(cls, rules: SwarmRules, draw: Draw, place: tuple[bytes, int, int]) -> "Coin":
-        """Build the coin for `place`, which is (decision id, epoch, generation).
+        """Set up the tie-breaking coin for `place`, which is (decision id, epoch, generation).
 
-        `draw` names the leader, whose signature is the coin's value. The leader's distance from the
-        farthest agent sets how many rounds in advance it must publish that signature.
+        The coin's value will be a signature by the leader that `draw` names. The leader must
+        publish it early enough to reach all agents: one round ahead for each hop to the farthest
+        one.
         """
         decision, epoch, generation = place
         tossed = rules.limit(epoch)
@@ -122,10 +124,12 @@ def tossed(opinions: Opinions, toss: Toss) -> Opinions:
 
 
 def side(signature: bytes, branching: int) -> int:
-    """Derive a coin flip, 1 or −1, from the `signature` that serves as the shared coin.
+    """Derive the sign, 1 or −1, that the shared coin gives to a tied opinion.
 
-    Each of an agent's opinions gets a separate flip, and `branching` is the opinion's index. 1
-    favours the outcomes with lower numbers. The flip comes from the lowest bit of the first byte of
-    SHA-256(signature ‖ branching as 2 bytes).
+    The coin is a leader's `signature`. `branching` is the opinion's index, so each opinion gets an
+    independent sign. The sign 1 favours the outcomes with lower numbers.
+
+    The sign comes from the lowest bit of the first byte of SHA-256(signature ‖ branching as 2
+    bytes).
     """
     return 1 - 2 * (hashlib.sha256(signature + branching.to_bytes(2)).digest()[0] & 1)

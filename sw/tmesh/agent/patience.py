@@ -21,14 +21,16 @@ class Wait(NamedTuple):
 class Patience:
     """Decides when an agent stops waiting for a silent neighbour, within one epoch.
 
-    Each statement may be `rules.grace` beats late without penalty. Any further delay is charged to
-    its author, which has a budget of `rules.patience` beats. An author that exceeds the budget is
-    added to `silent`, a set that all of this agent's decisions share. It then has no budget in any
-    decision, until it sends a statement again.
+    Time is counted in beats, the periods of the agent's timer. Each statement may be `rules.grace`
+    beats late without penalty. Any further delay is charged to its author, which has a budget of
+    `rules.patience` beats.
 
-    A neighbour is not charged while it is itself waiting for a silent agent. To know this, the
-    class also tracks how long other agents have waited. It allows them `SLACK` more beats, because
-    this agent learns of their progress late.
+    An author that exceeds its budget is added to `silent`, a set that all of this agent's decisions
+    share. That author then has no budget in any decision, until it sends a statement again.
+
+    A neighbour is not charged while it is itself waiting for a silent agent. This class therefore
+    also estimates when other agents stop waiting. The estimate allows `SLACK` extra beats, because
+    news of their progress arrives late.
     """
 
     SLACK = 2
@@ -43,7 +45,11 @@ class Patience:
         self._waited.clear()
 
     def beat(self, waits: Iterable[Wait]) -> None:
-        """Add one timer tick to each wait for a late statement, and mark overdue authors silent."""
+        """Count one more timer period for each of `waits`, the waits for late statements.
+
+        An author that has kept this agent waiting for too long is added to the set of silent
+        agents.
+        """
         for wait in waits:
             self._waited[wait] += 1
             if self._waited[wait] > self._grace + self._slack(wait.listener):

@@ -1,4 +1,4 @@
-"""One agent's rounds in one epoch and generation."""
+"""The part of an agent that makes and checks statements, within one epoch and generation."""
 
 import dataclasses
 import functools
@@ -49,12 +49,12 @@ class _Making:
 
 
 class Stage:
-    """Runs one agent's rounds in one epoch and generation, which `place` names.
+    """Makes one agent's statements, round by round, within one epoch and generation.
 
-    The agent makes each statement in two steps. `advance` asks the device for new opinions, once
-    the neighbours' previous statements have arrived. `computed` then builds the statement from the
-    results.
+    Each statement takes two steps. Once the neighbours' previous statements have arrived, `advance`
+    asks the device for the new opinions. `computed` then builds the statement from the results.
 
+    - place: the decision's id, the epoch and the generation.
     - patience: tracks how long neighbours have been silent in this epoch.
     - openings: each author's first statement of round 0, to detect changed evidence.
     - locked: a callback that tells whether this agent knows a lock for (outcome, epoch).
@@ -93,7 +93,7 @@ class Stage:
 
     @property
     def takes_part(self) -> bool:
-        """Whether this agent may make statements in this generation, as it is not excluded."""
+        """Whether this agent may make statements in this generation; an excluded agent may not."""
         return self.history.draw.members >> self._context.me & 1 == 1
 
     @property
@@ -123,7 +123,10 @@ class Stage:
         return last is not None and last.statement.round >= self._rules.last and not last.stands
 
     def hear(self, statements: Iterable[Statement]) -> None:
-        """Check received statements of this epoch and generation, whose signatures are verified."""
+        """Check received statements, accept the valid ones, and publish any fraud proofs.
+
+        The caller has verified their signatures, and that they are of this epoch and generation.
+        """
         checked = Checked()
         for statement in statements:
             self._offer(statement, checked)
@@ -131,10 +134,10 @@ class Stage:
         self._use(checked)
 
     def retry(self) -> None:
-        """Recheck the queued statements of round 0, after this agent learns of a new lock.
+        """Recheck the statements of round 0 that were waiting for this agent to learn of a lock.
 
-        Such a statement may start from a locked outcome, and is accepted only once that lock is
-        known.
+        An author may begin an epoch from a locked outcome instead of its evidence. This agent
+        queues such a statement until it knows that lock too.
         """
         checked = Checked()
         self._checker.retry(checked)
@@ -171,12 +174,14 @@ class Stage:
         )
 
     def foreseen(self, statement: Statement) -> int | None:
-        """Return the outcome if this agent's `statement` of round 1 already fixes it, else None.
+        """Return the outcome early if this agent's `statement` of round 1 decides it, else None.
 
         If every member averages the initial opinions of all members, they all get the same mean.
-        Later rounds cannot change its sign, so they can be skipped. A Byzantine author can spoil
-        this by showing different opinions to different agents. The shortcut is therefore tried only
-        in epoch 1, and only if the swarm's parameter `early` is set.
+        Later rounds cannot change the sign of that mean, so they can be skipped.
+
+        A Byzantine author can spoil this shortcut by showing different opinions to different
+        agents. It is therefore tried only in epoch 1, and only if the swarm's setting `early` is
+        on.
         """
         draw, first = self.history.draw, statement.round == 1 and self.place.epoch == 1
         if not (self._rules.rules.early and first and draw.complete):
@@ -186,11 +191,14 @@ class Stage:
         return self._rules.tree.leaning(statement.opinions.z)
 
     def break_tie(self, statement: Statement) -> int | None:
-        """Return the outcome to vote for if an opinion is still zero in the last round, else None.
+        """Pick the outcome to vote for when the last round ends in a tie; return None if none fits.
 
-        A few strong initial opinions can exactly cancel many weak ones. The coin does not apply if
-        only one side has more authors than the fault bound, so the opinion would stay zero forever.
-        This method picks that side, because it must include an honest author.
+        An opinion can stay exactly zero, when a few strong initial opinions cancel many weak ones.
+        Suppose that only one of the two signs started with more authors than the fault bound. The
+        shared coin does not break such a tie, so this method picks that sign: at least one honest
+        author started with it.
+
+        `statement` is this agent's latest statement.
         """
         # This rule changes only votes, so releases without it still accept every statement.
         if self.sampled or not self.exhausted:
@@ -250,9 +258,10 @@ class Stage:
         self._context.do(Compute(self.decision.id + cites, works))
 
     def listen(self, before: int) -> list[int] | None:
-        """Return the neighbours that the next statement cites, or None while some are awaited.
+        """Choose the neighbours whose latest statements this agent's next statement will cite.
 
-        `before` is the bitmask of the neighbours that the previous statement cited.
+        The candidates are those that its previous statement cited, given as the bitmask `before`.
+        Returns None while the agent is still waiting for the statement of any of them.
         """
         me, count = self._context.me, self.round - 1
         present = self.history.present(count)
@@ -262,9 +271,10 @@ class Stage:
         return [other for other, entry in entries if entry and entry.list_ >> me & 1]
 
     def beat(self, entered: bool) -> list[int]:
-        """Count one timer tick against late neighbours, and return those that are still awaited.
+        """Handle the agent's periodic timer; return the neighbours whose statements it awaits.
 
-        `entered` says whether a quorum has entered the epoch. Until then, no lateness is counted.
+        Each call adds to the measured delay of late neighbours, but only if `entered` is true. It
+        says whether a quorum has entered the epoch.
         """
         last = self.history.last(self._context.me)
         if self._making is not _NONE or self.held is not None or last is None or last.stands:
@@ -276,13 +286,14 @@ class Stage:
     def lacking(
         self, other: int, heights: tuple[int, ...], doubts: Iterable[tuple[int, int]], most: int
     ) -> list[Statement]:
-        """Return the statements to send in reply to a request from agent `other`.
+        """Return the statements that agent `other` lacks, in reply to its request for them.
 
-        - heights: how many statements of each author `other` already has. The reply has up to
-          `most` newer ones. At audit level `sampled`, they are limited to the neighbours of
-          `other`, and the statements that they cite are added.
-        - doubts: (author, round) of statements that `other` cannot check yet. The reply has the
-          statements that these cite.
+        `heights` says how many statements of each author `other` already has. The reply has up to
+        `most` newer ones. At audit level `sampled`, it has only those by neighbours of `other`,
+        plus the statements that they cite.
+
+        `doubts` lists, as (author, round), statements that `other` holds but cannot check yet. The
+        reply also has the statements that these cite.
         """
         lacking = list[Statement]()
         if len(heights) == len(self._context.genesis.keys) and other < len(heights):
@@ -300,9 +311,9 @@ class Stage:
         return list({item.id: item for item in lacking}.values())
 
     def doubts(self, other: int) -> list[tuple[int, int]]:
-        """List the statements that this agent cannot check until it gets the statements they cite.
+        """List the statements whose cited statements this agent lacks, to ask `other` for those.
 
-        Each is given as (author, round), for a request to agent `other`.
+        Each entry is the (author, round) of a statement that cannot be checked until then.
         """
         behind = [
             statement for author, statement in self._checker.spots.missing() if author == other
@@ -311,7 +322,10 @@ class Stage:
         return list(dict.fromkeys((statement.author, statement.round) for statement in doubtful))
 
     def questions(self) -> set[int]:
-        """Return the agents to ask for statements that random spot checks newly found missing."""
+        """Return the agents to ask for older statements that this agent needs for its spot checks.
+
+        Only statements that have become missing since the previous call count.
+        """
         if not self._rules.sampled:
             return set()
         missing = {(author, statement.id) for author, statement in self._checker.spots.missing()}
@@ -337,7 +351,7 @@ class Stage:
         return waits
 
     def _missing(self, listener: int) -> list[int]:
-        """Return the authors that `listener` still waits for, as far as this agent knows."""
+        """Return the authors whose statements `listener` awaits, as far as this agent knows."""
         last, count = self.history.last(listener), self.history.height(listener)
         absent = last.list_ & ~self.history.present(count - 1) if last is not None else 0
         return [
@@ -348,11 +362,14 @@ class Stage:
         ]
 
     def _may_know(self, one: int, other: int) -> bool:
-        """Tell whether agent `one` may have received the statement that it needs from `other`.
+        """Tell whether agent `one` may have got a statement from `other` unseen by this agent.
 
-        If so, this agent does not count `one` as waiting for `other`. At audit level `sampled`,
-        this agent cannot see what others receive, so it assumes yes unless `one` has reported
-        otherwise. At other levels, or if `one` is this agent, the answer is False.
+        This is the statement that `one` needs for its next round. If `one` may have it, this agent
+        does not count `one` as waiting for `other`.
+
+        The answer can be True only at audit level `sampled`, where agents do not relay every
+        statement. There it is True for any agent but this one, unless that agent has reported that
+        it lacks the statement.
         """
         if not self._rules.sampled or one == self._context.me:
             return False

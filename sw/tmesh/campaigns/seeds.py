@@ -10,10 +10,10 @@ BITS = 48
 
 
 def spawn_seeds(seed: int, count: int) -> list[int]:
-    """Derive `count` seeds from one, by the spawn keys of `numpy.random.SeedSequence`.
+    """Derive `count` independent seeds from `seed`, with `numpy.random.SeedSequence`.
 
-    A larger count appends seeds and keeps the first ones. Neighbouring values of `seed` give
-    unrelated lists. Raises `InvalidInput` for a negative seed, or a count that no campaign holds.
+    A larger `count` only appends to the list. Consecutive values of `seed` give unrelated lists.
+    Raises `InvalidInput` for a negative seed, or a count above `MAX_RUNS`.
     """
     entropy = checks.seed("seed", seed)
     numbers = range(checks.integer("count", count, least=0, most=MAX_RUNS))

@@ -24,12 +24,14 @@ _UNSUPPORTED = (errno.ENOSYS, errno.ENOTSUP, errno.EOPNOTSUPP, errno.ENOLCK, err
 
 
 class Store:
-    """A file of results by key. Once `add` returns, its result survives a kill or a power failure.
+    """A file of results, looked up by key. Each added result survives a crash or a power failure.
 
-    Opening the file removes a last line that an interrupted `add` left incomplete, and skips lines
-    that a power failure left with zeros. Raises `FileError` if the file cannot be written or
-    another process adds to it, `InvalidInput` if it holds anything else than results; the file is
-    then unchanged. An `add` that fails closes the store.
+    Opening the file repairs the damage of an interrupted write. It removes an incomplete last line,
+    and skips lines that a power failure left with zero bytes.
+
+    Raises `FileError` if the file cannot be written, or if another process is adding to it. Raises
+    `InvalidInput`, and leaves the file unchanged, if it holds anything but results. If `add` fails,
+    the store closes.
     """
 
     def __init__(self, path: str | Path) -> None:

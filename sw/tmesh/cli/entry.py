@@ -81,7 +81,10 @@ def _run_for_status(work: Callable[[], int | None]) -> int:
 
 
 def _find_outside_cause(error: Exception) -> str | None:
-    """Explain an exception that a plug-in or the machine caused. Return None for a bug."""
+    """Return a message for an error that is not T-MESH's fault, or None if it is a T-MESH bug.
+
+    Outside causes include a user's plug-in, a missing module, and a lack of memory.
+    """
     if isinstance(error, MemoryError):
         return "out of memory: make the job smaller, or give it more memory"
     if reason := blame_plugin(error):
@@ -94,7 +97,7 @@ def _find_outside_cause(error: Exception) -> str | None:
 
 
 def _complain(message: str) -> None:
-    """Print a message as one line on standard error, unless the process has none."""
+    """Print a message as one line on standard error. Do nothing if there is no such stream."""
     if sys.stderr is None:
         return
     line = escape_controls(" ".join(filter(None, map(str.strip, message.splitlines()))))

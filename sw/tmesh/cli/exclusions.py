@@ -6,7 +6,7 @@ from tmesh.cli.options import JsonPath, check_outputs, write_json
 
 
 def exclusions(json_path: JsonPath = Path("build/exclusions.json")) -> None:
-    """Count the messages until all honest agents hold the proof of a lie."""
+    """Measure how many hops a fraud proof takes to reach all honest agents."""
     from tmesh.experiments.exclusions import report
 
     check_outputs(json_path)

@@ -1,10 +1,10 @@
-"""`tmesh measure start`: the time until a Verilated core first answers."""
+"""`tmesh measure start`: the start-up time of a core that is simulated in Verilator."""
 
 from tmesh.cli.options import JsonPath, check_outputs, write_json
 
 
 def start(json_path: JsonPath = None) -> None:
-    """Measure the seconds until a Verilated core answers, with and without a build."""
+    """Measure the start-up time of a core in Verilator, with and without a cached build."""
     from tmesh.experiments.start import report
 
     check_outputs(json_path)

@@ -101,10 +101,10 @@ class ReferenceDevice(Device):
     def _mark_vanished(
         self, p: FloatArray, c: FloatArray, own: FloatArray, other: FloatArray, both: bool
     ) -> BoolArray:
-        """Flag the pairs of states whose weight `p` (m,) is below 2⁻⁸, too small to divide by.
+        """Flag the pairs of states whose result cannot be normalised, as its trace is below 2⁻⁸.
 
-        The integer model decides for weights close to 2⁻⁸, so that all devices refuse the same
-        pairs.
+        `p` (m,) has the trace of each pair's joint state after the operator was applied. For traces
+        close to 2⁻⁸, the core's integer model decides, so that all devices refuse the same pairs.
         """
         vanished, near = p < MINIMUM_WEIGHT, _mark_borderline(p, self._q)
         if np.any(near):
@@ -116,7 +116,10 @@ class ReferenceDevice(Device):
         return vanished
 
     def _shorten(self, r: FloatArray) -> FloatArray:
-        """Scale to length 1 the vectors (3, m) that exceed it by more than `operands.EXCESS`."""
+        """Rescale overlong Bloch vectors (3, m) to length 1.
+
+        A vector is overlong if its length exceeds 1 by more than `operands.EXCESS` LSBs.
+        """
         length = np.sqrt(np.sum(r * r, axis=0))
         return np.where(length > self._longest, r / np.maximum(length, 1), r)
 

@@ -41,7 +41,11 @@ KINDS = ("stubborn", "evidence", "deaf", "mute", "slow", "sacrifice")
 
 
 def cells() -> Iterator[Scenario]:
-    """Yield a scenario for each mesh, majority and Byzantine kind, and some without audits."""
+    """Yield the scenarios to measure: every combination of mesh, initial majority and attack.
+
+    The initial majority is the share of agents that prefer outcome 0. Further scenarios have audits
+    switched off.
+    """
     base = Scenario(channel=PROFILES["wifi"], seconds=SECONDS)
     for mesh in MESHES:
         for majority, count in STARTS.items():
@@ -52,9 +56,10 @@ def cells() -> Iterator[Scenario]:
 
 
 def report(seeds: int) -> list[dict[str, Any]]:
-    """Measure all scenarios, print the table, and return its rows.
+    """Measure swarms of 64 agents under attack, print a table of results, and return its rows.
 
-    `seeds` is the number of runs of each scenario that is simulated message by message.
+    Some scenarios are also simulated message by message, and `seeds` is the number of such runs for
+    each.
     """
     variants = list(cells())
     rows = list[Row]()

@@ -47,7 +47,7 @@ _ACTS = {int(act): act for act in Act}
 
 
 class Vote(NamedTuple):
-    """The statement that an agent signs: an act, its epoch and its outcome."""
+    """The content of a vote: its act (enter, attest or commit), its epoch and its outcome."""
 
     act: Act
     epoch: int
@@ -75,7 +75,7 @@ class Lock(NamedTuple):
 
 @dataclasses.dataclass(frozen=True)
 class Heard:
-    """Input to the rules: the agents in the bitmask `signers` signed `vote`."""
+    """Input to the voting rules: the agents in the bitmask `signers` signed `vote`."""
 
     vote: Vote
     signers: int
@@ -83,7 +83,7 @@ class Heard:
 
 @dataclasses.dataclass(frozen=True)
 class Collapsed:
-    """Input to the rules: the agent's own opinion settled on `outcome` in `epoch`."""
+    """Input to the voting rules: the agent's own opinion settled on `outcome` in `epoch`."""
 
     epoch: int
     outcome: int
@@ -91,7 +91,7 @@ class Collapsed:
 
 @dataclasses.dataclass(frozen=True)
 class Expired:
-    """Input to the rules: the timer of `epoch` has run out."""
+    """Input to the voting rules: the timer of `epoch` has run out."""
 
     epoch: int
 
@@ -145,10 +145,13 @@ class State:
     - tallies: each known vote, with the bitmask of its signers.
     - timed: whether the current epoch's timer has started.
 
-    The size of `tallies` is bounded. It covers the epochs within `HORIZON` of the current one. For
-    each author and epoch, it keeps two commits and two attestations, or three if one has a quorum.
-    It also keeps the author's last enter vote, and its attestation of the highest lock. That makes
-    at most 5 (2 `HORIZON` + 1) + 2 votes of one author.
+    The size of `tallies` is bounded, whatever Byzantine agents send:
+
+    - It covers the 2 `HORIZON` + 1 epochs around the current one.
+    - For each author and epoch, it keeps at most five votes: two commits and two attestations, plus
+      a third attestation if one has a quorum.
+    - Beyond those, it keeps two votes of each author: its last enter vote, and its attestation of
+      the latest lock.
     """
 
     epoch: int = 1
@@ -171,7 +174,8 @@ def tolerated(agents: int) -> int:
 def quorum(agents: int, faults: int) -> int:
     """Return the quorum size ⌊(n + f)/2⌋ + 1, at which any two quorums share an honest agent.
 
-    Raises `InvalidInput` unless 0 ≤ 3f < n.
+    Here n is `agents` and f is `faults`, the most that may be Byzantine. Raises `InvalidInput`
+    unless 0 ≤ 3f < n.
     """
     if not 0 <= 3 * faults < agents:
         raise InvalidInput(f"faults: {faults} of {agents} agents are a third or more")
@@ -182,7 +186,7 @@ def quorum(agents: int, faults: int) -> int:
 class Rules:
     """The voting rules of agent `me`, as a pure state machine.
 
-    `agents` is the bitmask of the deciders, and at most `faults` of them may be Byzantine.
+    `agents` is the bitmask of the agents that vote. At most `faults` of them may be Byzantine.
     """
 
     me: int
@@ -248,9 +252,10 @@ class Rules:
     # Rules that follow from a state
 
     def _follow(self, state: State, replies: list[Reply]) -> State:
-        """Apply the voting rules in order of priority, until none of them changes the state.
+        """Apply the voting rules in order of priority, until none of them changes the voting state.
 
-        The rules append their requests and notices for the caller to `replies`.
+        Returns the resulting state. Anything that the agent must do or learn as a result, such as
+        signing a vote, is appended to `replies`.
         """
         while state.final is None:
             before = state
@@ -274,7 +279,7 @@ class Rules:
         """Record new locks, and catch up to a later epoch if there is proof that it has begun.
 
         Either of two things proves that: a lock of that epoch, or `faults` + 1 agents that have
-        reached it. At least one of those agents must be honest.
+        reached it. That many agents must include an honest one.
         """
         seen = {lock.outcome: lock.epoch for lock in state.locks}
         known = [Lock(vote.epoch, vote.outcome) for vote in self._locked(state)]
@@ -285,7 +290,10 @@ class Rules:
         return self._enter(state, epoch, replies) if epoch > state.epoch else state
 
     def _commit(self, state: State, replies: list[Reply]) -> State:
-        """Commit to a lock of the current epoch, unless the agent has already committed in it."""
+        """Sign a commit vote for the outcome that is locked in the current epoch, if there is one.
+
+        An agent commits at most once in an epoch.
+        """
         if not self._signed(state, Act.COMMIT, state.epoch):
             for lock in state.locks:
                 if lock.epoch == state.epoch:
@@ -294,10 +302,10 @@ class Rules:
         return state
 
     def _keep(self, state: State, replies: list[Reply]) -> State:
-        """Make an agent that has committed attest the same outcome again in each new epoch.
+        """Make an agent that has committed to an outcome attest it again in each new epoch.
 
-        If it has seen locks from after its commit, it attests the highest one's outcome instead.
-        This is the rule *Keep*.
+        If the agent has seen locks from epochs after its commit, it attests the outcome of the
+        latest lock instead. The documentation calls this rule *Keep*.
         """
         held = self._held(state)
         if held is None or self._signed(state, Act.ATTEST, state.epoch):
@@ -305,9 +313,10 @@ class Rules:
         return self._sign(state, Vote(Act.ATTEST, state.epoch, held), replies)
 
     def _clock(self, state: State, replies: list[Reply]) -> State:
-        """Request the current epoch's timer, once enough agents have reached this epoch.
+        """Ask the caller to start the current epoch's timeout, once enough agents have reached it.
 
-        Enough means all deciders but `faults`. An agent that is in a later epoch counts too.
+        Of n agents, n − `faults` must be in this epoch or a later one. The request, a `Start`, is
+        appended to `replies`. Returns the new voting state.
         """
         here = state.epoch <= self._reached(state, self.agents.bit_count() - self.faults)
         if state.timed or not here:
@@ -370,8 +379,9 @@ class Rules:
     def _count(self, state: State, vote: Vote, signers: int) -> State:
         """Return a voting state that also records the agents in `signers` as signers of `vote`.
 
-        If that adds nothing, `state` itself is returned. That happens if the votes are known or
-        outdated, or if their authors have already signed two conflicting ones.
+        If nothing new is recorded, `state` itself is returned. To bound memory, a vote is dropped
+        if it is outdated, or if its signer has already signed two others that conflict with it. A
+        vote that completes the first quorum of its act and epoch is always kept.
         """
         rivals = [
             voters
@@ -404,11 +414,11 @@ class Rules:
         return dataclasses.replace(state, tallies=tuple(sorted(known)))
 
     def _trimmed(self, state: State) -> State:
-        """Bound the state's memory by dropping votes over `HORIZON` epochs from the current one.
+        """Drop the votes that are more than `HORIZON` epochs from the current one, to bound memory.
 
         Three kinds of vote are always kept: enter votes, the commits that made the decision final,
-        and the attestations of the highest lock. Agents that committed to an older lock need those
-        attestations before they may change their vote.
+        and the attestations of the latest lock. Other agents may have committed to an older lock,
+        and need to see those attestations before they may vote for another outcome.
         """
         last = max(state.locks, default=None)
         tallies = tuple(

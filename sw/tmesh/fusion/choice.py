@@ -1,7 +1,7 @@
-"""The kind *choice*: one of several labels.
+"""Fusion for the kind *choice*, in which a swarm picks one of several labels.
 
-Each witness spreads the same total weight over labels, like the diagonal of a density matrix.
-Mixing diagonals is a sum, so a choice needs no accelerator.
+Each witness divides the same total weight among the labels, like probabilities on the diagonal of a
+density matrix. Fusing such evidence only takes sums, so a choice does not use the tensor core.
 """
 
 import dataclasses
@@ -77,9 +77,10 @@ def count_favourites(preferences: Iterable[Preference]) -> Counter[str]:
 
 
 class ChoiceKind(Kind[Choice, Preference, str]):
-    """Fuses choices into one label.
+    """Fuses the witnesses' choices into one label.
 
-    A label wins if it is the favourite of a majority of witnesses, and at most f dissent. Otherwise
+    A witness's favourite is the label to which it gives the most weight. A label wins if it is the
+    favourite of a majority, and the other witnesses number no more than the fault bound. Otherwise
     the label with the greatest sum of weights wins.
     """
 

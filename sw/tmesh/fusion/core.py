@@ -1,4 +1,7 @@
-"""The tensor core as a collapse uses it: batches of integers in and out, with the work counted."""
+"""The interface through which fusion computes on a device, and counts the work done.
+
+Operands and results are batches of fixed-point integers.
+"""
 
 from typing import TYPE_CHECKING
 
@@ -27,9 +30,11 @@ _PATHS = {
 
 
 class CountingCore:
-    """Runs the commands of one collapse on a device, and counts them by block in `operations`.
+    """Runs the matrix operations of one fusion on a device, and counts them.
 
-    Matrices and entropies are in Q(2, f), and rotations are those of `tmesh.golden.quaternions`.
+    `operations` holds how often each hardware block was used, such as the Kronecker product or the
+    eigensolver. Matrices and entropies are integers in Q(2, f). Rotations are integer quaternions,
+    in the format of `tmesh.golden.quaternions`.
     """
 
     def __init__(self, device: "Device") -> None:
@@ -63,7 +68,10 @@ class CountingCore:
         return self._run_command(Opcode.CONJUGATE, u, rho).y
 
     def compose_rotations(self, a: IntArray, b: IntArray) -> IntArray:
-        """Multiply the unit quaternions `a` and `b` (m, 4) on the core, up to a sign."""
+        """Return the products a·b of unit quaternions (m, 4), computed on the core.
+
+        A product may come out negated, which is the same rotation.
+        """
         projectors = self.carry_rotations(a, b)[..., 0]
         # Every row of q qᵀ is a multiple of q. The longest has the largest diagonal entry.
         longest = np.argmax(np.diagonal(projectors, axis1=1, axis2=2), axis=1)
@@ -75,7 +83,11 @@ class CountingCore:
         return self._device.run_sweeps(qubits, links, couplings)
 
     def find_dominant(self, mixtures: IntArray) -> tuple[IntArray, IntArray]:
-        """Return dominant eigenvectors (m, k, 2) and entropies (m,) of matrices (m, k, k, 2)."""
+        """Return the dominant eigenvector and the entropy of each of m density matrices.
+
+        `mixtures` is (m, k, k, 2), with real and imaginary parts in the last axis. The eigenvectors
+        are (m, k, 2), and the entropies (m,).
+        """
         size = mixtures.shape[1]
         operands = np.zeros((len(mixtures), 4, 4, 2), dtype=np.int64)
         operands[:, :size, :size] = mixtures

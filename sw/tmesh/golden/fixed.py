@@ -163,10 +163,11 @@ def normalise(y: IntArray, f: int) -> Normalised:
 
 
 def evolve(u: IntArray, a: IntArray, b: IntArray, f: int) -> Normalised:
-    """Apply U to a ⊗ b, and return both normalised reduced states with the weight p.
+    """Apply the 4×4 operator U = `u` to the qubit states `a` and `b`, as the core does.
 
-    `u` is (..., 4, 4, 2), and `a` and `b` are (..., 2, 2, 2), all in Q(2, f). The weight is the
-    trace of U(a⊗b)U†. The two states are stacked on axis -4.
+    `u` is (..., 4, 4, 2), and `a` and `b` are (..., 2, 2, 2), all in Q(2, f). The result's `weight`
+    is the trace of U(a⊗b)U†. Its `states` are the two partial traces divided by that weight,
+    stacked on axis -4.
     """
     k, k_flag = kron(a, b, f, fine=True)
     y, t_flag = operator_mac(u, k, u, f, hermitian=True)
@@ -202,7 +203,9 @@ class Reply:
     """The core's answer to a batch of matrix operations; fields that are not computed are zero.
 
     `y` (..., 4, 4, 2) is the 4×4 result, or holds two 2×2 states as its diagonal blocks. `values`
-    (..., 4) are the eigenvalues. `weight`, `entropy` and the flags have one entry for each matrix.
+    (..., 4) are the eigenvalues. The other fields have one entry for each operation. `weight` is
+    the trace before normalising. `saturated` flags an overflow, and `vanished` a trace too small to
+    divide by.
     """
 
     y: IntArray

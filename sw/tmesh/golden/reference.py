@@ -58,9 +58,10 @@ def partial_trace(x: ComplexArray, keep: int) -> ComplexArray:
 def evolve(
     u: ComplexArray, a: ComplexArray, b: ComplexArray
 ) -> tuple[ComplexArray, ComplexArray, FloatArray]:
-    """Apply the operator `u` to the qubit states `a` and `b`; return both new states and p.
+    """Apply the 4×4 operator `u` to the qubit states `a` and `b`.
 
-    The new states are the partial traces of U(a⊗b)U†, divided by its trace p.
+    Returns both new states and the trace p of Y = U(a⊗b)U†. The new states are the two partial
+    traces of Y, divided by p.
     """
     joint = conjugate(u, kron(a, b))
     p = trace(joint).real
@@ -69,11 +70,13 @@ def evolve(
 
 
 def meet(c: FloatArray, own: FloatArray, other: FloatArray) -> FloatArray:
-    """Evaluate bilinear forms `c` (n, 4, 4) on the Bloch vectors `own` and `other` (3, m).
+    """Combine m pairs of Bloch vectors, `own` and `other` (3, m), through n bilinear forms.
 
-    Each vector is extended to (1, x, y, z), and the result has the shape (n, m). If `c` holds an
-    operator's forms from `tmesh.golden.pauli`, the result is `own` after it was combined with
-    `other`.
+    `c` (n, 4, 4) holds the forms. Each vector is extended to (1, x, y, z), and form k gives ownᵀ
+    c[k] other. The result is (n, m).
+
+    `tmesh.golden.pauli` converts a two-qubit operator to such forms. With those, the result is the
+    new value of `own` after the operator has acted on both states.
     """
     c, own, other = (checks.reals(*named) for named in (("c", c), ("own", own), ("other", other)))
     if c.shape[1:] != (4, 4) or own.shape != other.shape or own.shape[:1] != (3,):
@@ -95,11 +98,13 @@ def unchecked_meet(c: FloatArray, own: FloatArray, other: FloatArray) -> FloatAr
 def meet_in_order(
     r: FloatArray, pairs: IntArray, c: FloatArray, both: bool, longest: float
 ) -> None:
-    """Combine the Bloch vectors `r` (n, 3) of each of `pairs` (m, 2) of agents, in order, in place.
+    """Apply a two-qubit operator to one pair of agents after another, updating `r` in place.
 
-    `c` (2, 3, 4, 4) describes the operator, as `tmesh.golden.pauli.transfer` returns it. The first
-    agent of a pair is updated, and with `both` the second too. A result longer than `longest` is
-    scaled to length 1.
+    - r: the agents' Bloch vectors, (n, 3).
+    - pairs: the agents' indices, (m, 2).
+    - c: the operator, (2, 3, 4, 4), as `tmesh.golden.pauli.transfer` returns it.
+    - both: whether to update both agents of a pair, or only the first.
+    - longest: a new vector that is longer than this is scaled to length 1.
     """
     # Compiled code would write beyond `r` for an agent out of range.
     checked_pairs = checks.numbered("pairs", checks.rows("pairs", pairs, 2), len(r), "agents")
@@ -142,9 +147,9 @@ def _divide_by_trace(name: str, x: ComplexArray) -> ComplexArray:
 
 
 def squared(r: FloatArray, squarings: int) -> FloatArray:
-    """Purify Bloch vectors (m, 3) to ρ^κ/Tr ρ^κ, with κ = 2^squarings.
+    """Purify Bloch vectors `r` (m, 3), by squaring their density matrices `squarings` times.
 
-    Each squaring maps r to 2r/(1 + |r|²).
+    Each squaring replaces a density matrix ρ by ρ²/Tr ρ², which maps r to 2r/(1 + |r|²).
     """
     r = checks.vectors("r", r, 3)
     with np.errstate(over="ignore", invalid="ignore"):
@@ -154,7 +159,10 @@ def squared(r: FloatArray, squarings: int) -> FloatArray:
 
 
 def binary_entropy(length: FloatArray) -> FloatArray:
-    """Return the entropy in nats of a qubit with a Bloch vector of this length, clipped to 1."""
+    """Return the entropy in nats of a qubit whose Bloch vector has this `length`.
+
+    A length above 1 counts as 1.
+    """
     clipped = np.clip(np.abs(checks.reals("length", length)), 0, 1)
     return _entropy((1 + clipped[..., None] * np.array([1, -1])) / 2)
 
@@ -183,7 +191,7 @@ def partial_swap(eta: float | FloatArray) -> ComplexArray:
 
 
 def weight(u: ComplexArray, a: ComplexArray, b: ComplexArray) -> FloatArray:
-    """Return the weight p = Tr U(a⊗b)U†, a real number."""
+    """Return Tr U(a⊗b)U†, the trace of the qubit states `a` and `b` after the operator `u`."""
     return trace(conjugate(u, kron(a, b))).real
 
 

@@ -20,18 +20,18 @@ def to_radians(angle: int) -> int:
 
 
 def cos(x: int) -> int:
-    """Return the cosine of 0 ≤ x ≤ π."""
+    """Return cos x for 0 ≤ x ≤ π. Both are integers with `BITS` fraction bits."""
     terms = _list_exponential_terms(x)
     return sum(terms[0::4]) - sum(terms[2::4])
 
 
 def exp(x: int) -> int:
-    """Return eˣ for x ≥ 0."""
+    """Return eˣ for x ≥ 0. Both are integers with `BITS` fraction bits."""
     return sum(_list_exponential_terms(x))
 
 
 def log(x: int) -> int:
-    """Return the natural logarithm of x > 0."""
+    """Return ln x for x > 0. Both are integers with `BITS` fraction bits."""
     exponent = x.bit_length() - 1 - BITS
     mantissa = (x << BITS) >> (BITS + exponent)
     return _log_mantissa(mantissa) + exponent * _log_mantissa(2 * ONE)

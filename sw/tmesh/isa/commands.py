@@ -18,7 +18,11 @@ Layout = np.dtype[np.void]
 
 
 class Argument(enum.Enum):
-    """The object that a command's argument selects; the value is its name in the docs."""
+    """The meanings that the argument field of a command's header can have.
+
+    Most select an object in the engine, such as a counter or a stored state. Each member's value is
+    the label that the documentation prints for it.
+    """
 
     NONE = "none"
     PART = "part"
@@ -35,13 +39,17 @@ class Argument(enum.Enum):
 
     @property
     def selects(self) -> bool:
-        """Whether the argument selects an object. If it does not, every value is legal."""
+        """Whether this kind of command argument is an index, such as that of a counter or state.
+
+        An index must be in range. For the other kinds, every value is legal.
+        """
         return self not in (Argument.NONE, Argument.ROUND)
 
     def count(self, config: CoreConfig) -> int:
-        """Return how many objects of this kind an engine with `config` has.
+        """Return how many objects this kind of command argument can select, given `config`.
 
-        For `AGENT`, this is the number of states in one bank, not in all banks.
+        For `AGENT`, the address of a stored state, the result counts the rows of just one memory
+        bank. For `OPCODE`, it includes the opcodes that the engine lacks.
         """
         return {
             Argument.PART: identity.PARTS,
@@ -57,9 +65,11 @@ class Argument(enum.Enum):
         }[self]
 
     def exists(self, argument: Any, config: CoreConfig) -> Any:
-        """Tell whether `argument` selects an object that the engine has.
+        """Tell whether `argument`, from a command's header, is valid for an engine with `config`.
 
-        An integer gives a bool. An Amaranth signal of 32 bits gives the same test as an expression.
+        It is valid unless it selects something that the engine lacks, such as a state beyond its
+        memory. `argument` may be an integer, which gives a bool, or a 32-bit Amaranth signal, which
+        gives a hardware expression.
         """
         if not self.selects:
             return True
@@ -75,7 +85,10 @@ class Argument(enum.Enum):
 
 
 class Stream(enum.Enum):
-    """The content of a command's variable-length body; the value describes it in the docs."""
+    """The kinds of data that a command with a variable-length body can carry.
+
+    Each member's value is the description that the documentation prints for it.
+    """
 
     BUNDLES = "bundles"
     ROUND = "round, addresses"
@@ -84,10 +97,10 @@ class Stream(enum.Enum):
 
 
 class Unit(enum.Enum):
-    """The part of an engine that executes a command.
+    """The hardware units of an engine; each command is executed by one of them.
 
-    Commands of `ROUNDS` overlap with each other, and so do those of `MATRICES`. All others wait
-    until earlier commands have finished.
+    The units `ROUNDS` and `MATRICES` are pipelined, so consecutive commands for the same one
+    overlap. Any other command waits until earlier commands have finished.
     """
 
     CONTROL = enum.auto()
@@ -116,7 +129,11 @@ def _body(**shapes: tuple[int, ...]) -> Layout:
 
 
 def _reply(value: str = "value", **shapes: tuple[int, ...]) -> Layout:
-    """Build the NumPy dtype of a command's reply: `packets.REPLY`, with value and body named."""
+    """Build the NumPy dtype of one command's reply, by naming the fields of `packets.REPLY`.
+
+    `value` is the command's name for the generic 32-bit field ``value``. Each keyword argument
+    names an int32 array in the reply's body, and gives its shape.
+    """
     body = _body(**shapes)
     unused = (packets.REPLY["body"].itemsize - body.itemsize) // 4
     names = [*packets.REPLY.descr[:3], (value, "<i4"), *body.descr, ("unused", "<i4", (unused,))]
@@ -128,17 +145,17 @@ NO_BODY, PLAIN_REPLY = _body(), _reply()
 
 @dataclasses.dataclass(frozen=True)
 class CommandSpec:
-    """The definition of a command.
+    """The definition of an engine's command: its code, and the formats of its packet and reply.
 
     Parameters
     ----------
-    code: the number of the command in a header.
-    effect: a description for people.
-    argument: the object that the header's argument selects.
-    body: a layout of signed integers within the core's format.
-    stream: the content of a body of any length.
-    reply: a layout of `packets.REPLY`.
-    unit: the executing part. An engine without it answers UNKNOWN_COMMAND.
+    code: the number that identifies the command in a packet's header.
+    effect: a short description, for the documentation.
+    argument: the meaning of the header's argument field.
+    body: the NumPy dtype of a fixed-length body, whose integers must fit the core's format.
+    stream: the content of a variable-length body, if the command has one.
+    reply: the NumPy dtype of the reply.
+    unit: the hardware unit that executes it. An engine without that unit answers UNKNOWN_COMMAND.
     """
 
     code: int
@@ -156,7 +173,7 @@ class CommandSpec:
 
     @property
     def has_body(self) -> bool:
-        """Whether anything follows the header."""
+        """Whether the command's packet has any data after its header."""
         return self.integers > 0 or self.stream is not None
 
 

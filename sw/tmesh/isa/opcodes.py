@@ -9,7 +9,11 @@ OPCODE_BITS = 4
 
 
 class Opcode(enum.IntEnum):
-    """The core's operations on its operands U (4×4) and X (4×4, or a and b on its diagonal)."""
+    """The matrix operations that the core's command MATRIX can execute.
+
+    The command carries two 4×4 matrices: an operator U and an operand X. Operations on two qubits
+    take their 2×2 states a and b from the diagonal blocks of X.
+    """
 
     EVOLVE = 0  #: both reduced states of U(a⊗b)U†/p, and the weight p
     SQUARE = 1  #: a²/Tr a², and Tr a²

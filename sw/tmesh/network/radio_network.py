@@ -47,7 +47,11 @@ class RadioNetwork(Network):
         self.radio.queue_frame(self.now + self.lookahead, source, message, size)
 
     def window(self, until: float) -> list[tuple[float, int, Any]]:
-        """Pop the next window of arrivals like `Network.window`, including the radio's frames."""
+        """Remove and return the next batch of arriving messages, as (time, agent, message).
+
+        This extends `Network.window` to radio frames. The batch is empty if nothing arrives before
+        the time `until`.
+        """
         arrived = list[tuple[float, int, Any]]()
         while not arrived:
             start = min(self._queue[0][0] if self._queue else math.inf, self.radio.next_time)

@@ -8,10 +8,11 @@ from tmesh.numeric import FloatArray, IntArray
 
 
 class Trace:
-    """A cursor over rows (time, agent, agent). The rows of one time form a *moment*.
+    """Plays back a recording of a mesh whose links change over time.
 
-    The first moment holds from the start. Neighbours are listed on demand, so a moment that a run
-    never reaches costs only its rows.
+    Each of `rows` is (time, agent, agent), and names a link. The rows with the same time form a
+    snapshot of the mesh, which holds until the next one. The first snapshot also holds before its
+    time. Lists of neighbours are built on demand, to save work on snapshots that are never reached.
     """
 
     def __init__(self, rows: FloatArray, agents: int) -> None:
@@ -31,7 +32,7 @@ class Trace:
         return True
 
     def list_neighbours(self) -> list[IntArray]:
-        """Return each agent's neighbours at this moment, ascending."""
+        """Return each agent's sorted neighbours, at the current playback time of the recording."""
         first, second = self._pairs[self._bounds[self._moment] : self._bounds[self._moment + 1]].T
         # A code for each direction sorts by agent, then by neighbour, and merges repeated rows.
         codes = np.union1d(first * self._agents + second, second * self._agents + first)

@@ -29,7 +29,10 @@ def list_stop_signals() -> list[signal.Signals]:
 
 
 async def serve(folder: Path) -> None:
-    """Run the node of a folder until a stop signal. If an error stops it first, raise that."""
+    """Run the node that is configured in `folder`, until a signal such as SIGTERM stops it.
+
+    If an error stops the node first, that error is raised.
+    """
     start_logging()
     gc.freeze()  # imported modules are never garbage, and scanning them takes milliseconds
     running = asyncio.create_task(_run_node(folder))

@@ -82,7 +82,11 @@ class ZenohWire:
             session.close()  # type: ignore[no-untyped-call]
 
     async def _supervise_session(self, attempt: asyncio.Task[str | None]) -> None:
-        """Retry until a session is open, then watch its links. Zenoh reconnects it by itself."""
+        """Keep trying to open the Zenoh session, then report connection problems periodically.
+
+        `attempt` is the first try, which is already running. An open session needs no retries,
+        because Zenoh reconnects by itself.
+        """
         refusal = await attempt
         while self._session is None:
             self._report_problem(refusal)
@@ -122,7 +126,7 @@ class ZenohWire:
             self._receive([(data, ("zenoh", sender))])
 
     def _diagnose_links(self, session: zenoh.Session) -> str | None:
-        """Return why peers may be silent, judging by the session's links, or None."""
+        """Explain why other nodes may be unreachable over Zenoh; return None if all is well."""
         routers = session.info.routers_zid()
         if not routers and not session.info.peers_zid():
             return self._describe_isolation()

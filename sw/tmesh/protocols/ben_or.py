@@ -26,7 +26,7 @@ class BenOr(Protocol):
         self._faults = min(game.faults, (game.agents - 1) // 5)
 
     def ask(self, agents: IntArray, step: int) -> IntArray:
-        """Return all agents as each agent's peers, including the agent itself."""
+        """Return the peers that each of `agents` listens to: all agents, including itself."""
         return np.broadcast_to(np.arange(self.game.agents), (len(agents), self.game.agents))
 
     def hear(self, heard: Heard) -> None:

@@ -1,4 +1,8 @@
-"""Fast probabilistic consensus: a random threshold that Byzantine agents cannot know in advance."""
+"""Fast probabilistic consensus (FPC), a baseline protocol to compare T-MESH with.
+
+Agents poll their neighbours, and compare the answers with a random threshold that Byzantine agents
+cannot know in advance.
+"""
 
 import numpy as np
 
@@ -12,12 +16,13 @@ K, ROW, FIRST, BETA = 11, 10, 0.666, 0.3
 
 
 class Fpc(Protocol):
-    """Fast probabilistic consensus: poll K neighbours, and compare with a random threshold.
+    """Fast probabilistic consensus, in which agents choose one of two outcomes by repeated polls.
 
-    An agent adopts a reference outcome if that outcome's share of the answers exceeds the
-    threshold. Otherwise it adopts the other outcome. The threshold is fixed in the first round, and
-    random in later ones, but the same for all agents. The reference outcome is chosen at random for
-    each run.
+    One outcome is picked at random as the reference for the whole run. In each round, an agent
+    polls `K` neighbours. It adopts the reference outcome if that outcome's share of the answers
+    exceeds a threshold, and otherwise the other outcome.
+
+    All agents use the same threshold. It is fixed in the first round, and random in later ones.
     """
 
     name, source = "FPC", "Müller et al., arXiv 1905.10895"
@@ -28,11 +33,14 @@ class Fpc(Protocol):
         self._outcome = int(game.rng.integers(2))
 
     def ask(self, agents: IntArray, step: int) -> IntArray:
-        """Return K random neighbours of each agent."""
+        """Choose the `K` random neighbours that each of `agents` polls in this step."""
         return self.game.sample(agents, K)
 
     def hear(self, heard: Heard) -> None:
-        """Update opinions from one poll, and decide after `ROW` unchanged opinions in a row."""
+        """Update each agent's preferred outcome from the answers to its latest poll.
+
+        An agent decides once its preference has stayed the same for `ROW` consecutive polls.
+        """
         agents, own = heard.agents, self.words[heard.agents]
         given = np.sum(~np.isnan(heard.answers), axis=1)
         share = heard.counts()[:, self._outcome] / np.maximum(given, 1)

@@ -51,7 +51,10 @@ class _Views(Certifying):
         self.words[agents] = np.where(np.isnan(proposal) | bound, NONE, side)
 
     def lock(self, agents: IntArray, outcomes: IntArray, step: int) -> None:
-        """Lock `agents` on `outcomes`, and record the view (leader's term) that `step` is in."""
+        """Lock each of `agents` on its entry in `outcomes`, and record when that happened.
+
+        The time is recorded as the number of the view, or leader's term, that contains `step`.
+        """
         self._outcome[agents], self._locked[agents] = outcomes, step // self.steps + 1
 
     def propose(self, heard: Heard) -> None:
@@ -67,7 +70,11 @@ class _Views(Certifying):
         self.show(agents)
 
     def show(self, agents: IntArray) -> None:
-        """Set each agent's next answer to its outcome, and the leader's term that locked it."""
+        """Make each of `agents` report its preferred outcome and its lock in the next step.
+
+        The report is one number: the outcome, 0 or 1, plus twice the number of the view (leader's
+        term) in which the agent locked it. View 0 means that the agent has no lock.
+        """
         self.words[agents] = self._outcome[agents] + 2 * self._locked[agents]
 
     def work(self, heard: Heard) -> None:
@@ -108,7 +115,7 @@ class Pbft(_Views):
         return peers
 
     def ready(self, heard: Heard) -> bool:
-        """Tell whether a quorum has prepared, or committed, the same outcome."""
+        """Tell whether an agent can end a voting step early, because a quorum of votes agree."""
         return heard.step % self.steps in (1, 2) and self._votes(heard).max() >= self._quorum
 
     def agree(self, heard: Heard, phase: int) -> None:
@@ -160,7 +167,7 @@ class HotStuff2(_Views):
         return truth if step % self.steps in (2, 4) else super().claims(lies, truth, step)
 
     def ready(self, heard: Heard) -> bool:
-        """Tell whether the leader has a quorum of equal votes."""
+        """Tell whether the leader can stop collecting votes, because a quorum of them agree."""
         return heard.step % self.steps in (1, 3) and heard.counts().max() >= self._quorum
 
     def agree(self, heard: Heard, phase: int) -> None:

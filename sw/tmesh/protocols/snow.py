@@ -25,7 +25,7 @@ class Snowflake(Protocol):
         self._row = np.zeros(game.agents, dtype=np.int64)
 
     def ask(self, agents: IntArray, step: int) -> IntArray:
-        """Return K random neighbours of each agent."""
+        """Choose the `K` random neighbours that each of `agents` polls in this step."""
         return self.game.sample(agents, K)
 
     def hear(self, heard: Heard) -> None:
@@ -44,7 +44,7 @@ class Snowflake(Protocol):
         self.decide(done, self._last[done])
 
     def ready(self, heard: Heard) -> bool:
-        """Tell whether a poll already has `ALPHA` equal answers."""
+        """Tell whether an agent's poll can end early, because `ALPHA` answers already agree."""
         return bool(heard.counts().max() >= ALPHA)
 
     def prefer(self, agents: IntArray, sides: IntArray) -> None:

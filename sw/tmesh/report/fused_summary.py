@@ -1,6 +1,7 @@
-"""The results of `tmesh fuse` for people: a sentence, then a short table.
+"""The summary that `tmesh fuse` prints: a sentence with the result, then a short table.
 
-The text is plain, as labels and ids come from the user's file: Rich would read markup into them.
+Labels and ids come from the user's file, and the Rich library would mistake some for markup. The
+summary is therefore plain text.
 """
 
 from collections.abc import Sequence
@@ -82,7 +83,7 @@ def _list_facts(kind: str, record: Record) -> list[tuple[str, str]]:
 
 
 def describe_value(kind: str, components: Sequence[str], value: Any) -> str:
-    """Format a record's value as a short phrase, such as roll, pitch and yaw of an attitude."""
+    """Format a fused result as a short phrase, such as the roll, pitch and yaw of an attitude."""
     if value is None:
         return "inconclusive"
     if kind == "choice":

@@ -39,7 +39,10 @@ class Translator:
         self.frames: Value | None = None
 
     def read_evidence(self, resource: str, message: Any) -> Evidence:
-        """Convert a message from a resource's topic `evidence` into evidence of its kind."""
+        """Convert a ROS 2 message into this robot's evidence for `resource`.
+
+        The bridge's settings give the resource's kind, such as point or direction.
+        """
         kind, tolerance = self._settings.kinds[resource], self._settings.tolerance_degrees
         if kind == "choice":
             return _read_choice(message.data)

@@ -1,9 +1,12 @@
-"""Summing the BLS votes of epoch 1 along a spanning tree, so that no agent relays them singly.
+"""Aggregation of BLS votes along a spanning tree, which saves relaying each vote separately.
 
-Each agent sends its parent a tally: the sum of its subtree's votes. The parent's tally serves as
-the acknowledgement, and an agent whose votes never appear in it picks another parent. The first
-agent whose sum reaches a quorum sends it back along the tree. Trees are only an optimisation: after
-`TREES` trees have failed, the votes are relayed singly.
+Only the votes of epoch 1 are aggregated. Each agent sends its parent a tally: the sum of its
+subtree's votes. The parent's own tally serves as the acknowledgement. An agent whose votes never
+appear in it picks another parent.
+
+The first agent whose sum reaches a quorum spreads that sum through the tree. If a tree yields no
+certificate in time, the agents build another. After `TREES` failed trees, they relay each vote
+separately.
 """
 
 from collections import defaultdict
@@ -35,7 +38,11 @@ Parts = list[tuple[int, Aggregate]]
 
 
 class Aggregator:
-    """Sums one slot's attestations and commits of epoch 1 along a tree, while `is_running`."""
+    """Adds up the BLS votes of one slot along a spanning tree of agents, to save messages.
+
+    It handles only the attestations and commits of epoch 1. Once `is_running` is false, agents
+    relay each vote separately.
+    """
 
     def __init__(self, scope: SlotScope, ballot: Ballot, relay: BaseRelay, keys: VoteKeys) -> None:
         self._scope, self._ballot, self._relay, self._keys = scope, ballot, relay, keys
@@ -80,9 +87,10 @@ class Aggregator:
             self._start_tree_timer()
 
     def hear_notes(self, source: int, notes: Iterable[bytes]) -> None:
-        """Handle a neighbour's notes, each a partial sum of votes or a complete quorum.
+        """Handle a neighbour's messages of the vote tree: partial sums of votes, or whole quorums.
 
-        Raises `InvalidInput` for a malformed note, a signer that is no decider, or a forged quorum.
+        Raises `InvalidInput` if a message is malformed, includes a signer that may not vote in this
+        slot, or holds a forged quorum.
         """
         for data in notes:
             if not self.is_running or source in self._forgers:
@@ -157,9 +165,9 @@ class Aggregator:
     def _send_tally(self, *, insists: bool = False) -> None:
         """Sum the votes of this agent's subtree, and send that tally to the neighbours needing it.
 
-        The agent's parent gets the tally if it has changed, and so does any neighbour that asked
-        for it. All neighbours get it if the agent's place in the tree has changed. With `insists`,
-        the parent gets even an unchanged tally, and is asked to acknowledge it.
+        The tally goes to every neighbour that asked for it, and to the agent's parent if the tally
+        has changed. If the agent's position in the tree has changed, it goes to all neighbours.
+        With `insists`, the parent gets even an unchanged tally, and is asked to acknowledge it.
 
         If the sum reaches a quorum, the agent announces the quorum instead of a tally.
         """
@@ -189,10 +197,11 @@ class Aggregator:
         self._schedule_retry()
 
     def _repeat_farewell(self, parent: int, times: int) -> None:
-        """Tell a former parent in the vote tree, `times` times, that this agent has left it.
+        """Remind a former `parent` in the vote tree that this agent has left it, `times` times.
 
-        The agent resends its latest tally, which no longer names that parent. If the former parent
-        kept the agent's votes, two branches would hold them, and overlapping sums cannot be added.
+        The reminder is the agent's latest tally, which no longer names that parent. Without it, the
+        old and the new parent could both count this agent's votes. Their sums would then overlap,
+        and overlapping sums cannot be added.
         """
 
         def repeat() -> None:
@@ -258,10 +267,10 @@ class Aggregator:
     # Sums
 
     def _add_votes(self) -> tuple[Aggregate, ...]:
-        """Sum and verify the votes of this agent's subtree, giving one aggregate for each value.
+        """Sum and verify the votes of this agent's subtree, giving one BLS aggregate per value.
 
-        If the votes are for many values, only two values are kept. The value that this agent voted
-        for has priority, followed by the values with the most votes.
+        Agents may have voted for different values, but at most two aggregates are returned. The
+        value that this agent voted for comes first, then the values with the most votes.
         """
         parts = defaultdict[bytes, Parts](list)
         if self._own_vote is not None:

@@ -93,10 +93,11 @@ class BroadcastRelay(BaseRelay):
             self._hear_request(source, gossip)
 
     def spread(self) -> None:
-        """Schedule the broadcasts that are due after the agent has handled an input.
+        """Schedule the radio broadcasts that have become due; call it after each input.
 
-        Newly signed items, notes and a new lock go out after a short random delay. Any other
-        change, such as a new status or a neighbour's order, waits for the agent's next turn.
+        Urgent data go out after a short random delay: newly signed items, sums of votes, and a new
+        lock. Everything else waits for the agent's next regular turn to send, such as a changed
+        list of its items or the answer to a request.
         """
         scope = self._scope
         if self._timer < 0 and self._final_at is None:
@@ -115,7 +116,10 @@ class BroadcastRelay(BaseRelay):
             self._schedule_turn(0.25 + 0.75 * self._station.draw_share())
 
     def finish(self) -> None:
-        """Cancel a final slot's timers, but keep answering neighbours without its certificate."""
+        """Wind down once the slot has a final value: cancel the slot's timers.
+
+        For a while, the relay still answers neighbours that lack the certificate.
+        """
         self._scope.timers.clear()
         self._final_at = self._needed_at = self._turn
         self._is_awake = self._is_hurrying = False
@@ -251,7 +255,7 @@ class BroadcastRelay(BaseRelay):
         return not is_ahead and not expected & ~bitmap(self._neighbours)
 
     def _collect_ordered(self) -> tuple[Item, ...]:
-        """Return the items that neighbours ordered from this agent and still lack."""
+        """Return the items that neighbours requested and still lack, and clear their requests."""
         owed, listed = Inventory(), self._pool.listed
         for neighbour in self._neighbours.values():
             if neighbour.wants and neighbour.rank != FINAL:
@@ -279,11 +283,11 @@ class BroadcastRelay(BaseRelay):
         return [agent for agent, neighbour in self._neighbours.items() if neighbour.rank > rank]
 
     def _ask_for_lock(self) -> dict[str, Any]:
-        """Build a request for a neighbour's lock, if that is of a later epoch than this agent's.
+        """Build a request for a neighbour's lock, if any neighbour has a newer one than this agent.
 
-        Returns keyword arguments for a `Gossip` message, or an empty dict if no request is due.
-        Repeated requests back off. The agent also waits while missing votes keep arriving, because
-        it may then complete the lock from those votes.
+        Returns keyword arguments for a `Gossip` message, or an empty dict if no request is due. The
+        pause between repeated requests grows. The request is also put off while votes keep
+        arriving, because they may give this agent the lock anyway.
         """
         ahead, listed = self._list_ahead(), self._pool.listed
         grew = any(
@@ -307,10 +311,11 @@ class BroadcastRelay(BaseRelay):
         return {"to": self._draw_neighbour(ahead), "asks": True}
 
     def _compare_openings(self) -> dict[str, Any]:
-        """Return message fields that help detect an author who signed two different openings.
+        """Build fields for a `Gossip` message that help expose an author of two different openings.
 
-        The fields hold a hash of this agent's openings. If a neighbour has openings of the same
-        authors but another hash, they also start a set reconciliation with that neighbour.
+        The fields always include a hash of the openings that this agent holds. A neighbour may hold
+        openings from the same authors, but announce a different hash. The fields then also start a
+        set reconciliation with that neighbour, to find the openings that differ.
         """
         authors = self._pool.authors.get(OPENINGS, 0)
         if self._fingerprint[0] != authors:

@@ -31,7 +31,10 @@ _SHARED_BYTES = 1500
 
 
 class _Part(enum.IntEnum):
-    """The type code that precedes each part of a frame. An item's code is `ITEM` + author."""
+    """The type code at the start of each part of a radio frame, such as a request or an item.
+
+    Codes from `ITEM` upwards mark a signed item, and its author's number is the code minus `ITEM`.
+    """
 
     STATUS = 0
     ORDER = 1
@@ -44,7 +47,7 @@ class _Part(enum.IntEnum):
 
 
 class _Coding(enum.IntEnum):
-    """The encodings of a set of agents in a radio frame; the sender picks the shortest.
+    """The three ways to encode a set of agents in a radio frame; the sender picks the shortest.
 
     They are a bitmask, a list of the set's members, and a list of the agents outside it.
     """
@@ -133,10 +136,11 @@ def _encode_hints(gossip: Gossip, agents: int, room: int) -> Iterator[bytes]:
 
 
 def _encode_status(gossip: Gossip, first: int, width: int, room: int) -> Iterator[bytes]:
-    """Yield the parts of a radio frame that list the sender's items and its lock's epoch.
+    """Encode the sender's status for a radio frame: its list of items, and its lock's epoch.
 
-    The list covers the items of `width` authors, starting with author `first`. If it takes more
-    than `room` bytes, the range of authors is halved recursively, and each half gives one part.
+    Only the items of the `width` authors starting at author `first` are listed. Yields one byte
+    string if that fits in `room` bytes. Otherwise the range of authors is halved recursively, and
+    each piece yields a separate string.
     """
     part = _encode_numbers(_Part.STATUS, (gossip.rank + 1) % (FINAL + 1), first, width)
     part += _encode_inventory(gossip.inventory, first, width)

@@ -21,7 +21,8 @@ QUOTA = 2 * OFFERED_SLOTS
 class Quotas:
     """Limits the slots that this agent keeps in memory on behalf of each other member.
 
-    When a member exceeds `QUOTA`, the slot with its lowest-numbered offer is evicted.
+    Each member numbers its offers, which are its requests to keep a slot. When a member has more
+    than `QUOTA` slots, the one with the lowest offer number is evicted.
     """
 
     def __init__(self) -> None:
@@ -50,11 +51,14 @@ class Quotas:
         return displaced
 
     def pin_slot(self, slot: Slot) -> None:
-        """Exempt a slot from eviction, because the agent will keep it until it is final anyway."""
+        """Protect a slot from being evicted when a member's quota of slots overflows.
+
+        Use it for a slot that the agent will keep in memory until it is final anyway.
+        """
         self._pinned.add(slot)
 
     def release(self, slot: Slot) -> None:
-        """Remove a finished or dropped slot from all quotas."""
+        """Stop counting a slot against any member's quota, once it is finished or dropped."""
         self._pinned.discard(slot)
         for member in self._members.pop(slot, ()):
             del self._numbers[member][slot]

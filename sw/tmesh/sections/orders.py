@@ -23,7 +23,10 @@ LONGEST_REST = 32
 
 @dataclasses.dataclass(slots=True, eq=False)
 class Neighbour:
-    """The broadcast relay's record of one neighbour in one slot: its status and pending orders."""
+    """An agent's record of one radio neighbour, for one slot.
+
+    It has the items that the neighbour holds, and the open requests for items in both directions.
+    """
 
     holds: Mapping[Topic, int] = dataclasses.field(default_factory=dict)
     rank: int = 0
@@ -43,7 +46,10 @@ class Neighbour:
 
 
 class Orders:
-    """Decides which neighbour to ask for each missing item, at most `limit` items in one order."""
+    """Decides which radio neighbour to ask for each item that the agent is missing.
+
+    One request, called an order, asks for at most `limit` items.
+    """
 
     def __init__(self, pool: Pool, neighbours: Mapping[int, Neighbour], limit: int) -> None:
         self._pool, self._neighbours, self._limit = pool, neighbours, limit
@@ -124,11 +130,14 @@ class Orders:
     def _reorder_failed(
         self, free: Mapping[int, Neighbour], unordered: Inventory
     ) -> dict[int, Inventory]:
-        """Request again the items that a neighbour failed to deliver; return them by neighbour.
+        """Request again the items that were asked for but never arrived.
 
-        `free` holds the neighbours that may be asked now. The ones asked least often come first, so
-        that a Byzantine neighbour cannot withhold an item for ever. The undelivered items are
-        removed from `unordered`, the missing items that still need a request.
+        Returns the new requests, by neighbour. `free` holds the neighbours that may be asked now.
+        The least often asked are tried first, so that one Byzantine neighbour cannot withhold an
+        item for ever.
+
+        `unordered` holds the missing items that still need a request. This method removes from it
+        all items whose earlier request failed.
         """
         orders, failed = dict[int, Inventory](), _intersect(self._failed, unordered)
         for agent in sorted(free, key=lambda agent: free[agent].draws) if failed else ():
@@ -158,9 +167,10 @@ class Orders:
 
 
 def cut_inventory(inventory: Inventory, limit: int) -> Inventory:
-    """Truncate a set of items, given as author bitmasks by topic, to at most `limit` items.
+    """Truncate a set of items to at most `limit` of them.
 
-    Offers are dropped first, because a Byzantine agent can sign any number of them.
+    `inventory` maps each topic to a bitmask of the authors whose item is in the set. Items that are
+    offers are dropped first, because a Byzantine agent can sign any number of those.
     """
     if _count(inventory) <= limit:
         return inventory

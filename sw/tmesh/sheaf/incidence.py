@@ -43,9 +43,10 @@ def checked_cells(name: str, value: npt.ArrayLike, corners: int, nodes: int) -> 
 
 
 def stalk_dimensions(k: int, value: npt.ArrayLike) -> IntArray:
-    """Validate and copy `value`, the vector size of each cell of dimension `k` in a sheaf.
+    """Validate and copy `value`, the sizes of the vectors on a sheaf's cells of dimension `k`.
 
-    Raises `InvalidInput` for a bad value.
+    Cells of dimension 0 are nodes, and those of dimension 1 are edges. Raises `InvalidInput` unless
+    the sizes are non-negative integers.
     """
     dims = checks.column(f"stalks[{k}]", value)
     if np.any(dims < 0):
@@ -84,7 +85,10 @@ def checked_incidence(k: int, given: Incidence, faces: int, cofaces: int) -> Inc
 
 
 def checked_maps(name: str, value: npt.ArrayLike) -> FloatArray:
-    """Return a float64 copy of maps. Raises `InvalidInput` for an entry beyond ±`LARGEST`."""
+    """Validate a sheaf's matrices `value`, and return them as a float64 copy.
+
+    Raises `InvalidInput`, which names the argument `name`, for an entry beyond ±`LARGEST`.
+    """
     maps = checks.reals(name, value)
     largest = float(np.max(np.abs(maps), initial=0.0))
     if not largest <= LARGEST:

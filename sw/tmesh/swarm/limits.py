@@ -45,7 +45,7 @@ def check_limits(scenario: "Scenario") -> None:
 
 
 def check_message_limits(scenario: "Scenario") -> None:
-    """Raise `InvalidInput` if a fully connected mesh is too large to simulate each message."""
+    """Raise `InvalidInput` if a fully connected mesh is too big to simulate message by message."""
     if scenario.edges is None and scenario.topology.kind == "complete":
         _check_mesh(scenario.topology, scenario.agents)
 

@@ -1,4 +1,4 @@
-"""Rewriting the file paths in a scenario's values: those of tables and of plug-in classes."""
+"""Rewriting the file paths in a scenario's settings: those of data files and of plug-ins."""
 
 from collections.abc import Callable, Mapping
 from pathlib import Path

@@ -28,17 +28,18 @@ def run(
     seed: int = 0,
     progress: Callable[[dict[str, float]], object] | None = None,
 ) -> Any:
-    """Run `scenario` on `device` (default: the scenario's own); deterministic in `seed`.
+    """Simulate `scenario` on `device`, by default the one it names. Equal seeds give equal runs.
 
-    A scenario with a `question` runs *sections* and returns a `SectionResult`. Any other runs
-    *rounds* and returns a `Result`.
+    A scenario with a `question` runs the protocol *sections*, and returns a `SectionResult`. Any
+    other runs the protocol *rounds*, and returns a `Result`.
 
     The run ends when all honest agents hold a final certificate for each of their decisions, or
-    after the scenario's seconds. `progress` is called with each new row of the result's `history`.
-    If it returns true, the run ends there.
+    when the scenario's time limit is reached. `progress` is called with each new row of the
+    result's `history`. If it returns true, the run ends there.
 
-    Raises `InvalidInput` if a subset cannot decide, `NotSupported` for a device that is not exact
-    or has another version of the arithmetic.
+    Raises `InvalidInput` if one of the scenario's `subsets` of agents cannot decide. Raises
+    `NotSupported` if the device computes in floating point, or has another version of the
+    arithmetic than the scenario.
     """
     seed = checks.seed("seed", seed)
     if not isinstance(scenario, Scenario):

@@ -27,7 +27,11 @@ def is_g2o(path: Path, text: str) -> bool:
 
 
 def parse_g2o(path: Path, text: str) -> Table:
-    """Parse the edges between poses, and note the other kinds of record. Raises `InvalidInput`."""
+    """Parse a g2o pose graph into a table, with a row for each edge and its rotation.
+
+    Unknown types of record are skipped, and named in a note on the table. Raises `InvalidInput` for
+    a malformed edge, or if there are no edges.
+    """
     records = re.sub(r"#.*", "", text).replace("\t", " ")
     links, skipped_tags = [], set()
     for record in split_rows(path, records, " "):

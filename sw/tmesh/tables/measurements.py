@@ -1,4 +1,4 @@
-"""Evidence for a point, a direction or an attitude: a row for each agent."""
+"""Reads points, directions or attitudes from a table that has one row for each agent."""
 
 from collections.abc import Mapping, Sequence
 

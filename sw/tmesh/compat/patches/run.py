@@ -1,4 +1,8 @@
-"""Lets `run` accept old usage: device `reference`, numeric progress, keys without a swarm id."""
+"""Keeps programs working that call `tmesh.run` as earlier releases allowed.
+
+Such programs may use the device `reference`, treat the progress callback's argument as a number, or
+verify a certificate with keys that lack a swarm id.
+"""
 
 import contextlib
 from typing import Any

@@ -45,10 +45,10 @@ def add_method(owner: type, advice: str, *, of_class: bool = False) -> Callable[
 
 
 def wrap(name: str, *owners: object) -> Callable[[Function], None]:
-    """Return a decorator that wraps the function `name` of a class or of several modules.
+    """Return a decorator that replaces the function `name` in each of `owners` with a wrapper.
 
-    The decorated function gets the wrapped one as its first argument. The visible signature stays
-    the same.
+    `owners` are classes or modules. The wrapper calls the decorated function, passing the original
+    function and then the caller's arguments. It keeps the original's name and signature.
     """
 
     def replace(translate: Function) -> None:

@@ -18,7 +18,8 @@ from tmesh.swarm.paths import map_paths
 class _Cell(dict[str, Any]):
     """One parameter set of a campaign, with the folders in which workers look for its files.
 
-    The folders are an attribute instead of an entry, so moving them keeps stored results valid.
+    Results are stored under a key made from this dict's entries. The folders are an attribute
+    instead of an entry, so that moving the files does not change that key.
     """
 
     folders: tuple[Path, ...] = ()
@@ -32,11 +33,14 @@ def list_inputs(scenario: Scenario) -> list[Path]:
 def encode_cell(
     scenario: Scenario, folder: Path = Path(), digests: dict[Path, str] | None = None
 ) -> dict[str, Any]:
-    """Encode a scenario as a campaign's *cell*: JSON values, with hashes of its files and plug-ins.
+    """Encode a scenario as JSON values for a campaign, with hashes of its files and plug-ins.
 
-    Results are stored under a key made from the cell, so a changed file or plug-in causes new runs.
-    Paths are relative to `folder`, so moving that folder does not. `digests` caches the hashes of
-    data files between calls. Raises `InvalidInput` if a data file is missing.
+    The result is called a *cell*. A campaign stores its results under a key made from the cell, so
+    changing a file or plug-in makes it run again. Paths are stored relative to `folder`, so moving
+    that folder keeps the stored results valid.
+
+    `digests` caches the hashes of data files between calls. Raises `InvalidInput` if a data file is
+    missing.
     """
     digests = {} if digests is None else digests
     tables = _list_tables(scenario)

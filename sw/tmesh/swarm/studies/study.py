@@ -1,4 +1,4 @@
-"""`tmesh campaign`: all combinations of some values of a scenario, with many seeds."""
+"""`tmesh campaign`: run a scenario with every combination of chosen settings, and many seeds."""
 
 import itertools
 import math
@@ -100,7 +100,7 @@ class Study(Settings):
         return iter(self._combinations)
 
     def list_question_columns(self) -> list[str]:
-        """List the columns that the scenarios' questions add to the results."""
+        """List the extra result columns, such as `error`, of scenarios that have a `[question]`."""
         return max((name_columns(varied.question) for _, varied in self.combinations()), key=len)
 
     def list_inputs(self) -> list[Path]:
@@ -167,9 +167,10 @@ class Study(Settings):
 
 
 def _explain_unused(key: str, unused: Mapping[str, str], scenario: Scenario) -> str:
-    """Return why a varied scenario key has no effect, or an empty string if it has one.
+    """Explain why varying the setting `key` has no effect; return "" if it does have one.
 
-    `unused` has the reasons, by dotted key or by the name of a whole TOML table.
+    `unused` maps each ineffective setting to the reason. Its keys are dotted names such as
+    `topology.radius`, or names of whole TOML tables.
     """
     if key == "topology" and scenario.edges is not None:
         key = "topology.radius"
@@ -209,12 +210,15 @@ class Runs:
 
     @property
     def total(self) -> int:
-        """The number of runs, measured or not."""
+        """The number of the campaign's runs, including those that are not simulated yet."""
         return len(self._campaign.runs)
 
     @property
     def decided(self) -> float:
-        """The share of the runs that reached a decision, leaving out results stored earlier."""
+        """The share of newly simulated runs in which the swarm reached a decision.
+
+        Runs whose results were already stored do not count.
+        """
         return self._decided / max(1, self._new)
 
     def measure(
