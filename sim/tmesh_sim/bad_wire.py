@@ -96,7 +96,10 @@ def packets(
 def looped_back(
     words: npt.NDArray[np.uint32], last: npt.NDArray[np.bool_]
 ) -> npt.NDArray[np.uint32]:
-    """Predict a `Loopback`'s echo of `words`: it flips bit 0 of the words that `last` marks."""
+    """Return the echo that the test gateware `Loopback` should give for the link words `words`.
+
+    `last` marks the last word of each packet. The echo flips bit 0 of those words.
+    """
     marks = np.zeros_like(words)
     marks[:, 0] = last
     return words ^ marks
@@ -127,7 +130,10 @@ KNOWN = {
 
 
 def loopback_board(link: int, depth: int = 256, vendor: Vendor | None = None) -> VerilatedBytes:
-    """Build a Verilated `Loopback`; with a `vendor`, from its synthesised netlist."""
+    """Build a Verilator simulation of `Loopback`, the test gateware that echoes the host's words.
+
+    With a `vendor`, it simulates the netlist synthesised for that FPGA family.
+    """
     top = Loopback(link=link, depth=depth)
     text = simulation_verilog(top) if vendor is None else netlist(top, vendor)
     plain = Source(lambda: text, text)
@@ -135,7 +141,11 @@ def loopback_board(link: int, depth: int = 256, vendor: Vendor | None = None) ->
 
 
 def carry(board: VerilatedBytes, link: int, payload: int, rate: float, seed: int) -> Carried:
-    """Loop at least `payload` bytes through a `Loopback` over a `BadWire`, and count the errors."""
+    """Test the host link: have a simulated `board` echo random words over a corrupting wire.
+
+    At least `payload` bytes are sent, in words of `link` bits. `rate` is the probability of each
+    kind of fault per byte. Returns the counts of bytes, faults and wrong results.
+    """
     rng = np.random.default_rng(seed)
     wire = BadWire(board, rate, seed)
     # A clock of 100 MHz; the wire carries a byte every cycle.

@@ -38,8 +38,9 @@ class Recording:
 class BoardTime:
     """The estimated seconds of one device call on an Ethernet board, without network latency.
 
-    `board` and `host` are the times for which each side works. Their sum is an upper bound, reached
-    if the two never work at once. `overlapped` is a lower bound, reached if they work in parallel.
+    `board` is the board's working time, and `host` the host's. Their sum is an upper bound on the
+    call's duration, reached if the two never work at once. `overlapped` is a lower bound on it,
+    reached if they work in parallel.
     """
 
     board: float  #: simulated cycles of board and link, at the configuration's clock

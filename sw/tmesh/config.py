@@ -21,27 +21,29 @@ _CHECKS: dict[Any, Callable[[str, object], object]] = {
 
 @dataclasses.dataclass(frozen=True)
 class CoreConfig:
-    """Parameters of one generated core.
+    """The parameters from which the gateware of one tensor core is generated.
 
-    f: fraction bits of the format Q(2, f), 8 to 16.
-    lanes: complex multipliers of the operator MAC, 1, 2, 4, 8 or 16, or 0 for a core without
-    matrices.
-    gossip_lanes: lanes that combine resident states, 1, 2 or 3, or 0 for a core without states.
-    agents: states that the core keeps on the chip.
-    operators: operators that the core keeps.
-    rounds: agents' rounds that may overlap, 1 to 16, or 0 for a core that only combines states,
-    under unitary operators.
-    link: bits of a word of the command stream, 32, 64 or 128.
+    f: fraction bits of the number format Q(2, f), 8 to 16.
+    lanes: complex multipliers for matrix products, 1, 2, 4, 8 or 16, or 0 for a core without matrix
+    commands.
+    gossip_lanes: datapaths that each combine two stored states per cycle, 1, 2 or 3, or 0 for a
+    core without them.
+    agents: how many agents' states the core stores.
+    operators: how many two-qubit gossip operators the core stores.
+    rounds: how many per-agent commands, such as UPDATE, may run at once, 1 to 16, or 0 for a core
+    that only combines states under unitary operators.
+    link: bits in a word of the command stream, 32, 64 or 128.
     cordics: CORDIC units of the eigensolver, 1, 2, 4 or 8, or 0 for a core without one.
     iterative: whether the eigensolver has one iterative CORDIC instead of pipelined ones.
     eigenvectors: whether the eigensolver also computes eigenvectors.
-    microcoded: one multiplier does the work of a lane and of all rounds; Q(2, 14), a link of 32
-    bits, at most 8 192 agents and 16 operators.
-    clock_hz: the clock at which cycle counts are turned into time; an estimate until a board build
-    measures it.
-    links: links that the sweep unit keeps, with three qubits for each of `agents`, or 0 for a core
-    without that unit.
-    arithmetic: version of the eigensolver's bits, 1 or 2; version 2 takes half the cycles.
+    microcoded: whether a small processor with one multiplier replaces the pipelines; it needs
+    Q(2, 14), 32-bit words, and at most 8 192 agents and 16 operators.
+    clock_hz: the clock frequency that converts cycle counts to time; an estimate until a board
+    build measures it.
+    links: how many mesh links the sweep unit stores, or 0 for a core without it; that unit gossips
+    along all links, with three qubits for each agent.
+    arithmetic: version of the eigensolver's algorithm, 1 or 2; version 2 takes half the cycles, and
+    its results differ in the last bits.
     """
 
     f: int = 16

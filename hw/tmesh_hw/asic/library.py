@@ -17,7 +17,7 @@ _ROW = re.compile(r'"([^"]*)"')
 
 
 class Pin(NamedTuple):
-    """A pin of a standard cell. capacitance: in pF. energy: in pJ per transition."""
+    """A pin of a standard cell, with its capacitance in pF and its energy per transition in pJ."""
 
     output: bool
     capacitance: float
@@ -25,7 +25,7 @@ class Pin(NamedTuple):
 
 
 class Kind(NamedTuple):
-    """A type of standard cell. area: in µm². leakage: in µW."""
+    """A type of ASIC standard cell, with its area in µm², leakage power in µW, and pins."""
 
     area: float
     leakage: float

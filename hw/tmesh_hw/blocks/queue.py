@@ -19,13 +19,14 @@ DEPTHS = (4, 8, 16, 32, 64)
 class Queue(wiring.Component):
     """A FIFO in LUT memory that passes one payload per cycle from ``i`` to ``o``. Latency 1.
 
-    The input is written in every cycle, and is kept when the write pointer advances. The wide
-    memory thus needs no write enable, and one entry stays unused. The signals ``i.ready`` and
+    To avoid a write enable on the wide memory, the input is written to a spare entry in every
+    cycle. Accepting a payload only advances the write pointer. The signals ``i.ready`` and
     ``o.valid`` come from registers.
 
     Parameters
     ----------
-    shape: shape of the payload. depth: entries of the memory; the queue holds one fewer.
+    shape: shape of the payload.
+    depth: entries of the memory; the queue holds one fewer.
 
     Members
     -------

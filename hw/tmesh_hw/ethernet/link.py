@@ -1,4 +1,7 @@
-"""The gateware's end of the link over UDP, alone and with an engine."""
+"""Gateware for the FPGA's end of the UDP link to the host.
+
+`DatagramLink` is the link alone, and `DatagramEngine` connects it to an engine.
+"""
 
 from typing import Any
 
@@ -90,9 +93,9 @@ class DatagramLink(wiring.Component):
     def _receive_words(self, m: Module, session: Signal, limit: Signal) -> None:
         """Add the logic that queues the command words of incoming datagrams for the engine.
 
-        It accepts only words that are in sequence, from datagrams with the number in `session`. It
-        also records how many reply words the host has acknowledged. The register `limit` gets the
-        position up to which the host has room for replies.
+        It accepts words only in sequence, and only from the current session, whose number is
+        `session`. It also records how many reply words the host has acknowledged. The register
+        `limit` gets the sequence number of the first reply word for which the host has no room.
         """
         receiver, inward, outward = self._receiver, self._inward, self._outward
         header, scheduler = receiver.header, self._scheduler
@@ -127,10 +130,10 @@ class DatagramLink(wiring.Component):
         """Add the logic that answers a host's RESET datagram, which asks for a new session.
 
         The new session starts only if the RESET quotes the current session's number, `session`. The
-        register `limit` then gets the position up to which that host has room for replies.
+        register `limit` then gets the number of reply words that the host has room for.
 
-        While a datagram is being sent, the session cannot change, because that would clear the send
-        queue. The RESET is then only answered, and the host repeats it.
+        Starting a session clears the send queue, which must not happen while a datagram is being
+        sent. A RESET at such a time is answered but starts no session, so the host sends it again.
         """
         receiver, scheduler, header = self._receiver, self._scheduler, self._receiver.header
         source, asker, host = Signal(PEER), Signal(PEER), Signal(PEER)
@@ -188,8 +191,8 @@ class DatagramLink(wiring.Component):
     def _start_datagrams(self, m: Module, session: Signal) -> None:
         """Add the logic that starts each UDP datagram to the host, and fills in its header.
 
-        A datagram starts once the scheduler requests it and its number of words is known. `session`
-        is the current session's number, which goes into the header.
+        A datagram starts once the link's `FrameScheduler` asks for one, and the number of words to
+        send is known. `session` is the current session's number, which goes into the header.
         """
         inward, outward, scheduler = self._inward, self._outward, self._scheduler
         start, header = self._sender.start, self._sender.start.payload

@@ -32,11 +32,11 @@ def core_layouts(config: CoreConfig) -> tuple[data.StructLayout, data.StructLayo
 
 
 class Core(wiring.Component):
-    """Executes the matrix opcodes of its configuration; equals `tmesh.golden.fixed.execute`.
+    """Executes matrix commands, with the same bits as the model `tmesh.golden.fixed.execute`.
 
     Eigenvalue commands go to `Eigensystem`, other commands to `TwoBodyDatapath`. Both work at the
-    same time, and replies keep the order of the commands. Nothing checks an opcode here: the host
-    must not send an unknown one, or one of a block that the configuration lacks.
+    same time, and replies keep the order of the commands. Opcodes are not validated. The host must
+    not send an unknown one, or one that needs hardware which `config` leaves out.
 
     Parameters
     ----------

@@ -51,7 +51,7 @@ class Kronecker(wiring.Component):
 
     @property
     def interval(self) -> int:
-        """Cycles between transactions."""
+        """The clock cycles between two inputs at full throughput."""
         return 16 // self.lanes
 
     def model(self, a: IntArray, b: IntArray, fine: bool) -> tuple[IntArray, BoolArray]:

@@ -62,7 +62,7 @@ class Layout:
 
     @property
     def used(self) -> int:
-        """The number of words that states and operators occupy."""
+        """The number of memory words that the agents' states and the gossip operators occupy."""
         return self.operators + OPERATOR * self.config.operators
 
     @property

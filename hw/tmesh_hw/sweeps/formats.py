@@ -57,7 +57,7 @@ def hold(m: Module, value: ValueLike, load: ValueLike) -> Signal:
 
 
 def exceeds(value: Value, width: int) -> Value:
-    """Tell whether a signed value needs more than `width` bits."""
+    """Return a bit that is high if the signed `value` does not fit into `width` bits."""
     high_bits = value[width - 1 :]
     return high_bits.any() & ~high_bits.all()
 

@@ -52,10 +52,11 @@ def report() -> list[dict[str, Any]]:
 
 
 def components() -> Iterator[tuple[str, wiring.Component]]:
-    """Yield the name and component of each design whose FPGA area is measured.
+    """Yield the name and Amaranth component of each design whose FPGA area is measured.
 
-    These are four variants of the two-body datapath, every named configuration, and one engine
-    without its `Rounds` unit.
+    The designs are four sizes of `TwoBodyDatapath`, which applies an operator to two qubits, and
+    every named core configuration. The last is the configuration "sim-gossip" without its pipeline
+    for the protocol *rounds*.
     """
     for f, lanes in ((16, 1), (16, 4), (16, 16), (14, 1)):
         core = TwoBodyDatapath(config=CoreConfig(f=f, lanes=lanes))

@@ -65,7 +65,10 @@ class Host:
         self.board_mac = answer.sha
 
     async def _delay_tx_clock(self) -> None:
-        """Drive a delayed copy of the transmit clock; Verilator ignores the pin's delay cell."""
+        """Generate a delayed copy of the board's Ethernet transmit clock for the simulated PHY.
+
+        On the FPGA, a delay cell at the pin shifts this clock, but Verilator ignores that delay.
+        """
         delay = Timer(round(1e12 * TX_DELAY), "ps")
         while True:
             await self.dut.tx_clk.value_change

@@ -239,9 +239,10 @@ async def software_resets_the_engine(dut: Any) -> None:
 
 @cocotb.test()
 async def a_reset_ends_a_reply_that_has_begun(dut: Any) -> None:
-    """Reset the engine during a reply, and check that the output stream stays valid AXI.
+    """Reset the engine during a reply, and check that the output obeys AXI-Stream's rules.
 
-    The offered word stays until it is taken, the packet ends, and the next reply is complete.
+    A word that is waiting on the output must stay until the receiver takes it. The interrupted
+    packet must be terminated, and the next reply must be complete.
     """
     bench = IpBench(dut)
     await bench.reset()

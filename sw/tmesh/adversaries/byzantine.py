@@ -40,17 +40,18 @@ class Plot:
 
 
 class Byzantine(Agent):
-    """The base class of Byzantine agents in *rounds*. By itself it keeps all rules.
+    """The base class of Byzantine agents in *rounds*. Unless subclassed, it acts honestly.
 
-    Each attack is a subclass with a `name`, and `plot` is the knowledge that the attackers share. A
-    subclass overrides some of these members:
+    Each attack is a subclass with a `name`. The attribute `plot` is the knowledge that the
+    attackers share. A subclass overrides some of these methods and class attributes:
 
-    - `lies` chooses the rounds in which the agent lies, and `believe` the evidence that it states.
+    - `lies` chooses the rounds in which the agent lies.
+    - `believe` chooses the evidence that it states.
     - `keeps` chooses the neighbours that it cites. It treats the others as silent.
-    - `publishes` decides whether it reveals the coin, when it is the agent that signs the coin.
-    - `silent_from` is the round from which it sends nothing. With `staggered`, each Byzantine agent
-      falls silent a round after the previous one.
-    - With `launders`, every second Byzantine agent shows its lies only to its accomplices.
+    - `publishes` decides whether it reveals the tie-breaking coin, when it is the coin's leader.
+    - `silent_from` is the round from which it sends nothing. If `staggered` is True, each Byzantine
+      agent falls silent a round after the previous one.
+    - If `launders` is True, every second Byzantine agent shows its lies only to its accomplices.
     - `lie` builds the false statement, and `filter` alters the agent's effects. The round model has
       no messages, so it ignores these two.
     """
@@ -92,7 +93,10 @@ class Byzantine(Agent):
 
     @classmethod
     def keeps(cls, me: int, honest: list[int], fellows: list[int]) -> list[int]:
-        """Choose the neighbours to cite, among the `honest` ones and the Byzantine `fellows`."""
+        """Choose the neighbours whose statements the Byzantine agent `me` cites in its next one.
+
+        The candidates are its `honest` neighbours and its Byzantine neighbours, `fellows`.
+        """
         return honest + fellows
 
     @classmethod
@@ -106,9 +110,10 @@ class Byzantine(Agent):
 
     @classmethod
     def believe(cls, evidence: Sequence[float], wanted: int) -> Sequence[float]:
-        """Return the probabilities that the agent states as its evidence, one for each outcome.
+        """Return the evidence, possibly false, that this Byzantine agent states in a decision.
 
-        `evidence` has the true ones, and `wanted` is the outcome that the attackers try to force.
+        Evidence is one probability for each outcome. `evidence` holds the agent's true
+        probabilities, and `wanted` is the outcome that the attackers try to force.
         """
         return evidence
 

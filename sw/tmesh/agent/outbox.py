@@ -14,8 +14,8 @@ MESSAGE_BYTES = 1 << 18
 class Outbox:
     """Sends one decision's statements and votes to other agents.
 
-    A receiver may not know of the decision yet, so messages also describe the decision itself. That
-    is omitted for agents in the bitmask `acquainted`, which are known to have it.
+    A receiver may not know of the decision yet, so messages also carry its description. The bitmask
+    `acquainted` marks the agents known to have that description; messages to them omit it.
     """
 
     def __init__(self, context: Context, decision: Decision) -> None:

@@ -1,4 +1,4 @@
-"""`tmesh measure votes`: the cost of Ed25519 votes beside aggregate BLS votes."""
+"""`tmesh measure votes`: compares the cost of Ed25519 votes and aggregate BLS votes."""
 
 from typing import Annotated
 

@@ -63,8 +63,8 @@ class Request(NamedTuple):
         """Decode the `words` with which the engine answered this request's n packets.
 
         Returns the n reply records, and the result integers appended to them, (n, `self.results`).
-        Raises `EngineError` if a reply does not repeat its packet's tag, or reports an error. The
-        status VANISHED, which means that a weight was too small, does not count as an error.
+        Raises `EngineError` if a reply reports an error, or lacks the tag that identifies its
+        packet. The status VANISHED (a state's trace was too small to normalise by) does not raise.
         """
         command, parts = self.command, words.shape[1]
         size = self._count_reply_words(parts) * parts

@@ -40,8 +40,9 @@ class SweepClient:
     ) -> IntArray | None:
         """Run gossip sweeps on the engine's sweep unit, and return the agents' new `states`.
 
-        A sweep evolves the qubits at both ends of all `links`. Each row of `couplings` gives the
-        cosine and sine of one sweep's coupling angle.
+        A sweep visits all `links`, and partially swaps the qubits of the two agents on each. An
+        angle sets the strength of the swap. `couplings` has its cosine and sine, in one row per
+        sweep.
 
         Returns None if the operands exceed the unit's memory or number range, or do not have three
         qubits for each agent. It also returns None if the unit could not compute a step exactly.
@@ -80,10 +81,11 @@ class SweepClient:
 
 
 def _plan_loads(parts: list[IntArray], resident: IntArray) -> tuple[list[Request], IntArray]:
-    """Plan the writes that load each chunk of links in `parts` into the sweep unit in turn.
+    """Plan the requests that write mesh links into the link memory of the engine's sweep unit.
 
-    `resident` is the present content of the unit's link memory. Only rows that differ from it are
-    written. Returns one request for each chunk, and the content of the memory after the last.
+    `parts` holds the links in chunks, which are loaded one after another. `resident` is what the
+    memory holds at the start. A link is written only if its address does not hold it already.
+    Returns one request for each chunk, and what the memory holds at the end.
     """
     loads = []
     for rows in parts:
@@ -100,9 +102,10 @@ def _plan_sweeps(
 ) -> Iterator[Request]:
     """Yield the engine requests for a series of sweeps, each a gossip pass over all mesh links.
 
-    `couplings` has one row for each sweep: the cosine and sine of its coupling angle. `parts` holds
-    the links, in chunks that fit the engine's link memory. `loads` has the request that writes each
-    chunk to that memory in the first sweep, and `reloads` has those for later sweeps.
+    `couplings` has one row for each sweep: the cosine and sine of the angle that sets how strongly
+    linked agents mix. `parts` holds the links, in chunks that fit the engine's link memory. `loads`
+    has one request for each chunk, which writes it to that memory in the first sweep. `reloads` has
+    the corresponding requests for later sweeps.
     """
     for start in range(0, len(couplings), COUPLINGS):
         body = _build_body(Command.WRITE_COUPLING, coupling=couplings[start : start + COUPLINGS])
@@ -121,7 +124,10 @@ def _plan_sweeps(
 
 
 def _group_requests(requests: list[Request]) -> Iterator[list[Request]]:
-    """Split `requests` into groups of about `PACKETS_PER_EXCHANGE` packets, to bound the memory."""
+    """Split engine `requests` into groups of about `PACKETS_PER_EXCHANGE` packets.
+
+    Sending one group at a time limits the host's memory use.
+    """
     group, count = list[Request](), 0
     for request in requests:
         if count >= PACKETS_PER_EXCHANGE:

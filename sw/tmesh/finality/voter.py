@@ -1,15 +1,18 @@
 """One agent's voting in one decision: the voting rules, with signatures and a journal added.
 
-Memory is bounded: one Byzantine agent can make a voter store at most 167 votes. The voter keeps
-only the votes within `HORIZON` epochs of its current epoch. For each author and epoch, it keeps two
-attestations and two commits, as two different ones already prove a lie. It also keeps a third
-attestation that is part of a quorum, each author's latest enter vote, and the highest lock. A vote
-for a more distant future epoch only counts as its author's entry into that epoch.
+Memory is bounded: one Byzantine agent can make a voter store at most 167 votes. The voter keeps:
 
-These limits do not block progress. A whole quorum of votes in one message counts in any epoch,
-unless another outcome has a quorum there. Agents therefore send all votes of an old lock in one
-message. An agent that is far behind jumps to the latest epoch that an honest agent has provably
-reached. Its neighbours then resend the votes that it dropped.
+- Attestations and commits within `HORIZON` epochs of its current epoch. Two of each are kept per
+  author and epoch, since two different ones already prove a lie. A third attestation is kept only
+  if it is part of a quorum.
+- Each author's latest enter vote. Any vote more than `HORIZON` epochs ahead is treated as an enter
+  vote for its epoch.
+- The lock of the highest epoch.
+
+Dropping other votes does not block progress. A quorum of votes that arrives in one message is
+accepted for any epoch, unless another outcome has a quorum in that epoch. Agents therefore send all
+votes of an old lock in one message. An agent that is far behind jumps to the latest epoch that an
+honest agent has provably reached. Its neighbours then resend the votes that it dropped.
 """
 
 import dataclasses
@@ -140,9 +143,10 @@ class Summary:
     def reached(
         self, epochs: Iterable[int], agents: int = -1, acts: Container[Act] = tuple(Act)
     ) -> dict[int, int]:
-        """Map each of `epochs` to the bitmask of the agents with a vote in it or in a later epoch.
+        """Return, for each of `epochs`, a bitmask of the agents known to have reached that epoch.
 
-        Only agents in the bitmask `agents` and votes with one of `acts` count.
+        An agent has reached an epoch if this summary lists its vote in that epoch or a later one.
+        Only agents in the bitmask `agents`, and only the types of vote in `acts`, are considered.
         """
         arrived, reached = 0, dict[int, int]()
         tallies = self._falling
@@ -267,9 +271,10 @@ class Voter:
 
     @property
     def tombstones(self) -> list[Vote]:
-        """The agent's own attestations of losing outcomes; empty until the decision is final.
+        """This agent's attestations of outcomes that lost; empty until the decision is final.
 
-        Attestations more than `HORIZON` epochs from the last epoch are left out.
+        The voter does not keep attestations more than `HORIZON` epochs away from its current epoch,
+        so those are missing.
         """
         final = self.state.final
         if final is None:
@@ -339,9 +344,9 @@ class Voter:
     def lacking(self, summary: Summary, limit: int | None = None) -> Signed:
         """Select the vote signatures to send to a neighbour, whose `summary` lists those it has.
 
-        At most `limit` signatures are returned. First come those that tell the neighbour that their
-        signer is in a later epoch than the neighbour knew. Within that group and the rest, votes
-        nearer to the current epoch come first. For each vote, this agent's signature comes first.
+        At most `limit` signatures are returned. A signature has priority if the neighbour does not
+        yet know that its signer has reached the vote's epoch. Next in priority is the vote's
+        nearness to this agent's epoch. Among the signatures of one vote, this agent's comes first.
 
         Two cases ignore `limit`. A lock from a much earlier epoch is sent whole, because the
         neighbour would drop its votes if they arrived singly. Once the decision is final, the
@@ -391,11 +396,11 @@ class Voter:
         return {certificate.vote: missing} if missing else {}
 
     def _select_old_proof(self, summary: Summary) -> dict[Vote, dict[int, bytes]]:
-        """Return all signatures of this agent's highest lock if it is old and a neighbour lacks it.
+        """Return the signatures of this agent's latest lock, if it is old and a neighbour lacks it.
 
-        Agents drop single votes of distant epochs, so an old lock must be sent whole. Old means at
-        least `HORIZON` / 2 epochs ago. The result is empty for a newer lock, or if the neighbour's
-        `summary` shows a lock at least as high.
+        Agents drop single votes from long-past epochs, so an old lock must be sent whole. Old means
+        at least `HORIZON` / 2 epochs ago. The result is empty if the lock is not that old. It is
+        also empty if the neighbour's `summary` shows a lock of the same or a later epoch.
         """
         last = max(self.state.locks, default=None)
         if last is None or last.epoch > self.epoch - HORIZON // 2:
@@ -468,9 +473,9 @@ class Voter:
 
 
 def read_record(record: bytes) -> tuple[list[Any], Any]:
-    """Parse a voter's journal record into the votes that it signed and an encoded certificate.
+    """Parse a record of a voter's journal into the voter's signed votes and a certificate.
 
-    The certificate is empty if the record has none.
+    The certificate stays encoded as bytes, which are empty if the record has none.
     """
     content = loaded(record, LARGEST_RECORD)
     # The first release wrote a certificate alone, or one vote: act, epoch, outcome, signature.

@@ -58,10 +58,10 @@ class CountingCore:
         return reply.y.reshape(operands.shape)
 
     def carry_rotations(self, a: IntArray, b: IntArray) -> IntArray:
-        """Multiply quaternions `a` and `b` (m, 4), and return the products as density matrices.
+        """Compose the rotations `a` and `b`, quaternions (m, 4), and return density matrices.
 
-        The result is (m, 4, 4, 2). The core's multiply-accumulate block computes U ρ U†, where U is
-        the matrix of left multiplication by a, and ρ = b bᵀ.
+        Each product q = a·b is returned as the matrix q qᵀ, in an array (m, 4, 4, 2). The core
+        computes it as U (b bᵀ) U†, where the matrix U multiplies a quaternion by a from the left.
         """
         left = quaternions.to_left_matrix(round_shift(a, quaternions.BITS - self.f))
         u, rho = states.to_complex(left), states.to_projectors(b, self.f)

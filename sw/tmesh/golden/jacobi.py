@@ -78,9 +78,9 @@ class Spectrum:
     """Eigenvalues and eigenvectors from `eigh`, with ``CordicFormat(f).fraction`` fraction bits.
 
     `values` (..., n) are the ascending eigenvalues. `vectors` (..., n, n, 2) has the eigenvectors
-    in its columns, or is None. `saturated` flags each matrix that left the solver's range of ±3;
-    the results for such a matrix are zero. Solver version 1 checks that range on the diagonal, and
-    version 2 on every operand.
+    in its columns, or is None. `saturated` flags each matrix for which an intermediate value
+    exceeded ±3; the results for such a matrix are zero. Version 1 of the solver checks only
+    diagonal entries against that limit, and version 2 checks every operand.
     """
 
     values: IntArray
@@ -130,7 +130,11 @@ def check_arithmetic(arithmetic: int, n: int) -> int:
 
 
 def get_steps(n: int, arithmetic: int) -> tuple[int, int]:
-    """Return how many Jacobi steps an n×n matrix gets: for eigenvalues, and for eigenvectors."""
+    """Return the default numbers of Jacobi steps for diagonalising an n×n matrix.
+
+    The first suffices for the eigenvalues alone, and the second for the eigenvectors too.
+    `arithmetic` is the eigensolver's version.
+    """
     return (real_jacobi.STEPS if check_arithmetic(arithmetic, n) == 2 else STEPS)[n]
 
 
@@ -188,10 +192,10 @@ def _solve_pairs(
 ) -> tuple[IntArray, IntArray]:
     """Start a Jacobi step: diagonalise each 2×2 block on the diagonal of `matrix`, in place.
 
-    For n×n matrices, returns two arrays (..., n/2) of fixed-point angles in units of π. The first
-    has the phase of each block's off-diagonal entry, and the second twice the block's rotation
-    angle. If `spared` is not None, blocks whose off-diagonal integer is smaller than 2^`spared` in
-    magnitude are not rotated.
+    Returns two arrays with one fixed-point angle for each block, in units of π. The first holds the
+    phase of the block's off-diagonal entry, and the second twice the block's rotation angle. If
+    `spared` is given, a block is not rotated if that entry's magnitude is below 2^`spared` LSB of
+    the format `fmt`.
     """
     re, im = matrix[..., 0], matrix[..., 1]
     p = np.arange(0, re.shape[-1], 2)
@@ -215,9 +219,9 @@ def _turn_block(
 ) -> None:
     """Apply a Jacobi step's rotations to one off-diagonal 2×2 block of `matrix`, in place.
 
-    The block has the rows 2j, 2j + 1 and the columns 2k, 2k + 1. For each such pair of indices, the
-    step has a phase shift and a plane rotation. `phases` holds the phase shifts, and `turns` twice
-    the rotation angles, both in fixed point and in units of π.
+    The block has the rows 2j, 2j + 1 and the columns 2k, 2k + 1. Its rows get phase shift j and
+    plane rotation j, and its columns get those of index k. `phases` holds the phase shifts, and
+    `turns` twice the rotation angles, both in fixed point and in units of π.
     """
     a, b, c, d = (matrix[..., 2 * j + row, 2 * k + col, :] for row in (0, 1) for col in (0, 1))
     phi_j, phi_k = phases[..., j], phases[..., k]

@@ -72,11 +72,11 @@ def evolve(
 def meet(c: FloatArray, own: FloatArray, other: FloatArray) -> FloatArray:
     """Combine m pairs of Bloch vectors, `own` and `other` (3, m), through n bilinear forms.
 
-    `c` (n, 4, 4) holds the forms. Each vector is extended to (1, x, y, z), and form k gives ownᵀ
-    c[k] other. The result is (n, m).
+    Each vector is first extended to (1, x, y, z). `c` (n, 4, 4) holds the forms, and row k of the
+    result (n, m) is ownᵀ c[k] other.
 
-    `tmesh.golden.pauli` converts a two-qubit operator to such forms. With those, the result is the
-    new value of `own` after the operator has acted on both states.
+    This is how a two-qubit operator acts on Bloch vectors. If `c` comes from an operator, through
+    `tmesh.golden.pauli`, the result is the state `own` after that operator has acted on the pair.
     """
     c, own, other = (checks.reals(*named) for named in (("c", c), ("own", own), ("other", other)))
     if c.shape[1:] != (4, 4) or own.shape != other.shape or own.shape[:1] != (3,):
@@ -191,7 +191,10 @@ def partial_swap(eta: float | FloatArray) -> ComplexArray:
 
 
 def weight(u: ComplexArray, a: ComplexArray, b: ComplexArray) -> FloatArray:
-    """Return Tr U(a⊗b)U†, the trace of the qubit states `a` and `b` after the operator `u`."""
+    """Return Tr U(a⊗b)U†: the trace of the joint state of qubits `a` and `b` after operator `u`.
+
+    Dividing by this weight normalises the new state.
+    """
     return trace(conjugate(u, kron(a, b))).real
 
 

@@ -15,7 +15,7 @@ HALF_TURN = 180 * DEGREE
 
 
 def to_radians(angle: int) -> int:
-    """Convert hundredths of a degree to radians."""
+    """Convert hundredths of a degree to radians, as an integer with `BITS` fraction bits."""
     return angle * PI // HALF_TURN
 
 

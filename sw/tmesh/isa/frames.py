@@ -52,7 +52,7 @@ BAUD = 3_000_000
 
 
 class Kind(Described):
-    """The purpose of a frame."""
+    """The type of a frame on the link to a board: data, a request to resend, or a reset."""
 
     DATA = 0, "words; without words it only acknowledges"
     AGAIN = 1, "the same, and asks for a frame from the acknowledged position on"

@@ -195,9 +195,10 @@ class _Links:
 
 
 class RadioChannel(Channel):
-    """One channel on which all agents broadcast, with airtime and collisions.
+    """A simulated radio channel on which all agents broadcast, with airtime and collisions.
 
-    Its `model` is `802.11` or `802.15.4`. `minimum` is the time that an agent takes to react.
+    The setting `model` names the radio standard, `802.11` or `802.15.4`. The setting `minimum` is
+    the time in seconds that an agent takes to react to a message.
     """
 
     loss: Annotated[Probability, Field(lt=1)] = 0.0
@@ -222,10 +223,10 @@ class RadioChannel(Channel):
         return (neighbours + 1) * (self.mean - self.minimum) / RADIO_LOAD + self.minimum
 
     def open(self, rng: np.random.Generator) -> Medium:
-        """Return a `Medium` that simulates messages to single receivers, without collisions.
+        """Return a `Medium` for the rare radio messages that are sent to one receiver only.
 
-        Such messages model a Byzantine agent with a directional antenna. The class `RadioMedium`
-        simulates the ordinary broadcasts.
+        They model a Byzantine agent with a directional antenna, and never collide. Ordinary
+        broadcasts do not use this medium; the class `RadioMedium` simulates those.
         """
         return GilbertElliott(delay="fixed", minimum=self.mean, spread=0.0, loss=self.loss).open(
             rng

@@ -91,7 +91,8 @@ class Network:
     def wake(self, agent: int, seconds: float, token: Any) -> None:
         """Set a timer that delivers `token` to `agent` after `seconds` of simulated time.
 
-        It never fires before the end of the batch of events that is being processed.
+        The simulator processes events in batches. A timer that would fire within the current batch
+        is delayed to that batch's end.
         """
         self._push(max(self.now + seconds, self._end), agent, token)
 

@@ -27,7 +27,7 @@ class Broadcaster:
 
     @property
     def _members(self) -> set[int]:
-        """The stations of the neighbours that were heard recently and are still members."""
+        """The station numbers of the neighbours that were heard recently and are still members."""
         return self._directory.agents.keys() & self._messenger.answering
 
     def send_frame(self, frame: bytes) -> None:
@@ -41,8 +41,8 @@ class Broadcaster:
     def introduce_keys(self, stations: set[int], now: float) -> None:
         """Send the keys for reading this node's multicast to the neighbours in `stations`.
 
-        Each neighbour is also told whether its multicast reaches this node. An empty multicast
-        follows, so that the neighbours can tell whether this node's multicast reaches them.
+        The message also tells each neighbour whether this node receives that neighbour's multicast.
+        An empty multicast follows, as a probe by which the neighbours test their own reception.
         """
         for station in self._members & stations:
             introduction = self._group.keys.build_introduction(station, now)

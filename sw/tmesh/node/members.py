@@ -80,9 +80,10 @@ class Member(Settings):
         return {key: value for key, value in serialise(self).items() if value is not None}
 
     def with_vote_key(self, secret: bytes) -> Self:
-        """Return this card with a BLS vote key derived from `secret`.
+        """Return a copy of this card with a BLS key for votes, derived from the node's `secret`.
 
-        Raises `NotSupported` without BLS, and `InvalidInput` if the card is of another key.
+        Raises `NotSupported` if the BLS packages are not installed, and `InvalidInput` if `secret`
+        does not match the card's public key.
         """
         signer = Signer(0, secret)
         if signer.public.hex() != self.key:
@@ -227,12 +228,10 @@ class Swarm(_Charter):
         """Parse a swarm file from another node, and check that it validly continues this swarm.
 
         The file must begin with this swarm's geneses. Each further genesis needs a certificate from
-        the members of the one before. If `is_approved` is given, the file must instead add exactly
-        one genesis, which needs no certificate yet. `is_approved` must then return True for that
-        genesis's id. Raises `InvalidInput` if a check fails.
+        the members of the one before. Raises `InvalidInput` if a check fails.
 
-        The members' keys are validated last, because that is slow. Otherwise a forged file with
-        thousands of keys could block the node.
+        To accept a proposal that has no certificate yet, pass the callback `is_approved`. The file
+        must then add exactly one genesis, and the callback must return True for that genesis's id.
         """
         swarm = self.model_validate_json(text)
         chain = swarm._chain_geneses(checks_keys=False)
@@ -245,6 +244,8 @@ class Swarm(_Charter):
                 genesis = successor
         elif len(later) != 1 or not is_approved(next(chain).id):
             raise InvalidInput("candidate: no quorum approved it")
+        # Validating keys is slow, so it comes last. Otherwise a forged file with thousands of keys
+        # could block the node.
         swarm.check()
         return swarm
 
@@ -331,7 +332,10 @@ class Swarm(_Charter):
 
     @property
     def genesis(self) -> Genesis:
-        """The members' keys, the fault bound and the rules, which all signatures cover."""
+        """The swarm's present genesis: its members' keys, its fault bound and its rules.
+
+        The signatures of the protocol cover its digest, so they are valid under no other genesis.
+        """
         return self.geneses[-1]
 
     @property
@@ -343,9 +347,9 @@ class Swarm(_Charter):
     def root_generation(self) -> int:
         """The index in `geneses` of the oldest genesis whose members write seals when replaced.
 
-        Seals pass certificates and locks on to new members that run the protocol *sections*. The
-        index is 0 if the swarm has always run *sections*. Otherwise it is that of the last genesis
-        that ran the older protocol *rounds*.
+        A seal hands an old member's certificates and locks to the new members. Seals are written
+        only if the new members run the protocol *sections*. The index is therefore that of the last
+        genesis that ran the older protocol *rounds*, or 0 if none did.
         """
         return max(0, sum(genesis.sections is None for genesis in self.geneses) - 1)
 

@@ -56,7 +56,10 @@ class Ballot:
         return self._scope.pool.get(topic, self._scope.me) is not None
 
     def resume(self, entries: Sequence[JournalEntry]) -> None:
-        """Restore the agent's votes, their values and its last lock from the journal."""
+        """After a restart, restore the agent's voting state in this slot from journal `entries`.
+
+        The entries hold the votes that it signed, the values that it voted for, and its last lock.
+        """
         own = list[Vote]()
         for entry in entries:
             if entry.content == Content.VALUE:
@@ -149,10 +152,10 @@ class Ballot:
             self._step(Heard(vote, signers))
 
     def _can_wait(self, vote: Vote) -> bool:
-        """Return whether counting `vote` can be postponed to save work, because it changes nothing.
+        """Return whether counting `vote` has no effect yet, and can be postponed to save work.
 
-        That requires epoch 1, with all known votes for the same value. There must also be too few
-        voters to form a quorum, or to start the epoch's timeout.
+        That is so only in epoch 1, while all known votes are for the same value. The voters must
+        also be too few to form a quorum, and too few to start the epoch's timer.
         """
         if vote.epoch > 1 or self.state.epoch > 1:
             return False

@@ -77,10 +77,11 @@ class Orders:
                         provider.deadline = turn + PATIENCE
 
     def place(self, turn: int, rank: int) -> dict[int, Inventory]:
-        """Decide which missing items to request in this turn; return them by neighbour to ask.
+        """Choose the missing items to request from each neighbour in this radio turn.
 
-        Items from overdue orders are requested again. `rank` is the epoch of the agent's highest
-        lock: attestations up to that epoch are no longer needed.
+        Returns the items by neighbour. Items that were requested earlier but are overdue are
+        requested again. `rank` is the epoch of the agent's latest lock. That lock supersedes the
+        attestations of its epoch and of earlier ones, so those are not requested.
         """
         self._find_missing(rank)
         unordered = dict(self.missing)
@@ -133,11 +134,11 @@ class Orders:
         """Request again the items that were asked for but never arrived.
 
         Returns the new requests, by neighbour. `free` holds the neighbours that may be asked now.
-        The least often asked are tried first, so that one Byzantine neighbour cannot withhold an
+        Those asked least often are tried first, so that one Byzantine neighbour cannot withhold an
         item for ever.
 
-        `unordered` holds the missing items that still need a request. This method removes from it
-        all items whose earlier request failed.
+        `unordered` holds all missing items that still need a request. This method removes the items
+        that never arrived from it, so that the caller does not request them too.
         """
         orders, failed = dict[int, Inventory](), _intersect(self._failed, unordered)
         for agent in sorted(free, key=lambda agent: free[agent].draws) if failed else ():
@@ -154,8 +155,8 @@ class Orders:
         """Choose a neighbour to ask for each missing item in `unordered`, and add it to `orders`.
 
         `free` holds the neighbours that may be asked now. Neighbours with the fewest failed
-        deliveries come first. Among those, the one holding the most missing items wins, so that its
-        answer fills whole radio frames.
+        deliveries come first. Ties go to the neighbour that can supply more of the items, so that
+        its answer fills whole radio frames.
         """
         offers: dict[int, Mapping[Topic, int]] = {agent: n.holds for agent, n in free.items()}
         while offers := {a: o for a, held in offers.items() if (o := _intersect(unordered, held))}:
@@ -169,8 +170,9 @@ class Orders:
 def cut_inventory(inventory: Inventory, limit: int) -> Inventory:
     """Truncate a set of items to at most `limit` of them.
 
-    `inventory` maps each topic to a bitmask of the authors whose item is in the set. Items that are
-    offers are dropped first, because a Byzantine agent can sign any number of those.
+    `inventory` maps each topic to a bitmask of the authors whose item is in the set. Offers, the
+    requests to hold a slot in memory, are dropped first: a Byzantine agent can sign any number of
+    those.
     """
     if _count(inventory) <= limit:
         return inventory

@@ -61,8 +61,9 @@ class Section:
     def has_enough_witnesses(self) -> bool:
         """Whether enough agents have sent evidence to start the slot's timeouts.
 
-        The swarm's setting `witnesses` says how many are enough. So that a small team can reach
-        that number, it is capped at the team's size minus its tolerated Byzantine agents.
+        The swarm's setting `witnesses` gives the required number, but at most n − f are required.
+        Here n agents decide the slot, and up to f of them are Byzantine. This cap lets a small team
+        start even if its Byzantine members stay silent.
         """
         needed, deciders = self._scope.agent.rules.witnesses, self._scope.deciders
         return self.witnesses.bit_count() >= min(needed, deciders.size - deciders.faults)
@@ -91,12 +92,14 @@ class Section:
             self._scope.agent.effects.append(Excluded(self._scope.slot, entry))
 
     def is_unmoved_by(self, items: Sequence[Item]) -> bool:
-        """Return True if storing `items` cannot trigger a protocol step, such as a vote.
+        """Return True if storing new `items` cannot trigger a protocol step, such as a vote.
 
-        That requires that the items are all openings, and too few to end the wait for openings or
-        to decide a choice early. The caller can then store them and skip the other steps. The
-        result is always False until the slot's timeouts run and it has more witnesses than
-        tolerated Byzantine agents.
+        The caller can then save time by only storing them. The items must all be openings. They
+        must be too few to end the wait for openings, or to give a choice its value before that wait
+        ends.
+
+        The result is False if the slot's timeouts have not started. It is also False while the
+        witnesses are so few that all of them could be Byzantine.
         """
         deciders, witnesses = self._scope.deciders, self.witnesses.bit_count()
         is_established = witnesses > deciders.faults
@@ -127,9 +130,9 @@ class Section:
     def start_window(self) -> None:
         """Start the timeouts that limit how long this agent waits for evidence in this slot.
 
-        If the agent has no evidence after `window` seconds (a rule of the swarm), it abstains. It
-        waits another 2Δ for the other agents' openings, where Δ is the assumed bound on a message's
-        delay. For agents that have been silent since an earlier slot, it waits only 2Δ from now.
+        The agent abstains if it has no evidence after `window` seconds, a setting of the swarm. It
+        waits `window` + 2Δ for the other agents' openings, where Δ is the assumed bound on a
+        message's delay. For agents that have been silent since an earlier slot, it waits only 2Δ.
         """
         scope, rules = self._scope, self._scope.agent.rules
         self.window_started = True

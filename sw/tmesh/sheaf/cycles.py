@@ -64,9 +64,9 @@ def _find_best_frames(cocycle: Cocycle, tolerance: int, compose: Compose) -> Int
 def _score_suspicion(unexplained: IntArray) -> int:
     """Score how many agents a list of inconsistent links puts under suspicion; lower is better.
 
-    `unexplained` has one pair of agents for each link. The score is the number of agents on these
-    links, plus an estimate of the fewest liars that explain them, a greedy vertex cover. Without
-    that second term, one agent that deceives ten neighbours would score like eleven liars.
+    `unexplained` has one pair of agents for each link. The score adds two counts: all agents on
+    these links, and the liars needed to explain them, estimated by a greedy vertex cover. The
+    second count makes one liar with ten deceived neighbours score better than eleven liars.
     """
     score = len(np.unique(unexplained))
     while len(unexplained):

@@ -1,7 +1,7 @@
 """Graph searches with a fixed rule for every tie.
 
-These results enter the bits that agents vote on. A library could break ties differently in its
-next release, so none is used.
+Fusion depends on these searches, and all agents must get the same bits to vote on. No graph library
+is used, because it could break ties differently in its next release.
 """
 
 from collections.abc import Iterator

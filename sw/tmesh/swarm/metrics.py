@@ -13,12 +13,19 @@ def agreement(z: FloatArray) -> float:
 
 
 def purity(z: FloatArray) -> float:
-    """Return the mean purity Tr ρ_i² of opinions z (agents,)."""
+    """Return how certain the agents are on average: the mean of (1 + z²)/2, from ½ to 1.
+
+    `z` (agents,) holds the opinions. Each term is the purity Tr ρ² of one agent's density matrix ρ.
+    """
     return float(np.mean((1 + z**2) / 2))
 
 
 def coherence(z: FloatArray) -> float:
-    """Return the purity Tr ρ̄² of the mean state of opinions z (agents,)."""
+    """Return how strongly the swarm as a whole leans to one side: (1 + z̄²)/2, from ½ to 1.
+
+    z̄ is the mean of the opinions `z` (agents,). The result equals the purity Tr ρ² of the agents'
+    mean density matrix ρ.
+    """
     return float((1 + z.mean() ** 2) / 2)
 
 

@@ -84,10 +84,10 @@ def _collect_statements(swarm: RoundsSwarm) -> tuple[Statement, ...]:
 
 
 def _average_openings(swarm: RoundsSwarm, place: int, excluded: Collection[int]) -> FloatArray:
-    """Return the probability of each outcome of a decision, averaged over the stated evidence.
+    """Return the probability of each outcome of a decision, averaged over the agents' evidence.
 
-    `place` is the decision's index in the run. Agents in `excluded` are left out. Other Byzantine
-    agents count with the false evidence that they state.
+    `place` is the decision's index in the run. Agents in `excluded` are left out. Byzantine agents
+    that are not excluded contribute the evidence that they state, even if it is false.
     """
     beliefs, wanted = swarm.beliefs[place].copy(), swarm.plot.wanted[swarm.decisions[place].id]
     for agent, name in swarm.kinds.items():

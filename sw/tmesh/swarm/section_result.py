@@ -76,7 +76,10 @@ class Answer:
 
     @property
     def error(self) -> float | None:
-        """The root mean square of the honest agents' errors from the truth; None if unknown."""
+        """The root mean square, over the honest agents, of the result's distance from the truth.
+
+        It is None if no distance can be measured, as when the truth is unknown.
+        """
         return float(np.sqrt(np.mean(self.errors**2))) if len(self.errors) else None
 
     def __repr__(self) -> str:
@@ -218,9 +221,11 @@ class SectionResult:
         return sum(answer.disagreements for answer in self.answers)
 
     def trace_entropy(self, answer: Answer) -> tuple[tuple[int, float], ...]:
-        """Fuse an answer's reports again in software, to trace the entropy during the fusion.
+        """Repeat the fusion behind `answer` in software, and return how its entropy developed.
 
-        Returns pairs of (step, entropy in nats).
+        The entropy measures how much the reports disagree. Returns pairs of (step, entropy in
+        nats). For frames, the step counts gossip sweeps; for directions and attitudes, pruned
+        reports.
         """
         agents, faults = len(self.byzantine), self.genesis.faults
         with open_device(

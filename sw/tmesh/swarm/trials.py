@@ -76,7 +76,10 @@ class Trial(abc.ABC):
         """
 
     def accepts(self, errors: FloatArray) -> bool:
-        """Return whether `errors` has an entry for every honest agent, all within tolerance."""
+        """Return whether every honest agent's result is close enough to the truth to be correct.
+
+        `errors` holds their distances from the truth. The result is False if one is missing.
+        """
         return len(errors) == len(self._scene.honest) and bool(errors.max() <= self._tolerance)
 
     @property

@@ -99,10 +99,11 @@ class Scheme(abc.ABC):
             return False
 
     def verify_batch(self, claims: Sequence[Claim], tag: bytes = SIGNING) -> bool:
-        """Return whether all signatures in `claims` are valid, with one pairing for each message.
+        """Return whether all BLS signatures in `claims` are valid, in one fast batch check.
 
-        Invalid signatures could cancel each other in a plain sum. Each is therefore multiplied by a
-        pseudo-random weight, derived from a hash of all claims.
+        The check runs on the sum of the signatures, and needs only one pairing per distinct
+        message. In a plain sum, invalid signatures could cancel each other. Each is therefore
+        multiplied by a pseudo-random weight, derived from a hash of all claims.
         """
         try:
             keys = [self.read_key(claim.key) for claim in claims]
