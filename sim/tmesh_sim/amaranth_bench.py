@@ -13,7 +13,11 @@ from tmesh_sim.payload_rows import fields, pack, unpack
 
 @dataclasses.dataclass(frozen=True)
 class Outcome:
-    """Replies (n, fields), and the clock cycle in which each input and output was transferred."""
+    """The result of simulating a block with an input stream and an output stream.
+
+    `replies` has a row for each output, and a column for each of its fields. `sent` and `received`
+    have the clock cycle in which each input and each output was transferred.
+    """
 
     replies: IntArray
     sent: IntArray
@@ -29,10 +33,12 @@ def run(
     answers: int | None = None,
     limit: int = 100_000,
 ) -> Outcome:
-    """Simulate `dut`: send the rows `inputs`, and collect `answers` replies (default: one each).
+    """Simulate the block `dut`: feed each row of `inputs` to its input stream, and collect outputs.
 
-    In each cycle, each side stalls with probability `stall`, unless its stream is always ready.
-    Raises `SimulationError` after `limit` cycles, or if a stalled reply changes.
+    `answers` is the number of outputs to wait for, by default one for each input. In each cycle,
+    the sender and the receiver each pause with probability `stall`, unless their stream is declared
+    always ready. Raises `SimulationError` after `limit` cycles, or if an output changes while it
+    waits for the receiver.
     """
     i_fields, o_fields = fields(dut.i.payload.shape()), fields(dut.o.payload.shape())
     replies: list[IntArray] = []

@@ -165,7 +165,7 @@ def _exact(x: IntArray, f: int) -> ComplexArray:
 
 
 def differ(x: IntArray, f: int, arithmetic: int = 1) -> int:
-    """Count the matrices for which the Verilated solver and the model give different bits."""
+    """Count the matrices in `x` on which the eigensolver's Verilog and software model differ."""
     # Only this function needs the gateware.
     from tmesh_hw.eigen import HermitianJacobi
     from tmesh_hw.export import simulation_verilog

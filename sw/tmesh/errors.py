@@ -43,7 +43,10 @@ class InvalidSignature(InvalidEvent):
 
 
 class InvalidMessage(InvalidInput):
-    """A message of set reconciliation that is malformed or not canonical."""
+    """A malformed or non-canonical message in a set reconciliation.
+
+    That is the exchange in which two agents find the records that only one of them holds.
+    """
 
 
 class InvalidCertificate(InvalidInput):
@@ -51,7 +54,7 @@ class InvalidCertificate(InvalidInput):
 
 
 class InvalidProof(InvalidInput):
-    """A fraud proof that shows no fault of its author."""
+    """A fraud proof that does not show any misbehaviour by the agent that it accuses."""
 
 
 class UnknownVersion(InvalidInput):

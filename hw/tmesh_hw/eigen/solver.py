@@ -377,11 +377,13 @@ def _add_queue(
     of: ValueLike,
     ready: ValueLike,
 ) -> Value:
-    """Add a FIFO with external write pointers, and return the valid bit of its output.
+    """Add a FIFO whose caller controls when words enter it and when they become readable.
 
-    value: the input word, which is written in every cycle.
-    entering: the write address. The caller pushes a word by advancing it.
-    ending: the address at which reading stops. The caller releases a word by advancing it.
+    Return a bit that is high while the FIFO's output holds a word.
+
+    value: the input word, which is written to the address `entering` in every cycle.
+    entering: the write pointer. The caller advances it to keep the word just written.
+    ending: the address after the last readable word. The caller advances it to let a word leave.
     of: the signal to drive with the registered output word.
     ready: high when the consumer takes the output word.
     """

@@ -116,14 +116,15 @@ class BundleReader(wiring.Component):
         return m
 
     def _fits(self, lane: int, slot: data.View) -> Value:
-        """Check the state addresses in `slot`, the gossip operation that a bundle gives to `lane`.
+        """Check the memory addresses in `slot`, the operation that a GOSSIP bundle gives to `lane`.
 
-        Returns four bits, which are all high if the operation is legal or the slot is unused:
+        The operation updates a state in the lane's memory bank, by combining it with a partner
+        state. Returns four bits, which are all high if the operation is legal or disabled:
 
-        - The memory row of the first state exists.
-        - The memory row of the second state exists.
-        - The memory bank that the operation names exists.
-        - If the operation writes both states, that bank is the one that `lane` writes.
+        - The row of the state to update exists.
+        - The partner's row exists.
+        - The partner's bank exists.
+        - If the operation also updates the partner, the partner is in the lane's bank.
         """
         known = Cat(
             slot.own < self.rows,
@@ -233,8 +234,8 @@ class ReplyWriter(wiring.Component):
     ) -> None:
         """Make `bits` a shift register that serialises a reply, `step` bits at a time.
 
-        `when` is a pair of control bits for the next cycle. The first loads the value `coming` into
-        the register. The second shifts the register towards bit 0.
+        `when` is a pair of signals, (load, shift), which take effect one cycle later. Load copies
+        the value `coming` into the register. Shift moves its contents towards bit 0.
         """
         following = Cat(bits[step:], C(0, step))
         parts = [slice(n, n + PART) for n in range(0, len(bits), PART)]

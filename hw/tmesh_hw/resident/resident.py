@@ -35,7 +35,10 @@ def _look_up_latency(lanes: int) -> int:
 
 
 def distance(lanes: int) -> int:
-    """Return the cycles from issuing a lane's operation until another may read its result."""
+    """Return the pipeline depth of a lane, in a core with `lanes` lanes.
+
+    That is the number of cycles from issuing an operation until a later one may read its result.
+    """
     lane = PauliLane.latency_of(long_wires(lanes))
     return _look_up_latency(lanes) + long_wires(lanes) + lane + WRITE_LATENCY
 

@@ -34,7 +34,7 @@ class Contraction(wiring.Component):
     operator: The operator's index in memory. Hold it until `busy` is low.
     second: Compute the new vector of `other` instead of `own`.
     evolving: High to apply the operator, low for the dot product.
-    interfering: Add 3 to the dot product, which gives the denominator of the command INTERFERE.
+    interfering: Add 3 to the dot product, because the command INTERFERE divides by 3 + own·other.
     step, valid: The caller counts `step` from 0: 64 steps for an operator, 4 for a dot product.
     address, coefficient: Ports to the operator memory, a `BlockMemory`.
     inner: The latest inner sum, or the dot product.
@@ -88,14 +88,11 @@ class Contraction(wiring.Component):
     def _add_inner_sums(self, m: Module, platform: Any, tags: list[Any]) -> None:
         """Add the first of two multiply-accumulators that apply an operator to two Bloch vectors.
 
-        It multiplies four operator coefficients by (1, x, y, z) of the input vector `other`, one
-        per cycle, and sums them in the port `inner`. The input `second` swaps the two vectors.
+        It multiplies four operator coefficients by (1, x, y, z) of the vector `self.other`, one per
+        cycle, and sums the products in `self.inner`. If `self.second` is high, it uses the vector
+        `self.own` instead.
 
-        While the input `evolving` is low, it computes the dot product of the two vectors instead.
-        The input `interfering` adds 3 to that, which gives the denominator of the command
-        INTERFERE.
-
-        tags: the summation indices and the valid bit in each pipeline stage.
+        `tags` holds the summation indices and the valid bit of each pipeline stage.
         """
         f = self.f
         own, other, left, right = (
@@ -108,6 +105,7 @@ class Contraction(wiring.Component):
                 own.eq(Array([1 << f, *self.own])[tags[1].k]),
                 other.eq(Array([1 << f, *self.other])[tags[1].k]),
             ]
+        # While `evolving` is low, the same multiplier computes the two vectors' dot product.
         with m.If(tags[2].valid):
             m.d.sync += [
                 left.eq(Mux(self.evolving, self.coefficient, Mux(tags[2].k == 0, 0, own))),
@@ -116,6 +114,7 @@ class Contraction(wiring.Component):
         product = vendor_of(platform).multiply(m, left, right)
         now = tags[3 + MULTIPLY_LATENCY]
         with m.If(now.valid):
+            # The command INTERFERE divides by 3 plus the dot product.
             start = Mux(self.interfering, 3 << (2 * f), 0)
             m.d.sync += self.inner.eq(Mux(now.k == 0, start, self.inner) + product)
 

@@ -35,11 +35,11 @@ def place_of(address: ValueLike, config: CoreConfig) -> data.View:
 
 
 def round_layout(config: CoreConfig) -> data.StructLayout:
-    """Return the layout of a parsed command, such as UPDATE, with the Bloch vectors that it names.
+    """Return the layout of a parsed engine command that reads stored states, such as UPDATE.
 
-    `own` is the first of those vectors, `other` the last, and `total` the sum of all. `asked` holds
-    the packet's options, with the fields of `packets.ROUND`. The command is executed only if its
-    `status` is OK.
+    Besides the command, it holds the states that were read, as Bloch vectors. The field `own` is
+    the first of them, `other` the last, and `total` their sum. `asked` holds the command's options,
+    as listed in `packets.ROUND`. The command is executed only if its `status` is OK.
     """
     vector = data.ArrayLayout(signed(config.f + 2), 3)
     count_bits = packets.ROUND["others"]
@@ -75,8 +75,8 @@ class OperandFetch(wiring.Component):
     i: stream of the words of the packet's body, which are all consumed; OBSERVE has no body
     read: ``{place, valid: 1}``, a read of the state memory at the address `place`
     r: the state that was read, `read_latency` cycles later
-    release: an input pulse: the oldest pending write is done
-    waits: a read is waiting for a write
+    release: the caller pulses it each time a command writes its result to the state memory
+    waits: a read is stalled until an earlier command has written that state
     busy: a command has started, and has not been output yet
     o: stream of parsed commands, see `round_layout`; a payload stays for a cycle after it is taken
     """

@@ -33,8 +33,8 @@ class SweepSequencer(wiring.Component):
     link, sweep: the numbers of the next link and of its sweep
     pair: the two agents of `link`, which the caller supplies within four cycles of a change
     launch: high when the link starts; `link` and `sweep` advance in the next cycle
-    read, write: the address of a qubit, agent·3 + axis. The two agents' addresses for an axis come
-       in consecutive cycles.
+    read, write: the address of a qubit, agent·3 + axis, as each agent has a qubit for each of three
+       axes. The two agents' addresses for an axis come in consecutive cycles.
     """
 
     def __init__(self, *, agents: int, links: int, lead: int, latency: int) -> None:

@@ -47,9 +47,11 @@ class SweepUnit(wiring.Component):
 
     Members
     -------
-    i: stream of ``{kind, argument, agents: 2 × signed(f+2), numbers: 4 × signed(f+2)}``; kind has
-       one bit for each command, and numbers are the last four integers of the body
-    o: stream of ``{status, skipped, qubit}``; the payload stays until the next command
+    i: stream of ``{kind, argument, agents: 2 × signed(f+2), numbers: 4 × signed(f+2)}``. `kind`
+       has one bit for each command. `agents` are the two ends of a link to store, and `numbers`
+       the last four integers of the packet's body.
+    o: stream of ``{status, skipped, qubit}``. `skipped` counts the qubit pairs left unchanged
+       because their update would be inexact. The payload stays until the next command.
     """
 
     interval = LINK_CYCLES
@@ -122,10 +124,12 @@ class SweepUnit(wiring.Component):
         return m
 
     def _check_body(self, m: Module, command: data.View) -> tuple[Value, Value]:
-        """Check the operands of a command to the sweep unit; return two error bits, a cycle later.
+        """Check that the operands of a command to the sweep unit are in range.
 
-        The first bit is high if an agent number or sweep number is out of range. The second is high
-        if a component of a qubit, or the cosine or sine of a mixing angle, is out of range.
+        A sweep is one pass of gossip over all links. Return two error bits, which are valid one
+        cycle later. The first is high if an agent number or sweep number is out of range. The
+        second is high if a fixed-point value is out of range. Such a value is a component of a
+        qubit, or the cosine or sine of the angle that sets the gossip's strength.
         """
         f, kind = self.config.f, command.kind
         first, last = command.numbers[:2]

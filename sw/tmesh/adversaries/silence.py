@@ -41,7 +41,7 @@ class Dwindle(Byzantine):
 
 
 class Nap(Byzantine):
-    """A Byzantine agent that falls silent after round 2, and resumes thirty timer ticks later."""
+    """A Byzantine agent that falls silent after round 2, and resumes thirty timer periods later."""
 
     name = "nap"
     silent_from = 2
@@ -164,8 +164,9 @@ class Launder(Byzantine):
 class Slow(EvidenceLiar):
     """A Byzantine agent that states false evidence, and delays every message.
 
-    Agents wait for all their neighbours in each round, for a time set by the swarm rule `grace`.
-    The delay is three quarters of that time, so this agent is slow but is not given up on.
+    In each round, an agent waits for all its neighbours for a time that is set by the swarm rule
+    `grace`. This agent's delay is three quarters of that time, so its neighbours keep waiting for
+    it.
     """
 
     name = "slow"

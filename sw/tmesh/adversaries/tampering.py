@@ -1,4 +1,4 @@
-"""The radio of a Byzantine agent of *sections*."""
+"""Tampering with the radio messages that a Byzantine agent of *sections* sends."""
 
 from collections.abc import Callable, Iterable, Sequence
 

@@ -84,7 +84,7 @@ class Coin:
         return cls(message, leader, stated, tossed)
 
     def due(self, author: int, count: int) -> bool:
-        """Tell whether `author` is the coin's leader and must publish it in round `count`."""
+        """Tell whether it is `author`'s duty to publish the tie-breaking coin in round `count`."""
         return author == self.leader and count == self.stated
 
     def sign(self, signer: Signer) -> bytes:
@@ -92,9 +92,11 @@ class Coin:
         return signer.sign(self.message)
 
     def fault(self, author: int, count: int, toss: Toss, keys: KeySet) -> str | None:
-        """Describe how a statement of round `count` misuses the shared coin, or return None.
+        """Describe how a statement misuses the shared tie-breaking coin, or return None.
 
-        This checks the round and the signature in `toss`, but not whether a tie really existed.
+        The statement is by `author`, in round `count`, and `toss` is its field for the coin. The
+        coin must appear in the right round, and be the leader's valid signature. This does not
+        check whether a tie really existed.
         """
         if toss.branchings and count != self.tossed:
             return f"it tosses a coin in round {count}"

@@ -28,9 +28,9 @@ class Patience:
     An author that exceeds its budget is added to `silent`, a set that all of this agent's decisions
     share. That author then has no budget in any decision, until it sends a statement again.
 
-    A neighbour is not charged while it is itself waiting for a silent agent. This class therefore
-    also estimates when other agents stop waiting. The estimate allows `SLACK` extra beats, because
-    news of their progress arrives late.
+    A neighbour may be late only because it is waiting for a third agent. It is not charged until it
+    should have given up on that agent, so this class also estimates other agents' budgets. The
+    estimate allows `SLACK` extra beats, because news of their progress arrives late.
     """
 
     SLACK = 2
@@ -41,14 +41,16 @@ class Patience:
         self._waited, self._charged = Counter[Wait](), Counter[tuple[int, int]]()
 
     def begin(self) -> None:
-        """Reset how long each statement has been awaited, when the rounds restart."""
+        """Restart the waiting time of every statement at zero, because the rounds start over.
+
+        Each author's accumulated lateness is kept.
+        """
         self._waited.clear()
 
     def beat(self, waits: Iterable[Wait]) -> None:
-        """Count one more timer period for each of `waits`, the waits for late statements.
+        """Add one timer period to the waiting time of each overdue statement in `waits`.
 
-        An author that has kept this agent waiting for too long is added to the set of silent
-        agents.
+        An author that has now kept this agent waiting for too long is marked as silent.
         """
         for wait in waits:
             self._waited[wait] += 1

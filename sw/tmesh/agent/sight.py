@@ -58,14 +58,14 @@ def joined(levels: Iterable[Level]) -> Level:
 
 
 def frontier(sight: Sight, horizon: int, branchings: int) -> Frontier:
-    """Run the frontier test: find the opinions on whose sign all influential authors agree.
+    """Run the frontier test, which tells an agent which of its opinions it may amplify.
 
-    `sight` summarises, round by round, the statements that a new statement depends on. The test
-    looks at the oldest of these rounds. It returns that round's authors and, for each of the
-    `branchings` opinions, the sign that they all shared, or 0.
+    `sight` summarises up to `horizon` earlier rounds: for each, the authors that the agent's
+    statement depends on, and the range of their opinions. Returns the authors of the oldest round
+    and, for each of the `branchings` opinions, the sign that they all shared, or 0.
 
-    All signs are 0 unless `sight` covers `horizon` rounds, and its two oldest rounds have the same
-    authors. The second condition shows that these authors cite only each other.
+    All signs are 0 if `sight` has fewer than `horizon` rounds. They are also 0 if its two oldest
+    rounds have different authors, because further authors might then still influence the agent.
     """
     last = sight[-1]
     none = (0,) * branchings

@@ -32,9 +32,10 @@ LIMIT = 1 << 18
 
 
 class Place(NamedTuple):
-    """Identifies the series of rounds that a statement belongs to.
+    """The decision, epoch and generation that a statement belongs to.
 
-    `decision` is the decision's id, and `generation` a bitmask of the excluded agents.
+    `decision` is the decision's id. `generation` is a bitmask of the excluded agents, because the
+    rounds start over whenever that set changes.
     """
 
     decision: bytes

@@ -64,7 +64,8 @@ def parse_words(
 def _is_label(word: str) -> bool:
     """Tell whether a command-line word is a plain label: it has a letter, and no ``=weight``.
 
-    Numbers do not count, because they suggest a vector for which the user forgot --kind.
+    A bare number is not taken for a label. It is more likely a coordinate, from a user who forgot
+    the option --kind.
     """
     return "=" not in word and any(letter.isalpha() for letter in word)
 

@@ -131,11 +131,14 @@ class EngineDevice(CoreDevice):
     def _recompute(
         self, own: FloatArray, heard: FloatArray, claims: IntArray | int, kappa: int
     ) -> tuple[IntArray, BoolArray]:
-        """Have the engine average each opinion in `own` with its row of `heard`, then purify it.
+        """Have the engine compute agents' next opinions, and compare them with the stated `claims`.
 
-        An opinion is a Bloch z component between −1 and 1, and NaN marks a missing one. `kappa` is
-        the exponent of the purification. Returns the new opinions as integers of Q(2, f), and
-        whether each equals its entry of `claims`.
+        An opinion is the Bloch z component of a density matrix ρ, from −1 to 1. Each opinion in
+        `own` is averaged with its row of `heard`, in which NaN marks a missing opinion. The mean is
+        then amplified by ρ → ρ^κ / Tr ρ^κ, where κ is `kappa`.
+
+        Returns the new opinions as integers of Q(2, f), and whether each equals its entry of
+        `claims`.
         """
         q, present = self.config.q, ~np.isnan(heard)
         cited = np.full(heard.shape, ABSENT, dtype=np.int64)
@@ -148,11 +151,11 @@ class EngineDevice(CoreDevice):
 
     @contextlib.contextmanager
     def _count_saturations(self) -> Iterator[None]:
-        """Count the Bloch vectors that the engine clips in a ``with`` block, in `self.saturations`.
+        """Count the results that the engine clips during a ``with`` block, in `self.saturations`.
 
-        A reply only has a flag that says whether any vector was clipped, so the number comes from a
-        counter in the engine. Reading that counter costs a round trip. It is therefore read only at
-        the first use, and after a block in which a reply had the flag set.
+        The engine counts its clipped results, but reading that counter costs a round trip. Its
+        replies carry a flag that says whether anything was clipped. The counter is therefore read
+        only on the first call, and after a block in which a reply had that flag set.
         """
         if self._saturations_read is None:
             self._saturations_read = self._read_saturations()

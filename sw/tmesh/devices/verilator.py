@@ -58,7 +58,11 @@ class VerilatorDevice(EngineDevice):
             self._client.identify(digest)
 
     def _source(self, digest: int, verilog: str | None) -> "Source":
-        """Return the Verilog to simulate, with its cache key."""
+        """Return a `Source`: a function that gives the core's Verilog, and its build's cache key.
+
+        `digest` is the number that identifies the build to the host. If the text `verilog` is
+        given, it replaces the generated Verilog.
+        """
         from tmesh_hw.engine import component
         from tmesh_hw.export import simulation_verilog
         from tmesh_sim.harness import Source

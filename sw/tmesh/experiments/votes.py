@@ -59,7 +59,10 @@ class Prices(NamedTuple):
 
 
 def measure_certificates(agents: int) -> list[CertificateCost]:
-    """Return the size and check time of a minimal certificate, for Ed25519 and for BLS."""
+    """Return a certificate's size and verification time, with Ed25519 votes and with BLS votes.
+
+    The certificate is signed by exactly a quorum of a swarm of `agents` members.
+    """
     swarms = [_sign_certificates(agents, aggregate=aggregate) for aggregate in (False, True)]
     # Signing has filled the caches of this process.
     with ProcessPoolExecutor(1, multiprocessing.get_context("spawn")) as process:

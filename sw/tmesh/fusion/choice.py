@@ -79,9 +79,9 @@ def count_favourites(preferences: Iterable[Preference]) -> Counter[str]:
 class ChoiceKind(Kind[Choice, Preference, str]):
     """Fuses the witnesses' choices into one label.
 
-    A witness's favourite is the label to which it gives the most weight. A label wins if it is the
-    favourite of a majority, and the other witnesses number no more than the fault bound. Otherwise
-    the label with the greatest sum of weights wins.
+    A witness's favourite is the label to which it gives the most weight. A label wins outright if
+    most witnesses favour it, and the dissenters are so few that all of them could be Byzantine.
+    Otherwise the label with the greatest sum of weights wins.
     """
 
     name = "choice"

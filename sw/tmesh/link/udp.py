@@ -63,9 +63,10 @@ def encode_datagrams(header: Header, words: Words, last: Bools) -> list[bytes]:
 
 @functools.cache
 def _encode_first_bytes(kind: Kind, link: int, version: int) -> tuple[int, int]:
-    """Return the first header byte for a datagram of `kind`, and the same for one of kind DATA.
+    """Return the first header byte of two datagrams: one of `kind`, and one of kind DATA.
 
-    That byte packs the kind, the word size of `link` bits, and the format's `version`.
+    A long message starts with the former, and continues with the latter. The byte packs the
+    datagram's kind, the word size (`link` bits), and the format's `version`.
     """
     return frames.first_byte(kind, link, version), frames.first_byte(Kind.DATA, link, version)
 

@@ -63,7 +63,10 @@ class Client:
         return self._call("status")
 
     def believe(self, resource: str, evidence: Evidence | None) -> None:
-        """Store default evidence, stated whenever another member opens a slot of `resource`."""
+        """Store default evidence for `resource`.
+
+        The node submits it whenever another member opens a slot of that resource.
+        """
         self._call("believe", resource=resource, **describe_evidence(evidence))
 
     def forget(self, resource: str) -> None:
@@ -133,9 +136,10 @@ class Client:
     def _stream(self, command: str, **arguments: object) -> Generator[dict[str, Any], None, None]:
         """Send a command to the node, and yield its replies.
 
-        If the node restarts for a change of members, the command is sent again. A command with
-        evidence for or in a common frame raises `LinkError` instead. Such evidence refers to agents
-        by number, and the change may have renumbered them.
+        If the node restarts for a change of members, the command is sent again. The exception is
+        evidence of the kind *frames*, or evidence expressed in an agreed common frame, which raises
+        `LinkError`. Such evidence refers to agents by number, and the change may have renumbered
+        them.
         """
         request, restart_deadline = json.dumps({command: arguments}).encode() + b"\n", 0.0
         # Evidence that refers to frames has the old members' numbers.

@@ -1,9 +1,13 @@
-"""The seals and locks of earlier geneses, which keep a slot's value across changes of members.
+"""Keeps a slot's value the same across changes of members, by seals and locks of old members.
 
 A value is final once a quorum has committed to it, even if no honest node holds the certificate.
-Two quorums share an honest member, so any quorum of seals includes one from an honest committer.
-That member's lock, and every later lock, is for the final value. A new member therefore stores a
-quorum of seals before it votes, and then proposes the value of the highest lock.
+New members must therefore learn which values may be final. Each old member signs a seal, which
+lists its certificates and locks.
+
+A new member stores seals from a quorum before it votes, and proposes the value of the most recent
+lock in them. This is safe because any two quorums share an honest member. If a value is final, one
+of the seals thus comes from an honest member that committed to it. That member's lock, and every
+later lock, is for this value.
 """
 
 import hashlib
@@ -52,7 +56,11 @@ def check_not_sealed(home: Home) -> None:
 
 
 class Heritage:
-    """A node's record of earlier geneses: their seals, and the highest lock of each open slot."""
+    """A node's record of what earlier members decided, which it must respect when it votes.
+
+    It holds the seals of earlier geneses, and the most recent lock of each slot without a
+    certificate.
+    """
 
     def __init__(self, home: Home, archive: Archive) -> None:
         self._home, self._swarm, self._archive = home, home.swarm, archive
@@ -79,8 +87,9 @@ class Heritage:
     def wanted(self) -> list[Estate]:
         """The estates (a team's slots in an earlier genesis) for which this node must fetch seals.
 
-        To vote, the node needs a quorum of seals from the previous genesis. If it lacks that quorum
-        and has yet to sign its own seal there, it also needs a quorum from the genesis before.
+        Before it votes, the node needs seals from a quorum of the previous genesis. It may also owe
+        a seal for that genesis itself. Signing one needs a quorum of seals from one genesis
+        earlier, so the list can reach further back.
         """
         wanted, unsealed = set[Estate](), self._list_unsealed()
         for prefix in self._swarm.genesis.deciders:
@@ -91,19 +100,19 @@ class Heritage:
         return sorted(wanted)
 
     def is_ready(self, prefix: str) -> bool:
-        """Tell whether this node may vote yet on the resources of the team with this name `prefix`.
+        """Tell whether this node may vote yet on the slots of the team named by `prefix`.
 
-        After a change of members, it must first hold seals from a quorum of the previous deciders.
-        Those seals tell it which values may already be final.
+        After a change of members, it must first hold seals from a quorum of the members that
+        decided these slots before. Those seals tell it which values may already be final.
         """
         return self._has_quorum(self._find_source((self._swarm.generation, prefix)))
 
     def sign_seals(self) -> None:
-        """Sign and store the seals that this node still owes for earlier geneses of its swarm.
+        """Sign and store the seals that this node still owes after changes of the swarm's members.
 
-        It owes one for each team, or whole swarm, in which it voted. A seal must include the locks
-        inherited from the genesis before. It is therefore postponed until a quorum of that
-        genesis's seals has arrived.
+        For each earlier genesis, it owes one seal for each group of voters that it belonged to: a
+        team, or the whole swarm. A seal must pass on the locks of the genesis before its own. The
+        node therefore postpones it until it holds a quorum of seals from that older genesis.
         """
         for estate in self._list_unsealed():
             generation, signer = estate[0], self._signers[estate[0]]
@@ -139,7 +148,10 @@ class Heritage:
         return find_seal_folder(self._home, generation) / f"{team}-{author}.seal"
 
     def add_lock(self, lock: Certificate) -> None:
-        """Keep a verified lock of an earlier genesis, unless its decision has a more recent one."""
+        """Store a verified lock from before a change of members.
+
+        Only the most recent lock of each decision is kept.
+        """
         if lock.slot.is_reserved:
             return
         rank = self._swarm.find_generation(lock), lock.vote.epoch
@@ -207,9 +219,10 @@ class Heritage:
         ]
 
     def _find_source(self, estate: Estate) -> Estate | None:
-        """Return the estate of the previous genesis whose slots `estate` takes over, or None.
+        """Return the predecessor of `estate` in the previous genesis, or None if there is none.
 
-        That is the same team's estate, or the whole swarm's if the team is new.
+        An estate is one team's slots in one genesis. Its predecessor is the same team's estate. If
+        the team is new, it is the estate of the whole swarm, which decided these slots before.
         """
         generation, prefix = estate
         if generation - 1 not in self._generations:

@@ -187,9 +187,10 @@ class RoundsHost(Host):
         return 1 + len(self.messenger.answering)
 
     def _plan_succession(self) -> bool:
-        """Schedule the switch to the new members, if the swarm has certified the user's proposal.
+        """Schedule this node's switch to a new list of members, if such a change is due.
 
-        Returns whether the switch was scheduled.
+        It is due once the node's user has approved it, and the swarm has certified it. Returns
+        whether the switch was scheduled.
         """
         if successor := self._find_successor():
             succeed = partial(self._succeed, successor)
@@ -197,9 +198,10 @@ class RoundsHost(Host):
         return successor is not None
 
     def _find_successor(self) -> Swarm | None:
-        """Return the swarm with the new members that this node's user approved, if it is certified.
+        """Return the swarm as it will be after a pending change of members, or None.
 
-        Returns None if the user approved no change, or the present members have not certified it.
+        The result is None unless this node's user approved a change, and the present members have
+        certified it.
         """
         if self._proposal is None:
             return None

@@ -48,11 +48,17 @@ class SenderKeys:
 
     @property
     def audience(self) -> set[int]:
-        """The stations that last reported that they receive this node's multicast."""
+        """The neighbours that hear this node's multicast, by their own latest report.
+
+        Each is given by its station number.
+        """
         return {station for station, neighbour in self._neighbours.items() if neighbour.hears_me}
 
     def build_introduction(self, station: int, now: float) -> bytes:
-        """Return the secret message that lets a station decrypt this node's later datagrams."""
+        """Return the message that gives this node's multicast keys to the neighbour `station`.
+
+        It lets that neighbour decrypt and verify later datagrams, so it must be sent privately.
+        """
         neighbour = self._neighbours.get(station)
         is_heard = neighbour is not None and now - neighbour.heard <= SILENCE
         public = self._signer.public_key().public_bytes_raw()

@@ -11,10 +11,14 @@ from tmesh.protocols.protocol import Heard
 
 
 class FloodedSum(Certifying):
-    """A simple baseline: flood signed openings, then flood votes for the sign of their sum.
+    """A baseline protocol that decides between two outcomes by flooding the mesh twice.
 
-    Each flood lasts as many steps as the mesh's diameter, and a quorum of votes decides. If an
-    agent signs two different statements, neither counts.
+    First, each agent floods its evidence, a number whose sign favours one outcome. It then sums the
+    evidence that it received, and floods a vote for the sign of that sum. A quorum of equal votes
+    decides.
+
+    Each flood lasts as many steps as the mesh's diameter. If an agent signs two different messages
+    in one flood, neither counts.
     """
 
     name, source = "flooded sum", "the evidence rule of T-MESH, without its rounds"
@@ -39,8 +43,8 @@ class FloodedSum(Certifying):
         """Return the answers that Byzantine peers give to the agents that poll them in `step`.
 
         The protocol floods evidence first, and then votes. In the flood of votes, Byzantine peers
-        claim to each agent the outcome given in `lies`. In the flood of evidence, they lie only if
-        the simulated attack is `equivocate`.
+        tell each agent that they voted for its entry in `lies`. In the flood of evidence, they lie
+        only under the attack `equivocate`, which shows different evidence to different agents.
         """
         if step < self._width and self.game.adversary != "equivocate":
             lies = np.zeros_like(lies)
@@ -78,10 +82,11 @@ class FloodedSum(Certifying):
             self.stopped[agents] |= step > 3 * self._width  # no other vote comes
 
     def _state(self, agents: IntArray, step: int, version: IntArray) -> None:
-        """Start a new flood at `step`, in which each of `agents` knows only its own message.
+        """Start flooding a new message from each of `agents`: its evidence, or its vote.
 
-        `version` has a 0 or 1 for each agent. In a flood of votes, it is the outcome voted for. In
-        a flood of evidence, 0 means the agent's true evidence, and 1 its negation.
+        At `step`, each of these agents knows only its own message. `version` gives that message as
+        0 or 1 for each agent. For a vote, this is the outcome voted for. For evidence, 0 is the
+        agent's true evidence, and 1 would be evidence of the opposite sign.
         """
         known = np.zeros((len(agents), self.game.agents, 2), dtype=np.bool_)
         known[np.arange(len(agents)), agents, version] = True

@@ -37,13 +37,17 @@ class _Views(Certifying):
         return int(self.leaders[step // self.steps % self.game.agents])
 
     def everybody(self, agents: IntArray) -> IntArray:
-        """Return an array (len(agents), n) that lists all n agents in each row."""
+        """Return the peers of `agents` for a step in which each of them listens to the whole swarm.
+
+        The array has one row for each of `agents`, and every row lists all agent numbers.
+        """
         return np.tile(np.arange(self.game.agents), (len(agents), 1))
 
     def accept(self, heard: Heard) -> None:
-        """Make each agent accept the leader's proposal, unless the agent has a conflicting lock.
+        """Make each agent vote for the outcome that the leader proposed, if its lock allows that.
 
-        A lock on the other outcome counts only if it is more recent than the leader's lock.
+        The proposal says when the leader locked its outcome. An agent refuses the proposal if it
+        locked the opposite outcome later than that.
         """
         agents, proposal = heard.agents, heard.answers[:, 0]
         side, view = np.nan_to_num(proposal) % 2, np.nan_to_num(proposal) // 2
@@ -70,10 +74,11 @@ class _Views(Certifying):
         self.show(agents)
 
     def show(self, agents: IntArray) -> None:
-        """Make each of `agents` report its preferred outcome and its lock in the next step.
+        """Set the message in which each of `agents` will next report its outcome and its lock.
 
-        The report is one number: the outcome, 0 or 1, plus twice the number of the view (leader's
-        term) in which the agent locked it. View 0 means that the agent has no lock.
+        A view is one leader's term, numbered from 1. The message is the number outcome + 2 · view.
+        The outcome is 0 or 1, and the view is the one in which the agent locked it, or 0 without a
+        lock.
         """
         self.words[agents] = self._outcome[agents] + 2 * self._locked[agents]
 
@@ -159,10 +164,11 @@ class HotStuff2(_Views):
         return peers
 
     def claims(self, lies: IntArray, truth: FloatArray, step: int) -> FloatArray:
-        """Return the answers of Byzantine agents in a step of HotStuff-2.
+        """Return the answers that Byzantine agents give in a step of HotStuff-2.
 
-        They normally claim the outcomes in `lies`. In steps where the leader shows a quorum's
-        signatures, which cannot be forged, they give the honest answers in `truth`.
+        `lies` has the outcome that they want each listener to hear, and `truth` has the honest
+        answers. They lie in all steps but the two in which the leader must show a quorum's
+        signatures, because they cannot forge those.
         """
         return truth if step % self.steps in (2, 4) else super().claims(lies, truth, step)
 

@@ -16,7 +16,7 @@ from tmesh.text import escape_controls
 
 
 def plot(runs: pandas.DataFrame, metric: str, key: str = "") -> Figure:
-    """Plot the column `metric` against `key`, by default the first varied key.
+    """Plot a campaign's column `metric` against the setting `key`, by default its first setting.
 
     `runs` has a row for each run, as `tmesh.report.tidy.load_runs` gives. The columns before `seed`
     are the settings that the campaign varied. Each combination of the settings other than `key`

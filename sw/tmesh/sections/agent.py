@@ -38,12 +38,13 @@ class SectionAgent:
     Parameters
     ----------
     records
-        The journal of an agent that restarts. Call `start` first.
+        The journal's records, if the agent restarts. Call `start` before any other method.
     archive
-        Certificates that the host stores, by slot id. The agent looks there after `forget`.
+        Certificates that the host stores, by slot id. The agent reads a certificate from there
+        once `forget` has removed it from memory.
     mandate
-        The host's limits on slots and values, after a change of members. The host calls `open`
-        only for slots that it admits.
+        The host's policy on which slots and values the agent may vote on, after a change of
+        members. The host must call `open` only for slots that this policy allows.
     frame_bytes
         The largest frame size, for a host with a radio. The agent then returns `Broadcast`
         instead of `Send`, and understands only agents that broadcast too (docs/radio.md).
@@ -55,7 +56,7 @@ class SectionAgent:
     instances
         The open slots that the agent holds, by slot id.
     refused
-        The number of messages that broke a rule.
+        The number of received messages that were invalid.
     """
 
     #: The class of an open slot. A baseline may replace it.
@@ -197,9 +198,9 @@ class SectionAgent:
     def abandon(self, slot: Slot) -> list[SectionEffect]:
         """Stop working on a slot, because the host obtained its certificate elsewhere.
 
-        The host must then prevent a neighbour's message from reopening the slot. It can add the
-        certificate to the `archive` that it gave this agent, or make the agent's `mandate` refuse
-        the slot.
+        The host must then prevent a neighbour's message from reopening the slot. It can do so
+        through either of two objects that it passed to the constructor. It can add the certificate
+        to `archive`, or make the voting policy `mandate` refuse the slot.
         """
         if self._beliefs.get(slot):
             self._scope.effects.append(Late(slot))
@@ -303,9 +304,10 @@ class SectionAgent:
         return slot.id in self.certificates or slot.id in self._archive
 
     def _answer_straggler(self, source: int, gossip: Gossip) -> None:
-        """Tell a lagging neighbour that a slot is final, and send the certificate on request.
+        """Tell a lagging neighbour that a slot is final, or send the certificate if it asks for it.
 
-        A neighbour that is still sending votes gets no notice: it will most likely finish unaided.
+        If the neighbour's message carries votes, it is not told. It is then most likely about to
+        complete the certificate by itself.
         """
         if gossip.asks and gossip.rank != FINAL and (final := self.find_certificate(gossip.slot)):
             self._reply(source, Gossip(gossip.slot, rank=FINAL, certificate=final.encoded))
@@ -352,9 +354,9 @@ class SectionAgent:
     def _admit(self, instance: Instance) -> bool:
         """Decide whether to keep a slot's state, `instance`, in memory; return True if it is kept.
 
-        To bound memory, each member has a quota of slots that it can ask this agent to hold. This
-        slot is charged to each member that asked for it. If that exceeds a member's quota, another
-        of its slots may be evicted.
+        To bound memory, this agent holds only a limited number of slots on behalf of each member.
+        The slot counts against the quota of each member that asked for it. If a member exceeds its
+        quota, a slot that it asked for earlier may be dropped.
         """
         slot = instance.scope.slot
         for (form, number), members in instance.scope.pool.authors.items():
@@ -444,11 +446,11 @@ class SectionAgent:
         self._queue.remove(slot)
 
     def _take_effects(self) -> list[SectionEffect]:
-        """Return the effects that the current call has queued for the host, and clear the queue.
+        """Return the effects that are queued for the host, and clear the queue.
 
-        First, the agent announces slots that it has opened but not yet asked other members to hold.
-        At most `OFFERED_SLOTS` are announced at a time, and the rest wait. A timer is started so
-        that the waiting slots get a turn even if the announced ones stay undecided.
+        Before that, send any pending offers: requests that the other members hold a slot that this
+        agent opened. At most `OFFERED_SLOTS` slots are on offer at once, and the rest wait. A timer
+        rotates the offers, so that undecided slots cannot block the waiting ones for ever.
         """
         scope = self._scope
         while (slot := self._queue.offer_next()) is not None:

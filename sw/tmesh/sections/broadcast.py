@@ -4,9 +4,9 @@ Time is divided into periods called beats, and an agent has one turn to send in 
 time. In its turn, it sends the items that neighbours requested, its own requests
 (`tmesh.sections.orders`), and the list of its items.
 
-While nothing changes, it repeats that list after pauses that double, as in Trickle (RFC 6206).
-Unlike in Trickle, overhearing a neighbour never suppresses a requested item, so a liar cannot
-silence the agent.
+While nothing changes, it repeats that list after pauses that double, as in Trickle (RFC 6206). In
+Trickle, a node skips a transmission if it overhears the same from a neighbour. Here an agent always
+sends a requested item, because a liar could otherwise keep it silent.
 """
 
 from typing import Any
@@ -93,11 +93,11 @@ class BroadcastRelay(BaseRelay):
             self._hear_request(source, gossip)
 
     def spread(self) -> None:
-        """Schedule the radio broadcasts that have become due; call it after each input.
+        """Schedule this slot's pending radio broadcasts. Call it after each input to the agent.
 
-        Urgent data go out after a short random delay: newly signed items, sums of votes, and a new
-        lock. Everything else waits for the agent's next regular turn to send, such as a changed
-        list of its items or the answer to a request.
+        Newly signed items, sums of votes and a new lock are urgent, and go out after a short random
+        delay. Other data wait for the agent's next regular turn to send. Examples are a changed
+        list of the items that it holds, and answers to neighbours' requests.
         """
         scope = self._scope
         if self._timer < 0 and self._final_at is None:
@@ -180,11 +180,11 @@ class BroadcastRelay(BaseRelay):
             self._send(**fields)
 
     def _take_unasked(self) -> dict[str, Any]:
-        """Collect the data to broadcast without being asked, and mark it as sent.
+        """Collect the data that this agent broadcasts without a request, and mark it as sent.
 
         Returns keyword arguments for a `Gossip` message. They hold the items that this agent has
-        newly signed, and its queued notes about summed votes. A new lock or certificate is included
-        if it is small and has an aggregate signature.
+        newly signed, and its queued messages for summing aggregate votes along a tree. A new lock
+        or certificate is included if it is small and has an aggregate signature.
         """
         scope, best, lock = self._scope, self._ballot.best, b""
         own = {topic for topic, mask in self._pool.listed.items() if mask >> scope.me & 1}
@@ -228,10 +228,10 @@ class BroadcastRelay(BaseRelay):
         self._send(inventory=self._announced[0], rank=self._rank, span=-1, **fields)
 
     def _repeat_status(self) -> None:
-        """Broadcast the agent's unchanged status again, and back off before the next repeat.
+        """Broadcast the unchanged list of this agent's items again, and lengthen the next pause.
 
-        The pause between repeats doubles each time, up to `LONGEST_PAUSE` turns. If no neighbour
-        lacks anything that this agent holds, the longest pause applies at once.
+        The pause between repeats doubles each time, up to `LONGEST_PAUSE` turns. It jumps to that
+        maximum once the agent has heard from all neighbours, and none lacks anything that it holds.
         """
         self._pause = LONGEST_PAUSE if self._do_all_agree() else min(2 * self._pause, LONGEST_PAUSE)
         self._send_status(self._compare_openings() if self._final_at is None else {})
@@ -311,11 +311,12 @@ class BroadcastRelay(BaseRelay):
         return {"to": self._draw_neighbour(ahead), "asks": True}
 
     def _compare_openings(self) -> dict[str, Any]:
-        """Build fields for a `Gossip` message that help expose an author of two different openings.
+        """Build the message fields that help to detect an author who signed two different openings.
 
-        The fields always include a hash of the openings that this agent holds. A neighbour may hold
-        openings from the same authors, but announce a different hash. The fields then also start a
-        set reconciliation with that neighbour, to find the openings that differ.
+        Returns keyword arguments for a `Gossip` message. They always include a hash of the openings
+        that this agent holds. If a neighbour holds openings from the same authors but announced
+        another hash, some opening must differ. The fields then also start a set reconciliation with
+        that neighbour, to find it.
         """
         authors = self._pool.authors.get(OPENINGS, 0)
         if self._fingerprint[0] != authors:

@@ -167,9 +167,9 @@ class Result:
 
     @property
     def stalls(self) -> int | None:
-        """The clock cycles that the core spent beyond one for each opinion sent to it.
+        """The core's overhead in clock cycles, against an ideal of one cycle per input opinion.
 
-        It is None if the device has no core whose cycles are counted.
+        It is None if the run's device does not count cycles.
         """
         return None if self.cycles is None else self.cycles - self.spent.opinions
 
@@ -211,7 +211,8 @@ class Result:
     def to_dict(self) -> dict[str, Any]:
         """Return the result as a dict for JSON.
 
-        Its entropy, agreement, purity and coherence cover the honest agents in the first decision.
+        The entries `entropy`, `agreement`, `purity` and `coherence` are statistics of the honest
+        agents' opinions, in the run's first decision only.
         """
         z = self.opinions[0, self.members[0] & ~self.byzantine]
         units = np.rint(z * 2.0**self.fraction_bits).astype(np.int64)

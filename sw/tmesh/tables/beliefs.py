@@ -64,8 +64,8 @@ def _find_agent_column(table: Table, outcomes: int) -> Column | None:
     """Find the column that holds the agents' ids in a table of probabilities, or return None.
 
     A column with a known title, such as ``agent``, is preferred. Otherwise the first column is used
-    if its cells are distinct and are not probabilities. An untitled first column of row numbers is
-    used only if they are out of order, since it adds nothing otherwise.
+    if its cells are distinct and are not probabilities. An untitled first column of ascending
+    integers is ignored, because it only repeats the order of the rows.
     """
     if len(table.columns) > outcomes and (agent := table.find_column(AGENT_KEYS)):
         return agent

@@ -104,8 +104,9 @@ def _guess_leading_time(table: Table, ends: Sequence[Column]) -> Column | None:
 def _infer_from_cells(table: Table, columns: Sequence[Column], agents: int | None) -> EdgeColumns:
     """Guess the source, target and time columns of an edge list whose titles do not tell.
 
-    The columns may mean `time i j …` or `i j …`. If both are possible, choose the order that yields
-    `agents` distinct ids. Raises `InvalidInput` if the table stays ambiguous.
+    The table may start with (time, source, target) or with (source, target). If both are possible,
+    choose the one in which source and target hold `agents` distinct ids. Raises `InvalidInput` if
+    the table stays ambiguous.
     """
     readings = [EdgeColumns(columns[0], columns[1], _find_unix_time(table, columns[2:4]))]
     if _holds_times(table, columns[0]):
@@ -142,9 +143,9 @@ def _holds_times(table: Table, column: Column) -> bool:
 
 
 def _find_unix_time(table: Table, columns: Sequence[Column]) -> Column | None:
-    """Return the first of `columns` that starts with a date or a Unix time, or None.
+    """Return the first of `columns` whose first cell is a date or a Unix time, or None.
 
-    Smaller numbers are not taken for times, because they could be the weights of links.
+    A number below `EARLIEST_UNIX_TIME` does not count, because it could be a link's weight.
     """
     for column in columns:
         if (parse_time(table.rows[0].cells[column.position]) or 0) >= EARLIEST_UNIX_TIME:
@@ -153,10 +154,11 @@ def _find_unix_time(table: Table, columns: Sequence[Column]) -> Column | None:
 
 
 def _count_agents(table: Table, reading: EdgeColumns) -> int:
-    """Count the distinct agent ids if the source and target columns are those of `reading`.
+    """Count the distinct agent ids in an edge list, given a guess at its columns, `reading`.
 
-    Return 0 if these columns seem to hold weights or dates instead of ids. Missing values and a
-    single bad cell are tolerated here, so that a later check can report their line.
+    Return 0 if the guessed source and target columns seem to hold weights or dates instead of ids.
+    Missing values and a single bad cell are tolerated here, so that a later check can report their
+    line.
     """
     uses = Counter([row.cells[end.position] for end in reading.ends for row in table.rows])
     ids = read_ids(uses.keys() - MISSING)

@@ -29,9 +29,11 @@ def read_measurements(
 def _unwrap_points(
     table: Table, reports: Mapping[str, Evidence | None], axis: int
 ) -> dict[str, Point]:
-    """Shift longitudes by 360° where the agents' points straddle ±180° or 0°/360°.
+    """Shift some longitudes by 360°, so that points on both sides of the wrap-around stay close.
 
-    `axis` is the index of the longitude in a point. Return only the changed points, by agent id.
+    For example, 179° and −179° may become 179° and 181°. The wrap-around can be at ±180° or at
+    0°/360°. `axis` is the index of the longitude in a point. Return only the changed points, by
+    agent id.
     """
     points = {
         name: point.coordinates for name, point in reports.items() if isinstance(point, Point)

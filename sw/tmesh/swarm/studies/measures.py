@@ -75,7 +75,7 @@ def play_messages(cell: Mapping[str, Any], seed: int) -> dict[str, Any]:
 
 
 def _are_honest_connected(result: Result) -> bool:
-    """Return whether the genesis's links connect the honest agents without the Byzantine ones."""
+    """Return whether a run's mesh stays connected when its Byzantine agents are removed."""
     honest = np.nonzero(~result.byzantine)[0].tolist()
     if result.genesis.links is None:
         return True
