@@ -1,6 +1,6 @@
-"""T-MESH: small density matrices on a verified core, and the swarm consensus on top.
+"""T-MESH: Byzantine-tolerant agreement for robot swarms, computed on a fixed-point tensor core.
 
-Names are imported when they are first used, so that `import tmesh` takes no time.
+Public names are imported when they are first used, so that `import tmesh` is fast.
 """
 
 import importlib

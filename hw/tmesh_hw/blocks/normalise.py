@@ -101,9 +101,9 @@ class Normalise(wiring.Component):
         return m
 
     def _reserve_output(self, m: Module, begins: ValueLike, register: StreamRegister) -> Value:
-        """Return a bit that is high when a pipeline, which cannot stall, may start a new input.
+        """Return a bit that is high when a pipeline can start an input without losing its result.
 
-        The bit is high only if `register`, at the pipeline's end, will have room for the result.
+        The pipeline cannot stall, so its output `register` must have room when the result arrives.
         `begins` must be high in each cycle in which the pipeline starts an input.
         """
         ahead, moves = Signal(2), register.i.valid & register.i.ready
@@ -179,11 +179,15 @@ class Normalise(wiring.Component):
     def _measure(
         self, m: Module, free: ValueLike, begins: ValueLike
     ) -> tuple[Signal, data.View, Signal]:
-        """Add logic that finds the shift that scales an input matrix's trace into [½, 1).
+        """Add logic that finds the bit shift that brings an input matrix's trace into [½, 1).
 
-        Returns the shift amount, the trace's status, and the scaled trace, which is valid one cycle
-        after the amount. The status has the unscaled trace in Q(2, f), and flags for a trace that
-        is too small or too large.
+        The block divides by the trace, and its reciprocal unit needs that range. Returns three
+        signals:
+
+        - The number of bits to shift by.
+        - A struct with the unshifted trace in Q(2, f), and flags for a trace that is too small or
+          too large.
+        - The shifted trace, which is valid one cycle after the number of bits.
         """
         f, full = self.f, 2 * self.f + 2
         p = Signal(signed(self.width + 1), reset_less=True)

@@ -192,11 +192,11 @@ class Quotient(wiring.Component):
         return value, divisor
 
     def _keep(self, m: Module, stages: "_Stages", into: Signal) -> None:
-        """Add the reorder buffer, which outputs finished vectors in the order of their inputs.
+        """Add the divider's reorder buffer, which outputs results in the order of their inputs.
 
-        The input fields ``carry`` and ``saturated`` are not needed for dividing, so they wait in
-        this buffer for their vector. This method drives `into` with the buffer address of the next
-        input.
+        Each input reserves an entry of the buffer, and this method drives `into` with the address
+        of the next free entry. The entry also holds the input's fields ``carry`` and ``saturated``,
+        which bypass the divider and leave with the result.
         """
         i, tags, vectors = self.i.payload, stages.tags, self.vectors
         enters, leaves = self.i.valid & self.i.ready, self.o.valid & self.o.ready
@@ -234,7 +234,7 @@ class Quotient(wiring.Component):
 
     @property
     def _result(self) -> data.StructLayout:
-        """The layout of a finished vector in the reorder buffer, with its saturation flag."""
+        """The layout of a result of the divider: a Bloch vector, and whether it was clipped."""
         return data.StructLayout({"r": data.ArrayLayout(signed(self.f + 2), 3), "saturated": 1})
 
     def _divide(
@@ -302,8 +302,9 @@ class Quotient(wiring.Component):
     def _measure(self, m: Module, platform: Any, stages: "_Stages") -> None:
         """Add the logic that computes |r|² − 1 for each Bloch vector r that leaves the divider.
 
-        The result goes to ``stages.excess``. It serves two purposes: purifying r divides it by 1 +
-        |r|², and a finished r that is longer than 1 must be scaled back.
+        The result goes to ``stages.excess``, and has two uses. It gives the denominator for
+        purifying the vector, r → 2r/(1 + |r|²). It also shows whether a finished vector is longer
+        than 1, and must be scaled back.
         """
         first = stages.r[self._rounded]
         product = vendor_of(platform).multiply(m, first, first)
@@ -315,7 +316,7 @@ class Quotient(wiring.Component):
             )
 
     def _shorten(self, m: Module, platform: Any, stages: "_Stages") -> None:
-        """Add the last stages, which scale a Bloch vector back if it has come out longer than 1."""
+        """Add the divider's last stages, which scale a Bloch vector back if it is longer than 1."""
         f, r = self.f, stages.r
         max_excess = fractions.longest(f)
         longer = Signal(range(max_excess + 1), reset_less=True)

@@ -15,11 +15,11 @@ from tmesh_hw.numbers import matrix, round_shift, saturate
 
 
 class Eigensystem(wiring.Component):
-    """Executes the core's eigenvalue commands with a 4×4 `HermitianJacobi` and an `Entropy`.
+    """Computes the eigenvalues, eigenvectors and entropy of a 2×2 or 4×4 Hermitian matrix.
 
-    Eigenvalues are rounded to Q(2, f); the entropy comes from the unrounded ones. A result that a
-    command does not ask for is zero. The entropy unit takes one matrix in four cycles, which also
-    limits the rate of 2×2 matrices.
+    A Jacobi eigensolver (`HermitianJacobi`) feeds an `Entropy` block. The entropy is computed
+    before the eigenvalues are rounded to Q(2, f). Outputs that the command's opcode does not ask
+    for are zero. The `Entropy` block limits the rate to one matrix in four cycles, for either size.
 
     Parameters
     ----------

@@ -1,4 +1,4 @@
-"""Splitting of packets into checked headers and bodies."""
+"""Splits command packets into header and body, and validates each header."""
 
 from typing import Any
 

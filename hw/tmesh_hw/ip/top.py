@@ -60,9 +60,9 @@ class IpTop(Elaboratable):
     The control and status registers are on ``s_axil_*``.
 
     Software can hold the engine in reset through the control register. Incoming words are then
-    discarded. A reply in progress still ends properly, since AXI forbids withdrawing a word. If its
-    last word was not yet offered, a zero word ends it early. The engine stays in reset until that
-    reply has been taken, and the status registers do not count it.
+    discarded. AXI forbids withdrawing an output word, so a reply in progress is not simply dropped.
+    If it is incomplete, it is cut short by a zero word with TLAST set. The engine stays in reset
+    until the receiver has taken that reply. The status registers do not count such a reply.
     """
 
     def __init__(self, engine: Engine | MicrocodedEngine) -> None:

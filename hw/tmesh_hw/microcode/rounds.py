@@ -143,7 +143,10 @@ class Rounds(Macros):
         p.branch(Flow.RETURN)
 
     def _quotient(self) -> None:
-        """Emit the routine that divides the accumulator by register B (`fractions.quotient`)."""
+        """Emit the routine that divides the accumulator by register B, in fixed point.
+
+        It rounds and clips the result as the integer model does, in `fractions.quotient`.
+        """
         p = self._p
         p.label("quotient")
         p.branch(Flow.IF_NOT_NEGATIVE, "magnitude")
@@ -376,12 +379,11 @@ class Rounds(Macros):
     def _least_weight(self, operation: Operation) -> None:
         """Emit an instruction that adds EVOLVE's minimum trace to the accumulator, or subtracts it.
 
-        `operation` is ADD or SUBTRACT. The command EVOLVE divides states by their trace, and fails
-        if that is below the minimum, `fractions.least_weight`.
-
-        The instruction forms the minimum as a product of two built-in constants. Raises
-        `InvalidInput` if that product is not the right value for the configured number format.
+        The command EVOLVE divides states by their trace, and fails if the trace is below a minimum.
+        `operation` is ADD or SUBTRACT. Raises `InvalidInput` if the microcode's minimum differs
+        from that of the integer model, `fractions.least_weight`.
         """
+        # The instruction forms the minimum as a product of two built-in constants.
         product = (1 << self._config.f) * layout.OPERATOR
         if fractions.least_weight(self._config.f) != product:
             least = fractions.least_weight(self._config.f)

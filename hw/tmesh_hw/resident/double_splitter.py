@@ -107,15 +107,17 @@ class DoubleSplitter(wiring.Component):
     ) -> tuple[list[Value], list[tuple[Signal, Value]]]:
         """Detect whether an upcoming bundle must wait for a write that `lane` has deferred.
 
-        A lane defers the second write of an operation that updates two agents. A later bundle must
-        wait if it uses the state to be written, or would defer another write on that lane.
+        A lane writes one state per cycle, so an operation that updates two agents defers its second
+        write. A later bundle must wait if it uses that state, or would defer another write on the
+        same lane.
 
-        pending: the write that the lane has deferred now.
-        queue: the four waiting bundles, newest first. The second one is checked.
-        occupied: the valid bits of the two oldest bundles.
+        - pending: the lane's current deferred write.
+        - queue: the four waiting bundles, newest first. ``queue[1]`` is the bundle to check.
+        - occupied: the valid bits of ``queue[2]`` and ``queue[3]``, which may defer writes too.
 
-        Return the hazard bits, and (register, value) pairs for the caller to assign whenever the
-        queue advances. Those registers precompute the address comparisons.
+        Returns two lists. The first has one bit for each possible conflict. The second has
+        (register, value) pairs that compare addresses one step ahead; the caller must assign them
+        whenever the queue advances.
         """
         arrived, compared, *before = queue
         following, leaving = (bundle[lane] for bundle in before)

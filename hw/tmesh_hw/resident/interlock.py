@@ -95,10 +95,11 @@ class Interlock(wiring.Component):
     def _add_decision(self, m: Module, between: Value, span: int) -> Value:
         """Add the read-after-write hazard check; return a bit that is high to stall the next cycle.
 
-        A bundle (one cycle's operations) writes its results `span` cycles after its issue, and is
-        in flight until then. A new bundle must stall while the bundle that last wrote its inputs is
-        in flight. `between` counts the bundles between those two. So the stall lasts while more
-        than `between` bundles are in flight.
+        A bundle (one cycle's operations) is in flight for `span` cycles after its issue, and then
+        writes its results. A new bundle, the reader, must wait for the bundle that last wrote its
+        inputs, the writer. `between` is the number of bundles after the writer and before the
+        reader. Bundles finish in order, so the writer is done once at most `between` bundles are in
+        flight.
         """
         advance = ~self.held
         issued, in_flight = Signal(span), Signal(range(span + 1))

@@ -20,11 +20,12 @@ WAITING = 16
 
 
 def answer_layout(f: int) -> data.StructLayout:
-    """Return the layout of a queued reply to a command such as UPDATE or OBSERVE.
+    """Return the layout of a reply to a command such as UPDATE, while it waits in a queue.
 
-    Replies wait in a queue because the entropy of a state is slow to compute. The fields `first`
-    (two integers), `z` and `figure` become the four integers of the reply's body, with two
-    exceptions:
+    Replies wait because the entropy of a state is slow to compute. The fields `first` (two
+    integers), `z` and `figure` become the four integers of the reply's body. For most commands they
+    hold the new Bloch vector's x and y, its z, and a scalar such as a denominator. Two commands
+    insert the entropy when the reply leaves the queue:
 
     - For UPDATE, the entropy takes the place of `figure`.
     - For OBSERVE, the entropy takes the place of `z`, and `z` moves to the reply's field ``value``.

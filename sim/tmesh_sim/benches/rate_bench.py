@@ -1,8 +1,9 @@
-"""The cocotb bench with which `tmesh_sim.benches.rate` times the engine, without stalls.
+"""A cocotb bench that measures how fast the simulated engine runs when its streams never stall.
 
-It uses the bus models of `ip_bench`. The test vectors are batches of packets. The first batch loads
-the engine, and the others repeat the timed work. The bench writes the processor time of the fastest
-repetition to the file that ``TMESH_SECONDS`` names.
+`tmesh_sim.benches.rate` runs it. It sends batches of packets through the AXI bus models of
+`ip_bench`. The first batch sets up the engine's memory, and each further batch is one timed
+repetition. The processor time of the fastest repetition is written to the file that the environment
+variable ``TMESH_SECONDS`` names.
 """
 
 import os

@@ -92,7 +92,11 @@ def stimuli(name: str, dut: Any, folder: Path, transactions: int, seed: int) -> 
 
 
 def coverage(folder: Path) -> str:
-    """Summarise the last bench run in `folder`: its replies, input coverage and stalled clocks."""
+    """Summarise the last cocotb bench run in `folder`, as one line of the report.
+
+    The line gives the number of replies, what the test inputs covered, and the clock cycles for
+    which the input and output streams stalled.
+    """
     with np.load(folder / "vectors.npz") as archive:
         replies, text = len(archive["expected"]), str(archive["covered"])
     waits = json.loads((folder / WAITS).read_text(encoding="utf-8"))
@@ -100,7 +104,7 @@ def coverage(folder: Path) -> str:
 
 
 def quick() -> str:
-    """Return the variables for Verilator's makefile that build a bench fastest."""
+    """Return the variables for Verilator's makefile that minimise a bench's compile time."""
     return " ".join([QUICK, *runtime_variables(runtime(vpi=True))])
 
 

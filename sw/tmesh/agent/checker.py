@@ -251,11 +251,12 @@ class Checker:
     def _opening_holds(self, statement: Statement, found: Checked) -> bool:
         """Tell whether an author's initial statement (round 0) is legal and consistent.
 
-        It is consistent if its opinions equal those that the author stated as its evidence before.
-        If a check fails, a fraud proof is appended to `found`.
+        An author states its evidence again in each epoch and generation, and must give the same
+        opinions each time. If it does not, or the statement is illegal, a fraud proof is appended
+        to `found`.
 
-        A statement may instead take its opinions from a locked outcome. Only its legality is
-        checked then, and the caller must check that the lock exists.
+        An author may also start from a locked outcome instead of its evidence. Such a statement
+        need only be legal, but the caller must check that the lock exists.
         """
         if self._rules.opening_fault(statement):
             self._prove(Kind.OPENING, (statement,), found)

@@ -85,7 +85,10 @@ class Context:
 
     @property
     def dense(self) -> bool:
-        """Whether the agent has too many neighbours (over `DIRECT`) to send fraud proofs to all."""
+        """Whether the agent has more than `DIRECT` neighbours, which makes forwarding costly.
+
+        To save traffic, such an agent does not forward every fraud proof to its neighbours.
+        """
         return self.genesis.neighbours[self.me].bit_count() > DIRECT
 
     def exclude(self, proof: Proof) -> None:

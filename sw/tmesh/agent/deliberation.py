@@ -325,9 +325,11 @@ class Deliberation:
     def _ask(self, stage: Stage, other: int, heights: tuple[int, ...]) -> None:
         """Ask agent `other` for the statements and votes that this agent lacks.
 
-        `heights` says how many statements of each author this agent has checked. A neighbour that
-        has never answered may not know that the decision exists. If this epoch uses the link to it,
-        it also gets the decision's description and this agent's latest statement.
+        `heights` says how many statements of each author this agent has checked.
+
+        If `other` has never answered, it may not know that the decision exists. It is then also
+        sent the decision's description and this agent's latest statement, provided that the two
+        agents are neighbours in this epoch.
         """
         last = stage.history.last(self._context.me)
         if last and other in stage.spread.neighbours and not self._outbox.acquainted >> other & 1:

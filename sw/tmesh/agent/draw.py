@@ -45,7 +45,7 @@ class Draw:
 
     @cached_property
     def lists(self) -> tuple[tuple[int, ...], ...]:
-        """Each agent's drawn neighbours, as numbers in ascending order."""
+        """For each agent, the numbers of its neighbours in this draw, in ascending order."""
         return tuple(tuple(bits(near)) for near in self.neighbours)
 
     def heard(self, author: int, list_: int) -> tuple[int, ...]:
@@ -74,7 +74,7 @@ class Draw:
 
     @cached_property
     def reach(self) -> int:
-        """The hops from the agent that signs the coin to the farthest agent connected to it."""
+        """The hop count from the agent that signs the coin to the farthest reachable agent."""
         seen = front = 1 << self.leader if self.leader >= 0 else 0
         links = -1
         while front:

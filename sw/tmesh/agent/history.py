@@ -6,14 +6,14 @@ opinions in round R all have one sign, say positive. That sign then lasts:
 
 1. In round R + 1, an author in P averages its opinion with those of the neighbours that it cites.
 2. These neighbours are in P. The test has seen the author's citations of round R + 1 or R, and an
-   author never starts to cite a further neighbour.
+   author may drop neighbours, but never adds one.
 3. Positive opinions are at least one LSB, and so is their mean, even after amplification.
 4. So all opinions in P are positive in round R + 1, and by induction ever after.
 
-At audit level `sampled`, R is a fixed number of rounds back (the rule `horizon`). P is the set of
-authors whose statements of round R the agent cites, directly or indirectly. The test requires the
-same set for round R + 1, so step 2 holds. An agent that cites an author that passed the test is in
-that author's P, and may amplify too.
+At audit level `sampled`, R lies a fixed number of rounds back, given by the setting `horizon`. P is
+the set of authors whose statements of round R the agent cites, directly or indirectly. The test
+requires the same set for round R + 1, so step 2 holds. If the agent cites a neighbour that has
+passed the test, the agent belongs to that neighbour's set P, and may amplify too.
 
 The argument does not cover a liar that signs two versions of a statement, or agents that no author
 in P cites. Nor does it cover agents that amplify because they reached the limit on averaging
@@ -257,11 +257,11 @@ class History:
         return followers
 
     def doubtful(self) -> list[Statement]:
-        """Return the queued statements whose cited statements this agent must request from a peer.
+        """Return the queued statements that cannot be checked until a peer sends what they cite.
 
-        A statement carries one hash over all statements that it cites. It is returned if this
-        agent's copies of the cited statements give a different hash. At audit level `sampled`, it
-        is also returned if one of those copies is missing.
+        Each statement carries one hash over all statements that it cites. If this agent's copies of
+        those give a different hash, it needs the versions that the author used. At audit level
+        `sampled`, a statement is also returned if this agent has no copy of one that it cites.
         """
         doubtful = []
         for waiting in self._waiting.values():
@@ -394,10 +394,11 @@ class History:
         return 0, -1
 
     def _in_past(self, author: int, count: int, known: int) -> Entry | None:
-        """Return an author's statement for round `count`, as an observer would know it, or None.
+        """Return an author's statement for round `count`, using only its rounds up to `known`.
 
-        The observer has seen this author's statements up to round `known`. If the author's opinions
-        had settled by then, its last statement is returned for all later rounds.
+        This reproduces the view of another agent that has seen only those rounds. For a later
+        `count` the result is None, with one exception. An author whose opinions had settled by
+        round `known` makes no more statements, so its last one is returned.
         """
         if known < 0:
             return None

@@ -26,11 +26,13 @@ LARGEST_RAISED_LEAD = 1 / 64
 class Work(NamedTuple):
     """The inputs from which a device computes an author's next opinion. All are integers.
 
+    The device first averages `own` and `heard`, and may then amplify that mean.
+
     - own: the author's previous opinion, in fixed point.
-    - heard: the opinions of the neighbours that it cites. They are averaged together with `own`.
-    - order: how that mean is amplified. With 1, the mean stays unchanged. With an order κ > 1, its
-      density matrix ρ becomes ρ^κ/Tr ρ^κ. With 0, the mean b and the opinion a = `own` give
-      2 (a + b) / (3 + a·b).
+    - heard: the opinions of the neighbours that it cites.
+    - order: selects the amplification. 1 means none. A number κ > 1 turns the mean's density matrix
+      ρ into ρ^κ/Tr ρ^κ. 0 selects the formula 2 (a + b) / (3 + a·b), where a is `own` and b is the
+      mean.
     """
 
     own: int
@@ -102,8 +104,8 @@ class Tree:
         the probability of the likeliest outcome in the left subtree, minus that in the right one.
         Following the signs from the root thus leads to the likeliest outcome.
 
-        The opinions are in fixed point. Very weak ones are strengthened so that they survive
-        averaging among the decision's number of `agents`.
+        The opinions are in fixed point. Very weak ones are strengthened, so that an average over
+        all agents does not round them to zero. `agents` is the number of agents in the decision.
         """
         if len(evidence) != self.outcomes:
             raise InvalidInput(f"evidence: {len(evidence)} numbers for {self.outcomes} outcomes")

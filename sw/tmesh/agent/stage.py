@@ -193,12 +193,12 @@ class Stage:
     def break_tie(self, statement: Statement) -> int | None:
         """Pick the outcome to vote for when the last round ends in a tie; return None if none fits.
 
-        An opinion can stay exactly zero, when a few strong initial opinions cancel many weak ones.
-        Suppose that only one of the two signs started with more authors than the fault bound. The
-        shared coin does not break such a tie, so this method picks that sign: at least one honest
-        author started with it.
+        A tie is an opinion of exactly zero in `statement`, this agent's latest statement. It can
+        occur when a few strong initial opinions cancel many weak ones.
 
-        `statement` is this agent's latest statement.
+        A sign, positive or negative, has support if more authors began with it than can be
+        Byzantine. The shared coin breaks a tie only if both signs have support, or neither has.
+        This method handles the remaining case, by picking the one sign that has support.
         """
         # This rule changes only votes, so releases without it still accept every statement.
         if self.sampled or not self.exhausted:
@@ -207,6 +207,7 @@ class Stage:
         present = self.history.frontier(self._context.me, statement.round, heard).present
         if present.bit_count() < self.decision.quorum:
             return None
+        # At least one honest author began with a backed sign.
         backed = self.history.find_backed_sides(present, self.decision.faults)
         opinions, beta = statement.opinions, self._rules.rules.beta
         signs = []
@@ -260,8 +261,9 @@ class Stage:
     def listen(self, before: int) -> list[int] | None:
         """Choose the neighbours whose latest statements this agent's next statement will cite.
 
-        The candidates are those that its previous statement cited, given as the bitmask `before`.
-        Returns None while the agent is still waiting for the statement of any of them.
+        `before` is a bitmask of the neighbours that this agent cited last time. Each is cited again
+        if its statement has arrived and it still hears this agent. Returns None while the statement
+        of one of them is missing and has not timed out.
         """
         me, count = self._context.me, self.round - 1
         present = self.history.present(count)
@@ -273,8 +275,9 @@ class Stage:
     def beat(self, entered: bool) -> list[int]:
         """Handle the agent's periodic timer; return the neighbours whose statements it awaits.
 
-        Each call adds to the measured delay of late neighbours, but only if `entered` is true. It
-        says whether a quorum has entered the epoch.
+        The agent counts how many timer periods each neighbour is late, so that it can give up on a
+        silent one. This period counts only if `entered` is true, which means that a quorum has
+        entered the epoch.
         """
         last = self.history.last(self._context.me)
         if self._making is not _NONE or self.held is not None or last is None or last.stands:
@@ -311,9 +314,10 @@ class Stage:
         return list({item.id: item for item in lacking}.values())
 
     def doubts(self, other: int) -> list[tuple[int, int]]:
-        """List the statements whose cited statements this agent lacks, to ask `other` for those.
+        """List the statements that this agent cannot check yet, for a request to the agent `other`.
 
-        Each entry is the (author, round) of a statement that cannot be checked until then.
+        Each entry is the (author, round) of such a statement. This agent lacks some of the
+        statements that it cites, and `other` is asked to send those.
         """
         behind = [
             statement for author, statement in self._checker.spots.missing() if author == other
@@ -362,14 +366,14 @@ class Stage:
         ]
 
     def _may_know(self, one: int, other: int) -> bool:
-        """Tell whether agent `one` may have got a statement from `other` unseen by this agent.
+        """Tell whether agent `one` may already have the statement that it needs from agent `other`.
 
-        This is the statement that `one` needs for its next round. If `one` may have it, this agent
-        does not count `one` as waiting for `other`.
+        This agent has not checked that statement itself, and must judge whether `other` holds up
+        `one`.
 
         The answer can be True only at audit level `sampled`, where agents do not relay every
-        statement. There it is True for any agent but this one, unless that agent has reported that
-        it lacks the statement.
+        statement. There it is True unless `one` is this agent, or has reported that it lacks the
+        statement.
         """
         if not self._rules.sampled or one == self._context.me:
             return False

@@ -1,4 +1,4 @@
-"""`tmesh measure accuracy`: the errors of the core's arithmetic, beside their bounds."""
+"""`tmesh measure accuracy`: compares the core's numerical errors with their error bounds."""
 
 from typing import Annotated
 
@@ -12,7 +12,7 @@ def accuracy(
     seed: Seed = 0,
     json_path: JsonPath = None,
 ) -> None:
-    """Measure the errors of the core's arithmetic beside their bounds."""
+    """Measure the core's numerical errors, and compare them with their error bounds."""
     from tmesh_sim.accuracy import report
 
     check_outputs(json_path)

@@ -37,7 +37,7 @@ def resumable(path: Path) -> Iterator[None]:
 
 
 def check_outputs(*paths: Path | None) -> None:
-    """Check before a command starts that it can write the output files `paths` without harm.
+    """Check that a command can write its output files `paths`, before it does any work.
 
     Use `check_files` instead if the command also reads files, which an output must not replace.
     """

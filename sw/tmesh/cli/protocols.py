@@ -1,4 +1,4 @@
-"""`tmesh protocols`: T-MESH beside other protocols."""
+"""`tmesh protocols`: compares T-MESH with other consensus protocols in simulation."""
 
 from pathlib import Path
 from typing import TYPE_CHECKING, Annotated

@@ -1,8 +1,8 @@
 """The first release's common coin, a shared random number. Today's agents do not use it.
 
-A single shared object simulates a protocol with threshold signatures (Cachin, Kursawe and Shoup
-2000). It reveals a round's number once enough agents have fixed their sample of neighbours'
-opinions for that round.
+One object, shared by all agents, stands in for a protocol with threshold signatures (Cachin,
+Kursawe and Shoup 2000). An agent asks for a round's number after it has sampled its neighbours'
+opinions for that round. The number is revealed once enough agents have asked.
 """
 
 import hashlib
@@ -68,6 +68,10 @@ class Coin:
         return int.from_bytes(hashlib.sha256(text.encode()).digest()[:8]) / 2**63 - 1
 
     def betrayed(self, round_: Round) -> float:
-        """Return a round's random number if Byzantine agents can already know it, or else NaN."""
+        """Return a round's shared random number if it has leaked to Byzantine agents, or else NaN.
+
+        The coin's `kind` says when numbers leak: from the start (`known`), once they are revealed
+        (`rushing`), or never.
+        """
         known = self.kind == "known" or (self.kind == "rushing" and self.opened(round_))
         return self.number(round_) if known else math.nan

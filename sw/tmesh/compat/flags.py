@@ -48,7 +48,10 @@ def apply_old_flags(scenario: Any, kappas: list[int] | None, **keys: int | None)
 
 
 def run_script(module: str) -> NoReturn:
-    """Run the command that replaced `python -m module`, with the arguments of the process."""
+    """Run the `tmesh` command that replaces the deprecated `python -m module`, and exit.
+
+    Prints a warning, and passes on the command-line arguments, with old flags renamed.
+    """
     command, renamed = SCRIPTS[module]
     advice = f"python -m {module} is deprecated: use tmesh {command}"
     print(f"tmesh: warning: {advice}", file=sys.stderr)

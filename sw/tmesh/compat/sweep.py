@@ -81,7 +81,7 @@ class Sweep:
 
 
 class _Ending(NamedTuple):
-    """The final state of one seed's run. `Sweep.of` takes these fields, stacked over all seeds."""
+    """The result of one simulated run. `Sweep.of` summarises these results over all seeds."""
 
     settled_at: FloatArray
     outcomes: IntArray

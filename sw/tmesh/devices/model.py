@@ -91,9 +91,9 @@ class ModelDevice(CoreDevice):
     def _advance(self, own: FloatArray, heard: FloatArray, kappa: int, how: str) -> FloatArray:
         """Average each agent's opinion with those that it heard, and amplify the result.
 
-        This is a faster version of the base class's method, for the amplification "purify". It
-        skips loading the opinions into the modelled state memory, which would dominate a small
-        batch's time.
+        `how` names the method of amplification. For "purify", this override computes the result
+        directly. The base class, which handles the other methods, first loads the opinions into the
+        modelled state memory. That would take most of a small batch's time.
         """
         if how != "purify":
             return super()._advance(own, heard, kappa, how)

@@ -115,7 +115,7 @@ def check_reduced(name: str, array: ComplexArray, keep: int, q: Q) -> None:
 
 
 def is_unitary(array: ComplexArray, lsb: float) -> bool:
-    """Tell whether ‖U†U − I‖₂ is at most 8 LSB, as it is for a unitary with rounded entries."""
+    """Tell whether all matrices U in `array` are unitary up to rounding: ‖U†U − I‖₂ ≤ 8 LSB."""
     excess, limit = dagger(array) @ array - np.eye(array.shape[-1]), 2 * TOLERANCE * lsb
     # The spectral norm is at least the largest entry.
     return bool(np.all(np.abs(excess) <= limit)) and norms.largest_beyond(excess, limit) <= limit
@@ -186,9 +186,10 @@ def agents(name: str, value: object, loaded: int) -> IntArray:
 
 
 def neighbours(name: str, value: object, count: int, loaded: int) -> IntArray:
-    """Validate `value` as the neighbours of `count` agents: agent numbers of shape (count, k).
+    """Return `value` as an array (count, k) of each agent's neighbours, or raise `InvalidInput`.
 
-    Each number must be below `loaded`, or −1 for no neighbour. k is at most `MOST_NEIGHBOURS`.
+    Each entry is an agent's number, or −1 for no neighbour. Numbers must be below `loaded`, the
+    count of agents whose states the device holds. k is at most `MOST_NEIGHBOURS`.
     """
     form = f" ({count}, k), −1 for none"
     array = checks.integers(name, value, form)

@@ -177,8 +177,8 @@ def measure(case: Case, decisions: int, port: int) -> dict[str, Any]:
 def run_case(case: Case, port: int) -> Iterator[tuple[list[Path], Process]]:
     """Run a swarm of real nodes as `case` describes, for the duration of a `with` block.
 
-    Each node is given its evidence in advance, for a resource that is named "slot". Yields the
-    nodes' folders, and the last node's process so that the caller can suspend it.
+    Each node gets its evidence in advance. Yields the nodes' folders, and the last node's process
+    so that the caller can suspend it.
     """
     with tempfile.TemporaryDirectory() as place:
         swarm = folders(Path(place), case.nodes, port, rules=ROUNDS_RULES if case.rounds else None)
@@ -191,6 +191,7 @@ def run_case(case: Case, port: int) -> Iterator[tuple[list[Path], Process]]:
                     settings.write(f'byzantine = "{case.byzantine}"\n')
         with running(swarm) as started:
             for folder, evidence in zip(swarm, case.list_evidence(), strict=True):
+                # "slot" is only the name of the resource.
                 Client(folder).believe("slot", evidence)
             yield swarm, started[swarm[-1]]
 

@@ -1,6 +1,7 @@
-"""`tmesh protocols`: T-MESH beside other protocols, over a channel or in synchronous rounds.
+"""`tmesh protocols`: compares T-MESH with other consensus protocols in simulation.
 
-Every protocol gets the same agents, evidence, mesh, Byzantine agents, channel and seeds.
+The protocols run over a simulated channel, or in synchronous rounds. Every protocol gets the same
+agents, evidence, mesh, Byzantine agents, channel and seeds.
 """
 
 import dataclasses
@@ -98,7 +99,11 @@ class Row:
 
 
 def suits_baselines(scenario: Scenario) -> bool:
-    """Tell whether the baselines can run a scenario: one choice between two labels."""
+    """Tell whether the baseline protocols, with which T-MESH is compared, can run a scenario.
+
+    They need a single choice between two labels, a mesh that does not change, and at most one kind
+    of attack.
+    """
     question, kinds = scenario.question, list(scenario.byzantine)
     if question and (question.kind != "choice" or question.file or question.then):
         return False
@@ -326,9 +331,10 @@ def _row(cell: Mapping[str, Any], ends: list[dict[str, Any]]) -> Row:
 
 
 def tables(rows: Sequence[Row]) -> Iterator[str]:
-    """Yield Markdown tables of decisions, of costs, and of each protocol relative to T-MESH.
+    """Yield the lines of three Markdown tables that compare the protocols in `rows`.
 
-    The last table appears only if `rows` has runs of T-MESH.
+    The first shows how often runs decided and were right, and the second further costs. The third
+    compares each baseline protocol with T-MESH, and appears only if `rows` has runs of T-MESH.
     """
     timed = any(row.medians["seconds"] for row in rows)
     time, unit, scale = ("seconds", "ms", 1e3) if timed else ("steps", "rounds", 1.0)

@@ -27,16 +27,18 @@ def fuse(
     Parameters
     ----------
     evidence
-        One entry for each agent. None abstains.
+        One entry for each agent; None for an agent that abstains.
     faults
         The number of liars to tolerate, below n; ⌊(n − 1)/3⌋ by default.
     device
         An open device, which stays open, or the name of one; ``model`` by default.
     config
-        The configuration of a named device, as in `tmesh.open_device`. It sets the version of the
-        arithmetic: ``ecpix5`` gives the bits of that board, version 2.
+        The core's configuration, as in `tmesh.open_device`; not allowed with an open device. It
+        selects the version of the core's arithmetic, which affects the result's exact bits. For
+        example, ``ecpix5`` reproduces the board of that name, which uses version 2.
     trace
-        Whether to record the course of the entropy in `Fused.trace`.
+        Whether to record in `Fused.trace` how the entropy, a measure of disagreement, changes
+        during the fusion.
 
     Raises
     ------

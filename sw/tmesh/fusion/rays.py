@@ -1,8 +1,11 @@
 """Conversion of directions, rotations and tolerances between users' types and wire formats.
 
-A *ray* is a vector of 16-bit integers whose largest magnitude is `FULL_SCALE`. It resolves 0.003°,
-and unlike a rounded unit vector it has a canonical form that is exact to check. Three components
-are a direction. Four are a quaternion, whose first full-scale component is positive.
+On the wire, a direction or a rotation is a *ray*: a vector of 16-bit integers, scaled so that its
+largest component is ±32767 (`FULL_SCALE`). Its angular resolution is 0.003°. Unlike the length of a
+rounded unit vector, this scaling can be checked exactly.
+
+A direction has three components. A rotation is a quaternion with four, whose sign is chosen so that
+its first component of magnitude 32767 is positive.
 """
 
 import struct
@@ -29,7 +32,7 @@ DEFAULT_TOLERANCE_DEGREES = 8.0
 
 
 def quantise_vector(vector: Sequence[float]) -> Ray:
-    """Quantise a finite, non-zero vector to a ray of 16-bit integers."""
+    """Quantise a finite, non-zero vector to 16-bit integers, the largest of which is ±32767."""
     largest = max(map(abs, vector))
     return _fix_sign(tuple(round(component / largest * FULL_SCALE) for component in vector))
 

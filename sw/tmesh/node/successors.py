@@ -62,14 +62,16 @@ class Endorsements:
     def find_signers(self, subject: bytes) -> int:
         """Return the bitmask of the members whose signature of `subject` has been collected.
 
-        `subject` is the id of a proposed swarm, or `RECEIPT` to confirm that seals are stored.
+        While the members change, a member signs the id of a proposed swarm to approve it. It signs
+        the constant `RECEIPT` to confirm that it has stored the seals. `subject` is one of the two.
         """
         return bitmap(self.signatures.get(subject, ()))
 
     def sign(self, signer: Signer, subject: bytes) -> None:
         """Add this node's signature of `subject` to the collected signatures.
 
-        `subject` is the id of a proposed swarm, or `RECEIPT` to confirm that seals are stored.
+        While the members change, a member signs the id of a proposed swarm to approve it. It signs
+        the constant `RECEIPT` to confirm that it has stored the seals. `subject` is one of the two.
         """
         if signer.author not in self.signatures.get(subject, ()):
             self._add(subject, signer.author, signer.sign(_DOMAIN + subject))

@@ -59,7 +59,7 @@ class Wire(Protocol):
     async def open(self, exchange: Exchange, receive: Receiver) -> None:
         """Open the sockets, and start passing incoming datagrams to the callback `receive`.
 
-        The peers' addresses are passed to `exchange`, which holds the node's encrypted sessions.
+        `exchange` holds the node's encrypted sessions; the wire supplies their peers' addresses.
         Raises `LinkError` if opening fails.
         """
 

@@ -30,9 +30,10 @@ class LinearGossip(Protocol):
         return (self.words < 0).astype(np.int64)
 
     def claims(self, lies: IntArray, truth: FloatArray, step: int) -> FloatArray:
-        """Return the numbers with which Byzantine peers answer a poll, to mislead the askers.
+        """Return the false values that Byzantine agents report to the agents that poll them.
 
-        `lies` has the outcome to push on each asking agent. Outcome 0 is sent as +1, and 1 as −1.
+        `lies` has, for each polling agent, the outcome that the liars want it to choose. They
+        report +1 for outcome 0, and −1 for outcome 1.
         """
         return super().claims(1 - 2 * lies, truth, step)
 

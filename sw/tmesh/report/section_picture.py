@@ -75,7 +75,7 @@ def save_picture(result: SectionResult, path: Path) -> None:
 
 
 def list_symbols(figure: Figure) -> list[str]:
-    """Name the symbols that appear on a figure's maps."""
+    """Return the legend labels of the marker and line styles that a figure's swarm maps use."""
     used = {line.get_label() for axes in figure.axes for line in axes.lines}
     return [name for name in _SYMBOLS if name in used]
 
@@ -164,7 +164,10 @@ def _draw_agents(axes: Axes, result: SectionResult, arrows: Arrows) -> None:
 
 
 def _draw_points(axes: Axes, places: FloatArray, arrows: Arrows, symbol: str) -> None:
-    """Draw on a map the point that each agent holds, with a line from the agent to that point."""
+    """Mark each agent's reported or certified point on a map, joined to the agent by a line.
+
+    `places` has the agents' positions, and `arrows.points` their points. `symbol` names the marker.
+    """
     ties = [(places[agent], point, (np.nan, np.nan)) for agent, point in arrows.points.items()]
     _draw_symbols(axes, np.array([end for tie in ties for end in tie]), "agent to its point")
     _draw_symbols(axes, np.array(list(arrows.points.values())), symbol)

@@ -30,7 +30,10 @@ NORM_TOLERANCE = 0.01
 
 
 class Translator:
-    """Converts between one robot's ROS 2 messages and T-MESH. Methods raise `InvalidInput`."""
+    """Converts one robot's ROS 2 messages to evidence, and certified values to ROS 2 messages.
+
+    Its methods raise `InvalidInput` for a message or value that they cannot convert.
+    """
 
     def __init__(self, settings: BridgeSettings, agent: int) -> None:
         self._settings, self._agent = settings, agent

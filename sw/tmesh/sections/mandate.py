@@ -20,10 +20,10 @@ class Mandate:
         return True
 
     def find_inherited(self, slot: Slot) -> Value | None:
-        """Return the value that the swarm's former members locked for `slot`, or None.
+        """Return the value that the swarm's former members last locked for `slot`, or None.
 
-        If they locked several, it is that of the latest lock. The agent adopts this value instead
-        of fusing evidence. It attests a different value only if the current members have locked
-        that one. This base class always returns None.
+        After a change of members, the agent adopts this value instead of fusing evidence. It
+        attests another value only if the current members have a lock on that other value. This base
+        class always returns None.
         """
         return None

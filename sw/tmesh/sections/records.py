@@ -13,7 +13,10 @@ from tmesh.wire.encoding import array, loaded, octets
 
 
 class Content(enum.IntEnum):
-    """The type code of an entry in an agent's journal. Codes below 16 belong to *rounds*."""
+    """The type code of an entry in an agent's journal.
+
+    The codes start at 16, because the older protocol, *rounds*, uses the lower ones.
+    """
 
     BELIEF = 16  # a report, to sign once another agent opens the slot
     CALL = 17  # a report, to sign once the agent has room to offer the slot

@@ -31,7 +31,7 @@ class Cocycle:
 
     @functools.cached_property
     def graph(self) -> Graph:
-        """The links without their rotations."""
+        """The graph of the agents and their links, without the rotation that each link carries."""
         return Graph(len(self.agents), self.pairs)
 
     def list_links(self) -> tuple[tuple[int, int], ...]:

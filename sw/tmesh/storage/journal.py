@@ -136,7 +136,8 @@ class Journal:
     def _cut(self) -> None:
         """Truncate the file to its last complete record, after a failed write.
 
-        Otherwise a shorter next record would leave the end of the failed one behind it.
+        The next record is written at the same offset. If it were shorter than the failed one, stale
+        bytes would otherwise remain after it.
         """
         try:
             os.ftruncate(self._file, self._end)
@@ -203,7 +204,8 @@ def _digest(salt: bytes, data: bytes) -> bytes:
 def _derive_mask(salt: bytes) -> int:
     """Derive the 32-bit XOR mask for a journal's length fields from the file's random salt.
 
-    The mask keeps bytes that other agents chose from looking like the start of a record.
+    Records can contain bytes from other agents. These agents do not know the mask, so they cannot
+    craft bytes that look like the start of a record.
     """
     return int.from_bytes(_digest(salt, b"length")[:4], "little")
 
