@@ -109,10 +109,10 @@ def _find_boundaries(rows: IntArray, name: str) -> IntArray:
 
 
 def _count_setup_packets(inputs: IntArray, ends: IntArray) -> int:
-    """Count the packets that load states and operators at the start of an engine's test `inputs`.
+    """Count the packets at the start of an engine's test `inputs` that load states and operators.
 
-    They are all packets before the first GOSSIP command. `ends` has the row at which each packet
-    starts, followed by the number of rows.
+    These are all packets before the first GOSSIP command. `ends` holds the packets' boundaries: the
+    row of `inputs` at which each one starts, and finally the total number of rows.
     """
     commands = inputs[ends[:-1], 0] & 0xFF
     return int(np.flatnonzero(commands == Command.GOSSIP)[0])

@@ -94,7 +94,7 @@ class VerilatedBytes:
         return taken.value, out[: got.value].tobytes()
 
     def close(self) -> None:
-        """Free the model and finish the trace file."""
+        """Free the Verilator simulation, and finish its waveform file, if any."""
         if self._handle is not None:
             self._library.tmesh_close(self._handle)
             self._handle = None
@@ -146,13 +146,15 @@ class ServedBoard(abc.ABC):
 
 
 class SimulatedBoard(ServedBoard):
-    """A serial board in simulation: the Verilated `SerialEngine` behind a pseudo-terminal.
+    """A simulated FPGA board whose serial port a host can open as a pseudo-terminal.
 
-    config: the core configuration; a real board's configuration also selects its queue depth.
-    divisor: clocks per bit on the serial line; a small one simulates faster.
+    Verilator simulates the board's design, `SerialEngine`. The attribute `path` names the terminal,
+    and `core` is the running simulation.
+
+    config: the core configuration. If a real board has this configuration, the simulation also
+       uses that board's queue depth.
+    divisor: clock cycles per bit on the serial line; a small value simulates faster.
     trace: a waveform file to write.
-
-    `path` names the terminal, and `core` is the running simulation.
     """
 
     def __init__(

@@ -1,8 +1,8 @@
 """Two kinds of monogamy: a qubit's entanglement is limited, and an agent has only one vote.
 
-The functions that measure entanglement only illustrate the analogy. Agents hold classical copies of
-density matrices, so physics does not limit them. The limit of one vote does matter, because it
-prevents a double spend. The protocol enforces it with signatures.
+The first is only an analogy for the second. This module measures entanglement to illustrate it, but
+agents hold classical copies of density matrices, to which no such physical limit applies. The limit
+of one vote is real: it prevents a double spend, and the protocol enforces it with signatures.
 """
 
 import numpy as np

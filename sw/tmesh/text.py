@@ -21,13 +21,16 @@ def escape_controls(text: str) -> str:
 
 
 def format_json(value: object, indent: int | None = None) -> str:
-    """Write JSON in which letters stay readable, and every control character is escaped."""
+    """Return `value` as JSON text that escapes control characters, but not non-ASCII letters."""
     text = json.dumps(value, indent=indent, ensure_ascii=False)
     return re.sub(f"[{_UPPER_CONTROLS}]", lambda match: f"\\u{ord(match[0]):04x}", text)
 
 
 def protect_cell(cell: object) -> object:
-    """Escape control characters in a CSV cell, and prefix an apostrophe to a would-be formula."""
+    """Make a CSV cell safe to open in a spreadsheet or terminal.
+
+    Text that looks like a formula gets a leading apostrophe, and control characters are escaped.
+    """
     if not isinstance(cell, str):
         return cell
     return escape_controls(f"'{cell}" if _FORMULA.match(cell) else cell)

@@ -53,10 +53,10 @@ class Cordic(wiring.Component):
 
     @property
     def latency(self) -> int:
-        """Cycles from input to result.
+        """The clock cycles from input to result.
 
-        Two load the input and bring it into the range in which CORDIC converges. Each
-        micro-rotation takes one more, and three compensate the CORDIC gain.
+        Two cycles load the input and bring it into the range in which CORDIC converges. Each CORDIC
+        iteration then takes one cycle, and the final correction of the vector's length takes three.
         """
         return 2 + self.format.iterations + 3
 
@@ -118,10 +118,10 @@ class Cordic(wiring.Component):
     def _micro_rotate(
         m: Module, state: data.View, shift: ValueLike, angle: ValueLike, platform: Any
     ) -> dict[str, Any]:
-        """Return the CORDIC's x, y, z and flags after one micro-rotation by ±`angle`.
+        """Build one CORDIC iteration, which turns the vector (x, y) in `state` by ±`angle`.
 
-        The flags include the direction of the next micro-rotation. It is stored three times, once
-        each for the adders of x, y and z, to limit fan-out.
+        `angle` is the fixed-point value of atan(2^−`shift`). Returns the next state's fields by
+        name: x, y, the angle accumulator z, and the control flags.
         """
         x_sign, y_sign, z_sign = state.positive
         vendor = vendor_of(platform)
@@ -135,6 +135,7 @@ class Cordic(wiring.Component):
             "z": z,
             "vectoring": state.vectoring,
             "negative": state.negative,
+            # The next iteration's direction: a copy for each of the three adders, to limit fan-out.
             "positive": Mux(state.vectoring, turned_y[-1], ~z[-1]).replicate(len(state.positive)),
         }
 

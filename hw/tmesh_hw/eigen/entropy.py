@@ -99,11 +99,15 @@ class Entropy(wiring.Component):
 
     @property
     def latency(self) -> int:
-        """Cycles from input to result: 1 to load, 1 per eigenvalue, 11 stages, 1 in the queue."""
+        """The clock cycles from the input of n eigenvalues to the output of their entropy."""
+        # 1 to load, 1 per eigenvalue, 11 pipeline stages, and 1 in the output queue.
         return self.n + 13
 
     def model(self, values: IntArray) -> IntArray:
-        """Return the hardware's entropy (...,) of integer eigenvalues (..., n)."""
+        """Compute in software the entropy that this block outputs, bit for bit.
+
+        `values` (..., n) are fixed-point eigenvalues. The result (...,) is in nats, in Q(2, f).
+        """
         return entropy.entropy(values, self.format.f)
 
     def elaborate(self, platform: Any) -> Module:
@@ -151,13 +155,13 @@ class Entropy(wiring.Component):
         return m
 
     def _issue(self, m: Module, tag: data.View, leaves: ValueLike) -> Value:
-        """Feed the input's eigenvalues into the pipeline, one per cycle; return the current one.
+        """Add the input stage, which takes a matrix's eigenvalues and emits one per cycle.
 
-        An input is accepted only if the output queue will have room for its entropy.
+        Returns the eigenvalue being emitted. The stage accepts a matrix only if the block's output
+        queue will have room for its entropy.
 
-        tag: an output that marks the current eigenvalue as valid, and as its matrix's first or
-           last.
-        leaves: an input that is high when a result leaves the output queue.
+        tag: driven here, with flags that mark the eigenvalue as valid, first or last.
+        leaves: high when a result leaves the output queue, which frees a place.
         """
         n = self.n
         values = Signal(self.i.payload.shape()["values"].shape, reset_less=True)

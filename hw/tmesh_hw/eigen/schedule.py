@@ -33,7 +33,11 @@ class Operation:
 
 
 def operations(n: int, vectors: bool) -> list[Operation]:
-    """Return the operations of a Jacobi step in dependency order, those of eigenvectors last."""
+    """List the CORDIC operations of one step of the Jacobi eigenvalue algorithm on an n×n matrix.
+
+    Each operation follows those whose results it needs. With `vectors`, the operations that update
+    the eigenvectors are appended.
+    """
     pairs = range(n // 2)
     phases = [Operation("phase", (k,)) for k in pairs]
     angles = [Operation("angle", (k,), (phases[k],)) for k in pairs]
@@ -79,10 +83,10 @@ class Schedule:
 
     @cached_property
     def interval(self) -> int:
-        """The cycles between two successive matrices entering the pipeline of a Jacobi step.
+        """The clock cycles between two matrices that enter the pipeline of a Jacobi step.
 
-        Iterative (not pipelined) CORDIC units need one extra cycle to end a step, which is
-        included.
+        It is the time that the CORDIC units need to accept all operations on one matrix, plus one
+        cycle if the units are iterative rather than pipelined.
         """
         rounds = -(-len(operations(self.n, self.vectors)) // self.units)
         return rounds * self.occupancy + (self.occupancy > 1)
@@ -133,11 +137,12 @@ class Schedule:
 
     @property
     def step(self) -> int:
-        """Cycles that one Jacobi step takes, rounded up to a multiple of `interval`.
+        """The clock cycles that a matrix spends in one step of the Jacobi eigenvalue algorithm.
 
-        Matrices enter the pipeline `interval` cycles apart. The rounding makes a matrix loop back
-        exactly at such an entry time, so two matrices never need a CORDIC unit at once.
+        The pipeline admits a matrix only every `interval` cycles, and a matrix re-enters it for
+        each step. The count is therefore rounded up to a multiple of `interval`.
         """
+        # A matrix that loops back at an entry time never needs a CORDIC unit that is in use.
         return -(-(self.finished() + 1) // self.interval) * self.interval
 
     @property

@@ -24,10 +24,12 @@ _ZEROS = re.compile(
 
 
 def simplify_verilog(verilog: str) -> str:
-    """Return shorter Verilog for the same circuit.
+    """Rewrite Verilog from Yosys into shorter Verilog for the same circuit.
 
-    Repeated bits become replications, and a loop clears each memory. A process that only computes a
-    register's next value becomes the clocked process of that register.
+    - A repeated bit, ``{a, a, a}``, becomes a replication, ``{3{a}}``.
+    - A memory that is initialised to zero word by word gets a loop instead.
+    - A combinational process that only computes a register's next value is merged with that
+      register's clocked process.
     """
     verilog = _ZEROS.sub(_clear_in_loop, verilog)
     counted = _BITS.sub(lambda m: f"{{{len(m[2].split(', '))}{{{m[1]}}}}}", verilog)

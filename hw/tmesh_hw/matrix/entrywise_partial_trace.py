@@ -44,10 +44,10 @@ class EntrywisePartialTrace(wiring.Component):
 
     @property
     def interval(self) -> int:
-        """The clock cycles that the block needs for each matrix.
+        """The clock cycles that the block needs for each Hermitian 4×4 input matrix.
 
-        It reads the 10 entries of the upper triangle, `units` per cycle, and takes one more cycle
-        to output the result.
+        It reads the 10 entries of the matrix's upper triangle, `self.units` of them per cycle. It
+        then takes one more cycle to output the partial traces.
         """
         return -(-len(UPPER) // self.units) + 1
 

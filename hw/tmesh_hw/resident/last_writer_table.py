@@ -171,14 +171,15 @@ class LastWriterTable(wiring.Component):
         row: ValueLike,
         moves: ValueLike,
     ) -> Value:
-        """Add a memory that records which bundle last wrote each state; return its read data.
+        """Add a memory that maps a state's address to the last bundle that wrote that state.
 
-        A lookup takes two enabled cycles. It does not yet see the write of the immediately
-        preceding bundle.
+        Returns the result of a lookup, a bundle's sequence number, two enabled cycles after the
+        address. The result does not yet reflect a write by the bundle just before the one that
+        looks up.
 
-        wrote: the operation to record, which names the state that it writes.
-        number: the sequence number of that operation's bundle, which the memory stores.
-        row: the address of the state to look up.
+        wrote: the operation whose write is recorded; its field `own` is the address written.
+        number: the sequence number of that operation's bundle.
+        row: the address to look up.
         moves: the clock enable of the lookup.
         """
         m.submodules[name] = memory = BlockMemory(width=self.stamp, depth=1 << self.row)

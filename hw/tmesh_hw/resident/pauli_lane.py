@@ -163,9 +163,10 @@ class PauliLane(wiring.Component):
         return forms
 
     def _renormalise(self, m: Module, p: Pipeline, r: list[Any], saturated: ValueLike) -> None:
-        """Drive the output with the Bloch vector `r`, scaled back if it is longer than 1.
+        """Add the lane's last stages, which shrink its result, the Bloch vector `r`, if |r| > 1.
 
-        To avoid a division, r is multiplied by 1 − e, where e ≈ |r| − 1 is capped at 15 LSB.
+        To avoid dividing by |r|, they multiply r by 1 − e. The excess length e ≈ |r| − 1 is capped
+        at 15 LSB. The shrunk vector and the overflow flag `saturated` drive the lane's output.
         """
         f, latency = self.f, MULTIPLY_LATENCY + 2 * self.long_wires
         one = 1 << (2 * f)
@@ -201,10 +202,10 @@ class PauliLane(wiring.Component):
         return p.register(p.register(product)) if self.long_wires and not p.retimed else product
 
     def _copies(self, p: Pipeline, vector: Iterable[Value], count: int) -> list[list[Value]]:
-        """Return `count` copies of `vector`, delayed by one pipeline stage.
+        """Return `count` copies of the signals in `vector`, delayed by one stage of pipeline `p`.
 
-        With `long_wires` each copy has separate registers, to limit fan-out. Otherwise all share
-        one set.
+        If the lane was built for a full FPGA (`long_wires`), each copy gets separate registers, to
+        limit fan-out. Otherwise the copies share their registers.
         """
         if not self.long_wires:
             return [p.delay(1, *vector)] * count

@@ -252,9 +252,9 @@ class Agent:
     def _accept_invitation(self, bundle: Bundle, decision: Decision) -> None:
         """Join a decision that this agent first hears of in another agent's message, `bundle`.
 
-        To bound memory, each member may make this agent join at most `OPEN` unfinished decisions. A
-        message's `sender` field can be forged. The decision therefore counts against a member that
-        signed a statement or vote in the message.
+        To bound memory, each member may make this agent join at most `OPEN` unfinished decisions.
+        The member held responsible is one that signed a statement or vote in the message, because
+        the message's `sender` field could be forged.
 
         Raises `InvalidInput` if nothing is validly signed, if that member is at its limit, or if
         the decision tolerates fewer Byzantine agents than the swarm.

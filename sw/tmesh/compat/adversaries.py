@@ -66,7 +66,7 @@ class View:
 
 @dataclasses.dataclass(frozen=True)
 class Poll:
-    """A batch of m requests for votes, which a Byzantine `Adversary` answers in `votes`.
+    """A batch of m requests for votes: the argument of the first release's `Adversary.votes`.
 
     `listeners` (m,) has the agents that ask. The other fields describe each agent's request.
     """
@@ -82,18 +82,22 @@ class Poll:
 
     @cached_property
     def nothing(self) -> BoolArray:
-        """The answer that casts no vote: an all-False mask (listeners, 2, outcomes).
+        """The reply of an adversary that casts no vote: a mask of votes that is all False.
 
-        The middle axis separates attestations from commits.
+        Its shape is (asking agents, 2, outcomes). The middle axis separates attestations from
+        commits.
         """
         return np.zeros((len(self.listeners), 2, self.hidden.shape[1]), dtype=np.bool_)
 
 
 class Adversary:
-    """The base class of Byzantine behaviour in the first release.
+    """The base class of Byzantine behaviour in the first release, kept for users' subclasses.
 
-    A subclass overrides `statements` and `votes`. It may also set `forges` or `replays`, or set
-    `held` to delay its messages by that number of round trips.
+    A subclass overrides `statements` to choose the opinions that it sends. It sets `forges` or
+    `replays` if its signatures are invalid; today's simulator then keeps it silent.
+
+    Today's simulator ignores the method `votes`, and the attribute `held`, which was the delay of
+    the adversary's messages in round trips.
     """
 
     name: ClassVar[str] = ""
@@ -153,7 +157,10 @@ class Mute(Adversary):
 
 
 class Stubborn(Adversary):
-    """An adversary that always claims certainty of the honest agents' initial minority outcome."""
+    """An adversary that always claims to be certain of one outcome.
+
+    It picks the outcome that the minority of honest agents favoured at the start.
+    """
 
     name = "stubborn"
 

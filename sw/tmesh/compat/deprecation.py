@@ -22,7 +22,11 @@ converted_files: set[Path] = set()
 
 
 def warn_deprecated(old: str, advice: str) -> None:
-    """Warn that `old` is deprecated, attributed to the user's line so that Python shows it."""
+    """Warn that `old` is deprecated, with `advice` on what to use instead.
+
+    The warning points at the calling line in the user's code, because Python by default hides
+    deprecation warnings that point into a library.
+    """
     frame: FrameType | None = sys._getframe()
     level = 1
     while frame and frame.f_globals.get("__name__", "").partition(".")[0] in _INTERMEDIATE:

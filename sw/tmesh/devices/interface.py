@@ -226,12 +226,13 @@ class Device(abc.ABC):
         raise NotSupported(f"the {self.name} device has no integer commands")
 
     def run_sweeps(self, states: IntArray, links: ColouredLinks, couplings: IntArray) -> IntArray:
-        """Evolve the qubits at both ends of every link, once for each row of `couplings`.
+        """Mix the qubits of neighbouring agents, in repeated passes (sweeps) over all mesh `links`.
 
-        Each link applies a partial swap by the angle η, which `tmesh.golden.sweeps` defines.
-        `states` (n, k, 2, 2, 2) holds k qubits for each agent, and `couplings` (sweeps, 2) holds
-        cos η and sin η, both in Q(2, f). The caller must supply valid states, and unit quaternions
-        in `links`.
+        `states` (agents, qubits, 2, 2, 2) holds 2×2 density matrices as real and imaginary parts.
+        On each link, a sweep applies a partial swap, whose angle η sets the strength of the mixing
+        (see `tmesh.golden.sweeps`). `couplings` (sweeps, 2) holds cos η and sin η for each sweep.
+        Both arrays are in Q(2, f). The caller must ensure that the states are valid, and that the
+        links' rotations are unit quaternions.
 
         Returns the new states. Raises `NotSupported` unless the device has the command EVOLVE, and
         `InvalidInput` for a wrong shape or an unknown agent.
@@ -247,10 +248,10 @@ class Device(abc.ABC):
         return self._run_sweeps(states, links, couplings)
 
     def _run_sweeps(self, states: IntArray, links: ColouredLinks, couplings: IntArray) -> IntArray:
-        """Evolve the qubits at both ends of all `links` by EVOLVE commands; return the new states.
+        """Mix the qubits of neighbouring agents along all `links`, and return the new states.
 
-        This is the default implementation of `run_sweeps`. The links are edge-coloured, so links of
-        one colour share no agent. Each colour can therefore run as one batch.
+        This default implementation of `run_sweeps` uses the core's command EVOLVE. The links come
+        in groups (colours) whose links share no agent, so each group runs as one batch.
         """
         states, f = states.copy(), self.config.f
         exchanges = build_exchanges(links.rotations, f)
@@ -442,9 +443,10 @@ class Device(abc.ABC):
         return self._read(agents)[:, 2]
 
     def joint(self, pairs: npt.ArrayLike, u: npt.ArrayLike) -> ComplexArray:
-        """Return the joint states U (a⊗b) U†, (m, 4, 4), of `pairs` (m, 2) of resident agents.
+        """Return the two-qubit states U (a⊗b) U†, (m, 4, 4), for `pairs` (m, 2) of agents.
 
-        The result equals `conjugate` applied to `kron`. The resident states do not change.
+        a and b are a pair's states as stored on the device, and they do not change. U is the 4×4
+        operator `u`. The result equals that of calling `kron` and then `conjugate`.
         """
         self._capacity()
         meetings, operator = operands.pairs("pairs", pairs, self._resident), self._check_operator(u)
@@ -453,7 +455,10 @@ class Device(abc.ABC):
         return self._joint_state(operator, a, b)
 
     def observe(self, agents: npt.ArrayLike) -> Observation:
-        """Return the eigenvalues, entropy, purity and diagonal of the resident `agents` (m,)."""
+        """Return the eigenvalues, entropy, purity and diagonal of each agent's stored state.
+
+        `agents` (m,) holds agent numbers.
+        """
         self._need_rounds()
         observation = self._observe(operands.agents("agents", agents, self._resident))
         return Observation(

@@ -49,9 +49,9 @@ def superposition() -> Table:
 def collapse(seeds: Sequence[int]) -> Table:
     """Test whether amplifying opinions too early splits a swarm whose mesh is a ring.
 
-    Agents amplify after 8 rounds in the first row, and after the frontier test in the second. Each
-    row counts the runs in which agents settle on different outcomes, and the runs that still
-    certify one outcome.
+    The returned table compares two rules: agents amplify after a fixed 8 rounds, or once they pass
+    the frontier test. For each rule, it counts the runs in which agents settle on different
+    outcomes, and the runs that certify one outcome.
     """
     ring = Scenario(agents=AGENTS, topology=Topology(kind="ring"), device="model")
     rows = dict[str, tuple[float, ...]]()
@@ -69,10 +69,11 @@ def _split(result: Result) -> bool:
 
 
 def cohomology() -> Table:
-    """Test whether sheaf cohomology detects disagreement between agents.
+    """Test whether sheaf cohomology detects disagreement between agents, and return a table.
 
-    The table gives dim H¹ and the consistency radius, a measure of disagreement across links. It
-    covers a line and a ring of agents, each unanimous and split in half.
+    The meshes are a line and a ring. On each, the agents either all agree or form two opposed
+    halves. For each case, the table compares the dimension of the cohomology group H¹ with the
+    consistency radius, the largest disagreement across any link.
     """
     line = [(agent, agent + 1) for agent in range(AGENTS - 1)]
     opinions = {"all agree": np.ones(AGENTS), "halves disagree": np.repeat([1, -1], AGENTS // 2)}

@@ -63,9 +63,11 @@ class Frames:
 
 
 class FramesKind(Kind[Frames, RotationTable, Alignment]):
-    """Fuses rotations between neighbours into each agent's rotation against a common frame.
+    """Fuses the rotations measured between neighbours into one rotation for each agent.
 
-    Two agents get consistent frames if a path of unpruned links between honest agents joins them.
+    That rotation relates the agent's frame to a common frame. Fusion prunes links that appear
+    false. The results of two agents are consistent if a path of unpruned links between honest
+    agents joins them.
     """
 
     name = "frames"

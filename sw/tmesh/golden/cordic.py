@@ -44,7 +44,8 @@ class CordicFormat:
     def width(self) -> int:
         """The total bits of a CORDIC coordinate: its fraction bits and four integer bits.
 
-        The integer bits hold the longest input vector, 2√2, multiplied by the CORDIC gain.
+        Four are needed because an input vector may have the length 2√2, and the CORDIC iterations
+        stretch it by about 1.65.
         """
         return self.fraction + 4
 
@@ -60,21 +61,25 @@ class CordicFormat:
 
     @functools.cached_property
     def angles(self) -> tuple[int, ...]:
-        """The angle of each micro-rotation, atan(2⁻ⁱ)/π, rounded to `angle` fraction bits."""
+        """The angle atan(2⁻ⁱ) by which each CORDIC iteration i turns the vector.
+
+        The angles are in units of π, as integers with `self.angle` fraction bits.
+        """
         return tuple(
             round(math.atan(2.0**-i) / math.pi * 2**self.angle) for i in range(self.iterations)
         )
 
     @functools.cached_property
     def compensation(self) -> tuple[tuple[int, int], ...]:
-        """The inverse of the CORDIC gain, as eight terms sign·2^−shift, listed as (sign, shift).
+        """The factor that undoes the growth of a vector during CORDIC, as a sum of powers of two.
 
-        These canonical signed digits let shifts and additions undo the gain.
+        Each of its eight terms is a pair (sign, shift), which stands for sign·2^−shift. Multiplying
+        by the factor therefore takes only shifts and additions.
         """
         gain = math.prod(math.sqrt(1 + 4.0**-i) for i in range(self.iterations))
         rest = Fraction(1 / gain)
         digits: list[tuple[int, int]] = []
-        while len(digits) < TERMS:
+        while len(digits) < TERMS:  # canonical signed digits
             shift = -round(math.log2(abs(rest) * 4 / 3) - 0.5)
             sign = 1 if rest > 0 else -1
             digits.append((sign, shift))
@@ -97,7 +102,11 @@ HALF = (1 << (GUARD - 1)) - 1
 def _transform(
     words: IntArray, vectoring: bool, half: int, angles: IntArray, digits: IntArray
 ) -> None:
-    """Run CORDIC vectoring or rotation in place on `words` (3, n), whose rows are x, y and z.
+    """Run CORDIC in place on `words` (3, n), whose rows are the coordinates x, y and an angle z.
+
+    With `vectoring`, it finds each vector's length and angle. Otherwise it rotates each vector by
+    z. `half` is the integer that stands for 180°. `angles` and `digits` are the tables
+    `CordicFormat.angles` and `CordicFormat.compensation`.
 
     The loop is compiled for speed: diagonalising one matrix takes up to thousands of CORDIC
     operations, and a search for worst cases diagonalises millions of matrices.

@@ -76,7 +76,7 @@ def dagger(x: IntArray) -> IntArray:
 
 
 def matmul(a: IntArray, b: IntArray) -> IntArray:
-    """Multiply complex matrices (..., n, n, 2) at full width."""
+    """Multiply complex integer matrices (..., n, n, 2) exactly, without rounding."""
     re = a[..., 0] @ b[..., 0] - a[..., 1] @ b[..., 1]
     im = a[..., 0] @ b[..., 1] + a[..., 1] @ b[..., 0]
     return np.stack([re, im], axis=-1)

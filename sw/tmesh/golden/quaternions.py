@@ -27,10 +27,10 @@ def divide_nearest(dividend: IntArray, divisor: IntArray | int) -> IntArray:
 
 
 def scale_largest(vectors: IntArray, largest: int) -> IntArray:
-    """Scale each of `vectors` (m, k) until its largest magnitude is `largest`.
+    """Scale each of the integer `vectors` (m, k) so that its largest component is ±`largest`.
 
-    Magnitudes must be below 2³³, and `largest` at most 2³⁰. A zero vector has no direction and
-    becomes the first axis, so that callers never divide by zero.
+    The components' absolute values must be below 2³³, and `largest` at most 2³⁰. A zero vector
+    becomes (`largest`, 0, …), so that callers can divide by its length.
     """
     magnitudes = np.abs(vectors).max(axis=1, keepdims=True)
     scaled = divide_nearest(vectors * largest, np.maximum(magnitudes, 1))
@@ -39,7 +39,10 @@ def scale_largest(vectors: IntArray, largest: int) -> IntArray:
 
 
 def normalise(vectors: IntArray) -> IntArray:
-    """Return the unit vectors along `vectors` (m, k), for k ≤ 4 and magnitudes below 2³³."""
+    """Scale integer `vectors` (m, k) to unit length, in fixed point with `BITS` fraction bits.
+
+    k must be at most 4, and each component's absolute value below 2³³.
+    """
     scaled = scale_largest(vectors, ONE)
     lengths = [math.isqrt(square) for square in dot(scaled, scaled).tolist()]
     return divide_nearest(scaled << BITS, np.array(lengths, dtype=np.int64)[:, None])

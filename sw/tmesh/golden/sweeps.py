@@ -22,9 +22,10 @@ from tmesh.numeric import IntArray, round_shift
 
 @dataclasses.dataclass(frozen=True)
 class ColouredLinks:
-    """The mesh links along which qubits are evolved, in execution order, with their rotations.
+    """The links of a mesh in the order in which gossip visits them, each with its rotation.
 
-    The links are sorted by colour. Links of one colour share no agent, so they can run in parallel.
+    A link's rotation converts between the frames of its two agents. The links are sorted into
+    groups, called colours. Links of one colour share no agent, so they can run in parallel.
     """
 
     pairs: IntArray  #: (m, 2): the agents i and j

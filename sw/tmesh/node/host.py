@@ -121,9 +121,10 @@ class Host(abc.ABC):
         return certificate
 
     def describe_health(self) -> dict[str, Any]:
-        """Return the status entries that say whether the node reaches enough members to decide.
+        """Report whether this node hears enough members to decide, as a dict for its status.
 
-        `quorum` is the number needed, `reachable` the number heard, and `has_quorum` compares them.
+        `quorum` is the number of members needed, and `reachable` the number heard, including this
+        node. `has_quorum` is true if those are enough.
         """
         everyone, reachable = self.swarm.genesis.deciders[""], self._count_reachable()
         needed = max(everyone.quorum, everyone.size - everyone.faults)
@@ -246,7 +247,10 @@ class Host(abc.ABC):
                     self._run(partial(self.agent.computed, effect.token, result))
 
     def _open_device(self, stack: contextlib.AsyncExitStack) -> Device | None:
-        """Open the compute device that node.toml names. Return None for the software `model`."""
+        """Open the compute device that the node's settings (node.toml) name.
+
+        Returns None if they name `model`, the software model of the core, which needs no opening.
+        """
         settings, bits = self.home.settings, (self.swarm.sections or self.swarm.rules).f
         if settings.device == "model":
             return None
@@ -285,9 +289,11 @@ class Host(abc.ABC):
             self._send_catch_up(station, answer)
 
     def _follow_swarm(self, text: bytes) -> None:
-        """Switch to a newer swarm file that a peer sent, which stops the agent for a restart.
+        """Adopt a change of members from `text`, a swarm file that a peer sent.
 
-        Raises `InvalidInput` unless the file is the present one or a certified successor of it.
+        If that file is newer than this node's, the node saves it and stops the agent. The node's
+        next start then runs with the new members. Raises `InvalidInput` unless the file describes
+        the present swarm or a certified successor.
         """
         swarm, generation = self.swarm.parse_later(text), self.swarm.generation
         if swarm.generation > generation:

@@ -94,7 +94,10 @@ class Node:
 
     @property
     def agent(self) -> int | None:
-        """This node's agent number, as used in evidence of frames; None if it left the swarm."""
+        """This node's agent number, or None if it has left the swarm.
+
+        Other robots use this number to name this one in their `tmesh.Frames` evidence.
+        """
         return self._home.directory.agents.get(self._home.directory.me)
 
     @property
@@ -106,7 +109,11 @@ class Node:
         return hasattr(self, "_host") and self._host.succeeded
 
     def decision(self, resource: str, outcomes: Iterable[str] = (), number: int = 0) -> Decision:
-        """Build the `Decision` about a resource, to pass to `final`. Raises `InvalidInput`."""
+        """Build the `Decision` that identifies slot `number` of `resource`.
+
+        Pass it to `Node.final` to wait for the slot's certificate. Raises `InvalidInput` for a bad
+        argument.
+        """
         if not isinstance(resource, str):
             raise InvalidInput(f"resource must be text, not {type(resource).__name__}")
         slot, genesis = Slot(resource, number), self._home.swarm.genesis
@@ -116,10 +123,10 @@ class Node:
         return Decision(name, *genesis.find_deciders(name), tuple(sorted(outcomes)), number)
 
     def believe(self, resource: str, evidence: Evidence | None) -> None:
-        """Store default evidence, stated whenever another member opens a slot of `resource`.
+        """Set the evidence that this node submits when another member opens a slot of `resource`.
 
-        With None, the node abstains at once, so that the swarm does not wait for it. The evidence
-        is stored on disk until the next `believe` or `forget` for the resource. Raises
+        If `evidence` is None, the node abstains at once, so that the swarm does not wait for it.
+        The setting is stored on disk until the next `believe` or `forget` for the resource. Raises
         `InvalidInput` for bad evidence.
         """
         self.decision(resource, _list_labels(evidence))
@@ -187,7 +194,7 @@ class Node:
         return await self._get_sections_host("provisional").find_provisional(decision)
 
     async def amend(self, proposal: Swarm) -> Certificate:
-        """Approve a proposed change of members, and wait until the swarm chooses its successor.
+        """Approve a proposed change of members, and wait until the swarm certifies a change.
 
         The node then writes the new swarm file and stops, and its attribute `succeeded` is true.
         Raises `InvalidInput` if the swarm chose another proposal.

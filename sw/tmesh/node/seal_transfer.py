@@ -32,9 +32,10 @@ class _Download:
 
 
 class SealTransfer:
-    """Downloads the seals that this node lacks from its neighbours, and serves its stored ones.
+    """Downloads the seals that this node lacks from its neighbours, and serves those that it has.
 
-    Each neighbour has separate downloads, so a Byzantine neighbour cannot stall the others'.
+    The download from each neighbour is independent, so a Byzantine neighbour can stall only the
+    download from itself.
     """
 
     def __init__(self, swarm: Swarm, heritage: Heritage, archive: Archive) -> None:

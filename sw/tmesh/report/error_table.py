@@ -1,4 +1,4 @@
-"""A Markdown table of a swarm's errors, beside those of estimates that trust all evidence."""
+"""A Markdown table that compares a swarm's errors with those of naively trusting all evidence."""
 
 import statistics
 from collections import defaultdict

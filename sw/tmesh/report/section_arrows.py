@@ -130,9 +130,10 @@ def _aim_at_places(result: SectionResult, places: dict[int, FloatArray]) -> dict
 
 
 def _list_readers(answer: Answer, frames: dict[int, Rotation] | None = None) -> list[int]:
-    """List the honest agents that hold the certified value; none if the result has no value.
+    """List the honest agents that obtained a decision's certified value.
 
-    If `frames` is given, list only the agents that have a rotation in it.
+    The list is empty if the decision, `answer`, has no value. If `frames` is given, the list has
+    only the agents for which `frames` holds a rotation.
     """
     if answer.value is None:
         return []

@@ -26,7 +26,10 @@ def check_runs(path: Path) -> None:
 
 
 def write_runs(path: Path, rows: Iterable[Mapping[str, Any]]) -> None:
-    """Write rows with the same keys, as Parquet if `path` ends in ``.parquet``, else as CSV."""
+    """Write `rows` to a file: Parquet if `path` ends in ``.parquet``, and otherwise CSV.
+
+    All rows must have the same keys, which become the column titles.
+    """
     if path.suffix != ".parquet":
         with replacing(path) as new, new.open("w", encoding="utf-8", errors="replace") as file:
             _write_csv(file, rows)
@@ -59,7 +62,7 @@ def load_runs(path: str | Path) -> "pandas.DataFrame":
 
 
 def as_csv(rows: Sequence[Mapping[str, Any]]) -> str:
-    """Return rows with the same keys as CSV text, with a header line."""
+    """Format `rows` as CSV text with a header line. All rows must have the same keys."""
     text = io.StringIO()
     _write_csv(text, rows)
     return text.getvalue()

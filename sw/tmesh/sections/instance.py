@@ -63,12 +63,14 @@ class Instance:
         return authors.bit_count() > faults or self.ballot.best is not None
 
     def take_openings(self, gossip: Gossip) -> Gossip | None:
-        """Store the openings in a received radio message by a fast path, if that is all it needs.
+        """Handle a received message by a fast path, if it cannot trigger a protocol step.
 
-        The fast path applies if the message's only news is openings, and too few to let the agent
-        vote. The result is then None. Otherwise nothing is stored, and the message is returned for
-        full processing, without its known items and outdated lock. Raises `InvalidInput` for an
-        invalid opening or lock.
+        That is the case if its only new items are openings, and too few to lead to a vote. The
+        method then stores them and returns None.
+
+        Otherwise it stores nothing, and returns the message for full processing. It first removes
+        any items that the agent already has, and any lock that is no newer than the agent's. Raises
+        `InvalidInput` for an invalid opening or lock.
         """
         items = self.scope.pool.drop_known(gossip.items) if gossip.items else []
         best, lock = self.ballot.best, gossip.certificate
@@ -212,11 +214,11 @@ class Instance:
             self.gather(proposal)
 
     def _judge_proposal(self, epoch: int) -> None:
-        """Attest the value that the proposer of `epoch` sent, if its proposal is acceptable.
+        """Attest the value proposed for `epoch`, if the proposal has arrived and is acceptable.
 
-        A proposal is either a lock or a section. A lock is always acceptable. A section is
-        acceptable if it omits no author that this agent had heard from when it stopped waiting for
-        openings. Even then, the voting rules may forbid the attestation.
+        A proposal is either a lock, which is always acceptable, or a section to fuse. A section
+        must include every author that this agent had heard from when it stopped waiting for
+        openings. Even an acceptable proposal is attested only if the voting rules allow it.
         """
         items = self.scope.pool.select(Topic(Form.PROPOSAL, epoch))
         if not items or self._judged_epoch == epoch:

@@ -70,7 +70,7 @@ class AgentScope:
         return max(1, len(self.young), LAGS_PER_BEAT * self.lag / self.rules.beat)
 
     def broadcast(self, gossip: Gossip) -> None:
-        """Queue the effects that broadcast a message as frames."""
+        """Split a message into radio frames, and queue the effects that broadcast them."""
         assert self.station is not None
         self.effects += self.station.pack(gossip)
 
@@ -82,8 +82,8 @@ class AgentScope:
     def remember_entry(self, entry: JournalEntry) -> None:
         """Add an entry to the in-memory copy of the agent's journal, from which slots can resume.
 
-        Most entries accumulate. Of a slot's offers only the newest is kept, and the same holds for
-        its unsigned evidence.
+        An entry that records an offer, or evidence that is not yet signed, replaces the slot's
+        earlier entry of the same type. Other entries are appended.
         """
         entries = self.journal.setdefault(entry.slot.id, [])
         if entry.is_replaceable:
@@ -104,7 +104,7 @@ class SlotScope:
         self.has_signed = False
 
     def call_later(self, seconds: float, callback: Callable[[], None]) -> int:
-        """Start a timer, and return its number."""
+        """Start a timer that calls `callback` after `seconds`, and return the timer's number."""
         number = next(self.agent.timer_numbers)
         self.timers[number] = callback
         self.agent.effects.append(SetTimer(seconds, (self.slot.id, number)))

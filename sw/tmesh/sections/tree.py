@@ -16,12 +16,15 @@ MAX_DETOURS = 6
 
 
 class Tree:
-    """One agent's parent, depth and children in the current tree that sums votes.
+    """One agent's position in the spanning tree along which votes are summed towards a root.
+
+    It tracks the agent's parent, children and depth. The tree can be replaced by one with a new
+    root.
 
     Attributes
     ----------
     heard
-        Each neighbour's last tally, of any tree.
+        The latest tally from each neighbour, even if it belongs to an earlier or later tree.
     shunned
         The neighbours that failed to pass votes on. They are never chosen as parent again.
     """
@@ -63,7 +66,11 @@ class Tree:
         return depth is None or depth >= self.depth
 
     def find_depth(self, agent: int) -> int | None:
-        """Return a neighbour's hops to the root, or None if it cannot be this agent's parent."""
+        """Return the hops from the neighbour `agent` to the root of the tree that sums votes.
+
+        Returns None if that neighbour cannot be this agent's parent, for example because it is this
+        agent's child.
+        """
         tally = self.heard.get(agent)
         if tally is None or tally.tree != self.number or tally.parent == self._me:
             return None
@@ -72,7 +79,10 @@ class Tree:
         return tally.depth
 
     def choose_parent(self) -> None:
-        """Choose a neighbour near the root as parent, unless the current parent is still usable."""
+        """Choose this agent's parent in the tree that sums votes, if it needs a new one.
+
+        Neighbours with fewer hops to the root are preferred.
+        """
         if not self.needs_route():
             return
         depths = {a: depth for a in self.heard if (depth := self.find_depth(a)) is not None}

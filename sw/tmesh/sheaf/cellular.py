@@ -174,11 +174,18 @@ class CellularSheaf:
         return cls(stalks, [*graph.incidences, incidence])
 
     def coboundary(self, k: int = 0) -> Matrix:
-        """Return the sparse matrix δ_k, which maps k-cochains to (k + 1)-cochains."""
+        """Return the sparse coboundary matrix δ_k, from cells of dimension `k` to those of k + 1.
+
+        For example, δ₀ maps the vectors on all nodes to the disagreement across each edge.
+        """
         return self._coboundaries[checks.choice("k", k, range(len(self._coboundaries)))]
 
     def laplacian(self, k: int = 0) -> Matrix:
-        """Return the sparse Hodge Laplacian δ_kᵀδ_k + δ_{k−1}δ_{k−1}ᵀ, whose kernel is H^k."""
+        """Return the sheaf's sparse Hodge Laplacian on the nodes (k = 0), edges (1) or faces (2).
+
+        It is δ_kᵀδ_k + δ_{k−1}δ_{k−1}ᵀ, where δ_k is `coboundary(k)`. Its kernel is the cohomology
+        group H^k.
+        """
         k = checks.choice("k", k, range(len(self.stalks)))
         size = int(self._starts[k][-1])
         total = sparse.csr_matrix((size, size))
@@ -189,15 +196,19 @@ class CellularSheaf:
         return total.tocsr()
 
     def betti(self) -> tuple[int, int]:
-        """Return the Betti numbers (dim H⁰, dim H¹)."""
+        """Return the dimensions of the sheaf's cohomology groups H⁰ and H¹, its Betti numbers.
+
+        For a graph with one number per node and identity maps, they count the connected components
+        and the independent cycles.
+        """
         ranks = [rank(delta) for delta in self._coboundaries]
         dim_c0, dim_c1 = (int(starts[-1]) for starts in self._starts[:2])
         return dim_c0 - ranks[0], dim_c1 - sum(ranks)
 
     def residuals(self, x: npt.ArrayLike) -> FloatArray:
-        """Return each edge's disagreement ‖(δx)_e‖, (edges,), for node vectors `x`.
+        """Return how much the two nodes of each edge disagree, as Euclidean norms (edges,).
 
-        `x` has the shape (nodes, dim), or is flat.
+        `x` holds one vector for each node. It has the shape (nodes, dim), or is flat.
         """
         parts, exponent = scaled(self._check_cochain("x", x, 0))
         return rescaled("x", self._measure_edges(self._coboundaries[0] @ parts), exponent)
@@ -246,11 +257,12 @@ class CellularSheaf:
             return np.asarray(1 / (1 + (self.residuals(x) / scale) ** 2))
 
     def obstruction(self, b: npt.ArrayLike) -> tuple[float, FloatArray]:
-        """Measure how far the differences `b` claimed on the edges are from being consistent.
+        """Measure the inconsistency of `b`, the difference that each edge claims between its nodes.
 
-        `b` has the shape (edges, dim), or is flat. Node vectors are fitted to it by least squares.
-        Returns the norm of the whole residual, and its norm on each edge. One false claim leaves a
-        residual all round its cycles, so use `explain` to locate it.
+        `b` has the shape (edges, dim), or is flat. One vector per node is fitted to these
+        differences by least squares. Returns the norm of the whole residual, and its norm on each
+        edge. The fit spreads one false claim over the cycles through its edge, so use `explain` to
+        locate that edge.
         """
         claims, exponent = scaled(self._check_cochain("b", b, 1))
         rest = self._fit_residual(claims, None)
@@ -288,10 +300,10 @@ class CellularSheaf:
         return np.nonzero(counts > faults)[0]
 
     def without(self, nodes: npt.ArrayLike) -> Self:
-        """Return the sheaf without `nodes` and their edges. It must be a sheaf on a graph.
+        """Return a copy without `nodes` and their edges. Only a sheaf on a graph supports this.
 
-        The other nodes keep their numbers, because a removed node remains as a vector space of
-        dimension 0. An array of node vectors for the new sheaf has no entries for removed nodes.
+        The other nodes keep their numbers: each removed node stays as a placeholder, whose vector
+        has length 0. When you pass node vectors to the new sheaf, leave out the removed nodes.
         """
         if len(self.incidences) != 1:
             raise InvalidInput("only a graph can be pruned")

@@ -34,7 +34,7 @@ def load_edges(path: Path, options: EdgeOptions) -> EdgeList:
 
 
 def evidence(path: Path, agents: int, outcomes: int) -> FloatArray:
-    """Read probabilities as an array (agents, outcomes)."""
+    """Read the agents' outcome probabilities from a file, as an array (agents, outcomes)."""
     return load_beliefs(path, agents, outcomes).probabilities.copy()
 
 

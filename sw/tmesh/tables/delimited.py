@@ -145,7 +145,11 @@ def measure_width(row: Row) -> int:
 def split_rows(
     path: Path, text: str, separator: str, limits: Limits = MEASUREMENT_LIMITS
 ) -> Iterator[Row]:
-    """Yield the rows that are not empty, with clean cells. Raises `InvalidInput`."""
+    """Split a file's `text` into rows of cells at `separator`, and yield the non-empty rows.
+
+    Each cell is stripped of surrounding spaces, and its Unicode is normalised. Raises
+    `InvalidInput` for bad quoting, or if the table exceeds a size limit.
+    """
     lines = (match[0] for match in _LINE.finditer(text))  # `StringIO` takes 4 bytes a letter
     reader = csv.reader(lines, delimiter=separator, skipinitialspace=True, strict=True)
     line, cell_count = 1, 0
@@ -208,7 +212,8 @@ def _score_separator(separator: str, rows: Sequence[Row], known_keys: Set[str]) 
 def find_header(rows: Sequence[Row], known_keys: Set[str]) -> Row:
     """Return the row that holds the column titles, among a file's first `rows`.
 
-    The candidate with the most titles from `known_keys` wins, and the first listed here wins a tie:
+    The header is the candidate row that contains the most of the expected titles, `known_keys`. The
+    candidates are, in order of preference for a tie:
 
     1. the first row with at least the median number of filled cells;
     2. the rows above that row;

@@ -177,11 +177,10 @@ def _refuse_lone_link_end(table: Table) -> None:
 
 
 def _use_all_columns(table: Table, kind: str | None, agent: Column | None) -> Layout:
-    """Read every column as evidence, for a table whose header has no recognised set of names.
+    """Return a `Layout` that treats all columns as evidence, for a table with unfamiliar titles.
 
-    For the `kind` "point", each column is a coordinate. Otherwise the table is read as a choice,
-    with one column for each label or for each agent. Returns that `Layout`, or raises
-    `InvalidInput` if neither reading fits.
+    If `kind` is "point", each column is a coordinate. Otherwise the table holds a choice, and each
+    column stands for one label or one agent. Raises `InvalidInput` if the table fits neither.
     """
     _check_own_titles(table)
     if kind == "point" and table.columns:

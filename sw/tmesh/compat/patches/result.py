@@ -37,7 +37,11 @@ def _list_accused(result: Result) -> tuple[int, ...]:
 
 
 def _list_heals(result: Result) -> tuple[dict[str, float | None], ...]:
-    """List the seconds and rounds from the end of each partition to a run's last certificate."""
+    """List how long a simulated swarm took to finish after each network partition ended.
+
+    Each entry has the seconds and the rounds from the partition's end to the run's last
+    certificate. The list is empty if the run did not decide.
+    """
     last, heals = result.history[-1:], list[dict[str, float | None]]()
     for end in sorted(end for _, end in result.partitions):
         if last and last[0]["decided"] == 1 and end <= result.seconds:
