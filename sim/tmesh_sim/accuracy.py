@@ -46,9 +46,11 @@ class Row:
 
 
 def pairs(rng: np.random.Generator, n: int, f: int) -> tuple[IntArray, IntArray]:
-    """Draw `n` pairs of qubit density matrices in Q(2, f), as two arrays (n, 2, 2, 2).
+    """Draw `n` pairs of 2×2 density matrices in Q(2, f), as two arrays (n, 2, 2, 2).
 
-    The two states of a pair are unrelated, equal or opposite, or the first is almost fully mixed.
+    The last axis holds the real and imaginary part. A pair is one of four kinds: two independent
+    states, two equal states, two opposite Bloch vectors, or an almost fully mixed state with a
+    random one.
     """
     a, b = states(rng, n, f), states(rng, n, f)
     opposite = np.flip(a, axis=(1, 2)) * np.array([[1, -1], [-1, 1]])[..., None]

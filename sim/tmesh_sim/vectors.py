@@ -504,11 +504,12 @@ def _jacobi(dut: HermitianJacobi, rng: np.random.Generator, count: int) -> Vecto
 
 
 def _real_jacobi(dut: HermitianJacobi, rng: np.random.Generator, count: int) -> Vectors:
-    """Draw `count` test inputs and expected replies for an eigensolver with ``arithmetic=2``.
+    """Draw `count` test inputs and expected replies for the eigensolver `dut`.
 
-    Each input asks for a 2×2 or a full-size matrix, with or without eigenvectors. These four modes
-    alternate after random numbers of inputs. Eigenvector entries that a mode does not compute are
-    expected to be zero.
+    This is for the variant that first makes each matrix real (``arithmetic=2``). Each input asks
+    for a 2×2 or a full-size matrix, with or without eigenvectors. The inputs switch between these
+    four modes at random intervals. Eigenvector entries that a mode does not compute are expected to
+    be zero.
     """
     n, f = dut.n, dut.format.f
     x, carry = _mixture(rng, count, n, f), rng.integers(0, 32, count)
@@ -531,9 +532,10 @@ def _real_jacobi(dut: HermitianJacobi, rng: np.random.Generator, count: int) -> 
 def _commands(
     dut: Core | TwoBodyDatapath, rng: np.random.Generator, n: int, opcode: IntArray
 ) -> tuple[IntArray, IntArray, fixed.Reply]:
-    """Draw random operand matrices U and X for each entry of `opcode`, to test the block `dut`.
+    """Draw `n` random matrix commands to test the block `dut`, one for each entry of `opcode`.
 
-    Returns U, X, and the replies that the block's integer model gives.
+    Returns the commands' 4×4 operators U, their 4×4 operands X, and the replies that the block's
+    integer model gives.
     """
     f = dut.config.f
     # Some operators and states are too large, so one result or another leaves its format.

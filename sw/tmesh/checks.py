@@ -139,7 +139,10 @@ def integers(name: str, value: object, form: str = "") -> npt.NDArray[np.int64]:
 
 
 def reals(name: str, value: object, reason: str = "") -> npt.NDArray[np.float64]:
-    """Return `value` as a finite float64 array; `reason` ends the error for NaN or infinity."""
+    """Return `value` as a finite float64 array of any shape.
+
+    NaN and infinity are refused, and the text `reason` is appended to that error message.
+    """
     return _cast_finite(name, _to_array(name, value, "real numbers"), np.dtype(np.float64), reason)
 
 

@@ -46,7 +46,7 @@ class Report:
 class Bitstream:
     """A finished build: the bitstream `file`, and the `folder` with all files of the tools.
 
-    digest: the 128 bits by which the engine identifies itself.
+    `digest` is a 128-bit hash that identifies the build. The board reports it to the host.
     """
 
     board: Board

@@ -95,15 +95,17 @@ class JacobiStep:
     def after(self, m: Module) -> dict[Key, Any]:
         """Return the matrix and eigenvector entries that result from this Jacobi step.
 
-        They are keyed by (part, row, column), and valid in the step's last cycle. The added logic
-        also raises an overflow flag if a new diagonal entry is out of range.
+        Each key is (part, row, column). The part is ``re`` or ``im`` for the matrix, and
+        ``vector_re`` or ``vector_im`` for the eigenvectors. The values are valid in the step's last
+        cycle. The logic added to `m` also flags an overflow of a new diagonal entry.
         """
         return {**self._update_diagonals(m), **self._assemble_blocks(), **self._collect_vectors()}
 
     def _is_spared(self, pivot: Word) -> Word:
-        """Return whether the off-diagonal entry `pivot` is so small that its rotation is skipped.
+        """Return a flag that is high if the Jacobi rotation for the entry `pivot` is to be skipped.
 
-        `tmesh.golden.jacobi.SPARED` sets the threshold.
+        A rotation serves to zero that off-diagonal entry, and is skipped if the entry is already
+        tiny. `tmesh.golden.jacobi.SPARED` sets the threshold.
         """
         step = self._control.token_at(pivot.time).step
         alone: Any = C(0)

@@ -27,10 +27,11 @@ class Timeline:
     def __init__(
         self, m: Module, interval: int, intervals: int, *, jumps: bool, first: int = 0
     ) -> None:
-        """Add a counter to `m` that wraps every `interval` cycles.
+        """Add the cycle counter of the eigensolver's pipeline to `m`.
 
-        intervals: the longest delay that a delay line must provide, in periods of that counter.
-        jumps: the caller may set the counter, to skip cycles.
+        interval: the counter's period, which is the number of cycles between two matrices.
+        intervals: the longest delay that the pipeline needs for a value, in such periods.
+        jumps: make the counter a binary signal, `phase`, which the caller may set to skip cycles.
         first: the count after a reset.
         """
         self._m = m
@@ -50,14 +51,17 @@ class Timeline:
 
     @property
     def end(self) -> Value:
-        """A bit that is high in the last cycle before the cycle counter wraps."""
+        """A bit that is high in the last cycle of each period of the eigensolver's pipeline.
+
+        A period is the `interval` cycles between two matrices that enter the pipeline.
+        """
         return self.at(self.interval - 1)
 
     def at(self, time: int) -> Value:
         """Return an enable signal for the logic of cycle `time` in the pipelined Jacobi step.
 
-        It is high whenever the cycle counter equals `time` modulo the counter's period. The call
-        may add a register, so do not make it inside an ``m.If``.
+        A new matrix may enter the step every `interval` cycles, so the signal pulses with that
+        period. This method may add a register, so do not call it inside an ``m.If``.
         """
         time %= self.interval
         if not self._jumps:
@@ -80,9 +84,9 @@ class Timeline:
     def address(self, time: int, back: int) -> Value:
         """Add an address counter for a circular buffer that serves as a delay line; return it.
 
-        The counter increments once per period of the Jacobi pipeline, after that period's cycle
-        `time`. Pass `back` = 0 for the buffer's write address, or k for a read address that trails
-        the write address by k words.
+        The counter increments every `interval` cycles, right after cycle `time` of a Jacobi step.
+        Pass `back` = 0 for the buffer's write address, or k for a read address that trails the
+        write address by k words.
         """
         # Each memory port gets a separate counter, to limit fan-out.
         counter = Signal(range(self._depth), init=-back % self._depth, attrs={"keep": 1})
@@ -91,15 +95,16 @@ class Timeline:
         return counter
 
     def memory(self, source: Value, time: int) -> Memory:
-        """Return a circular buffer that samples `source` every `interval` cycles, in cycle `time`.
+        """Return a circular buffer that records `source` in cycle `time` of each Jacobi step.
 
-        The buffer writes in every cycle, which saves the logic for a write enable. Its address
-        advances right after cycle `time`, so only that cycle's value stays.
+        The buffer serves as a long delay line, and the caller adds its read ports.
         """
         memory = Memory(shape=source.shape(), depth=self._depth, init=[])
         self._m.submodules[f"kept{self._memories}"] = memory
         self._memories += 1
         port = memory.write_port()
+        # Writing in every cycle saves the logic for a write enable. The address advances right
+        # after cycle `time`, so only that cycle's value stays.
         self._m.d.comb += [
             port.addr.eq(self.address(time, 0)),
             port.data.eq(source),
@@ -109,7 +114,11 @@ class Timeline:
 
 
 class Word:
-    """A value that appears in one cycle of each Jacobi step, and is delayed for later readers."""
+    """A delay line for one intermediate value of the eigensolver's pipelined Jacobi step.
+
+    It samples the signal `source` in cycle `time` of each step. Its method `at` returns that value
+    in a later cycle.
+    """
 
     #: The longest delay, in intervals, for which registers are cheaper than a memory.
     REGISTERS = 3

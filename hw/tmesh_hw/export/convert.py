@@ -41,9 +41,10 @@ def _without_garbage_collection() -> Iterator[None]:
 
 
 def convert(top: Elaboratable, platform: Any = None, **options: Any) -> str:
-    """Return a whole design's RTLIL, with top module `TOP`.
+    """Convert the Amaranth design `top` to RTLIL, Yosys's netlist format.
 
-    `options` go to `amaranth.back.rtlil.convert`.
+    The constant `TOP` holds the name of the top module. `options` go to
+    `amaranth.back.rtlil.convert`.
     """
     with _without_garbage_collection():
         return rtlil.convert(top, platform=platform, name=TOP, emit_src=False, **options)
@@ -59,11 +60,11 @@ def to_rtlil(component: wiring.Component, platform: Any = None) -> str:
 
 
 def verilog(component: wiring.Component, name: str | None = None, platform: Any = None) -> str:
-    """Return `component` with AXI4-Stream ports, as one reproducible Verilog module.
+    """Convert `component` to one Verilog module with AXI4-Stream ports, the same in every run.
 
-    name: the module's name; by default the component's class and a digest of its circuit, so that
-    no two components share a name. platform: the vendor to elaborate for; by default there are no
-    vendor macros.
+    `name` is the module's name. The default is made from the component's class and a hash of its
+    circuit, so that different components get different names. `platform` selects the FPGA vendor
+    whose primitives are used; by default the Verilog has none.
 
     Raises ``ValueError`` for an illegal module name, and for a component whose output cannot stall.
     """

@@ -10,9 +10,10 @@ from amaranth.lib.wiring import In, Out
 class MacScheduler(wiring.Component):
     """Chooses which matrix entries the multipliers of `EntrywiseMac` compute in each cycle.
 
-    A transaction is one product of 4×4 matrices: T = L X in phase 1, then Y = T R† in phase 2. Its
-    operands occupy one slot of the memories. Phase 2 has priority over phase 1 of a later
-    transaction. Each entry of T or Y is an inner product, which is never interrupted.
+    A transaction multiplies three 4×4 matrices L, X and R†. Phase 1 computes T = L X, and phase 2
+    the result Y = T R†. Several transactions may be in progress, each with its matrices in a
+    separate memory region, called a slot. Phase 2 has priority over phase 1 of a later transaction.
+    Each entry of T or Y is an inner product, which is never interrupted.
 
     Parameters
     ----------
@@ -31,7 +32,7 @@ class MacScheduler(wiring.Component):
     next: Stream that offers a slot that is ready for phase 2. Taking it starts that phase.
     phase2: The multipliers compute Y in this cycle, otherwise T.
     term: The number of this cycle within the current inner product.
-    at: ``2 × {step, slot}``. These are the next entries of T and of Y.
+    at: ``2 × {step, slot}``. For each phase, the next inner product to compute, and its slot.
     tag: ``{valid, phase2, slot, step, hermitian, first, last, finish}`` describes the previous
        cycle's work. Flags mark the `first` and `last` term of an inner product, and the `finish` of
        a phase.

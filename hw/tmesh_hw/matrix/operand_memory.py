@@ -25,10 +25,11 @@ class OperandMemory(wiring.Component):
 
     Members
     -------
-    write: ``{entries: loads × shape, place, valid: 1}``; the address `place` counts groups of
-       `loads` entries
-    address: each unit's read address, ``{term, row, slot}`` from the lowest bits up
-    value: each multiplier's entry, units × lanes × shape, read combinationally
+    write: ``{entries: loads × shape, place, valid: 1}``. Writes `loads` consecutive entries, from
+       entry number `place` · `loads` on.
+    address: each unit's read address. From the highest bits down, it selects a matrix, a row, and
+       a group of `lanes` entries in that row.
+    value: the entry for each multiplier of each unit, read combinationally
     """
 
     def __init__(

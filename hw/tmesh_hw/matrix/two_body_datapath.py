@@ -21,21 +21,20 @@ from tmesh_hw.matrix.result_writer import ResultWriter, result_layout
 class TwoBodyDatapath(wiring.Component):
     """Applies a 4×4 operator U to two qubit states a and b, and returns both new states.
 
-    That is the opcode EVOLVE, which also returns the weight Tr U (a ⊗ b) U†. Five more opcodes use
-    the same blocks, and replies keep the order of the commands. Below, MAC (L, R) is the
-    multiply-accumulate unit, which turns its input X into L X R†::
+    That is the opcode EVOLVE. It has four stages: the Kronecker product a ⊗ b, multiplication by U
+    and U†, both partial traces, and division by the total trace. Five more opcodes reuse these
+    stages, some of them on a 4×4 operand X::
 
-        EVOLVE         Kronecker → MAC (U, U) → both traces → normalise
-        SQUARE         Kronecker with |0⟩⟨0| → MAC (I, a⊗I) → traces → normalise
-        KRON           Kronecker → MAC (I, I) → round
-        CONJUGATE      times 1   → MAC (U, U) → round
-        JOINT          Kronecker → MAC (U, U) → round
-        PARTIAL_TRACE  times 1   → MAC (I, I) → both traces → round
+        SQUARE         a² / Tr a²
+        KRON           a ⊗ b
+        CONJUGATE      U X U†
+        JOINT          U (a ⊗ b) U†
+        PARTIAL_TRACE  both partial traces of X
 
     Matrices pass through entry by entry, without stalls, in the formats of `tmesh.golden.fixed`.
-    With 1, 4 or 16 complex multipliers in the MAC (``config.lanes``), an EVOLVE can start every
-    104, 26 or 7 cycles. The Kronecker product needs 4 real multipliers for each entry per cycle,
-    and normalising needs one.
+    Replies keep the order of the commands. With 1, 4 or 16 complex multipliers for the matrix
+    products (``config.lanes``), an EVOLVE can start every 104, 26 or 7 cycles. The Kronecker stage
+    needs 4 real multipliers for each entry that it outputs per cycle, and the division needs one.
 
     Parameters
     ----------
@@ -45,8 +44,9 @@ class TwoBodyDatapath(wiring.Component):
     -------
     i: stream of ``{opcode, u: 4×4, x: 4×4 Complex(f+2)}``; a is ``x[:2, :2]``, b ``x[2:, 2:]``.
        ``i.ready`` rises only when the last entry is read.
-    o: stream of ``{y: 4×4 Complex(f+2), weight: signed(f+2), saturated: 1, vanished: 1}``; the new
-       states are the diagonal blocks of y
+    o: stream of ``{y: 4×4 Complex(f+2), weight: signed(f+2), saturated: 1, vanished: 1}``. The new
+       states are the diagonal blocks of `y`, and `weight` is their trace before the division.
+       `saturated` flags an overflow, and `vanished` a trace too small to divide by.
     """
 
     def __init__(self, *, config: CoreConfig) -> None:

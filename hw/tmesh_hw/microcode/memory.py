@@ -16,7 +16,8 @@ WIDTH = 16
 class SinglePortMemory(wiring.Component):
     """A memory of 16-bit words that does one read or one write per cycle.
 
-    Large memories with one port are macros on some devices. Their initial content is undefined.
+    Some FPGAs have large RAM blocks with a single port, and this component uses them where it can.
+    The initial content is undefined.
 
     Parameters
     ----------

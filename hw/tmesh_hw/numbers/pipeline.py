@@ -11,9 +11,9 @@ from tmesh_hw.vendor import vendor_of
 def add_delays(
     m: Module, value: ValueLike, cycles: int, *, reset_less: bool = False, **attributes: int
 ) -> list[Any]:
-    """Return `value` and its copies delayed by 1, 2, … `cycles` cycles, one per pipeline stage.
+    """Add a shift register to `m`, and return `value` delayed by 0, 1, … `cycles` cycles.
 
-    attributes: synthesis attributes of the registers.
+    Further keyword arguments become synthesis attributes of the registers, such as ``keep=1``.
     """
     values = [value]
     for _ in range(cycles):

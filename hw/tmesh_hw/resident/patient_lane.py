@@ -35,9 +35,10 @@ class PatientLane(wiring.Component):
 
     @staticmethod
     def has_result(operand: data.View) -> Value:
-        """Return a bit that is high for a pair of vectors, and low for an operator coefficient.
+        """Return a bit that is high if the lane will output a result for the input `operand`.
 
-        Only a pair of vectors produces an output.
+        An input is either a pair of Bloch vectors to combine, or a coefficient to load into the
+        lane's operator. Only a pair of vectors gives a result.
         """
         return ~operand.load
 

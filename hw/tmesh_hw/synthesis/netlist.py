@@ -18,5 +18,8 @@ _WRITE = (
 
 
 def netlist(component: wiring.Component, vendor: Vendor) -> str:
-    """Synthesise `component`, and return its Verilog in `vendor`'s cells, with top `TOP`."""
+    """Synthesise `component` into the primitive cells of `vendor`, and return that as Verilog.
+
+    The constant `TOP` holds the name of the top module.
+    """
     return yosys.run(to_rtlil(component, vendor), *vendor.passes(), *_WRITE)

@@ -170,7 +170,7 @@ def _name_with_count(name: str, count: int, what: str) -> str:
 
 
 def measure(design: Design, seeds: Sequence[int]) -> dict[str, Any]:
-    """Route `design` with each seed, and return its row of the report."""
+    """Place and route `design` once per seed; return its cell counts, clock rates and timing."""
     component = design.component()
     interval, latency = design.figures(component)
     placed = place(component, design.device, seeds, large=design.large)

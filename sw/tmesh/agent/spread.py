@@ -10,10 +10,10 @@ from tmesh.finality import Signed, Vote
 class Spread:
     """Queues an agent's outgoing statements and votes, with one queue for each neighbour.
 
-    Only the mesh links in `draw` are used. Each author's messages follow a broadcast tree over
-    these links, so without losses every agent gets each message once. Agents request any statements
-    that they miss. Unlike the epidemic broadcast trees of Leitão, Pereira and Rodrigues (2007), a
-    broken tree is not repaired.
+    `draw` lists the mesh links that are currently in use. Each author's messages follow a broadcast
+    tree over these links, so without losses every agent gets each message once. Unlike the epidemic
+    broadcast trees of Leitão, Pereira and Rodrigues (2007), a broken tree is not repaired. Agents
+    instead request the statements that they miss.
     """
 
     def __init__(self, me: int, draw: Draw) -> None:

@@ -1,4 +1,4 @@
-"""`tmesh check claims`: experiments on superposition, collapse and cohomology."""
+"""The command `tmesh check claims`, which tests three promises of quantum-inspired consensus."""
 
 from tmesh.cli.options import JsonPath, Seed, Seeds, check_outputs, write_json
 

@@ -147,7 +147,10 @@ def _compare_honest(name: str, meshes: list[Mesh], f: int) -> Row:
 
 
 def _solve_mesh(mesh: Mesh, with_gtsam: bool) -> dict[str, dict[int, Rotation]]:
-    """Estimate a mesh's frames with T-MESH, plain least squares and optionally GTSAM, by name."""
+    """Estimate a mesh's frames with T-MESH, plain least squares and optionally GTSAM.
+
+    Returns a dict from each solver's name to its rotation for each agent.
+    """
     links = solvers.average_ends(mesh.links)
     unchecked = solvers.solve_least_squares(links)
     solutions = {"T-MESH": fuse(mesh.to_evidence()).value, "unchecked": unchecked}
@@ -174,7 +177,11 @@ def _compare_attitude(lie_degrees: float, rng: np.random.Generator) -> FloatArra
 
 
 def _profile_collapse(mesh: Mesh) -> tuple[int, int, float, int]:
-    """Return the kept links, gossip steps, processor seconds and peak bytes of a collapse."""
+    """Fuse the frames of `mesh` on the software model of the core, and measure the cost.
+
+    Returns the number of links left after pruning, the number of gossip steps, the processor time
+    in seconds, and the peak memory in bytes.
+    """
     reports = {i: encode_evidence(evidence, i) for i, evidence in enumerate(mesh.to_evidence())}
     arguments = reports, len(reports), (len(reports) - 1) // 3, open_device("model")
     start = time.process_time()

@@ -39,7 +39,10 @@ DEVICES = ("reference", "model", "verilator")
 
 @dataclasses.dataclass(frozen=True)
 class Point:
-    """The time and core cycles that combining one random pair of states takes, in one setup."""
+    """One measurement of gossip: the mean nanoseconds and clock cycles to combine two states.
+
+    The `device` had `lanes` lanes, and combined `events` random pairs among `agents` agents.
+    """
 
     device: str
     lanes: int

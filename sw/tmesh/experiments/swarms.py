@@ -1,8 +1,8 @@
 """`tmesh measure swarms`: 64 agents on four meshes against the strongest attacks.
 
-Each scenario runs 50 times in the round model, which simulates no messages. Scenarios on the
-geometric mesh also run message by message, on the device `model` and the channel `wifi`. The file
-`RUNS` keeps finished runs, so an interrupted command resumes.
+Each scenario runs 50 times in the round model, which simulates no messages. Scenarios on the random
+geometric mesh are also simulated message by message, over a lossy Wi-Fi channel. These use the
+software model of the core. Finished runs are saved in a file, so an interrupted command resumes.
 """
 
 import dataclasses

@@ -15,7 +15,10 @@ AGENTS, LINKS_PER_MOMENT = 50, 10
 
 
 class TraceCost(NamedTuple):
-    """Processor seconds to load a trace and to play it, and the peak bytes while loading."""
+    """The cost of replaying a trace, which is a recording of a mesh's changing links.
+
+    It has the processor seconds to load and to play the trace, and the peak memory while loading.
+    """
 
     load_seconds: float
     play_seconds: float

@@ -115,10 +115,10 @@ class Start:
 
 @dataclasses.dataclass(frozen=True)
 class Begin:
-    """Notice to the caller that `epoch` begins, with the locked `outcomes` the agent may adopt.
+    """Notice from the voting rules to their caller that a new `epoch` begins.
 
-    If exactly one outcome is listed, the agent starts the epoch certain of that outcome. Otherwise
-    it starts from its own evidence.
+    `outcomes` lists the outcomes with a lock that the agent may adopt. If there is exactly one, the
+    agent starts the epoch fully in favour of it. Otherwise it starts from its own evidence.
     """
 
     epoch: int
@@ -379,9 +379,11 @@ class Rules:
     def _count(self, state: State, vote: Vote, signers: int) -> State:
         """Return a voting state that also records the agents in `signers` as signers of `vote`.
 
-        If nothing new is recorded, `state` itself is returned. To bound memory, a vote is dropped
-        if it is outdated, or if its signer has already signed two others that conflict with it. A
-        vote that completes the first quorum of its act and epoch is always kept.
+        If nothing new is recorded, `state` itself is returned.
+
+        To bound memory, outdated votes are ignored. So is a signer that has already cast this type
+        of vote for two other outcomes in the same epoch. Neither limit applies if the vote is the
+        first of its type and epoch to reach a quorum.
         """
         rivals = [
             voters

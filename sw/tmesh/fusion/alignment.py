@@ -1,10 +1,12 @@
-"""The collapse of frames: from stated links to each agent's rotation against a common frame.
+"""Computes each agent's rotation against a common frame, from rotations between neighbours.
 
-1. Restriction: keep the links whose two ends agree.
-2. Cohomology: find rough frames, and prune the links that leave a cycle open.
-3. Gossip: average the frames along the kept links.
-4. Projection: keep exactly the links that the new frames explain, and repeat 3 if they changed.
-5. Collapse: an agent gets its frame if its neighbours agree about it.
+1. Restriction: keep the links whose two agents report the same rotation.
+2. Cohomology: the rotations around a cycle of links must compose to the identity. Estimate rough
+   frames, and prune the links that break this rule.
+3. Gossip: refine the frames by averaging along the kept links.
+4. Projection: keep exactly the links that fit the refined frames. Repeat step 3 if that changes
+   the set of kept links.
+5. Collapse: an agent gets a frame in the result only if its neighbours' estimates of it agree.
 """
 
 import dataclasses
@@ -98,11 +100,12 @@ def _restrict_links(
 def _grant_frames(
     cocycle: Cocycle, frames: IntArray, tolerance: int, core: CountingCore
 ) -> tuple[RotationTable, float]:
-    """Select the agents whose neighbours agree about their frame, and return their frames.
+    """Keep only those of the agents' `frames` that their neighbours agree about.
 
-    Each link in `cocycle` lets a neighbour estimate an agent's frame. The entropy of these
-    estimates measures their spread, and must be below a limit derived from `tolerance`. Returns the
-    rotations by agent number, and the agents' mean entropy in nats.
+    `cocycle` holds the measured rotation on each link. With it, each neighbour's frame gives an
+    estimate of an agent's frame. The entropy of these estimates measures their spread, and must be
+    below a limit derived from `tolerance`. Returns the kept frames by agent number, and the agents'
+    mean entropy in nats.
     """
     if not len(cocycle.pairs):
         return {}, 0.0

@@ -22,12 +22,15 @@ _CACHED_REPORTS, _MAX_CACHED_BYTES = 4096, 384
 
 
 def encode_evidence(evidence: Evidence | None, author: int) -> bytes:
-    """Return the report that `author` signs for its evidence. None abstains, and gives ``b""``.
+    """Encode the `evidence` of agent `author` as a report: the bytes that the agent signs.
+
+    None stands for an abstention, and gives ``b""``.
 
     Raises
     ------
     InvalidInput
-        For bad evidence, or evidence with ``frames=`` in which the author has no frame.
+        If the evidence is invalid. Evidence measured in the author's own frame is also refused if
+        its table of agreed `frames` lacks the author.
     """
     author = checks.integer("author", author, 0, MAX_AGENTS - 1)
     if evidence is None:
@@ -61,7 +64,10 @@ def decode_report(encoded: bytes, author: int, agents: int) -> tuple[AnyKind, Re
 
 
 def count_supporters(reports: Collection[bytes]) -> int:
-    """Count the witnesses that favour the most popular label. `reports` must be well formed."""
+    """Count the `reports` that favour the most popular option of a choice.
+
+    Reports of other kinds, such as directions, are not counted. All must be well formed.
+    """
     are_short = max(map(len, reports), default=0) <= _MAX_CACHED_BYTES
     favourites = Counter(map(_read_cached_favourite if are_short else _read_favourite, reports))
     return max((count for label, count in favourites.items() if label), default=0)

@@ -29,14 +29,15 @@ class Genesis:
     """Members, fault bound, links and rules of one swarm.
 
     - keys: the public keys of agents 0 to n − 1.
-    - faults: the Byzantine agents that the quorum tolerates, f < n/3.
+    - faults: how many Byzantine agents the swarm tolerates, fewer than n/3.
     - links: pairs (i, j) of agents that may hear each other, i < j, ascending. None stands for all.
-    - previous: the id of the genesis that this one replaces, if it does.
-    - sections: the rules of *sections*. Without them, the swarm runs *rounds* by `rules`.
-    - vote_keys: the agents' BLS keys, exactly if `sections` has the rule `aggregate`.
+    - previous: the id of the genesis that this one replaces, if any.
+    - sections: the settings of the protocol *sections*. If None, the swarm runs *rounds*.
+    - rules: the settings of the protocol *rounds*.
+    - vote_keys: the agents' BLS keys, required if `sections.aggregate` is on, and otherwise None.
 
-    `id`, the swarm id, is the SHA-256 of its bytes. All signatures begin with it, so a signature
-    means nothing in another swarm. Raises `InvalidInput` for an invalid argument.
+    `id`, the swarm id, is the SHA-256 of the encoded genesis. All signed messages begin with it, so
+    a signature means nothing in another swarm. Raises `InvalidInput` for an invalid argument.
     """
 
     def __init__(
@@ -131,7 +132,7 @@ class Genesis:
         return {"": everyone, **{team.prefix: team.deciders for team in teams}}
 
     def find_signer(self, secret: bytes) -> Signer | None:
-        """Return the member with this secret key, or None."""
+        """Return a `Signer` for the member whose secret key is `secret`, or None if none has it."""
         public = Signer(0, secret).public
         owners = (agent for agent in range(len(self.keys)) if self.keys[agent] == public)
         return next((self.signer(agent, secret) for agent in owners), None)

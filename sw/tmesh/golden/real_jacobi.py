@@ -1,9 +1,9 @@
-"""The eigensolver of version 2 of the arithmetic: make the matrix real, then diagonalise it.
+"""An eigensolver that first makes a Hermitian matrix real, and then diagonalises it.
 
-Phases and real plane rotations turn a Hermitian 4×4 matrix into a real tridiagonal one (Givens
-1954). That takes 20 CORDIC operations. A Jacobi step of a real matrix then takes 4 operations,
-where a complex one takes 11. Eigenvectors stay real during the steps, and 48 operations undo the
-reduction on them.
+The core uses it if `CoreConfig.arithmetic` is 2. Phase shifts and real plane rotations reduce a
+Hermitian 4×4 matrix to a real tridiagonal one (Givens 1954). That takes 20 CORDIC operations, but
+each Jacobi step then takes only 4, against 11 for a complex matrix. The eigenvectors of the real
+matrix are finally converted to those of the original one, in 48 operations.
 
 The algorithm is written once, against the three operations of the interface `Units`. `IntegerUnits`
 carries them out on integers, and `tmesh_hw.eigen.operations` records them as a program for the
@@ -47,7 +47,7 @@ class Units(Protocol[W]):
         """Convert (x, y) to polar form, and return its length, which may be negative, and angle."""
 
     def rotate(self, x: W, y: W, *angles: W, halve: bool = False) -> tuple[W, W]:
-        """Rotate (x, y) by the sum of one or two angles, or by half of that sum."""
+        """Rotate (x, y) by the sum of one or two `angles`; with `halve`, by half of that sum."""
 
     def butterfly(self, a: W, b: W, *, halve: bool = False) -> tuple[W, W]:
         """Return a + b and a − b; with `halve`, return half of each."""

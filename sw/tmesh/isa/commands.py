@@ -46,10 +46,11 @@ class Argument(enum.Enum):
         return self not in (Argument.NONE, Argument.ROUND)
 
     def count(self, config: CoreConfig) -> int:
-        """Return how many objects this kind of command argument can select, given `config`.
+        """Return the number of valid indices for this kind of command argument, given `config`.
 
-        For `AGENT`, the address of a stored state, the result counts the rows of just one memory
-        bank. For `OPCODE`, it includes the opcodes that the engine lacks.
+        There are two exceptions. For `AGENT`, the address of a stored state, the result is the
+        number of states in just one memory bank. For `OPCODE`, it also counts the matrix operations
+        that an engine with `config` lacks.
         """
         return {
             Argument.PART: identity.PARTS,

@@ -56,10 +56,11 @@ class Waiting:
         return [self._events[waiter] for waiter in sorted(self._wanted.get(name, ()))]
 
     def put(self, event: Event, lacks: Reference | None) -> None:
-        """Buffer an event until the event that `lacks` refers to arrives.
+        """Buffer an event that the ledger cannot admit yet.
 
-        If `lacks` is None, it waits until another author's event cites it. If its author has too
-        many waiting events, some are evicted.
+        `lacks` refers to the missing event that it waits for. With None, it instead waits until
+        another author's event cites it. If its author now has too many waiting events, some are
+        evicted.
         """
         self.drop(event.id)
         self._events[event.id] = event

@@ -1,4 +1,4 @@
-"""Beliefs: the evidence that a node keeps for each resource, across restarts and new members."""
+"""Stores a node's default evidence for each resource, across restarts and changes of members."""
 
 import json
 import logging

@@ -1,4 +1,4 @@
-"""Catching up: fetching missed certificates from other nodes, without clock or socket.
+"""The protocol by which a node fetches missed certificates from other nodes. It does no I/O.
 
 Two nodes compare the ids of their final decisions (`tmesh.wire.reconciliation`), and each asks for
 the certificates that it lacks. A message is the CBOR array of its version, its kind and a body.

@@ -14,7 +14,7 @@ BACKLOG = 1 << 16
 
 
 class Subscription(Generic[EventT]):
-    """The unread events of one caller."""
+    """A queue of the node's events that one subscriber has not read yet."""
 
     def __init__(self) -> None:
         self._queue = asyncio.Queue[EventT | LinkError]()
@@ -29,7 +29,10 @@ class Subscription(Generic[EventT]):
             self._has_failed = isinstance(event, LinkError)
 
     async def get(self) -> EventT:
-        """Wait for the next event. Raises `LinkError` if the node has stopped."""
+        """Wait for the next event, and return it.
+
+        Raises `LinkError` if the node has stopped, or if this subscriber fell too far behind.
+        """
         event = await self._queue.get()
         if isinstance(event, LinkError):
             raise event

@@ -1,4 +1,7 @@
-"""Seals: old members' signed certificates and locks, which the next genesis must respect."""
+"""Seals, which keep a swarm from contradicting earlier decisions after a change of members.
+
+A seal is a signed list of the certificates and locks that a member held before the change.
+"""
 
 import dataclasses
 from collections.abc import Iterable
@@ -43,8 +46,9 @@ class Seal:
     ) -> Self:
         """Build and sign a seal: a member's list of its certificates and locks in `estate`.
 
-        `keys` are the keys under which the node's archive stores the certificates. `signer` must
-        sign as that member in the estate's genesis, which may be older than the present one.
+        The certificates are listed by `keys`, their lookup keys in the node's archive. `signer`
+        must have the agent number and swarm id of the estate's genesis, which may be older than the
+        present one.
         """
         keys, locks = frozenset(keys), tuple(locks)
         content = sorted(keys), [lock.encoded for lock in locks]

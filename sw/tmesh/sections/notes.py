@@ -1,4 +1,7 @@
-"""The notes by which neighbours build a tree and pass aggregate votes along it."""
+"""The messages, called notes, by which a swarm collects its votes as summed BLS signatures.
+
+Neighbours use them to build a spanning tree, and to pass the sums along it.
+"""
 
 import itertools
 from typing import Any, NamedTuple
@@ -33,9 +36,10 @@ class Aggregate(NamedTuple):
 
 
 class Tally(NamedTuple):
-    """A note with the summed votes of an agent's subtree, and the agent's parent and depth.
+    """A message with an agent's place in a spanning tree, and the summed votes of its subtree.
 
-    Each new tally from an agent replaces its previous one.
+    The place is given by the agent's `parent` and `depth`. Each new tally from an agent replaces
+    its previous one.
     """
 
     #: The number of the tree.

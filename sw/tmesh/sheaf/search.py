@@ -127,7 +127,10 @@ class _Proposals:
         self._support.append(support)
 
     def pick_frame(self) -> _Quaternion:
-        """Return the mean of the candidate frames that agree with the best-supported one."""
+        """Estimate an agent's frame from the candidates that its neighbours proposed.
+
+        The candidate with the most others close to it wins, and is averaged with those others.
+        """
         best = self._frames[self._support.index(max(self._support))]
         return _average_near(best, self._frames, self._min_overlap)
 

@@ -66,5 +66,8 @@ class Question(Settings):
 
     @property
     def chain(self) -> list["Question"]:
-        """This question, followed by the later ones that its `then` tables ask, in order."""
+        """This question and all its follow-up questions, in the order in which they are asked.
+
+        Each question names the next one in its field `then`.
+        """
         return [self] if self.then is None else [self, *self.then.chain]

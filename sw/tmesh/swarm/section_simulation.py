@@ -21,11 +21,11 @@ class Computation(NamedTuple):
 class SectionSimulation(EventLoop[SectionAgent]):
     """Simulates agents of the protocol *sections* on a network, with one shared compute device.
 
-    A real agent collapses its section on its own core. Equal sections give identical results, so
-    the simulator computes each only once.
+    Each real agent has its own core, on which it fuses the evidence that it has collected. Equal
+    evidence gives identical results, so the simulator fuses each distinct set only once.
 
-    - computations: the collapses that were computed, by the token of their request.
-    - requested: the number of collapses that agents asked for.
+    - computations: the fusions that were computed, keyed by hashes of their slot and evidence.
+    - requested: the number of fusions that agents asked for.
     - provisional: (time, agent, result) for each provisional value.
     """
 

@@ -1,4 +1,7 @@
-"""Agents of *rounds* in simulated time, with their updates and audits in batches on a device."""
+"""Runs agents of the protocol *rounds* in simulated time.
+
+The agents share one device, which computes their opinion updates and audits in batches.
+"""
 
 from collections.abc import Callable, Sequence
 

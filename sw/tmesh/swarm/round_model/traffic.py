@@ -42,7 +42,11 @@ class Traffic:
         self._rng = random.Random(seed)
 
     def add(self, rules: PlaceRules, ended: Averaging) -> None:
-        """Add the bytes and signatures of one finished generation to the totals."""
+        """Add the bytes and signatures of a finished series of gossip rounds to the totals.
+
+        `ended` is the round model's record of these rounds, and `rules` has their links and
+        settings.
+        """
         senders = _find_senders(ended)
         sizes = np.array([_estimate_statement_bytes(rules, count) for count in range(len(senders))])
         members = [agent for agent, near in enumerate(rules.draw.neighbours) if near]
@@ -70,7 +74,10 @@ class Traffic:
 
 
 def _find_senders(ended: Averaging) -> BoolArray:
-    """Return whether each agent sends a statement in each round, (rounds + 1, agents)."""
+    """Return a mask (rounds + 1, agents) of the agents that sent a statement in each round.
+
+    `ended` is the round model's record of a finished series of rounds, which begins at round 0.
+    """
     count = np.arange(ended.rounds + 1)[:, None]
     unsettled = (ended.settled == NEVER) | (count <= ended.settled)
     speaking = (ended.silent == NEVER) | (count < ended.silent)
