@@ -28,14 +28,17 @@ def sweep_config(f: int) -> CoreConfig:
 
 
 def draw_requests(config: CoreConfig, rng: np.random.Generator, scene: int) -> Iterator[Request]:
-    """Yield the commands of one test of the unit that executes SWEEP commands.
+    """Yield the commands for one test of `SweepUnit`, which averages states along mesh links.
 
-    They load states and mesh links, try invalid commands, run sweeps, and read the states back.
+    They load states and links, try invalid commands, run the averaging, and read the states back.
     Every test has the same number of commands.
 
-    `scene` modulo 4 selects the kind of operands. With 0 they are valid. With 1, the trace of each
-    result is near the limits that the unit accepts. With 2 they barely overflow the datapath, and
-    with 3 they are arbitrary.
+    `scene` modulo 4 selects the operands:
+
+    - 0: valid operands.
+    - 1: scaled rotations, which move each result's trace from 1 to near or past the unit's limit.
+    - 2: operands that barely overflow the datapath.
+    - 3: arbitrary numbers.
     """
     draw = (_draw_valid, _draw_off_weight, _draw_overflowing, _draw_any)[scene % 4]
     unit = 1 << config.f
@@ -76,8 +79,8 @@ def draw_rows(config: CoreConfig, rng: np.random.Generator, n: int) -> tuple[Int
 def to_row(command: Command, argument: int, body: IntArray) -> list[int]:
     """Encode a command as a test input for `SweepUnit`: one integer for each input field.
 
-    A `body` of fewer than eight integers gets leading zeros, because the engine aligns bodies at
-    their end.
+    `body` holds the integers that follow the command's header, at most eight. A shorter body is
+    padded with leading zeros, because the engine right-aligns it.
     """
     integers = np.pad(body, (8 - len(body), 0))
     return [*(command == kind for kind in SWEEPS), argument, *integers[:2], *integers[4:]]

@@ -85,10 +85,12 @@ class Evaluator:
         return verdicts
 
     def _group_works(self, works: list[Work]) -> Iterator[_Batch]:
-        """Split opinion updates into batches, so that one device call can compute each batch.
+        """Split the opinion updates `works` into batches that each take one call to the device.
 
-        The updates of a batch all amplify in the same way. Each batch is yielded as its indices in
-        `works`, the agents' own opinions, their neighbours' opinions, and the call's options.
+        An update averages opinions, and then amplifies the mean towards ±1. Updates share a batch
+        if they use the same amplification (`Work.order`). Each batch is yielded as its indices in
+        `works`, the agents' own opinions, their neighbours' opinions, and the call's keyword
+        arguments.
         """
         groups: dict[int, list[int]] = {}
         for place, work in enumerate(works):

@@ -21,9 +21,12 @@ from tmesh_hw.rounds import Auditor
 class Workload(NamedTuple):
     """The input with which a block is simulated to measure its energy.
 
-    rows: one row of integers per input transaction. interval: cycles between operations. latency:
-    cycles from the first input to the first result. setup: the number of leading rows that are sent
-    only once.
+    - rows: one row of integers per input transaction.
+    - operations: the number of operations that the rows request.
+    - interval: cycles between operations.
+    - latency: cycles from the first input to the first result.
+    - setup: the number of leading rows that only configure the block. They are sent once, while
+      the other rows may be repeated.
     """
 
     rows: IntArray

@@ -18,8 +18,9 @@ from tmesh_hw.blocks.checks import check_fraction
 class _Stage(wiring.Component):
     """A divider stage that computes `bits` quotient bits, one per cycle.
 
-    Latency ``bits + 1``, interval ``bits + 2``. The stage takes no input while it holds a result,
-    so its input's ready need not depend on its output's.
+    A result appears ``bits + 1`` cycles after its input, and inputs can be ``bits + 2`` cycles
+    apart. The stage takes no input while it holds a result, so there is no combinational path from
+    ``o.ready`` to ``i.ready``.
     """
 
     def __init__(self, layout: data.StructLayout, bits: int) -> None:

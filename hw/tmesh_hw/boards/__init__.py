@@ -1,4 +1,4 @@
-"""Boards: the engine, its link and a clock on real pins."""
+"""Top-level designs for FPGA boards, which connect the engine to a clock and a link to the host."""
 
 from .board import BOARDS, Board, BoardTop
 

@@ -32,8 +32,8 @@ class Operand:
 class UnitOperation:
     """One operation in the eigensolver's program, such as a CORDIC rotation or an addition.
 
-    unit: ``cordic`` or ``adder``; ``value`` or ``entry`` outputs an eigenvalue or part of an
-       eigenvector instead.
+    unit: the unit that executes it. ``cordic`` and ``adder`` compute. ``value`` outputs an
+       eigenvalue, and ``entry`` outputs part of an eigenvector.
     operands: the inputs, by the name of the unit's port.
     flags: the unit's control bits, by name.
     """
@@ -67,7 +67,7 @@ class Recording:
         )
 
     def vector(self, x: Operand, y: Operand) -> tuple[Operand, Operand]:
-        """Make the eigensolver's next CORDIC operation find the length and angle of (x, y).
+        """Add to the eigensolver's program a CORDIC operation: find length and angle of (x, y).
 
         Returns references to that length and angle, which later operations can take as inputs.
         """

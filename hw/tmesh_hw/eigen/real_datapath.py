@@ -17,9 +17,9 @@ class RealDatapath(wiring.Component):
     """The arithmetic of the microcoded eigensolver: a CORDIC, an adder and their memory banks.
 
     In each enabled cycle, a control word from `tmesh_hw.eigen.program` selects operands from the
-    banks and says where results go. Operations on several matrices are interleaved. Each computed
-    value, except an angle, has a flag that says whether it depends on an operand out of range. An
-    overflow thus marks only its matrix.
+    banks and says where results go. Operations on several matrices are interleaved, so overflow is
+    tracked for each value. Every computed value except an angle carries a flag, which is set if the
+    value depends on an operand out of range.
 
     Parameters
     ----------
@@ -29,13 +29,13 @@ class RealDatapath(wiring.Component):
 
     Members
     -------
-    tick: clock enable. With an iterative CORDIC, its pulses must be the CORDIC's latency apart.
+    tick: clock enable. With an iterative CORDIC, pulse it once per latency of the CORDIC.
     row: the current control word
     rotation: an offset for all memory addresses. The caller increments it once per pass of the
        microcode, so that each matrix gets different addresses.
     entry: a number of the input matrix, in Q(2, f), to be written to memory
     stored: the value that is being read out as a result
-    saturated: `stored` is out of range, or depends on a value that was
+    saturated: high if `stored` is out of range, or depends on a value that was
     """
 
     def __init__(

@@ -1,4 +1,4 @@
-"""Payloads as packets of words, for DMA engines and processors."""
+"""Wraps a hardware block so that a DMA engine or processor can drive it with 32-bit words."""
 
 import dataclasses
 from typing import Any
@@ -110,11 +110,17 @@ class Packets(wiring.Component):
         )
 
     def flags(self, side: str) -> list[Number]:
-        """List the one-bit fields of the input (`side` "i") or output ("o"), lowest bit first."""
+        """List the one-bit fields in the wrapped component's payload, lowest bit first.
+
+        `side` is "i" for its input payload, or "o" for its output payload.
+        """
         return [number for number in self.numbers[side] if number.is_flag]
 
     def has_flag_word(self, side: str) -> bool:
-        """Return whether an operand (`side` "i") or a result ("o") ends with a word of flags."""
+        """Return whether a payload's one-bit fields are sent in an extra word after its numbers.
+
+        `side` is "i" for the wrapped component's input payload, or "o" for its output payload.
+        """
         return self.flag_word and bool(self.flags(side))
 
     def count_words(self, side: str) -> int:
@@ -185,9 +191,10 @@ class Packets(wiring.Component):
         return Cat(overflows).any()
 
     def _scatter(self, m: Module, notes: SyncFIFOBuffered) -> None:
-        """Serialise each result of the wrapped component into output beats.
+        """Split each result of the wrapped component into transfers (beats) of the output stream.
 
-        The next result is taken together with the last beat, so the output has no gaps.
+        The next result is loaded in the cycle in which the previous one's last beat leaves, so
+        there is no idle cycle between them.
         """
         o, out_of, beats = self.o, self.component.o, self.beats["o"]
         # The zero stands for the flag `saturated` of a component that has none.

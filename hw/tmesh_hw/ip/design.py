@@ -190,19 +190,19 @@ def _c_header(design: Design) -> str:
 
 
 def _padding(packets: Packets, side: str) -> int:
-    """Count the 32-bit words of padding that fill the last AXI-Stream beat of a packet.
+    """Count the 32-bit words that pad an exported block's payload to whole AXI-Stream beats.
 
-    `side` is "i" for an exported block's input packet, or "o" for its output packet.
+    `side` is "i" for one input payload, or "o" for one output payload.
     """
     beats = packets.beats[side] * len(getattr(packets, side).payload.data)
     return beats // WORD - packets.count_words(side)
 
 
 def _members(design: Design, side: str) -> Iterator[tuple[str, int]]:
-    """Yield the name and the size, in 32-bit words, of each field in an exported block's packet.
+    """Yield the name and the size, in 32-bit words, of each field in an exported block's payload.
 
-    `side` is "i" for the input packet, or "o" for the output packet. Fields come in packet order,
-    and flags are left out.
+    `side` is "i" for the input payload, or "o" for the output payload. Fields come in the order in
+    which they are sent, and one-bit flags are left out.
     """
     assert design.packets is not None
     counts: dict[str, int] = {}

@@ -18,7 +18,10 @@ RESULT_KIND = data.StructLayout({"joint": 1, "traces": 1})
 
 
 def command_layout(f: int) -> data.StructLayout:
-    """Return the layout of a command: the opcode, the operator `u` and the states `x`."""
+    """Return the layout of a matrix command: an opcode, a 4×4 operator `u` and a 4×4 operand `x`.
+
+    The matrices' entries are complex numbers in Q(2, f).
+    """
     return data.StructLayout({"opcode": OPCODE_BITS, "u": matrix(4, f + 2), "x": matrix(4, f + 2)})
 
 

@@ -14,10 +14,10 @@ class Commands(Macros):
     """The microcode for receiving packets, sending replies, and the non-arithmetic commands."""
 
     def _start(self) -> None:
-        """Emit the microcode that runs at start-up, and that of the command RESET.
+        """Emit the microcode for the engine's start-up, and for the command RESET.
 
-        Both clear the performance counters. The stored states and operators are cleared only at
-        power-up.
+        Both clear the performance counters. Start-up also clears the stored states and operators,
+        but only after power-up, not after a later reset.
         """
         p = self._p
         p.branch(Flow.IF_WARM, "restart")

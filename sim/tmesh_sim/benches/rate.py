@@ -74,7 +74,10 @@ def seconds(
 
 
 def _rows(words: Words, last: npt.NDArray[np.bool_] | None = None) -> Words:
-    """Append the end-of-packet flags to `words` as a column; by default they form one packet."""
+    """Pair each of a stream's `words` with its end-of-packet flag from `last`, in an array (n, 2).
+
+    Without `last`, all words form one packet, so only the final word has its flag set.
+    """
     if last is None:
         last = np.arange(len(words)) == len(words) - 1
     return np.column_stack([words, last.astype(np.uint32)])

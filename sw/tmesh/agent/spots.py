@@ -43,10 +43,10 @@ class Spots:
         self._seen = set[bytes]()
 
     def begun(self, statement: Statement) -> bool:
-        """Tell whether the random audits of the statements behind `statement` are in progress.
+        """Tell whether spot checks of the ancestors of `statement` are in progress.
 
-        These spot checks follow its citations back. They start only after the update in `statement`
-        itself has passed its audit.
+        A spot check audits earlier statements on a random walk back along the citations. The checks
+        start only after `statement` itself has passed its audit.
         """
         return statement.id in self._walks
 

@@ -55,7 +55,7 @@ def init(
 
 @node.command()
 def vote_key(folder: Folder) -> None:
-    """Add a BLS key to the node's card, for a swarm with the rule aggregate."""
+    """Add a BLS key to the node's card, as needed if the swarm's rules set `aggregate = true`."""
     from tmesh.node.home import CARD, Home
 
     Home(folder).add_vote_key()

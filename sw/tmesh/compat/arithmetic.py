@@ -23,5 +23,5 @@ def delayed(m: Any, value: Any, cycles: int, platform: Any, *, moves: Any = 1) -
 
 
 def multiply(m: Any, a: Any, b: Any, platform: Any, enable: Any = 1) -> Any:
-    """Return ``a * b``, `MULTIPLY_LATENCY` cycles later."""
+    """Add a pipelined multiplier, and return ``a * b`` delayed by `MULTIPLY_LATENCY` cycles."""
     return vendor_of(platform).multiply(m, a, b, enable)

@@ -63,13 +63,16 @@ def open_device(
 ) -> Device:
     """Open a device by name. Close it after use, or use it as a context manager.
 
-    The names are ``reference``, ``model``, ``verilator``, ``netlist`` (in cells of ECP5),
-    ``netlist:ice40``, and for a board ``serial:PATH`` or ``udp:HOST[:PORT]``.
+    ``reference`` computes in floating point, and ``model`` in the core's exact integers.
+    ``verilator`` simulates the gateware. ``netlist`` simulates it after synthesis for an ECP5 FPGA,
+    and ``netlist:ice40`` for an iCE40. ``serial:PATH`` and ``udp:HOST[:PORT]`` connect to a board.
 
-    `config` is ``default`` unless given, and ``ecpix5`` for ``udp:``.
-    `trace` names a waveform file to write, .vcd or .fst; only ``verilator`` has one. Raises
-    ``ValueError`` for an unknown device or configuration, and for a trace that is no
-    path or on a device without waveforms. Raises `LinkError` if no board answers.
+    `config` is the core's configuration, or its name. If omitted, it is ``ecpix5`` for a board on
+    UDP, and ``default`` otherwise. `trace` is the path of a waveform file to write, .vcd or .fst;
+    only ``verilator`` supports it.
+
+    Raises ``ValueError`` for an unknown device or configuration, or for a `trace` that is invalid
+    or not supported. Raises `LinkError` if no board answers.
     """
     if not isinstance(trace, str | PathLike | None):
         raise InvalidInput(f"trace must be a path, not {trace!r}")

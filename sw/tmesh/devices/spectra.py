@@ -60,8 +60,9 @@ class SpectraClient:
     def run_command(self, x: IntArray) -> fixed.Reply:
         """Compute the eigenvalues and entropy of Hermitian 4×4 matrices, with the command SPECTRA.
 
-        `x` (m, 4, 4, 2) holds m ≥ 1 matrices, as real and imaginary parts in fixed point. The
-        result has the same form as the reply to the opcode EIGENVALUES_4.
+        `x` (m, 4, 4, 2) holds m ≥ 1 matrices, as real and imaginary parts in fixed point. The reply
+        has the eigenvalues (`values`), `entropy` and the flag `saturated` for each matrix. Its
+        other fields are zero.
         """
         numbers = self.solve_records(pack_records(x[:, *_TRIANGLE.T], self._config))
         return fixed.Reply(

@@ -172,8 +172,9 @@ def _time_means(rng: np.random.Generator) -> Iterator[Row]:
 def _meet_with_numpy(r: FloatArray, pairs: IntArray, c: FloatArray, both: bool) -> None:
     """Run gossip between `pairs` of agents in NumPy, updating their Bloch vectors `r` in place.
 
-    `r` has the shape (3, agents). A pair's first agent is updated with the coefficients `c[0]`. If
-    `both` is true, the second is updated too, with `c[1]`.
+    `r` has the shape (3, agents). `c` describes the unitary that combines a pair, by one set of
+    real coefficients for each of the two agents. Only a pair's first agent is updated, unless
+    `both` is true.
     """
     for _, meetings in in_levels(pairs, both, r.shape[1]):
         a, b = meetings.T
@@ -362,9 +363,10 @@ def _time_eigenvalues(rng: np.random.Generator) -> Iterator[Row]:
 
 
 def _list_routed(work: str, kind: str, batch: int, base: float) -> Iterator[Row]:
-    """Yield the timing of each FPGA design in routed.json whose name starts with `kind`.
+    """Yield a benchmark row for each FPGA design whose name starts with `kind`.
 
-    The time per operation is calculated from the design's clock rate after place and route.
+    Nothing is run. The time per operation follows from the design's clock rate after place and
+    route, which is stored in routed.json. `base` is the time to compare it with, in nanoseconds.
     """
     for routed in json.loads((files("tmesh.experiments") / "routed.json").read_text("utf-8")):
         if routed["design"].startswith(kind):

@@ -93,13 +93,16 @@ class Decision:
 
     @property
     def fields(self) -> list[object]:
-        """The fields of a decision in a message; `read` is the inverse."""
+        """The decision as a list of plain values, to send in a message; `read` converts it back."""
         agents = packed(self.agents)
         return [self.resource, self.number, list(self.labels), agents, self.faults]
 
     @classmethod
     def read(cls, fields: object) -> "Decision":
-        """Build a decision from the `fields` in a message. Raises `InvalidInput` for bad ones."""
+        """Rebuild a decision from the list of plain values, `fields`, that a message carried.
+
+        Raises `InvalidInput` if the list is malformed.
+        """
         resource, number, labels, agents, faults = array("decision", fields, 5)
         labels = tuple(array("labels", labels))
         return cls(resource, unpacked("agents", agents), faults, labels, number)
@@ -151,19 +154,19 @@ class Decision:
         }
 
     def _fits_first_release(self) -> bool:
-        """Return whether votes signed in the first release's format count for this decision.
+        """Return whether this decision accepts votes in the format of T-MESH's first release.
 
-        That release had only decision number 0 and the default labels.
+        That release could only express decisions with the number 0 and the labels "no" and "yes".
         """
         return self.number == 0 and self.labels == Decision.labels
 
 
 @dataclasses.dataclass(frozen=True, eq=False)
 class FirstDecision(Decision):
-    """A decision in the first release's format, for verifying votes and certificates from it.
+    """A decision in the format of T-MESH's first release, to verify old votes and certificates.
 
-    It has that release's id, and allows any number as an outcome. It compares equal to the
-    `Decision` with the same resource, agents and faults.
+    Its `id` is hashed as in that release, and any number is a valid outcome. It compares equal to
+    the `Decision` with the same resource, agents and faults.
     """
 
     labels: tuple[str, ...] = ()
@@ -279,10 +282,10 @@ class Certificate:
 
     @classmethod
     def decode(cls, data: bytes) -> "Certificate":
-        """Parse the serialised form; `verify` checks the signatures.
+        """Parse a certificate from bytes, without checking its signatures; `verify` does that.
 
-        Returns a `ValueCertificate` for the bytes of one. Raises `InvalidCertificate` for malformed
-        or non-canonical bytes.
+        The result is a `ValueCertificate` if the bytes certify a fused value. Raises
+        `InvalidCertificate` for malformed or non-canonical bytes.
         """
         try:
             parts = array("certificate", loaded(data, BYTES))
@@ -368,8 +371,8 @@ class ValueCertificate(Certificate):
     ) -> Self:
         """Build a certificate from a quorum's `signatures` of the fused value `verdict`.
 
-        If the value is a choice, its winning label is added to the labels of `decision`, and
-        becomes the certificate's outcome.
+        If the value is a choice, the certificate's `outcome` is the index of the winning label in
+        its list of labels. That list is `decision.labels`, with the winner added if it is missing.
         """
         labels, outcome = _place_winner(decision.slot, verdict, decision.labels)
         labelled = dataclasses.replace(decision, labels=labels)
@@ -440,11 +443,13 @@ def _read_first_certificate(parts: list[Any], data: bytes) -> Certificate:
 
 
 def _place_winner(slot: Slot, verdict: Value, labels: Iterable[str]) -> tuple[tuple[str, ...], int]:
-    """Return the sorted labels that a certificate of `verdict` lists, and the winner's index.
+    """Return the sorted labels for a certificate of the value `verdict`, and the winner's index.
 
-    If the value `verdict` is a choice, these are `labels` plus its winning label. Any other kind of
-    value gives no labels and index 0. If `slot` is the one that decides a change of members, the
-    result is (("no", "yes"), 1).
+    If the value is a choice, the labels are `labels` plus its winning label. Any other kind of
+    value gives no labels and index 0.
+
+    A change of members is a special case. The certificate of its `slot` reads as an approval, so
+    the labels are "no" and "yes", and "yes" wins.
     """
     if verdict.kind != "choice":
         return (), 0

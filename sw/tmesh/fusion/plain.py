@@ -59,9 +59,10 @@ def describe_evidence(evidence: Evidence | None) -> dict[str, Any]:
 
 
 def read_weights(choice: Choice | Mapping[str, float] | str) -> dict[str, float]:
-    """Validate a choice, and return its weights by label.
+    """Validate an agent's evidence for a choice, and return the weight that it gives each label.
 
-    If `choice` is a mapping, its labels are returned as given, without Unicode normalisation.
+    `choice` is a `Choice`, a single label, or a mapping from labels to weights. A mapping's labels
+    are returned as given, without Unicode normalisation.
     """
     weights = (choice if isinstance(choice, Choice) else Choice(choice)).weights
     labels = choice if isinstance(choice, Mapping) else weights

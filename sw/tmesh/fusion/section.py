@@ -115,9 +115,9 @@ def collapse(
 def early_value(reports: Mapping[int, bytes], agents: int, faults: int) -> Value | None:
     """Return a choice's value before all reports are in, if it is already certain; else None.
 
-    It is certain once all but `faults` of the `agents`, and more than `faults`, favour the same
-    label. Further reports then cannot change the value that `collapse` gives. Raises `InvalidInput`
-    if `agents` or `faults` is out of range.
+    The swarm has n = `agents` members, of which f = `faults` may be Byzantine. The value is certain
+    once max(n − f, f + 1) reports favour the same label. Further reports then cannot change the
+    value that `collapse` gives. Raises `InvalidInput` if n or f is out of range.
     """
     agents, faults = _check_swarm(agents, faults)
     needed = max(agents - faults, faults + 1)

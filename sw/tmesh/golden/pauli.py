@@ -53,11 +53,13 @@ _PAIRS = np.einsum("jab,kcd->jkacbd", _SIGMA, _SIGMA).reshape(4, 4, 4, 4)
 
 
 def transfer(u: ComplexArray) -> FloatArray:
-    """Express the action of operators (..., 4, 4) on two Bloch vectors as real bilinear forms.
+    """Convert two-qubit operators `u` (..., 4, 4) to real coefficients that act on Bloch vectors.
 
-    The result has the shape (..., 2, 3, 4, 4). Entry [n, i] is the 4×4 form that gives component i
-    of the new vector of agent n, the first or second. Its rows multiply that agent's old vector as
-    (1, x, y, z), and its columns the partner's.
+    An operator turns the Bloch vectors of two agents into two new ones. Write r for (1, x, y, z) of
+    one agent's old vector, and t for the same of its partner's. Each component of that agent's new
+    vector is then rᵀ C t, for a real 4×4 matrix C.
+
+    Returns these matrices as (..., 2, 3, 4, 4), indexed by agent and then by component.
     """
     moved = reference.conjugate(u[..., None, None, :, :], _PAIRS)
     first = np.einsum("iab,...jkba->...ijk", _PAIRS[1:, 0], moved).real / 4
@@ -66,11 +68,13 @@ def transfer(u: ComplexArray) -> FloatArray:
 
 
 def weights(u: ComplexArray) -> FloatArray:
-    """Express the trace that normalises a gossip result as a bilinear form of two Bloch vectors.
+    """Return the real coefficients that give the trace of a gossip result from two Bloch vectors.
 
-    An operator U turns two agents' density matrices a and b into U(a⊗b)U†. The trace of that matrix
-    is its *weight*. For operators `u` (..., 4, 4), the result (..., 2, 4, 4) has one 4×4 form for
-    each agent. Its rows multiply that agent's (1, x, y, z), and its columns the partner's.
+    An operator U turns two agents' density matrices a and b into U(a⊗b)U†, which must then be
+    divided by its trace. Write r for (1, x, y, z) of one agent's Bloch vector, and t for the same
+    of its partner's. The trace is rᵀ W t, for a real 4×4 matrix W.
+
+    For operators `u` (..., 4, 4), returns W for each of the two agents, as (..., 2, 4, 4).
     """
     gram = reference.dagger(u) @ u
     first = np.einsum("jkab,...ba->...jk", _PAIRS, gram).real / 4
@@ -88,10 +92,11 @@ def rows(u: ComplexArray) -> FloatArray:
 
 
 def forms(rows: npt.NDArray[_Number]) -> npt.NDArray[_Number]:
-    """Regroup the coefficients (8, 16) that the engine stores for an operator as (2, 4, 4, 4).
+    """Regroup by agent the coefficients (8, 16) that the engine stores for a two-agent operator.
 
-    Each of the two combined agents gets four 4×4 bilinear forms of the two Bloch vectors. They give
-    its new x, y and z, and the trace by which these are divided.
+    The result (2, 4, 4, 4) has four 4×4 matrices for each of the two agents. Each matrix is a
+    bilinear form, which maps both agents' old Bloch vectors to one number. The first three give the
+    agent's new x, y and z, and the fourth gives the trace by which these are divided.
     """
     split = rows.reshape(8, 4, 4)
     return np.stack([split[[0, 1, 2, 6]], split[[3, 4, 5, 7]]])

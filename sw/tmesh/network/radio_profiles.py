@@ -1,11 +1,11 @@
-"""The frame sizes and timing of two radios, from their standards. Times are in microseconds."""
+"""The frame sizes and timing of IEEE 802.11 and 802.15.4 radios. Times are in microseconds."""
 
 import dataclasses
 
 
 @dataclasses.dataclass(frozen=True)
 class RadioProfile:
-    """The physical layer of a radio, and its rules of access for broadcast frames."""
+    """A radio standard's frame sizes and timing, and how a sender waits for a free channel."""
 
     #: The most bytes that a frame carries for the protocol.
     payload_bytes: int

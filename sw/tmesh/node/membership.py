@@ -76,12 +76,12 @@ class Membership(Mandate):
     # Progress
 
     def advance(self) -> None:
-        """Take all steps of a change of members that are possible now.
+        """Do whatever this node can do now to advance a change of the swarm's members.
 
-        Old members hand over their decisions in signed records called seals. This stores the seals
-        that have been downloaded, and signs those that this node owes. Once the node holds enough
-        seals, it signs a receipt that says so. It also signs the proposed member list that its user
-        approved.
+        Old members hand over their decisions in signed records called seals. The node stores the
+        seals that it has downloaded, and signs its own if it is an old member. Once a current
+        member holds enough seals, it signs a receipt that says so. It also signs any proposed
+        member list that its user approved.
         """
         self.transfer.store_complete()
         self.heritage.sign_seals()
@@ -95,9 +95,11 @@ class Membership(Mandate):
     def list_duties(self) -> Iterator[tuple[Slot, Evidence | None]]:
         """Yield (slot, evidence) for each slot that a change of members requires this node to open.
 
-        Slots that earlier members locked but did not finish come with the evidence None, which
-        abstains. The slot that chooses the next member list is included once a quorum has approved
-        a proposal. Its evidence is the lowest id among the approved proposals.
+        The node must help to finish each slot that earlier members locked but did not decide. It
+        abstains there, so the evidence is None.
+
+        Once a quorum has approved a proposed member list, the node must also open the slot that
+        chooses the next list. Its evidence there is the lowest id of an approved proposal.
         """
         for _, lock in self.heritage.list_locks():
             yield lock.slot, None
@@ -132,9 +134,10 @@ class Membership(Mandate):
 
     @property
     def has_all_receipts(self) -> bool:
-        """Whether all present members have confirmed the handover after a change of members.
+        """Whether, after a change of members, all current members hold the earlier decisions.
 
-        A member confirms once it has stored enough of the old members' seals.
+        Each member signs a receipt once it has stored enough seals, the old members' signed records
+        of their decisions.
         """
         receipts = self.successors.endorsements.find_signers(RECEIPT)
         return receipts == self._genesis.deciders[""].members

@@ -144,7 +144,7 @@ class MeshHost(Host):
             self._advance_membership()
 
     def _hear_member(self, station: int, subject: int, body: bytes) -> None:
-        """Ignore a member's protocol message; a subclass that votes hands it to its agent."""
+        """Handle a consensus message from another member; this non-voting base class ignores it."""
 
     def _hear_pulse(self, station: int, body: bytes) -> None:
         reachable, fingerprints = array("pulse", loaded(body, LARGEST), 2)

@@ -143,7 +143,7 @@ class Session:
 
 
 def _split_body(data: bytes, size: int) -> tuple[bytes, bytes]:
-    """Split the bytes after a datagram's header into the first `size` and the rest."""
+    """Skip a datagram's header; return the next `size` bytes, and the bytes after those."""
     return data[HEAD.size : HEAD.size + size], data[HEAD.size + size :]
 
 

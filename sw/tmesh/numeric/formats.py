@@ -74,9 +74,10 @@ class Q:
         return scaled.astype(np.int64)
 
     def fitting(self, name: str, value: npt.ArrayLike, form: str = "") -> IntArray:
-        """Return `value` as an int64 array, or raise ``ValueError`` if it does not fit the format.
+        """Check that the integers `value` are within this format's range; return them as int64.
 
-        The error names the argument `name`, and `form` describes the expected shape.
+        Raises ``ValueError`` otherwise. Two arguments only serve the error message: `name` is what
+        it calls the value, and `form` is the expected shape as text.
         """
         array = checks.integers(name, value, form)
         outside = (array < self.min) | (array > self.max)
@@ -118,5 +119,8 @@ def saturate(x: IntArray, width: int, slack: int = 0) -> tuple[IntArray, BoolArr
 
 
 def any_flag(flag: BoolArray, axes: Sequence[int]) -> BoolArray:
-    """Reduce the overflow flags of entries to one for each result, by a logical or over `axes`."""
+    """Return whether any entry of each result overflowed, given a `flag` for each entry.
+
+    `axes` are the axes that span one result, such as the last two for a batch of matrices.
+    """
     return np.asarray(np.any(flag, axis=tuple(axes)))

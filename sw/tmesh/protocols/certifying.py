@@ -32,7 +32,10 @@ class Certifying(Protocol):
 
     @abc.abstractmethod
     def work(self, heard: Heard) -> None:
-        """Run one step for the agents that have no certificate yet."""
+        """Run one step of the protocol for the agents that have no certificate yet.
+
+        `heard` lists these agents, and the answers that their peers gave in this step.
+        """
 
     def certify(self, agents: IntArray, outcomes: IntArray) -> None:
         """Give `agents` a certificate for their `outcomes`, which ends their run."""

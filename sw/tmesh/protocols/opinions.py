@@ -41,7 +41,7 @@ class _Dynamics(Protocol):
 
 
 class Voter(_Dynamics):
-    """Each agent takes the outcome of a random neighbour."""
+    """The voter model: in each step, each agent adopts the outcome of a random neighbour."""
 
     name, source, asked = "voter", "Clifford and Sudbury 1973, Holley and Liggett 1975", 1
 
@@ -52,7 +52,7 @@ class Voter(_Dynamics):
 
 
 class ThreeMajority(_Dynamics):
-    """Each agent takes the outcome that most of three random neighbours hold."""
+    """The 3-majority protocol: each agent polls three random neighbours and adopts the majority."""
 
     name, source, asked = "3-majority", "Becchetti et al. 2014", 3
 

@@ -105,12 +105,13 @@ class Protocol(abc.ABC):
 
     @abc.abstractmethod
     def hear(self, heard: Heard) -> None:
-        """Update the state of `heard.agents` from their answers in one step."""
+        """Update the agents `heard.agents` from the answers that their peers gave in one step."""
 
     def ready(self, heard: Heard) -> bool:
         """Tell whether an agent has enough answers from the peers it polled to end its step early.
 
-        `heard` has the answers that this one agent has received so far, at least `self.least`.
+        `heard` has the answers that this one agent has received so far. This method is not called
+        before `self.least` answers have arrived.
         """
         return False
 

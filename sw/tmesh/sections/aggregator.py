@@ -166,10 +166,11 @@ class Aggregator:
         """Sum the votes of this agent's subtree, and send that tally to the neighbours needing it.
 
         The tally goes to every neighbour that asked for it, and to the agent's parent if the tally
-        has changed. If the agent's position in the tree has changed, it goes to all neighbours.
-        With `insists`, the parent gets even an unchanged tally, and is asked to acknowledge it.
+        has changed. If the agent's position in the tree has changed, it goes to all neighbours. If
+        `insists` is true, the parent gets even an unchanged tally, and is asked to acknowledge it.
 
-        If the sum reaches a quorum, the agent announces the quorum instead of a tally.
+        If the sum has the votes of a quorum, the agent spreads it through the tree as a lock or
+        certificate instead.
         """
         tree, old, form = self._tree, self._sent, self._form
         tree.choose_parent()
@@ -213,10 +214,10 @@ class Aggregator:
             self._scope.call_later(self._measure_beats(1), repeat)
 
     def _has_receipt(self) -> bool:
-        """Return whether the agent's parent in the vote tree has acknowledged its last tally.
+        """Return whether this agent's parent in the vote tree has received the votes last sent.
 
-        A tally counts as acknowledged once the parent's own tally includes all its votes. If the
-        tally has sums for two different values, only its first sum is checked.
+        The parent acknowledges votes by including them in its own tally, the sum of its subtree's
+        votes. If this agent sent sums for two different values, only the first sum is checked.
         """
         sent, relayed = self._trace_votes()
         return sent == relayed

@@ -51,9 +51,10 @@ class Quotas:
         return displaced
 
     def pin_slot(self, slot: Slot) -> None:
-        """Protect a slot from being evicted when a member's quota of slots overflows.
+        """Exempt a slot from eviction when a member asks this agent to hold too many slots.
 
-        Use it for a slot that the agent will keep in memory until it is final anyway.
+        Use it for a slot that this agent will keep in memory until it is final, whatever other
+        members request.
         """
         self._pinned.add(slot)
 

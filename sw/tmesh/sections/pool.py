@@ -58,7 +58,8 @@ class Pool:
         """Return a bitmask of the authors from whom this agent still needs an item in `topic`.
 
         An item is not needed if the pool holds it or one that supersedes it, or if its epoch is far
-        from the current one. The mask may be negative, with all bits beyond the last agent set.
+        from the current one. The mask may be a negative integer, because the bits beyond the last
+        agent are set too.
         """
         held = self.authors.get(topic, 0)
         if topic.form in LATEST_ONLY:

@@ -107,9 +107,10 @@ class Relay(BaseRelay):
                 self._send(source, [openings[key] for key in sorted(lacking)], ranges=ranges or b"")
 
     def spread(self) -> None:
-        """Send pending items to the neighbours, at once if this agent has just signed one.
+        """Send the neighbours the items and notes that are pending for them, now or after a delay.
 
-        Otherwise the items and notes to forward wait briefly, so that several share a message.
+        If this agent has just signed an item, everything is sent at once. Otherwise sending waits
+        briefly, so that several items can share a message.
         """
         if self._scope.has_signed:
             self._flush()
@@ -123,11 +124,11 @@ class Relay(BaseRelay):
             self._schedule_beat(1.0)
 
     def finish(self) -> None:
-        """Send the last messages for a slot that has become final, with the items still due.
+        """Send the neighbours the items still owed to them, once the slot has become final.
 
-        A neighbour with no items due is still told that the slot is final, in two cases. Either it
-        relies on this agent to forward items, or it has not yet reported holding any item. Other
-        neighbours get the commits from other agents, or ask for the certificate later.
+        The message also tells them that the slot is final. A neighbour that is owed nothing still
+        gets it, if it relies on this agent to forward items or has not announced any item yet.
+        Other neighbours get the commits from other agents, or ask for the certificate later.
         """
         for peer in self._peers.values():
             peer.due = bool(peer.last.subscribed or peer.last.unrouted) or not peer.last.inventory

@@ -69,5 +69,5 @@ class Roster:
 
     @cached_property
     def members(self) -> BoolArray:
-        """Whether each agent is a member of each decision, (decisions, agents)."""
+        """A boolean array (decisions, agents) that marks the members of each decision."""
         return np.stack([group.there for group in self.groups for _ in group.decisions])

@@ -23,8 +23,9 @@ class CountingKeys(KeySet):
     def recall_check(self, author: int, signature: bytes, subject: object) -> bool:
         """Tell whether a simulated agent already verified `signature` for the content `subject`.
 
-        If so, the agent that is now acting may skip the verification, but is still charged for one
-        check. The answer is always False if that agent is the signature's `author`.
+        If so, the agent that is now acting may skip the verification, to speed up the simulation.
+        The statistics still count a check for it, since a real agent would make one. The answer is
+        always False if the acting agent is the signature's `author`.
         """
         if author == self.reader or self._subjects.get(signature) != subject:
             return False

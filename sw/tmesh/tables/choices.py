@@ -24,11 +24,13 @@ _MAX_SLACK = 0.1
 def read_choices(
     table: Table, groups: Sequence[Table], layout: Layout, *, columns_chosen: bool
 ) -> list[Choices]:
-    """Read the agents' evidence for choice questions. Raises `InvalidInput`.
+    """Read the agents' evidence for each choice question in a table. Raises `InvalidInput`.
 
-    Each of `groups` holds the rows of `table` for one question. Set `columns_chosen` if the user
-    named the evidence columns. Otherwise, in a table with one column per agent, a column whose
-    title does not look like an agent's is refused.
+    Each of `groups` holds the rows of `table` for one question, and `layout` gives the columns'
+    roles.
+
+    Some tables have one column per agent. There, a column whose title does not look like an agent's
+    is refused, unless the user named the columns (`columns_chosen`).
     """
     if layout.form is Form.LABEL:
         check_decimal_marks(table, layout.values[1:])
@@ -82,9 +84,10 @@ def _read_probability_columns(table: Table, layout: Layout) -> Choices:
 
 
 def _drop_text_columns(table: Table, layout: Layout) -> Layout:
-    """Remove the columns without any number, such as remarks, from a layout's value columns.
+    """Skip columns without any number, such as remarks, in a table of probabilities by label.
 
-    The layout stays unchanged if fewer than two columns of probabilities would remain.
+    `layout` lists the columns to read as probabilities. Returns it without the text columns, or
+    unchanged if fewer than two columns would remain.
     """
     numeric, textual = list[Column](), list[Column]()
     for column in layout.values:
@@ -97,9 +100,9 @@ def _drop_text_columns(table: Table, layout: Layout) -> Layout:
 
 
 def _check_agent_columns(table: Table, columns: Sequence[Column]) -> None:
-    """Raise `InvalidInput` if a column is about to be mistaken for an agent.
+    """Raise `InvalidInput` if a table with a column per agent seems to have another column too.
 
-    In this table, each column should hold one agent's label. A title that breaks the common
+    The agents' columns usually have one title with different numbers. A title that breaks that
     pattern, such as ``truth`` beside ``o0``, ``o1`` and ``o2``, is probably not an agent.
     """
     stems = {column: column.title.rstrip("0123456789") for column in columns}

@@ -56,7 +56,11 @@ class EdgeList:
     notes: Sequence[str]
 
     def to_array(self) -> IntArray | FloatArray:
-        """Return the rows that `Mesh` takes: (m, 2), or (m, 3) with the time first."""
+        """Return the m links as an array for `Mesh`, with the two agents of a link in each row.
+
+        The shape is (m, 2). If the links have times, it is (m, 3), with the time in the first
+        column.
+        """
         if self.times is None:
             return self.pairs.copy()
         return np.column_stack([self.times, self.pairs])
@@ -108,7 +112,8 @@ def _build_table(grid: Grid, titles: Sequence[str], agents: int | None) -> Table
     """Build the `Table` of an edge list, deciding whether a first row ``0,1`` is a header.
 
     pandas writes that header for unnamed columns, but the row could also link agents 0 and 1. It
-    counts as a header only if the other rows name all agents, by words or from 1 upwards.
+    counts as a header only if the other rows already have as many ids as there are `agents`. Those
+    ids must also be names rather than numbers, or be the numbers 1 to `agents`.
     """
     if grid.header or grid.separator != "," or tuple(grid.rows[0].cells) != ("0", "1"):
         return grid.to_table(2, titles)
@@ -177,7 +182,11 @@ def _drop_loops(table: Table, pairs: IntArray) -> tuple[Table, IntArray]:
 
 
 def _find_two_way_links(table: Table, delivery: Delivery) -> set[tuple[int, int]]:
-    """Return the agent pairs (a, b), a < b, whose measured delivery is above 0 both ways."""
+    """Return the pairs of agents (a, b), a < b, that received each other's radio frames.
+
+    `delivery` has the measured share of delivered frames by (sender, receiver). Raises
+    `InvalidInput` if no pair has a share above 0 in both directions.
+    """
     pairs = {(min(link), max(link)) for link in delivery}
     links = {(a, b) for a, b in pairs if delivery.get((a, b)) and delivery.get((b, a))}
     if not links:

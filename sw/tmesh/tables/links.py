@@ -18,9 +18,10 @@ _Sightings = list[tuple[Row, Rotation]]
 def read_links(
     table: Table, layout: Layout, tolerance_degrees: float, one_sided: bool
 ) -> dict[str, Frames]:
-    """Read the rotations that each agent measured to its neighbours, as `Frames` by agent id.
+    """Read from a table the rotations that each agent measured to its neighbours.
 
-    Within `Frames`, a neighbour's number is its position among the sorted ids. Raises
+    Returns each agent's evidence, a `Frames`, by the agent's id in the table. `Frames` identifies
+    neighbours by number, so the agents are numbered from 0 in the sorted order of their ids. Raises
     `InvalidInput`.
     """
     first_rows, sightings = _collect_sightings(table, layout)

@@ -7,11 +7,11 @@ _CLUSTER_RADIUS = 45
 
 
 def unwrap_longitudes(longitudes: Sequence[float]) -> list[float]:
-    """Shift longitudes by multiples of 360°, so that a cluster across ±180° or 0°/360° is whole.
+    """Shift longitudes by multiples of 360°, so that nearby places get nearby numbers.
 
     For example, 179 and −179 may become 179 and 181, which makes their median meaningful. Nothing
-    changes unless most longitudes lie in such a cluster. The longitude that becomes the median is
-    never shifted.
+    changes unless most longitudes form a cluster that straddles ±180° or 0°/360°. The longitude
+    that becomes the median is never shifted.
     """
     if not longitudes or max(longitudes) - min(longitudes) <= 180:
         return list(longitudes)

@@ -26,7 +26,11 @@ _TOLERANCE = 1e-6
 
 
 def read_belief_array(path: Path, agents: int, outcomes: int) -> Beliefs:
-    """Read the array `evidence`, with a row for each agent. Raises `InvalidInput`."""
+    """Read each agent's probabilities of the outcomes from the array `evidence` of an NPZ file.
+
+    Raises `InvalidInput` unless the array has the shape (agents, outcomes), and each row holds
+    probabilities that sum to 1.
+    """
     chances = _read_matrix(path, "evidence", {outcomes})
     inside = np.all((chances >= 0) & (chances <= 1), axis=1)
     whole = inside & (np.abs(chances.sum(axis=1) - 1) <= _TOLERANCE)
@@ -37,7 +41,10 @@ def read_belief_array(path: Path, agents: int, outcomes: int) -> Beliefs:
 
 
 def read_edge_array(path: Path, options: EdgeOptions) -> EdgeList:
-    """Read the array `edges`, with rows i,j or time,i,j. Raises `InvalidInput`."""
+    """Read the links of a mesh from the array `edges` of an NPZ file. Raises `InvalidInput`.
+
+    Each row holds the numbers of two linked agents, optionally preceded by a time.
+    """
     rows, agents, notes = _read_matrix(path, "edges", {2, 3}), options.agents, list[str]()
     assert agents is not None
     pairs, first_id = rows[:, -2:], 0

@@ -49,8 +49,8 @@ def settle_angle_unit(table: Table, layout: Layout, given: str | None) -> Layout
 def _infer_angle_unit(table: Table, layout: Layout) -> str:
     """Guess from their size whether a table's angles are in radians or degrees.
 
-    They are radians if none exceeds 2π, and degrees if most rows and most agents have one that
-    does. Any other case raises `InvalidInput`.
+    They are radians if no angle exceeds 2π. They are degrees if most rows have an angle above 2π,
+    and those rows come from most of the agents. Any other case raises `InvalidInput`.
     """
     rows, sizes = [], []
     for row in table.rows:
@@ -72,9 +72,10 @@ def _infer_angle_unit(table: Table, layout: Layout) -> str:
 
 
 def _is_majority(layout: Layout, part: Sequence[Row], whole: Sequence[Row]) -> bool:
-    """Tell whether the rows in `part` are a majority of `whole`, by rows and also by agents.
+    """Tell whether the table rows `part` are more than half of the rows `whole`.
 
-    Agents are counted too, because a single agent could supply most of the rows.
+    They must also come from more than half of the agents in `whole`, because a single agent could
+    supply most of the rows.
     """
 
     def count_agents(rows: Sequence[Row]) -> int:

@@ -1,5 +1,6 @@
-"""Old members and arguments of today's classes and functions.
+"""Patches that restore removed methods, attributes and arguments, so that old programs still run.
 
-Importing a module of this package applies its patches. `tmesh.compat.moved.PATCHES` lists the
-imports that trigger each module. A patch never changes a call that works without it.
+Importing a module of this package applies its patches to the current classes and functions. That
+happens automatically when a patched module is imported; see `tmesh.compat.moved.PATCHES`. A patch
+never changes a call that works without it.
 """

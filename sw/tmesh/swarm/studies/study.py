@@ -100,7 +100,10 @@ class Study(Settings):
         return iter(self._combinations)
 
     def list_question_columns(self) -> list[str]:
-        """List the extra result columns, such as `error`, of scenarios that have a `[question]`."""
+        """List the result columns, such as `error`, that a campaign has only if it fuses evidence.
+
+        They depend on the table `[question]` of the scenario, which says what the swarm fuses.
+        """
         return max((name_columns(varied.question) for _, varied in self.combinations()), key=len)
 
     def list_inputs(self) -> list[Path]:
