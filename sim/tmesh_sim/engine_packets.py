@@ -23,7 +23,10 @@ _SHAPES = {(16, False): (1, 64), (14, False): (1, 32), (16, True): (3, 128), (14
 
 
 def engine_config(f: int, lanes: int) -> CoreConfig:
-    """Return a test engine's configuration. Its few agents make data hazards frequent."""
+    """Return the configuration of a small engine for tests.
+
+    It stores only six agents, so random commands often use the same state and cause data hazards.
+    """
     gossip_lanes, link = _SHAPES[f, lanes > 1]
     return CoreConfig(
         f=f,

@@ -1,5 +1,8 @@
-"""Proofs about gateware, for all inputs and of any length, by property-directed reachability
-(Eén, Mishchenko and Brayton, 2011)."""
+"""Formal proofs that the gateware's assertions hold for all inputs and any number of clock cycles.
+
+The model checker ABC finds them by property-directed reachability (Eén, Mishchenko and Brayton,
+2011).
+"""
 
 import subprocess
 import tempfile

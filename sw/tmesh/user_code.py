@@ -48,7 +48,7 @@ def scan_imports(path: Path, package: str = "") -> Imports:
 
 
 def digest_bytes(data: bytes) -> str:
-    """Return the first 16 hexadecimal digits of the SHA-256."""
+    """Return a short hash of `data`: the first 16 hexadecimal digits of its SHA-256."""
     return hashlib.sha256(data).hexdigest()[:16]
 
 

@@ -43,8 +43,11 @@ class RoundedProduct(wiring.Component):
         super().__init__({"i": In(stream.Signature(operands)), "o": Out(stream.Signature(result))})
 
     def model(self, a: IntArray, b: IntArray, fine: bool) -> tuple[IntArray, BoolArray]:
-        """Return the rounded product (..., 2) of complex integers (..., 2), and its overflow
-        flag."""
+        """Compute the block's output in software: the rounded products a·b, and overflow flags.
+
+        `a`, `b` and the products are integer arrays (..., 2) of real and imaginary parts. Products
+        are rounded to Q(2, f), or with `fine` to Q(1, f+1).
+        """
         full = fixed.complex_multiply(a, b)
         shift, slack = (self.f - 1, fixed.SLACK) if fine else (self.f, 0)
         p, flag = clipped(rounded_shift(full, shift), self.f + 2, slack)

@@ -1,4 +1,8 @@
-"""A microcoded eigensolver on one CORDIC (arithmetic version 2): sequencer, input and output."""
+"""An eigensolver whose microcode runs on one CORDIC unit, for version 2 of the core's arithmetic.
+
+This module has the solver's program counter, and its input and output registers. The arithmetic is
+in `real_datapath`.
+"""
 
 import itertools
 from typing import Any
@@ -83,9 +87,10 @@ class RealLane(wiring.Component):
         return m
 
     def _sequence(self, m: Module, control: "_Control", rotation: Signal) -> Value:
-        """Add the microcode's program counter, and return the address of the next control word.
+        """Add the eigensolver's program counter, and return the address of the next microcode word.
 
-        The microcode runs in a loop. This also drives `rotation`, which counts the loop's passes.
+        The microcode runs in a loop. Each time the loop restarts, this logic increments the
+        register `rotation`, which the datapath adds to its memory addresses.
         """
         starts = [0, *itertools.accumulate(program.interval for program in self._programs)]
         address, following = (Signal(range(starts[-1])) for _ in range(2))
@@ -131,12 +136,13 @@ class RealLane(wiring.Component):
                 m.d.sync += [is_loading.eq(0), is_free.eq(1)]
 
     def _follow_matrices(self, m: Module, control: "_Control", row: Any) -> None:
-        """Track the matrices inside the eigensolver, and pause its datapath when necessary.
+        """Track the matrices inside the eigensolver, and pause the solver when it cannot advance.
 
-        The pause lowers the clock enable ``control.tick``. It lasts while an iterative CORDIC is
-        busy, or while a new result would overwrite an unread one in the output register.
+        The solver pauses while its CORDIC unit is still busy with a multi-cycle operation. It also
+        pauses while a new result would overwrite an unread one in the output register. To pause,
+        this logic lowers the clock enable ``control.tick``.
 
-        row: the current control word of the solver's microcode.
+        row: the microcode word that the solver is executing.
         """
         ages = [program.claim // program.interval for program in self._programs]
         valid, carry = Signal(max(ages) + 1), Value.cast(control.command.carry)

@@ -22,10 +22,11 @@ class SpectraPort(wiring.Component):
 
     It unpacks the packet's matrices for the eigensolver, and appends the results to the reply. The
     results are buffered until the packet ends, because the reply must begin by saying whether the
-    packet had the right length. If it had not, they are discarded. The next command may start while
-    the results are being sent.
+    packet had the right length. After a wrong length, the results are discarded. The next command
+    may start while the results are being sent.
 
-    A matrix takes one cycle for each of its words, plus one. Replies are delayed by one cycle.
+    Reading a matrix takes one cycle for each of its words, plus one. The replies to all commands
+    pass through this unit, which delays them by one cycle.
 
     Parameters
     ----------
@@ -34,12 +35,13 @@ class SpectraPort(wiring.Component):
 
     Members
     -------
-    start: ``{last, valid: 1}``. A body of ``last + 1`` matrices begins. Not allowed while `busy`.
+    start: ``{last, valid: 1}``. Announces ``last + 1`` matrices. Not allowed while `busy`.
     busy: High from the cycle after `start` until `o_verdict` is taken.
-    i: Stream of the body's words. All words up to the end of the packet are taken.
-    o_matrices: Stream to the eigensolver, 16 × signed(f+2) in the order of
-       `tmesh.isa.spectra.TRIANGLE`.
-    i_results: Stream from the eigensolver, ``{numbers: 5 × signed(f+2), saturated: 1}``.
+    i: Stream of the words of the packet's body. It is read to the end, whatever its length.
+    o_matrices: Stream to the eigensolver. A Hermitian 4×4 matrix is 16 × signed(f+2), in the order
+       of `tmesh.isa.spectra.TRIANGLE`.
+    i_results: Stream from the eigensolver, ``{numbers: 5 × signed(f+2), saturated: 1}``. The
+       numbers are four eigenvalues and the entropy.
     o_verdict: Stream of ``{whole: 1, saturated: 1}``: whether the packet had the right length, and
        whether any result saturated. The engine's next reply must be the one to this packet.
     queued: High for one cycle when the engine issues a reply. Not allowed while `busy`.

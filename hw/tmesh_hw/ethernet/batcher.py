@@ -1,4 +1,4 @@
-"""The size of the next datagram, and when it is worth sending."""
+"""Gateware that collects reply words into UDP datagrams, and decides when to send each one."""
 
 from typing import Any
 

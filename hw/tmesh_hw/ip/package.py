@@ -1,4 +1,7 @@
-"""`tmesh verilog`: the engine as a design for other systems, and its tables."""
+"""`tmesh verilog`: exports the engine as Verilog with AXI ports, for use in other designs.
+
+The module also builds Markdown tables of the engine's parameters, ports and registers.
+"""
 
 import dataclasses
 import hashlib
@@ -19,9 +22,9 @@ from tmesh_hw.microcode import MicrocodedEngine
 
 
 def module_name(config: str | CoreConfig) -> str:
-    """Return the module and file name of a configuration.
+    """Return the default name of the exported Verilog module, and of its file, for `config`.
 
-    Each configuration has a different name, so that several can be parts of one design.
+    Each core configuration gets a different name, so that one design can include several of them.
     """
     if isinstance(config, CoreConfig):
         names = [name for name, named in CONFIGS.items() if named == config]

@@ -42,9 +42,8 @@ class FrameReceiver(wiring.Component):
     -------
     i: stream of bytes, always ready
     o: stream of data words, without back pressure
-    header: the current frame's header, valid with its words and at its end. Its field `position`
-       counts along: it is the sequence number of the word at `o`, and finally that of the next
-       word.
+    header: the current frame's header, valid while its words are output and at its end. Its field
+       `position` is the sequence number of the word at `o`, and is incremented after each word.
     good, bad: one-cycle pulses at the end of a valid or a damaged frame; an empty frame gives
        neither
     """
@@ -104,5 +103,8 @@ class FrameReceiver(wiring.Component):
 
 
 def fits(header: data.View, link: int) -> Value:
-    """Return whether a frame's header has this protocol version and words of `link` bits."""
+    """Return a bit that is high if a received frame's header is compatible with this gateware.
+
+    The header must name the gateware's protocol version, and a word size of `link` bits.
+    """
     return (header.version == frames.VERSION) & (header.link == Const(frames.link_code(link), 2))

@@ -20,9 +20,10 @@ WRITE: dict[str, Any] = {"access": Access.WRITE_NEXT}
 
 
 def reading(at: int) -> dict[str, Any]:
-    """Return the keyword arguments that add a memory read to an instruction in `Assembler.emit`.
+    """Return keyword arguments for `Assembler.emit` that make an instruction also read a variable.
 
-    The instruction then also reads the microcode variable at `Page` offset `at`.
+    `at` is the variable's offset in the microcode's memory area for variables. The enumeration
+    `Page` lists these offsets.
     """
     return {"access": Access.READ_AT, "at": at}
 
@@ -69,9 +70,10 @@ class Macros:
         p.write(at + 1)
 
     def _body(self, n: int) -> int:
-        """Return where the microcode assembles the `n`-th integer of a reply's body.
+        """Return the offset of the microcode variable that holds integer `n` of a reply's body.
 
-        The result is an offset in the memory area for variables, like those in `Page`.
+        The microcode builds each reply in its memory area for variables. The offset counts 16-bit
+        words from the start of that area.
         """
         return Page.BODY + layout.INTEGER * n
 
@@ -117,11 +119,11 @@ class Macros:
             p.emit(**WRITE)
 
     def _command(self, *commands: Command) -> None:
-        """Emit the start of the routine that executes `commands`: labels and checks of the packet.
+        """Emit the start of a microcode routine: a jump label for each command, and packet checks.
 
         The emitted code refuses a packet with an invalid argument, or with a missing or unexpected
-        body. All `commands` share these checks, so they must agree in their kind of argument and in
-        having a body.
+        body. All `commands` share this code, so they must take the same kind of argument. Either
+        all of them or none must have a body.
 
         If the argument names an agent, the code leaves the address of that agent's state in the
         accumulator. Otherwise the accumulator is undefined.

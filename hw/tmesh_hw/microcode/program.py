@@ -1,4 +1,4 @@
-"""The program of the microcoded engine."""
+"""Builds the complete microcode with which the microcoded engine executes command packets."""
 
 from tmesh.config import CoreConfig
 from tmesh.errors import InvalidInput

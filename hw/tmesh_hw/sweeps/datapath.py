@@ -16,8 +16,8 @@ from tmesh_hw.sweeps.traced_mac import TracedMac
 class SweepDatapath(wiring.Component):
     """The gossip pipeline, which applies a mesh link's 4×4 unitary to its two agents' qubits.
 
-    Each agent has three qubits, one per axis. A link thus takes three steps, each on one qubit of
-    each agent.
+    Each agent holds three qubits, one for each axis of the swarm's common coordinate frame. A link
+    thus takes three steps, each of which mixes the two agents' qubits for one axis.
 
     Parameters
     ----------
@@ -25,8 +25,8 @@ class SweepDatapath(wiring.Component):
 
     Members
     -------
-    link: the numbers that define the unitary, see `ScaledExchange`. They must arrive `lead` cycles
-       before the link's first qubit.
+    link: the link's rotation and the strength of the mixing, from which `ScaledExchange` computes
+       the unitary. They must arrive `lead` cycles before the link's first qubit.
     i: qubits. A step's two qubits come in consecutive cycles, and a step starts every four cycles.
     o: the updated qubits, see `TangentNormalise`; each leaves `latency` cycles after it entered
     """

@@ -84,12 +84,14 @@ class TangentNormalise(wiring.Component):
         return m
 
     def _split_gain(self, m: Module, weight: Value) -> tuple[Value, Value, Value]:
-        """Add logic that approximates 1/`weight`, where `weight` is a trace close to 1.
+        """Add logic that approximates 1/`weight` without a divider, for a trace `weight` near 1.
 
-        The scaled reciprocal is a power of two plus a small correction, so no divider is needed.
-        Returns three signals: whether `weight` is below 1, the correction, and whether `weight` is
-        too far from 1 for this approximation. The correction is valid one cycle after the two
-        flags.
+        In fixed point, that reciprocal is a power of two plus a small correction. Returns three
+        signals:
+
+        - A flag that `weight` is below 1, which selects the power of two.
+        - The correction, which is valid one cycle later than the flags.
+        - A flag that `weight` is too far from 1 for this approximation.
         """
         f = self.f
         # `fixed.normalise` doubles a weight below 1, and truncates the result to an integer p. Its

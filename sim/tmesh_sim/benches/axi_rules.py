@@ -37,7 +37,11 @@ async def count_waits(dut: Any, clocks: Counter[str]) -> None:
 
 
 def write_waits(clocks: Counter[str]) -> None:
-    """Save a bench's counts of stalled clocks as JSON beside its vectors, for the bench runner."""
+    """Save how many clock cycles the design's AXI input and output streams were stalled.
+
+    The counts in `clocks` go to a JSON file next to the test vectors. The program that started the
+    simulation reads them from there.
+    """
     counts = {name: clocks[name] for name in ("waited", "blocked")}
     Path(os.environ["TMESH_VECTORS"]).with_name(WAITS).write_text(json.dumps(counts), "utf-8")
 

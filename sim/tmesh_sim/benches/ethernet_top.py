@@ -27,9 +27,9 @@ PORTS = ["clk", "rst", "delayed_tx_clk", *udp_core.PINS]
 class EthernetLoopback(wiring.Component):
     """A test design that receives words from the host over UDP, and echoes them.
 
-    Its ports are the pins to the Ethernet PHY chip, and an input `delayed_tx_clk` that no logic
-    reads. The bench drives it with a delayed copy of the transmit clock, and samples the output
-    pins on that.
+    Its ports are the pins to the Ethernet PHY chip, and one input, `delayed_tx_clk`, that exists
+    only for the test bench. The bench drives that input with a delayed copy of the transmit clock,
+    and samples the output pins at its edges.
     """
 
     def __init__(self) -> None:

@@ -56,7 +56,10 @@ class Colluder(SectionAgent):
     def open_with_lie(
         self, slot: Slot, true: Evidence | None, false: Evidence | None
     ) -> list[SectionEffect]:
-        """Open a slot with the `false` evidence if this attack lies, else with the `true` one."""
+        """Sign and send this Byzantine agent's opening for `slot`.
+
+        The opening reports the evidence `false` if the attack's flag `lies` is set, else `true`.
+        """
         self.false_reports[slot] = encode_evidence(false, self.me)
         return self.open(slot, false if self.lies else true)
 
@@ -214,9 +217,9 @@ class SelectiveOpener(FalseWitness):
 class Censor(LateOpener):
     """An attacker that tries to keep honest evidence out of the result.
 
-    It reveals its opening late, so that honest sections differ and epoch 1 fails. In later epochs,
-    agents take turns to propose a section. This agent's proposal omits f honest openings, where f
-    is the fault bound.
+    It reveals its opening late, so that honest agents hold different sections and epoch 1 gives no
+    certificate. In later epochs, agents take turns to propose a section. This attacker's proposal
+    omits as many honest openings as the swarm tolerates Byzantine agents.
     """
 
     def forge(self, to: int, slot: Slot, item: Item) -> bytes | None:

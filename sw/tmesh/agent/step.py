@@ -66,7 +66,10 @@ class PlaceRules:
         return self.tree.outcome(statement.opinions, self.rules) is not None
 
     def in_range(self, statement: Statement) -> bool:
-        """Tell whether a statement's opinions are within ±1, as a device requires."""
+        """Tell whether all of a statement's opinions lie between −1 and 1.
+
+        The core, which computes updates from them, accepts no other values.
+        """
         return max(map(abs, statement.opinions.z)) <= self.rules.one
 
     def opening_fault(self, statement: Statement) -> str | None:
@@ -130,10 +133,11 @@ class PlaceRules:
     def claims(
         self, statement: Statement, cited: Sequence[Statement]
     ) -> tuple[list[Work], list[int]]:
-        """Prepare an audit: return the inputs of a statement's updates, and its claimed results.
+        """Return two lists for an audit of `statement`: updates to recompute, and claimed results.
 
-        `cited` has the statements that it cites. Both lists have one entry per opinion that had not
-        yet settled.
+        Each opinion that had not yet settled has an entry in both lists. The first list holds the
+        inputs of that opinion's update, taken from the `cited` statements. The second holds the
+        result that `statement` claims.
         """
         before, *heard = (tossed(citation.opinions, statement.toss) for citation in cited)
         works = updates(before, heard, statement.opinions.amplified, self.rules)
@@ -144,12 +148,13 @@ class PlaceRules:
     def amplified(self, before: int, seen: Frontier, count: int) -> int:
         """Return a bitmask of the opinions that an author amplifies in round number `count`.
 
-        `before` is the previous round's bitmask, and its opinions stay amplified. `seen` is the
-        result of the author's frontier test: a set of authors, and the signs on which they agree.
+        Opinions in `before`, the previous round's bitmask, stay amplified. `seen` is the result of
+        the author's frontier test: the agents whose opinions it compared, and the signs that they
+        share.
 
-        If these authors are a quorum, each opinion with an agreed sign is added. An epoch allows
-        only a limited number of rounds of plain averaging. From that limit on, a quorum suffices to
-        add all opinions, even without agreement.
+        If these agents are a quorum, the author also amplifies each opinion whose sign they share.
+        Once the epoch's rounds for averaging are used up, a quorum makes it amplify all opinions,
+        even those without a shared sign.
         """
         if seen.present.bit_count() >= self.decision.quorum:
             limit = self.rules.limit(self.place.epoch)
@@ -159,12 +164,14 @@ class PlaceRules:
         return before
 
     def caught(self, cited: Sequence[Statement], sight: Sight, count: int) -> int:
-        """Return a bitmask of the opinions to amplify in round `count`, at audit level `sampled`.
+        """Return a bitmask of the opinions that a statement amplifies, at audit level `sampled`.
 
-        A new statement amplifies the opinions that pass the frontier test on `sight`, its summary
-        of earlier rounds. It also catches up with the `cited` statements: an opinion that passed
-        the test in one of them is amplified too. That is safe, because the cited author's test
-        included the opinion of the new statement's author.
+        The statement belongs to round `count`, and cites the statements `cited`. An opinion is
+        amplified if its author amplified it before, or if it passes the frontier test on `sight`,
+        the statement's summary of earlier rounds.
+
+        An opinion that passed the test in a cited statement is amplified too. That is safe, because
+        that test already covered the new statement's author.
         """
         amplified = self.amplified(cited[0].opinions.amplified, self.frontier(sight), count)
         limit = self.rules.limit(self.place.epoch)
@@ -191,15 +198,14 @@ class PlaceRules:
 
 
 def _level(statement: Statement, back: int, late: int) -> Level:
-    """Summarise one earlier round for the frontier test of an author that cites `statement`.
+    """Return the part of a new statement's *sight* that one cited `statement` gives for one round.
 
-    That round lies `back` rounds before the author's previous round. The summary covers the
-    statements of that round on which `statement` depends. It has their authors, and each opinion's
-    minimum and maximum.
+    A sight summarises the earlier statements on which a new one depends, for the frontier test. For
+    each round, it has their authors and each opinion's minimum and maximum.
 
-    `late` is the number of rounds by which `statement` is older than the author's previous round.
-    It is above 0 if an agent has settled and stopped, so that others keep citing its last
-    statement. For `back` ≤ `late`, the summary covers only `statement` itself.
+    For a new statement of round n, this function covers round n − 1 − `back`. The cited `statement`
+    belongs to round n − 1 − `late`. `late` is 0 unless the cited author has settled and stopped
+    making statements. Its last statement then stands for all later rounds too.
     """
     if late < back <= late + len(statement.sight):
         return statement.sight[back - late - 1]

@@ -200,9 +200,10 @@ def check_run_count(count: int) -> None:
 
 
 def _list_within_limit(name: str, values: Iterable[T]) -> list[T]:
-    """List a possibly endless iterable, or raise `InvalidInput` beyond `MAX_RUNS` values.
+    """Collect a campaign's seeds or parameter sets, `values`, into a list.
 
-    A generator's dicts are copied, since it may yield the same dict again and again.
+    Raises `InvalidInput` if there are more than `MAX_RUNS`, so an endless generator cannot hang the
+    caller. Dicts from a generator are copied, because it may modify and yield the same dict again.
     """
     head = itertools.islice(values, MAX_RUNS + 1)
     taken = list(head if isinstance(values, Sized) else map(_copy_dict, head))

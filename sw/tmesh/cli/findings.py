@@ -10,9 +10,10 @@ from tmesh_hw.tools import tool
 
 @dataclasses.dataclass(frozen=True)
 class Finding:
-    """One prerequisite: its path or version if `found`, and the `remedy` that installs it.
+    """The result of looking for one program or Python package that T-MESH needs.
 
-    A tool that only a few targets need is not `required`.
+    `found` is its path or version, or None if it is missing. `remedy` tells the user how to install
+    it. `required` is False for a tool that only a few make targets need.
     """
 
     name: str

@@ -95,7 +95,10 @@ def read_keys(source: str) -> KeySet:
 
 
 def _read_start(path: Path) -> bytes:
-    """Read a file's first bytes, which name its format. A pipe is left unread, and gives b""."""
+    """Return a file's first bytes, from which the caller recognises its format.
+
+    Returns no bytes for anything but a regular file, because reading a pipe would consume its data.
+    """
     if not path.is_file():
         return b""
     with named(path), path.open("rb") as file:

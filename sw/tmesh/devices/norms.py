@@ -1,8 +1,8 @@
-"""Fast norms of many small matrices, to validate a device's operands.
+"""Fast norms of many small matrices, to check that a device's operands are not too large.
 
-Computing a spectral norm with LAPACK takes longer than the core's operation itself. Cheap upper
-bounds therefore accept most operands. LAPACK runs only for matrices that exceed a limit, or come
-within `MARGIN` of it.
+Computing a spectral norm with LAPACK takes longer than the core's operation itself. Most operands
+are therefore accepted by a cheap upper bound on their norm. LAPACK runs only for matrices whose
+norm is above the allowed limit, or very close to it.
 """
 
 import numpy as np

@@ -27,10 +27,11 @@ _SINGLE_VOTES = {"rules": {}, "stand_in": False}
 
 
 class Costs(NamedTuple):
-    """Processor seconds of an Ed25519 check, a BLS pairing check and a BLS signature.
+    """The processor seconds of three signature operations, for estimating an agent's load.
 
-    The simulator skips or caches these operations, so they are added to its measured processor
-    time.
+    They are checking an Ed25519 signature, checking a BLS pairing, and making a BLS signature. The
+    simulator skips or caches these operations, so the radio benchmark adds their cost to the
+    processor time that it measures.
     """
 
     check: float

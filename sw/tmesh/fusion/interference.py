@@ -27,9 +27,10 @@ from tmesh.numeric import BoolArray, IntArray
 
 @runtime_checkable
 class FramesValue(Protocol):
-    """The result of fusing frames, as far as needed to rotate evidence into the common frame.
+    """The interface of an agreed common frame: it gives each agent's rotation, and a digest.
 
-    This structural type stands in for `tmesh.fusion.Value`, whose import here would be circular.
+    Directions and attitudes use it to rotate an agent's evidence into the common frame. It stands
+    in for the class `tmesh.fusion.Value`, whose import here would be circular.
     """
 
     @property
@@ -42,10 +43,10 @@ class FramesValue(Protocol):
 
 
 def check_frames(frames: object) -> FramesValue:
-    """Check a user's argument `frames`, and return the fused frames that it holds.
+    """Check the argument `frames` by which a user names an agreed common frame; return its value.
 
-    It must be a `Value` of the kind "frames", or a certificate or `fuse` result with such a value.
-    Raises `InvalidInput` otherwise.
+    The argument must be a `Value` of the kind "frames", or a certificate or a result of `fuse` that
+    holds such a value. Raises `InvalidInput` otherwise.
     """
     frames = getattr(frames, "verdict", frames)  # a certificate, or the result of `fuse`
     if not isinstance(frames, FramesValue):
@@ -66,9 +67,11 @@ class Mean:
 
 
 class PureStateKind(Kind[EvidenceT, Ray, Mean]):
-    """Base class of the kinds direction and attitude, which fuse unit vectors as pure states.
+    """The base class for fusing directions or attitudes, by averaging them as density matrices.
 
-    Subclasses supply the geometry, on unit vectors (m, k) in `tmesh.golden.quaternions`' format.
+    A direction is a unit vector with k = 3 components, and an attitude a unit quaternion with k =
+    4. Subclasses supply the geometry: conversions, closeness and rotation. They work on fixed-point
+    arrays (m, k) with `tmesh.golden.quaternions.BITS` fraction bits.
     """
 
     components: ClassVar[int]  #: k

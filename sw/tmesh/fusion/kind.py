@@ -109,12 +109,18 @@ class Kind(abc.ABC, Generic[EvidenceT, ReadingT, AnswerT]):
         return len(testimony.readings) > 2 * testimony.faults
 
     def is_contested(self, answer: AnswerT) -> bool:
-        """Return whether contradictory links were pruned to reach the answer; False by default."""
+        """Return whether fusion had to discard mesh links whose measurements contradict the others.
+
+        That happens only when fusing frames, so the default is False.
+        """
         return False
 
     @abc.abstractmethod
     def encode_answer(self, answer: AnswerT) -> bytes:
-        """Encode a fused answer as bytes; `Value` prepends a header to form its encoding."""
+        """Encode a fused answer as bytes.
+
+        The caller, `Value`, adds a header to these bytes before it stores or sends them.
+        """
 
     @abc.abstractmethod
     def read_answer(self, reader: Reader) -> AnswerT:

@@ -17,12 +17,15 @@ ENTROPY_FLOOR = 66
 
 
 def to_complex(real: IntArray) -> IntArray:
-    """Append a last axis with zero imaginary parts."""
+    """Convert a real array (...) to a complex one (..., 2) of real and zero imaginary parts."""
     return np.stack([real, np.zeros_like(real)], axis=-1)
 
 
 def to_qubits(vectors: IntArray, f: int) -> IntArray:
-    """Return (I + r · σ)/2, (..., 2, 2, 2) with f fraction bits, for Bloch vectors r (..., 3)."""
+    """Convert Bloch vectors (..., 3) to their 2×2 density matrices, with `f` fraction bits.
+
+    The result has the shape (..., 2, 2, 2), with real and imaginary parts on the last axis.
+    """
     x, y, z = np.moveaxis(round_shift(vectors, quaternions.BITS + 1 - f), -1, 0)
     half, zero = 1 << (f - 1), np.zeros_like(x)
     entries = [half + z, zero, x, -y, x, y, half - z, zero]
@@ -39,7 +42,10 @@ def to_projectors(rotations: IntArray, f: int) -> IntArray:
 
 
 def to_directions(kets: IntArray) -> IntArray:
-    """Return the unit Bloch vectors (m, 3) of state vectors (m, 2, 2) in Q(2, f)."""
+    """Convert m qubit state vectors to directions: their unit Bloch vectors (m, 3).
+
+    `kets` (m, 2, 2) has two amplitudes for each state, as real and imaginary parts in Q(2, f).
+    """
     up, down = kets[:, 0], kets[:, 1]
     x, y = fixed.complex_multiply(down, up, conjugate=True).T
     z = round_shift(quaternions.dot(up, up) - quaternions.dot(down, down), 1)
@@ -58,11 +64,11 @@ def to_rotations(kets: IntArray) -> IntArray:
 
 @functools.lru_cache(maxsize=256)
 def compute_entropy_limit(tolerance: int, size: int, f: int) -> int:
-    """Return the entropy, in Q(2, f), below which averaged directions or attitudes agree.
+    """Return the entropy, in Q(2, f), below which directions or attitudes count as agreeing.
 
-    The entropy is that of their mean density matrix, which is `size`×`size`. The limit corresponds
-    to reports that scatter evenly around their mean, at half the angle `tolerance`. That angle is
-    in hundredths of a degree.
+    Fusion averages these reports as `size`×`size` density matrices, and the average's entropy grows
+    with their scatter. The limit is the entropy of reports that lie evenly around their mean, at
+    half the angle `tolerance` from it. `tolerance` is in hundredths of a degree.
     """
     # Each state has the weight sin²(tolerance/4) outside the dominant eigenvector, shared equally
     # among the other eigenvectors.

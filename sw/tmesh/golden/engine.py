@@ -140,8 +140,8 @@ class EngineModel:
     def _solve_spectra(self, count: int, body: Words) -> Status:
         """Execute SPECTRA: compute eigenvalues and entropy of the `count` matrices in `body`.
 
-        Each result carries a saturation flag, so the engine's counter of saturations does not
-        change.
+        An overflow is reported by a flag in that matrix's result. It does not increment the
+        engine's counter SATURATIONS.
         """
         config, numbers = self.config, len(spectra.TRIANGLE)
         if body.size != count * spectra.count_integers(numbers, config):

@@ -1,7 +1,7 @@
 """An integer model of the core's operations on Bloch vectors that end in a division.
 
-Each result is the exact quotient of a vector and a number, rounded once to Q(2, f). In the table,
-r, a and b are Bloch vectors, and ρ is the density matrix of r.
+Each operation divides a vector by a number, and rounds the exact quotient once to Q(2, f). In the
+table, r, a and b are Bloch vectors, and ρ is the density matrix of r.
 
 =================================  =======================
 operation                          numerator / denominator
@@ -12,9 +12,11 @@ any operator U with ‖U‖ ≤ 1        C_i(a, b) / C_0(a, b)
 a step of purifying, ρ²/Tr ρ²      2 r / (1 + |r|²)
 =================================  =======================
 
-C_i and C_0 are bilinear forms of U, from `tmesh.golden.pauli`. They give component i of the result,
-and the weight Tr U(a⊗b)U†. If a result's length exceeds 1 by e ≥ ½ LSB, a last step scales it by
-1 − e·2⁻ᶠ.
+Applying U to the states a and b gives the matrix U(a⊗b)U†. C_0 is its trace, and C_i is component i
+of the new Bloch vector before the division. Both are bilinear in a and b, see `tmesh.golden.pauli`.
+
+Rounding can leave a vector longer than 1. If the excess is e LSB, and e ≥ ½, a last step multiplies
+the vector by 1 − e·2⁻ᶠ.
 """
 
 import dataclasses
@@ -32,9 +34,9 @@ from tmesh.numeric import BoolArray, IntArray, round_shift, saturate
 class Fraction:
     """A batch of m Bloch vectors before their final division, as numerators and denominators.
 
-    Each vector is `numerator` (m, 3) over `denominator` (m,); multiplying by 2ᶠ gives its integers
-    in Q(2, f). `saturated` (m,) marks vectors whose calculation overflowed. `vanished` (m,) marks
-    denominators that were too small to divide by, and were replaced by the minimum, `least_weight`.
+    Vector i is ``numerator[i] / denominator[i]``, with the shapes (m, 3) and (m,). The mask
+    `saturated` (m,) marks vectors whose calculation overflowed. The mask `vanished` (m,) marks
+    denominators that were too small to divide by, and were raised to the minimum of 2⁻⁸.
     """
 
     numerator: IntArray
@@ -45,10 +47,10 @@ class Fraction:
 
 @dataclasses.dataclass(frozen=True)
 class Observation:
-    """The figures that `observe` computes for m states, all in LSB of Q(2, f).
+    """The eigenvalues, entropy, purity and diagonal of m qubit states, as integers in Q(2, f).
 
-    `eigenvalues` (m, 2) ascend, `entropy` is in nats, and `diagonal` is ρ₀₀, the probability of
-    outcome 0.
+    `eigenvalues` (m, 2) ascend, and `entropy` is in nats. `diagonal` is the first diagonal entry of
+    each density matrix: the probability that a measurement along z gives outcome 0.
     """
 
     eigenvalues: IntArray
@@ -100,14 +102,19 @@ def weigh(c: IntArray, own: IntArray, other: IntArray, f: int) -> Fraction:
 
 
 def least_weight(f: int) -> int:
-    """Return the smallest trace by which the core divides, 2⁻⁸, with 2f + 1 fraction bits."""
+    """Return the smallest denominator that the core accepts when it divides a state by its trace.
+
+    The value is 2⁻⁸, as a fixed-point integer with 2f + 1 fraction bits.
+    """
     return 1 << (2 * f + 1 - WEIGHT_BITS)
 
 
 def weight(fraction: Fraction, f: int) -> IntArray:
-    """Round the denominators of `fraction`, a result of the function `weigh`, to Q(2, f).
+    """Return the traces by which m states must be divided after an operator, (m,) in Q(2, f).
 
-    Each is a *weight*: the trace Tr U(a⊗b)U† after an operator U acts on two states a and b.
+    An operator U turns two states a and b into U(a⊗b)U†, whose trace is called the *weight*.
+    `fraction` comes from the function `weigh`, and holds these traces unrounded as its
+    denominators.
     """
     return saturate(round_shift(fraction.denominator, f + 1), f + 2)[0]
 
@@ -121,11 +128,11 @@ def visibility(fraction: Fraction, f: int) -> IntArray:
 
 
 def settle(fraction: Fraction, squarings: int, f: int) -> tuple[IntArray, BoolArray]:
-    """Turn undivided fractions into Bloch vectors, and purify them.
+    """Finish computing m Bloch vectors: divide the numerators in `fraction` by its denominators.
 
-    Purifying applies ρ → ρ²/Tr ρ² `squarings` times. A vector that ends up longer than 1 is
-    shortened. Returns the Bloch vectors (m, 3), of length at most 1 + 2 LSB, and their saturation
-    flags (m,).
+    Each state's density matrix ρ is then replaced by ρ²/Tr ρ², `squarings` times, which makes it
+    purer. A vector that ends up longer than 1 is shortened. Returns the vectors (m, 3), of length
+    at most 1 + 2 LSB, and a mask (m,) of those whose calculation overflowed.
     """
     r, saturated = quotient(fraction.numerator, fraction.denominator, f)
     for _ in range(squarings):
@@ -172,7 +179,10 @@ def outcome_entropy(r: IntArray, f: int) -> IntArray:
 
 
 def observe(r: IntArray, f: int) -> Observation:
-    """Compute the eigenvalues, entropy, purity and diagonal of Bloch vectors (m, 3)."""
+    """Compute the eigenvalues, entropy and purity of the states with Bloch vectors `r` (m, 3).
+
+    The result also has the first diagonal entry of each state's density matrix.
+    """
     extra = CordicFormat(f).fraction - f - 1
     square = np.sum(r * r, axis=1)
     length = square_root(square << (2 * extra))

@@ -16,30 +16,33 @@ from tmesh.numeric import BoolArray, IntArray, round_shift
 
 
 def count_window_bits(f: int) -> int:
-    """Return log₂ of the largest trace error, in LSB, that the sweep unit can normalise away.
+    """Return k such that the sweep unit can normalise a state whose trace is within 2ᵏ LSB of 1.
 
     The sweep unit is the hardware that mixes neighbours' qubits, and it has no divider. Instead of
-    dividing a state by its trace p, it multiplies by 2 − p. For p this close to 1, both factors
-    truncate to the same bits. An LSB is 2⁻ᶠ.
+    dividing a state by its trace p, it multiplies by 2 − p. Within this window, 2 − p and 1/p are
+    equal after truncation. An LSB is 2⁻ᶠ.
     """
     return (f - 6) // 2
 
 
 def fits_qubit(qubits: IntArray, f: int) -> bool:
-    """Tell whether the sweep unit can store `qubits` (..., 3), as `pack_qubits` returns them.
+    """Tell whether the memory of the gossip hardware can hold all of `qubits` (..., 3).
 
-    It can if all their numbers, read with `f` fraction bits, lie in [−1, 1).
+    A qubit's density matrix ρ is given as ρ₀₀ − ½, Re ρ₀₁ and Im ρ₀₁, with `f` fraction bits. Each
+    of these numbers must lie in [−1, 1).
     """
     return bool(np.all((qubits >= -(1 << f)) & (qubits < 1 << f)))
 
 
 def mark_skipped(exchange: IntArray, u: IntArray, a: IntArray, b: IntArray, f: int) -> BoolArray:
-    """Flag the pairs of qubits whose update the hardware's sweep unit skips as inexact.
+    """Flag the pairs of qubits that the gossip hardware skips, as it cannot update them exactly.
 
-    The unit applies a mesh link's 4×4 operator U = `u` to each pair of density matrices `a` and
-    `b`, each (m, 2, 2, 2). It leaves a pair unchanged if an intermediate value overflows, or if the
-    trace of U(a⊗b)U† is too far from 1. It skips all pairs if an entry of `exchange`, the swap
-    operator from which U was built, is too large.
+    For one mesh link, the hardware computes U(a⊗b)U† from the link's 4×4 operator U = `u`. `a` and
+    `b` each hold m density matrices, as complex integers (m, 2, 2, 2). A pair is skipped if an
+    intermediate value overflows, or if the result's trace is too far from 1.
+
+    `exchange` is the matrix that swaps the link's two qubits, from which U was built. If it holds a
+    value of 1.5 or more, all pairs are skipped.
     """
     products = fixed.complex_multiply(a[:, :, None, :, None], b[:, None, :, None, :])
     k = round_shift(products.reshape(-1, 4, 4, 2), f - 1)

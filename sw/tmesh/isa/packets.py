@@ -66,10 +66,10 @@ SATURATED = 1
 
 
 class Status(Described):
-    """The status in a reply.
+    """The status code in the engine's reply to a command.
 
-    A command that fails changes nothing, except that GOSSIP executes the bundles before the bad
-    one.
+    A command that fails changes nothing. The exception is GOSSIP, whose packet holds a series of
+    bundles: those before the first invalid bundle are still executed.
     """
 
     OK = 0, "done"
@@ -124,5 +124,8 @@ def fields(layout: dict[str, int], bits: int) -> dict[str, int]:
 
 
 def place(address: Any) -> tuple[Any, Any]:
-    """Split a state's address, an integer, array or Amaranth signal, into its row and its bank."""
+    """Split the address of an agent's state in the engine's memory into its row and its bank.
+
+    `address` may be an integer, a NumPy array or an Amaranth signal.
+    """
     return address & ((1 << ROW_BITS) - 1), address >> ROW_BITS

@@ -79,14 +79,17 @@ class Event:
 
     @cached_property
     def body(self) -> bytes:
-        """The bytes that are signed: deterministic CBOR (RFC 8949, 4.2.1)."""
+        """The bytes that the event's author signs: its fields in deterministic CBOR.
+
+        RFC 8949, section 4.2.1, defines that encoding.
+        """
         fields = [DOMAIN, self.author, self.seq, int(self.kind), self.decision, self.previous]
         fields += [[list(parent) for parent in self.parents], self.payload]
         return cbor2.dumps(fields, canonical=True)
 
     @cached_property
     def id(self) -> bytes:
-        """SHA-256 of the body, 32 bytes."""
+        """The event's 32-byte identifier: the SHA-256 of its fields without the signatures."""
         return hashlib.sha256(self.body).digest()
 
     @property
@@ -96,7 +99,10 @@ class Event:
 
     @cached_property
     def cited(self) -> tuple[Reference, ...]:
-        """References to all direct causes: the author's previous event, if any, then `parents`."""
+        """References to the events that this event cites.
+
+        The author's previous event, if any, comes first. Other authors' events, `parents`, follow.
+        """
         own = (Reference(self.author, self.seq - 1, self.previous),) if self.seq else ()
         return own + self.parents
 
@@ -116,7 +122,10 @@ class Event:
 
     @cached_property
     def encoded(self) -> bytes:
-        """The wire form: body, signature and witnesses. Raises `InvalidEvent` if it is unsigned."""
+        """The event as bytes to send or store, with its author's and any co-signers' signatures.
+
+        Raises `InvalidEvent` if the author has not signed it.
+        """
         if not self.signature:
             raise InvalidEvent(f"event {self.seq} of agent {self.author} is not signed")
         return self._encode_with(self.signature)

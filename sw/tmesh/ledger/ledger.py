@@ -154,11 +154,13 @@ class Ledger:
         used: Iterable[Event] = (),
         payload: bytes = b"",
     ) -> Event:
-        """Create, sign, append and return the next event in the signer's chain.
+        """Create, sign, append and return the signer's next event.
 
-        The event cites the events in `used`, which may be in any order. With a journal, it is safe
-        to send once this returns. Raises like `append`, and `InvalidInput` if the ledger lacks a
-        used event.
+        The new event cites the events in `used`, which may be in any order. If the ledger has a
+        journal, the event is on disk when this returns, so the caller may send it at once.
+
+        Raises `InvalidInput` if the ledger lacks an event in `used`, and otherwise the same errors
+        as `append`.
         """
         parents = {event.reference for event in used if event.author != signer.author}
         for parent in parents:
@@ -251,13 +253,17 @@ class Ledger:
     def prune(self, floors: Mapping[int, int], keep: Iterable[bytes] = ()) -> int:
         """Drop old events to save space, and return how many were dropped.
 
-        `floors` gives, by author, the lowest sequence number to keep. A floor can only rise, and
-        the ledger must hold the event with that number. Events that prove an equivocation are kept.
-        So are the events whose ids are in `keep`, which each later call must list again. The
-        journal is rewritten with the remaining events.
+        `floors` gives each author's *floor*: the lowest sequence number to keep. A floor can only
+        rise, and the ledger must hold the event with that number. The journal is rewritten with the
+        remaining events.
+
+        Two kinds of events survive below a floor. The first are pairs that prove an equivocation,
+        in which an author signed two events with one number. The second are the events whose ids
+        are in `keep`, which each later call must list again.
 
         Afterwards, the ledger treats every event below a floor as already received. New events may
-        therefore cite it, it is never admitted again, and a new equivocation there goes undetected.
+        cite such an event, but it is never admitted again. New equivocations below a floor thus go
+        undetected.
 
         Raises `InvalidInput` if the event at a new floor is missing, and `FileError` if the journal
         cannot be rewritten. In both cases, nothing is dropped.
@@ -295,10 +301,10 @@ class Ledger:
 
     @property
     def surplus(self) -> list[Event]:
-        """The events held back because their author already has two with that sequence number.
+        """The buffered events whose author already has two events with the same sequence number.
 
-        Two suffice to prove equivocation, so a further one is admitted only if another author cites
-        it. Until then it is kept, and need not be fetched again.
+        Two such events prove that the author lies, so the ledger admits a third only if another
+        author cites it. Until then the third stays in the buffer, so that it is not fetched again.
         """
         return [event for event in self._waiting if self._waiting.complete(event.id)]
 
@@ -413,11 +419,12 @@ class Ledger:
     def _has_valid_citations(self, current: Event, event: Event, get: Get) -> bool:
         """Return whether `current` gives the right author and number for each event that it cites.
 
-        This is part of admitting `event`: `current` is either that event or a buffered ancestor.
-        `get` looks up cited events by id, and unknown ones are skipped.
+        The ledger calls this before it admits `event`. `current` is either `event` itself, or a
+        buffered event on which `event` depends. `get` looks up a cited event by its id, and
+        citations of unknown events are not checked.
 
-        An invalid `current` is dropped from the buffer. If it is `event` itself, `InvalidEvent` is
-        raised instead of returning False.
+        If the check fails, `current` is dropped from the buffer of waiting events. If `current` is
+        `event`, the method then raises `InvalidEvent` instead of returning False.
         """
         try:
             _check_citations(current, get)

@@ -13,13 +13,14 @@ from tmesh.network.topology import Mesh
 
 
 class RadioNetwork(Network):
-    """A simulated network whose broadcasts share one radio channel, the attribute `radio`.
+    """A simulated network in which all agents broadcast on one shared radio channel.
 
-    A frame enters the sender's queue `channel.minimum` seconds after its agent sent it. Agents on
-    different sides of a partition neither hear nor disturb each other.
+    The attribute `radio` simulates that channel. A frame enters its radio's queue after a fixed
+    delay of `channel.minimum` seconds. Agents on different sides of a partition neither hear nor
+    disturb each other.
 
-    `delivery` has the measured share of frames that arrive, by (sender, receiver). If such a pair
-    is not a link of the mesh, it becomes a one-way link.
+    `delivery` optionally maps (sender, receiver) to the measured share of frames that arrive. If
+    the mesh has no link for such a pair, a one-way link is added.
     """
 
     def __init__(
@@ -68,9 +69,10 @@ class RadioNetwork(Network):
         return arrived
 
     def _describe_links(self) -> tuple[float, list[dict[int, int]]]:
-        """Return a value that changes whenever the links between radios must be rebuilt.
+        """Return a value to compare with an earlier one, to detect changes of the radio links.
 
-        It holds the time at which the mesh last changed, and the sides of each active partition.
+        It holds the time of the mesh's last change, and which side each agent is on in each active
+        partition.
         """
         now = self.now
         return self.moved, [

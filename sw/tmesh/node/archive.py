@@ -23,13 +23,15 @@ OPENING_PATIENCE = 30.0
 class Archive(Mapping[bytes, Certificate]):
     """A node's final certificates, as a mapping that is stored in an SQLite file, oldest first.
 
-    A key is the id of a slot, or of a decision of *rounds*. Certificates are read from disk on
-    demand. A new one reaches the disk with the next `write`; until then, the agent's votes in the
-    journal protect its value. All calls raise `FileError` if the file cannot be used.
+    A key identifies a slot, or a decision of *rounds*. Certificates are read from disk on demand.
+    All calls raise `FileError` if the file cannot be used.
 
-    With a `swarm`, each certificate is verified when it is read, and a damaged one raises
-    `InvalidCertificate`. Its key stays, so that the agent never votes in that slot again. Another
-    node's copy then replaces it.
+    A new certificate reaches the disk only with the next `write`. A crash before then cannot change
+    the decided value, because the agent's votes are already on disk in its journal.
+
+    If `swarm` is given, each certificate is verified when it is read, and a damaged one raises
+    `InvalidCertificate`. Its key stays in the mapping, so that the agent never votes in that slot
+    again. An intact copy from another node can replace it later.
     """
 
     def __init__(self, path: Path, swarm: Swarm | None = None) -> None:
@@ -102,7 +104,7 @@ class Archive(Mapping[bytes, Certificate]):
         return [key for key, _ in rows]
 
     def lacks(self, key: bytes) -> bool:
-        """Return whether the certificate with a key is missing or known to be damaged."""
+        """Return whether the certificate stored under `key` is missing or known to be damaged."""
         return key not in self._keys or key in self._damaged
 
     def is_final(self, slot: Slot) -> bool:
@@ -110,21 +112,22 @@ class Archive(Mapping[bytes, Certificate]):
         return slot.id in self._keys or slot.id in self._rounds_keys
 
     def find(self, slot: Slot) -> list[Certificate]:
-        """Return the undamaged certificates of a slot.
+        """Return a list of the undamaged certificates of a slot.
 
-        A slot has at most one certificate of the protocol *sections*. Without that one, return the
-        slot's certificates of *rounds*, of which there can be several.
+        If the protocol *sections* decided the slot, only that one certificate is considered.
+        Otherwise the list has the slot's certificates from the older protocol *rounds*, which can
+        issue several for one slot.
         """
         keys = [slot.id] if slot.id in self._keys else self._rounds_keys.get(slot.id, ())
         return list(filter(None, map(self.read_intact, keys)))
 
     def find_frames(self, digest: bytes) -> ValueCertificate | None:
-        """Return the newest certificate of the kind frames whose value has `digest`, or None."""
+        """Return the newest certificate of a common frame whose value has `digest`, or None."""
         certificate = self.read_intact(self._frames_keys.get(digest, b""))
         return certificate if isinstance(certificate, ValueCertificate) else None
 
     def read_intact(self, key: bytes) -> Certificate | None:
-        """Return the certificate with a key, or None if it is missing or damaged."""
+        """Return the certificate stored under `key`, or None if it is missing or damaged."""
         try:
             return self.get(key)
         except InvalidCertificate:
@@ -203,9 +206,10 @@ class Archive(Mapping[bytes, Certificate]):
             self._frames_keys[certificate.verdict.digest] = key
 
     def _index_row(self, key: bytes, data: bytes) -> None:
-        """Add a row of the database to the in-memory index, or mark it as damaged.
+        """Add a stored certificate to the in-memory index, or mark its `key` as damaged.
 
-        To keep the start quick, signatures are normally verified later, when a certificate is read.
+        `data` is the encoded certificate. So that the archive opens quickly, signatures are
+        normally verified later, when the certificate is read.
         """
         try:
             certificate = Certificate.decode(data)
@@ -222,8 +226,8 @@ class Archive(Mapping[bytes, Certificate]):
     def _has_true_deciders(self, certificate: Certificate) -> bool:
         """Return whether a certificate names the right voters and fault bound for its slot.
 
-        They must match the swarm's current genesis or an earlier one. The check is needed because
-        earlier releases archived certificates without it.
+        They must match the swarm's current genesis or an earlier one. Earlier releases of T-MESH
+        did not check this before they archived a certificate.
         """
         geneses = self._swarm.geneses if self._swarm else ()
         return not geneses or any(names_deciders_of(certificate, genesis) for genesis in geneses)

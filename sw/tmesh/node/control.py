@@ -1,6 +1,7 @@
 """The control socket of a running node: each command is a line of JSON, and so is each reply.
 
-Only the user who owns the folder can open the socket. docs/control.md lists the commands.
+The socket is a file in the node's folder, and only its owner can open it. docs/control.md lists the
+commands.
 """
 
 import asyncio
@@ -166,9 +167,10 @@ def _check_arguments(command: object) -> None:
 async def _cancel_on_hang_up(
     task: asyncio.Task[Any] | None, reader: asyncio.StreamReader, writer: asyncio.StreamWriter
 ) -> None:
-    """Cancel `task` once the caller has closed both directions of its socket.
+    """Cancel `task` once the client of the control socket has closed its connection completely.
 
-    The end of the input is not enough: socat closes that direction and keeps listening.
+    A client such as socat closes only its sending direction, and still waits for the reply. That
+    does not cancel `task`.
     """
     with contextlib.suppress(ConnectionError):
         while await reader.read(LARGEST):

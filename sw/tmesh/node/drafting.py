@@ -1,4 +1,4 @@
-"""Drafting a swarm file from cards and a file of rules, as `tmesh genesis` does."""
+"""Builds the file that defines a swarm, from members' cards and rules, for `tmesh genesis`."""
 
 from collections.abc import Collection, Sequence
 from pathlib import Path
@@ -23,14 +23,15 @@ def draft_swarm(
     protocol: str | None,
     arithmetic: int | None = None,
 ) -> Swarm:
-    """Build a swarm file: a new swarm, or a proposed successor of the swarm `present`.
+    """Build the contents of a swarm file, which lists a swarm's members and rules.
 
-    `newcomers` are the cards to add, and `leavers` the addresses of the members to remove.
-    `rules_file` overrides single rules, and the argument `arithmetic` overrides the rule of that
-    name. Raises `InvalidInput`.
+    If `present` is None, the swarm is new. Otherwise the result proposes a change to the swarm
+    `present`. `newcomers` are the cards of members to add, and `leavers` the addresses of members
+    to remove. `rules_file` overrides single rules, and `arithmetic` sets the version of the core's
+    arithmetic. Raises `InvalidInput`.
 
-    Without a `protocol`, a successor runs that of `present`. A new swarm then runs *sections*,
-    unless `rules_file` sets a rule that exists only in *rounds*.
+    If `protocol` is None, an existing swarm keeps its protocol. A new swarm runs *sections*, unless
+    `rules_file` sets a rule that exists only in *rounds*.
     """
     old = present.members if present else ()
     for address in set(leavers) - {member.address for member in old}:

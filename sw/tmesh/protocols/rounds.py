@@ -7,9 +7,10 @@ from tmesh.protocols.protocol import ANSWER, QUESTION, RELAYED, Ending, Heard, P
 
 
 def play(kind: type[Protocol], game: Game) -> Ending:
-    """Simulate one run in synchronous rounds, and return its decisions and costs.
+    """Simulate one run of the baseline consensus protocol `kind`, in synchronous rounds.
 
-    Raises `InvalidInput` if the protocol does not support the game.
+    `game` describes the agents, their links and the attack. Returns each agent's decision and the
+    run's costs. Raises `InvalidInput` if the protocol does not support that setup.
     """
     run, asked, answered, signed, relayed, step = kind(game), 0, 0, 0, 0, 0
     while step < game.most and not run.ended:

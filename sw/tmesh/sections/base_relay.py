@@ -32,10 +32,11 @@ class BaseRelay(abc.ABC):
         return 0 if best is None else FINAL if best.final else best.epoch
 
     def post_note(self, key: Hashable, data: bytes, to: int | None = None) -> None:
-        """Queue a note (a message for aggregating votes) for the neighbour `to`; None means all.
+        """Queue a note for the neighbour `to`, or for all neighbours if `to` is None.
 
-        It replaces an unsent note with the same `key`. A note is sent only once and may be lost. On
-        a radio, every neighbour hears it.
+        A note is a message by which agents sum their votes along a tree. It replaces any unsent
+        note with the same `key`. It is sent only once, and may be lost. On a radio, every neighbour
+        hears it.
         """
         self._notes[key] = data, to
 

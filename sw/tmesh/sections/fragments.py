@@ -54,7 +54,11 @@ class Reassembly:
         self._spoiled: set[_Name] = set()
 
     def add(self, fragment: bytes, source: int) -> bytes | None:
-        """Keep a fragment, and return the frame if it is now whole. Raises `InvalidInput`."""
+        """Store a fragment of a long radio frame, received from the neighbour `source`.
+
+        Returns the frame if it is now complete, else None. Raises `InvalidInput` for a malformed
+        fragment.
+        """
         if len(fragment) <= _HEAD.size:
             raise InvalidInput("fragment: it is cut short")
         _, digest, count, index = _HEAD.unpack_from(fragment)

@@ -37,7 +37,8 @@ class Linear:
 def linear(seeds: int = 10_000, seed: int = 0) -> Linear:
     """Simulate `seeds` runs of a baseline in which random pairs of agents average their states.
 
-    Returns the mean coherence and entropy before and after.
+    Returns two figures, each before and after the averaging, as means over the runs. They are an
+    agent's entropy, and the *coherence*: the purity of the swarm's mean state.
     """
     seeds, seed = checks.integer("seeds", seeds, least=1), checks.seed("seed", seed)
     rng = np.random.default_rng(seed)

@@ -301,9 +301,11 @@ class Scenario(Settings):
         """Return each agent's probabilities for the outcomes of a decision, (agents, outcomes).
 
         They are read from the scenario's `evidence` file if it has one, and otherwise drawn with
-        `rng`. The setting `majority` is then the fraction of members that favour outcome 0. The
-        rest are spread evenly over the other outcomes. Honest and Byzantine members are divided in
-        this way separately. `members` and `byzantine` are boolean masks of the agents.
+        `rng`. In that draw, the setting `majority` is the fraction of members that favour outcome
+        0, and the rest are spread evenly over the other outcomes. These proportions hold both among
+        the honest members and among the Byzantine ones.
+
+        `members` marks the agents that take part in the decision, and `byzantine` the liars.
         """
         if self.evidence is not None:
             stated = tables.load_beliefs(Path(self.evidence), self.agents, self.outcomes)
@@ -347,7 +349,10 @@ class Scenario(Settings):
         check_same_ids({**mesh, **ids_by_file})
 
     def list_file_notes(self) -> list[str]:
-        """List the assumptions made in reading `edges` and `evidence`, as notes for the user."""
+        """List notes for the user on how the scenario's `edges` and `evidence` files were read.
+
+        Each note names an assumption made about a file, or data in it that the run ignores.
+        """
         notes = []
         if edge_list := self.read_edges():
             notes += [f"{self.edges}: {note}" for note in edge_list.notes]

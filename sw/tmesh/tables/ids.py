@@ -45,10 +45,11 @@ def sort_ids(ids: Iterable[str]) -> list[str]:
 
 
 def check_same_ids(ids_by_file: Mapping[str, Sequence[str]]) -> None:
-    """Raise `InvalidInput` if an input file has an agent id that the previous file lacks.
+    """Check that a scenario's input files use the same agent ids, or raise `InvalidInput`.
 
-    Agents are numbered by sorting their ids, so such files would disagree on the numbers. Files
-    with the ids 0 to n − 1, or without ids, are skipped.
+    Agents are numbered by sorting their ids, so files with different ids would disagree on the
+    numbers. Each file in `ids_by_file` may use only ids that the file before it has. Files without
+    ids, or with just the ids 0 to n − 1, are skipped.
     """
     named = [(f, ids) for f, ids in ids_by_file.items() if [*ids] != [*map(str, range(len(ids)))]]
     for (first, expected), (file, ids) in itertools.pairwise(named):
@@ -64,9 +65,9 @@ def _split_digits(name: str) -> list[str | int]:
 
 
 def assign_rows(table: Table, agent: Column | None) -> dict[str, Row]:
-    """Map each agent's id to its row. Raises `InvalidInput` if an agent has two rows.
+    """Map each agent's id to its row of `table`. Raises `InvalidInput` if an agent has two rows.
 
-    Without a column of ids, the rows count from 0.
+    `agent` is the column that holds the ids. If it is None, the rows get the ids 0, 1, 2 and so on.
     """
     if agent is None:
         table.add_note("no column names the agents, so the rows that are not empty count from 0")

@@ -1,4 +1,4 @@
-"""Numbers in cells, with a decimal point or a decimal comma."""
+"""Parses the numbers in a user's table, written with a decimal point or a decimal comma."""
 
 import math
 import re

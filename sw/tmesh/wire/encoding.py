@@ -48,7 +48,11 @@ def octets(name: str, value: Any, size: int | None = None, most: int | None = No
 
 
 def array(name: str, value: Any, count: int | None = None) -> list[Any]:
-    """Return a list or tuple as a list, of `count` items if given, or raise `InvalidInput`."""
+    """Check that the message field `value` is a list or a tuple, and return it as a list.
+
+    If `count` is given, it must have that many items. Raises `InvalidInput` otherwise; `name`
+    labels the field in the error.
+    """
     if not isinstance(value, list | tuple) or count not in (None, len(value)):
         raise InvalidInput(f"{name}: no array{'' if count is None else f' of {count}'}")
     return list(value)

@@ -64,7 +64,7 @@ class Reconciler:
             self._sums.append((self._sums[-1] + int.from_bytes(member)) % (1 << 256))
 
     def open(self) -> bytes:
-        """Return the first message of an exchange: the fingerprint of all ids."""
+        """Start comparing ids with a peer: return the first message, a hash of all local ids."""
         return _encode_ranges([self._describe_range(b"", _LAST)])
 
     def answer(self, message: bytes) -> tuple[bytes | None, set[bytes], set[bytes]]:
@@ -161,7 +161,8 @@ def _check_range(value: Any) -> _Range:
 
 
 def _check_ids(name: str, values: list[Any]) -> list[bytes]:
-    """Check that all values are 32-byte ids: in bulk for speed, and singly to name a bad one."""
+    """Return `values` if they are all 32-byte ids, and raise `InvalidInput` otherwise."""
+    # Check in bulk for speed, and singly only to name a bad id in the error.
     if not (set(map(type, values)) <= {bytes} and set(map(len, values)) <= {ID_BYTES}):
         values = [octets(name, value, ID_BYTES) for value in values]
     return values

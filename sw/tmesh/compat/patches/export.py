@@ -1,4 +1,7 @@
-"""Lets `verilog` take the platform as its second argument, as it did in an earlier release."""
+"""Keeps the old call `tmesh_hw.export.verilog(component, platform)` working, with a warning.
+
+Today, that function's second argument is the name of the Verilog module.
+"""
 
 import sys
 from typing import Any

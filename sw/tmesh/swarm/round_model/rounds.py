@@ -1,15 +1,16 @@
 """The round model: a fast simulation of *rounds* in which all agents update in lockstep.
 
-It models the drawn links, frontier test, fraud proofs and generations, but no messages, signatures
-or time. A thousand agents therefore take seconds. Unless agents fall silent, a simulation with
-messages gives the same opinions, bit for bit (tests/sw/swarm/round_model/test_round_model.py).
+It models the choice of links, the frontier test, fraud proofs and generations, but no messages,
+signatures or time. Simulating a thousand agents therefore takes seconds. Unless agents fall silent,
+a simulation with messages gives the same opinions, bit for bit
+(tests/sw/swarm/round_model/test_round_model.py).
 
 The swarm's audit level sets how lies are treated:
 
-- `closure`: neighbours detect a lie at once, and the fraud proof travels one link per round. The
-  generation thus ends as many rounds after the lie as the graph's diameter.
-- `sampled`: likewise, but a liar can also show its statements only to accomplices, which cite them.
-  An agent drops such an accomplice when a spot check catches it.
+- `closure`: neighbours detect a lie at once. The fraud proof travels one link per round, so it
+  reaches all agents within as many rounds as the graph's diameter. That ends the generation.
+- `sampled`: the same, but a liar can also hide, by showing its statements only to accomplices that
+  cite them. An agent stops listening to such an accomplice once a spot check catches it.
 - `off`: lies are never detected.
 """
 
@@ -152,7 +153,11 @@ class _Generation:
 
     @property
     def over(self) -> bool:
-        """Whether this generation has ended, because a lie was detected or all members settled."""
+        """Whether the simulation of this generation should stop.
+
+        It stops when a lie is detected, or when all members have settled on an outcome. Silent
+        members, hidden liars and their accomplices need not settle.
+        """
         watched = (
             self.members
             & ~self.launders
@@ -257,11 +262,13 @@ class _Generation:
         return tossed
 
     def _test_frontier(self, known: IntArray, open_: BoolArray) -> BoolArray:
-        """Run the frontier test for the unsettled agents, and record which ones start to amplify.
+        """Run the frontier test, and record which agents start to amplify in this round.
 
-        `open_` is the mask of these agents. `known[i, j]` is the latest round of agent j that has
-        reached agent i. Returns the mask of agents that failed the test, but start anyway because
-        they have used up the rounds allowed for averaging.
+        Only the agents in the mask `open_`, which have not settled yet, are tested. `known[i, j]`
+        is the latest round of agent j that has reached agent i.
+
+        An agent that has used up its rounds for averaging may start although the signs disagree.
+        The result is a mask of those agents. At the audit level `sampled`, it is all False.
         """
         untested = np.zeros_like(open_)
         if self._sight is not None:
@@ -400,11 +407,11 @@ class _Sight:
         self._authors = [self._authors[0], *authors]
 
     def frontier(self) -> tuple[IntArray, IntArray]:
-        """Return the inputs of each agent's frontier test: a count of authors, and a sign.
+        """Run each agent's frontier test, and return two arrays (agents,): counts and signs.
 
-        The first array counts the authors whose opinions have reached the agent over at most
-        `horizon` hops. The second is 1 or −1 if all these opinions have that sign. It is 0 if they
-        do not, or if more authors may exist beyond that distance.
+        An agent's count is the number of agents whose opinions have reached it over at most
+        `horizon` links. Its sign is 1 or −1 if all these opinions have that sign. The sign is 0 if
+        they differ, or if agents farther away may also influence this agent.
         """
         low, high, authors = self._low[-1], self._high[-1], self._authors
         signs = np.where(low > 0, 1, np.where(high < 0, -1, 0))
