@@ -32,9 +32,10 @@ _SOURCE = (
     "proc",
     "flatten",
     "memory_map",
+    "setundef -undriven -undef",  # words beyond a memory's end, which would become inputs
     "setattr -unset init w:*",
     "opt_clean",
-    "opt_dff -nodffe -nosdff",
+    "opt -mux_undef -nodffe -nosdff",
     "techmap",
     "opt -fast -nodffe -nosdff",  # constants that pass several registers and multiplexers
 )
@@ -50,7 +51,8 @@ def proven(source: str, cells: str) -> int | None:
     Return the number of registers and outputs in the proven netlist.
 
     ABC proves sequential equivalence: all outputs agree at all times and for all inputs. Registers
-    start with zeros, unless their input is constant. Undefined bits of the source count as zeros.
+    start with zeros, unless their input is constant. A read beyond the end of a memory gives one of
+    its words, as after synthesis. Other undefined bits of the source count as zeros.
 
     Returns None if ABC finds no proof. Raises `SimulationError` if an output differs.
     """

@@ -9,6 +9,10 @@ from types import SimpleNamespace
 
 import numpy as np
 import pytest
+from amaranth import Module
+from amaranth.lib import stream, wiring
+from amaranth.lib.memory import Memory
+from amaranth.lib.wiring import In, Out
 from tmesh.errors import NotSupported, SimulationError
 from tmesh_hw.asic.equivalence import proven
 from tmesh_hw.asic.fan_out import MOST, buffered
@@ -95,6 +99,25 @@ def test_the_cells_are_proven_to_follow_their_source() -> None:
     assert wrong != cells
     with pytest.raises(SimulationError, match="do not follow their source"):
         proven(source, wrong)
+
+
+class FiveSquares(wiring.Component):
+    """A table whose three address bits reach beyond its five words."""
+
+    i: In(stream.Signature(3))
+    o: Out(stream.Signature(5))
+
+    def elaborate(self, platform):
+        m = Module()
+        m.submodules.table = table = Memory(shape=5, depth=5, init=[0, 1, 4, 9, 16])
+        port = table.read_port()
+        m.d.comb += [port.addr.eq(self.i.payload), self.o.payload.eq(port.data), self.i.ready.eq(1)]
+        m.d.sync += self.o.valid.eq(self.i.valid)
+        return m
+
+
+def test_a_memory_of_any_depth_is_proven() -> None:
+    assert proven(to_rtlil(FiveSquares(), Sg13g2()), gates(FiveSquares()))
 
 
 @pytest.mark.skipif(not shutil.which("iverilog"), reason="Icarus Verilog is missing")
