@@ -22,6 +22,7 @@ from tmesh_sim.toolchain import (
     RUNTIME_FLAGS,
     building,
     compile_verilated,
+    precompile_headers,
     runtime,
     runtime_variables,
     tool_versions,
@@ -141,15 +142,15 @@ def shared_library(
         if folder is None:
             return target
         with ThreadPoolExecutor(1) as other:
-            # Compile the shared run-time library while this thread makes the Verilog.
-            library = None if trace else other.submit(runtime)
+            # Compile the shared parts while this thread makes the Verilog. A trace needs others.
+            shared = None if trace else other.submit(_compile_shared_parts)
             (folder / "tmesh.v").write_text(source.make())
         (folder / "ports.h").write_text(header)
         shutil.copy(driver, folder / "driver.cpp")
         shutil.copy(_SHARED_HEADER, folder)
         flags += ["--top-module", "tmesh", "-CFLAGS", f"{_LIBRARY} {cxxflags}"]
         try:
-            variables = runtime_variables(library.result()) if library else []
+            variables = shared.result() if shared else []
             compile_verilated(folder, flags, _RULE, variables, target)
         except ToolError as error:
             if "lz4.h" in str(error):
@@ -157,6 +158,12 @@ def shared_library(
                 raise ToolError(reason) from None
             raise
     return target
+
+
+def _compile_shared_parts() -> list[str]:
+    """Compile Verilator's headers and run-time library once. Return make variables to use them."""
+    header = precompile_headers(f"{_LIBRARY} {CXXFLAGS}")
+    return [f"USER_CPPFLAGS=-include {header}", *runtime_variables(runtime())]
 
 
 class VerilatedCore:
