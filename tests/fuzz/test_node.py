@@ -77,11 +77,21 @@ def list_mutants(tree, values):
                 yield copy
 
 
+def is_cbor_array(data):
+    try:
+        return 0x80 <= data[0] < 0x98 and cbor2.dumps(cbor2.loads(data)) == data
+    except (cbor2.CBORError, ValueError):
+        return False
+
+
 def list_odd_encodings(data):
-    """Return JSON or a CBOR array with an odd value in each place in turn."""
-    if data.startswith(b"{"):
+    """Return JSON or a CBOR array with an odd value in each place in turn.
+
+    Other data stay as they are, even a random key that happens to start like JSON or CBOR.
+    """
+    if data.startswith(b'{"') and data.rstrip().endswith(b"}"):
         return [json.dumps(tree).encode() for tree in list_mutants(json.loads(data), ODD_VALUES)]
-    if 0x80 <= data[0] < 0x98:
+    if is_cbor_array(data):
         values = [None, True, -1, 1 << 20_000, "", b"", [], {}]
         return [cbor2.dumps(tree) for tree in list_mutants(cbor2.loads(data), values)]
     return [data]
