@@ -37,7 +37,7 @@ def translate_kind(name: str) -> str:
         return _REPLACED[name]
     if name in Byzantine.kinds or _find_old_class(name) is None:
         return name
-    advice = "its `statements` run, but not its `votes`; subclass tmesh.adversaries.Byzantine"
+    advice = "its `votes` and `held` are ignored; subclass tmesh.adversaries.Byzantine"
     warn_deprecated(f"the base class of the adversary {name}", advice)
     return f"{__name__}:/{name.replace(':', '/')}"
 
