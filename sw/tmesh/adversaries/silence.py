@@ -1,6 +1,7 @@
 """Byzantine agents of *rounds* that stall or mislead without leaving a fraud proof."""
 
 import dataclasses
+import itertools
 from collections.abc import Sequence
 from typing import Any
 
@@ -174,6 +175,7 @@ class Slow(EvidenceLiar):
     def __init__(self, *arguments: Any, **options: Any) -> None:
         super().__init__(*arguments, **options)
         self._held: dict[int, list[Effect]] = {}
+        self._timer_numbers = itertools.count()
 
     def held(self) -> float:
         """Return the delay of each outgoing message, in periods of the swarm's `beat` timer."""
@@ -184,14 +186,14 @@ class Slow(EvidenceLiar):
         seconds = self.held() * self.rules.beat
         if not held or not seconds:
             return effects
-        number = len(self._held)
+        number = next(self._timer_numbers)
         self._held[number] = held
         rest = [effect for effect in effects if not isinstance(effect, Send)]
         return [*rest, SetTimer(seconds, (_SLOW, number))]
 
     def expire(self, timer: tuple[bytes, int]) -> list[Effect]:
         name, number = timer
-        return self._held.get(number, []) if name == _SLOW else super().expire(timer)
+        return self._held.pop(number, []) if name == _SLOW else super().expire(timer)
 
 
 class Drip(Slow):
