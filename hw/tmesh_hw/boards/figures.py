@@ -23,7 +23,7 @@ from tmesh_hw.boards.board import BOARDS, Board, board
 from tmesh_hw.boards.build import Bitstream, build, route
 
 #: How many pairs of states, and how many matrices, the cycle counts average over.
-MEETINGS, MATRICES = 2000, 20
+MEETINGS, MATRICES = 2000, 1000
 
 #: The figures of a record that `changes` compares.
 COUNTS = ("lut", "ff", "dsp", "bram")
@@ -105,10 +105,10 @@ def latest(records: Sequence[dict[str, Any]]) -> dict[str, list[dict[str, Any]]]
 
 
 def table(records: Sequence[dict[str, Any]]) -> str:
-    """Return Markdown tables of each board's newest size and speed. Power is left blank."""
+    """Return Markdown tables of each board's newest size and speed."""
     cells = ["| board | device | LUT | FF | DSP | BRAM | clock, MHz |", "|---|---|" + "--:|" * 5]
-    rates = ["| board | Fmax, MHz, minimum | Fmax, MHz, median | events/s | 4×4 eigen/s | W |"]
-    rates.append("|---|" + "--:|" * 5)
+    rates = ["| board | Fmax, MHz, minimum | Fmax, MHz, median | events/s | 4×4 eigen/s |"]
+    rates.append("|---|" + "--:|" * 4)
     for name, history in latest(records).items():
         if not history:
             continue
@@ -117,7 +117,7 @@ def table(records: Sequence[dict[str, Any]]) -> str:
         cells.append(_row(board.title, board.device, *counts, f"{record['mhz']:g}"))
         speeds = [f"{record[rate]:,}" if rate in record else "–" for rate in ("events", "eigen")]
         reached = (f"{record[key]:.1f}" for key in ("mhz_min", "mhz_median"))
-        rates.append(_row(board.title, *reached, *speeds, ""))
+        rates.append(_row(board.title, *reached, *speeds))
     return "\n".join([*cells, "", *rates])
 
 
