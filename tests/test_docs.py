@@ -25,7 +25,7 @@ BLOCKS = [
 ]
 
 
-@pytest.mark.slow_cases(page=["docs/link.md"])
+@pytest.mark.slow_cases(page=["docs/boards.md", "docs/fusion.md", "docs/ip.md", "docs/link.md"])
 @pytest.mark.parametrize(("page", "block"), BLOCKS)
 def test_block_runs(page: str, block: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.chdir(tmp_path)

@@ -34,13 +34,18 @@ def imported(name: str, path: Path) -> Iterator[str]:
             yield from (one if one in MODULES else base for one in members)
 
 
-def test_no_module_imports_itself_through_others() -> None:
-    graph = nx.DiGraph(
+@pytest.fixture(scope="module")
+def graph() -> nx.DiGraph:
+    """An edge leads from each module to each of ours that it imports."""
+    return nx.DiGraph(
         (name, other)
         for name, path in MODULES.items()
         for other in imported(name, path)
         if other in MODULES and other != name
     )
+
+
+def test_no_module_imports_itself_through_others(graph) -> None:
     assert graph.number_of_edges() > 500
     assert [some for some in nx.strongly_connected_components(graph) if len(some) > 1] == []
 
@@ -65,12 +70,11 @@ def find_layer(module: str) -> int:
     return next((level for level, rooms in enumerate(LAYERS) if room in rooms.split()), 0)
 
 
-def test_no_module_imports_a_higher_layer() -> None:
+def test_no_module_imports_a_higher_layer(graph) -> None:
     upwards = {
         (name, other)
-        for name, path in MODULES.items()
-        for other in imported(name, path)
-        if other in MODULES and other != "tmesh" and find_layer(other) > find_layer(name)
+        for name, other in graph.edges
+        if other != "tmesh" and find_layer(other) > find_layer(name)
     }
     # A scenario is an entry point: it accepts the keys of earlier releases.
     assert upwards == {("tmesh.swarm.scenario", "tmesh.compat.scenario_keys")}

@@ -35,6 +35,7 @@ def test_the_cells_of_the_notebook_run(monkeypatch: pytest.MonkeyPatch) -> None:
     assert "<th>excluded</th>" in names["result"]._repr_html_()
 
 
+@pytest.mark.slow_cases(path=[path for path in EXAMPLES if path.stem >= "07"])
 @pytest.mark.parametrize("path", EXAMPLES, ids=lambda path: path.stem)
 def test_example_runs(path: Path, tmp_path: Path) -> None:
     """In a separate process: other tests must not see an adversary that an example registers."""

@@ -3,6 +3,7 @@
 import contextlib
 import os
 
+import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 from scipy.spatial.transform import Rotation
@@ -52,6 +53,7 @@ def damage_bytes(draw: st.DrawFn, originals: list[bytes]) -> bytes:
     return bytes(data)
 
 
+@pytest.mark.slow
 @FUZZ
 @given(damage_bytes(REPORTS) | st.binary())
 def test_a_report_is_a_witness_exactly_if_it_passes_the_check(report: bytes) -> None:

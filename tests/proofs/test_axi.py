@@ -148,6 +148,7 @@ class EngineProof(Elaboratable):
         return m
 
 
+@pytest.mark.slow_cases(packets=[True])
 @pytest.mark.parametrize("packets", [False, True])
 def test_the_top_of_any_block_keeps_the_rules(packets: bool) -> None:
     """`tmesh verilog` exports packets. These have two beats, TLAST and TUSER."""
@@ -166,6 +167,7 @@ def test_the_top_of_any_engine_keeps_the_rules() -> None:
     assert proven(EngineProof())
 
 
+@pytest.mark.slow_cases(channel=["s_axil_b", "s_axil_r"])
 @pytest.mark.parametrize("channel", ANSWERED)
 def test_an_answer_that_does_not_wait_is_found(channel: str) -> None:
     assert not proven(EngineProof(channel))

@@ -21,10 +21,10 @@ BARS = {
 
 @pytest.mark.long_cases(f=[12])
 @pytest.mark.slow_cases(f=[16])
-@pytest.mark.parametrize("f", [16, 14, 12])
-def test_errors_stay_within_bounds_and_bars(f: int) -> None:
+@pytest.mark.parametrize(("f", "samples"), [(16, 20_000), (14, 200), (12, 20_000)])
+def test_errors_stay_within_bounds_and_bars(f: int, samples: int) -> None:
     """A rounding in the wrong place, or a bound that is wrong, would fail here."""
-    measured = measure(20_000, seed=f, f=f)
+    measured = measure(samples, seed=f, f=f)
     assert set(BARS) <= {row.work for row in measured}
     for row in measured:
         assert row.measured <= row.bound, row

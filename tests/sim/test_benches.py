@@ -16,8 +16,8 @@ from tmesh_sim.vectors import LARGE
 #: Each block but the large ones, once. `make sim` runs all benches.
 SOME = [case for case in BENCHES if case[1:] == (14, 1) and case[0] not in LARGE]
 
-#: The benches of `make test`, which compares the other blocks with their models without cocotb.
-QUICK = ("complex_multiply", "kronecker", "queue")
+#: The bench of `make test`, which compares the other blocks with their models without cocotb.
+QUICK = ("kronecker",)
 
 #: The benches that `make check` adds.
 CHECKED = ("ip", "spectra_port", "sweep_unit")
@@ -67,6 +67,7 @@ def test_an_export_that_breaks_axi_is_found(
     assert said in (tmp_path / "test.log").read_text(encoding="utf-8")
 
 
+@pytest.mark.slow
 def test_what_is_timed_is_compared(monkeypatch: pytest.MonkeyPatch) -> None:
     """The timed engine gives the model's replies."""
     monkeypatch.setattr(rate, "BUILDS", (("quickly", True, runner.quick()),))

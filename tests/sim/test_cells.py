@@ -70,6 +70,7 @@ def simulated(text: str, layouts: tuple[Any, Any], operands: IntArray) -> IntArr
         return core.run(operands)[0]
 
 
+@pytest.mark.slow
 def test_block_memories_are_those_of_the_language() -> None:
     """Every width that is used, among few words, so that what was just written is read. A word that
     is written in the cycle of its read comes out wrong, so that no design relies on it."""

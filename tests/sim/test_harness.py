@@ -5,6 +5,7 @@ from pathlib import Path
 import numpy as np
 import pytest
 from tmesh.errors import SimulationError, ToolError
+from tmesh.files import cache_folder
 from tmesh_hw.blocks import ComplexMultiply
 from tmesh_hw.export import simulation_verilog
 from tmesh_hw.vendor import Ecp5, Simulation
@@ -30,6 +31,10 @@ def test_a_batch_and_its_cycles(tmp_path: Path) -> None:
 
 
 def test_only_what_changed_is_built_again(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    build(TEXT, *PORTS)
+    for pattern in ("runtime-*.a", "headers-*.h*"):  # these parts take ten seconds
+        for path in cache_folder().glob(pattern):
+            (tmp_path / path.name).symlink_to(path)
     monkeypatch.setenv("TMESH_CACHE", str(tmp_path))
     first = build(TEXT, *PORTS)
     written = first.stat().st_mtime_ns

@@ -41,6 +41,7 @@ def block(pdk: None) -> Netlist:
     return read(gates(Cordic(f=4, iterative=True)))
 
 
+@pytest.mark.long
 def test_the_cells_compute_the_bits_of_the_source() -> None:
     """Cells as the process describes them, against the integer model."""
     dut = Cordic(f=6)
@@ -58,6 +59,7 @@ def test_the_cells_compute_the_bits_of_the_source() -> None:
         np.testing.assert_array_equal(found[some], wanted)
 
 
+@pytest.mark.slow
 def test_placed_cells_do_not_overlap(block: Netlist) -> None:
     places = place(block)
     widths = block.areas / ROW
@@ -69,6 +71,7 @@ def test_placed_cells_do_not_overlap(block: Netlist) -> None:
     assert 1 < np.median(lengths(block, places)) < 100
 
 
+@pytest.mark.slow
 def test_trees_of_buffers_serve_all_loads_nearby(block: Netlist) -> None:
     places = place(block)
     tree, at = buffered(block, places)
@@ -83,6 +86,7 @@ def test_trees_of_buffers_serve_all_loads_nearby(block: Netlist) -> None:
     assert len(at) == len(tree.cells)
 
 
+@pytest.mark.slow
 @pytest.mark.skipif(not shutil.which("sta"), reason="OpenSTA is missing")
 def test_long_wires_and_heat_slow_a_block(block: Netlist) -> None:
     near, far = (np.full(len(block.nets), length) for length in (0.0, 200.0))
@@ -90,6 +94,7 @@ def test_long_wires_and_heat_slow_a_block(block: Netlist) -> None:
     assert rate(block, near, "typical") > 1.3 * rate(block, near, "slow") > 50
 
 
+@pytest.mark.slow
 def test_the_cells_are_proven_to_follow_their_source() -> None:
     """And a cell of another kind is found."""
     block = Cordic(f=4, iterative=True)
@@ -120,6 +125,7 @@ def test_a_memory_of_any_depth_is_proven() -> None:
     assert proven(to_rtlil(FiveSquares(), Sg13g2()), gates(FiveSquares()))
 
 
+@pytest.mark.slow
 @pytest.mark.skipif(not shutil.which("iverilog"), reason="Icarus Verilog is missing")
 def test_energy_follows_the_wires_and_the_work(block: Netlist) -> None:
     """Long wires take more, and zeros take less than random numbers. Other cells are noticed."""

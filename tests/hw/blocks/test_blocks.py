@@ -21,8 +21,11 @@ CASES = [
 ]
 
 
+@pytest.mark.slow_cases(
+    f=[16],
+    name=["core", "engine", "gossip", "jacobi_4", "microcoded_engine", "real_jacobi", "sweep_unit"],
+)
 @pytest.mark.long_cases(lanes=[16])
-@pytest.mark.slow_cases(f=[16], name=["core", "engine", "sweep_unit"])
 @pytest.mark.parametrize(("name", "f", "lanes"), CASES)
 def test_equals_the_model(name: str, f: int, lanes: int) -> None:
     """A wrong bit, a lost, doubled or reordered transaction under stalls would fail here, and a
@@ -48,6 +51,7 @@ def test_a_microcoded_engine_keeps_its_states_in_a_reset() -> None:
     np.testing.assert_array_equal(reply[2:5, 0], [5, 6, 7])
 
 
+@pytest.mark.slow_cases(lanes=[4, 16])
 @pytest.mark.parametrize("lanes", [1, 4, 16])
 def test_evolves_follow_each_other_at_the_interval(lanes: int) -> None:
     """Sustained throughput: 104, 26 and 7 cycles per evolve at 1, 4 and 16 lanes."""
@@ -58,6 +62,7 @@ def test_evolves_follow_each_other_at_the_interval(lanes: int) -> None:
     assert (received[-1] - received[7]) / (len(received) - 8) <= dut.interval
 
 
+@pytest.mark.slow_cases(lanes=[4, 16])
 @pytest.mark.parametrize("lanes", [1, 4, 16])
 @pytest.mark.parametrize("name", ["kronecker", "operator_mac"])
 def test_whole_matrices_follow_each_other_at_the_interval(name: str, lanes: int) -> None:

@@ -1,6 +1,7 @@
 """Boards: clocks, reports, and records of figures."""
 
 import dataclasses
+import functools
 import json
 import re
 from importlib.util import find_spec
@@ -20,6 +21,9 @@ from tmesh_hw.ethernet.layouts import SOCKET
 
 #: The package of place and route has the boards' platforms; `.ci/run` has them, so skips nothing.
 needs_platforms = pytest.mark.skipif(find_spec("amaranth_boards") is None, reason="make fpga")
+
+#: A plan takes seconds, so the tests share them.
+plan_once = functools.cache(build.plan)
 
 
 class Oscillator:
@@ -111,14 +115,12 @@ def test_the_serial_line_is_fast_enough_to_be_understood(name: str) -> None:
 @pytest.mark.parametrize("name", ["icebreaker", "ulx3s-25f"])
 def test_a_plan_has_its_pins_and_its_clock(name: str) -> None:
     board = BOARDS[name]
-    plan, _ = build.plan(board)
+    plan, _ = plan_once(board)
     constraints = plan.files.get("top.pcf") or plan.files["top.lpf"]
     megahertz = board.config.clock_hz / 1e6
     assert f"{megahertz:.1f}" in constraints or f"{board.config.clock_hz}" in constraints
     assert constraints.count("uart") >= 2
     assert "timing-allow-fail" not in plan.files["build_top.sh"]
-    assert plan.digest() == build.plan(board)[0].digest()
-    assert "--seed 7" in build.plan(dataclasses.replace(board, seed=7))[0].files["build_top.sh"]
 
 
 @needs_platforms
@@ -143,13 +145,17 @@ class Unplugged(wiring.Component):
         return Module()
 
 
+@pytest.mark.slow
 @needs_platforms
 def test_a_digest_is_that_of_the_circuit() -> None:
     """Another placement has the same digest; another circuit does not."""
     board = BOARDS["icebreaker"]
-    plan, digest = build.plan(board)
+    plan, digest = plan_once(board)
     assert f"{digest:0128b}" in str_of(plan)
-    assert build.plan(dataclasses.replace(board, seed=7))[1] == digest
+    assert plan.digest() == build.plan(board)[0].digest()
+    other_plan, other_digest = plan_once(dataclasses.replace(board, seed=7))
+    assert "--seed 7" in other_plan.files["build_top.sh"]
+    assert other_digest == digest
     assert build.plan(dataclasses.replace(board, depth=board.depth // 2))[1] != digest
 
 
@@ -205,6 +211,7 @@ touch top.bin
 """
 
 
+@pytest.mark.slow
 @needs_platforms
 def test_a_build_is_kept_by_plan_and_tools(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """Not one that failed, as it does when timing is missed; the floorplan's pins count, too."""
@@ -214,6 +221,7 @@ def test_a_build_is_kept_by_plan_and_tools(tmp_path: Path, monkeypatch: pytest.M
     (tmp_path / "version").write_text("1", encoding="utf-8")
     for variable in ("YOSYS", "NEXTPNR_ICE40", "ICEPACK"):
         monkeypatch.setenv(variable, str(stub))
+    monkeypatch.setattr(build, "plan", plan_once)
 
     def made(seed: int = 1, **other: Any) -> tuple[Path, int]:
         before = log.read_text("utf-8").count("run") if log.exists() else 0
@@ -224,7 +232,7 @@ def test_a_build_is_kept_by_plan_and_tools(tmp_path: Path, monkeypatch: pytest.M
     first, tools = made()
     assert tools == 3
     assert made() == (first, 0)
-    other, again = made(seed=2)
+    other, again = made(seed=7)
     assert other != first
     assert again == tools
     (tmp_path / "version").write_text("2", encoding="utf-8")

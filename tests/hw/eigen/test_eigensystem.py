@@ -3,6 +3,7 @@
 from typing import Any
 
 import numpy as np
+import pytest
 from amaranth.sim import Simulator
 from tmesh.config import CoreConfig
 from tmesh.golden import fixed
@@ -45,6 +46,7 @@ def _taken_late(dut: Any, rows: list[IntArray]) -> IntArray:
     return np.array(replies)
 
 
+@pytest.mark.slow
 def test_no_reply_is_lost_where_none_is_taken() -> None:
     config = CoreConfig(f=14, cordics=1, iterative=False, eigenvectors=False)
     rng = np.random.default_rng(0)

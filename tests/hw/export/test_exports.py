@@ -37,8 +37,8 @@ def export(name: str) -> str:
     return EXPORTS[name]()
 
 
+@pytest.mark.slow_cases(name=["microcoded engine", "solver", "iterative solver"])
 @pytest.mark.long_cases(name=["engine"])
-@pytest.mark.slow_cases(name=["microcoded engine"])
 @pytest.mark.parametrize("name", EXPORTS)
 def test_other_tools_take_it_without_a_word(name: str) -> None:
     """Verilator's linter, Icarus and Yosys accept it, and no output is combinational."""
@@ -87,6 +87,7 @@ def test_a_path_from_input_to_output_is_found(fault: str, tmp_path: Path) -> Non
     assert paths(source)[0] == {fault.split()[-1].strip(";")}
 
 
+@pytest.mark.slow
 def test_the_solver_alone_has_such_paths_and_says_so(tmp_path: Path) -> None:
     """The queues of the export cut these paths."""
     source = tmp_path / "export.v"

@@ -33,6 +33,7 @@ def packets(values: IntArray, layout: list[Field], beat: int) -> list[IntArray]:
     return found
 
 
+@pytest.mark.slow_cases(name=["cordic", "quotient"])
 @pytest.mark.parametrize(
     ("name", "f", "beat"),
     [("cordic", 14, 32), ("quotient", 16, 64), ("complex_multiply", 14, 128), ("queue", 14, 0)],
@@ -122,6 +123,7 @@ def test_a_cut_batch_ends_with_a_flagged_result() -> None:
     assert send_packet(top, [1, 2, 3, 4, 5, 6]) == [(-5, 0), (10, 0), (0, 1), (0, 1)]
 
 
+@pytest.mark.slow
 def test_a_triangle_is_as_good_as_a_matrix() -> None:
     whole, half = (
         kind(f=9, n=4, cordics=1, iterative=True) for kind in (HermitianJacobi, TriangleJacobi)

@@ -42,6 +42,7 @@ def run(folder: Path, *command: str) -> str:
     return done.stdout
 
 
+@pytest.mark.long_cases(simulator=["verilator"])
 @pytest.mark.parametrize("simulator", ["iverilog", "verilator"])
 def test_the_example_finds_the_eigenvalues_of_a_noisy_bell_state(
     simulator: str, solver: Path
@@ -69,13 +70,21 @@ READERS = {
 }
 
 
+@pytest.fixture(scope="module")
+def engine(tmp_path_factory: pytest.TempPathFactory) -> Path:
+    """The folder with the exported engine of the iCEBreaker."""
+    folder = tmp_path_factory.mktemp("engine")
+    package.write("icebreaker", folder)
+    return folder
+
+
+@pytest.mark.slow
 @pytest.mark.parametrize("suffix", READERS)
-def test_descriptions_are_read_by_their_tools(suffix: str, solver: Path, tmp_path: Path) -> None:
+def test_descriptions_are_read_by_their_tools(suffix: str, solver: Path, engine: Path) -> None:
     tool, *options = READERS[suffix]
     if shutil.which(tool) is None:
         pytest.skip(f"{tool} is not on PATH")
-    package.write("icebreaker", tmp_path)
-    for folder, name in ((solver, "solver"), (tmp_path, "tmesh_icebreaker")):
+    for folder, name in ((solver, "solver"), (engine, "tmesh_icebreaker")):
         run(folder, tool, *options, f"{name}.{suffix}")
 
 

@@ -55,6 +55,7 @@ def test_the_documented_command_lints_the_package(tmp_path: Path) -> None:
     assert "UNDRIVEN" in broken.stdout + broken.stderr
 
 
+@pytest.mark.slow
 def test_each_configuration_has_a_name_of_its_own(tmp_path: Path) -> None:
     """For the module, its files and its core: two of them are parts of one FuseSoC tree."""
     other = dataclasses.replace(SMALL, operators=3)
@@ -119,6 +120,7 @@ class Counting(wiring.Component):
         return m
 
 
+@pytest.mark.slow_cases(seed=[1, 2])
 @pytest.mark.parametrize("seed", range(3))
 def test_resets_by_software_tear_one_reply_at_most(seed: int) -> None:
     """At any moment, with stalls on each side: a torn reply has its end, an offered word stays, and

@@ -46,6 +46,7 @@ class Line(wiring.Component):
         return m
 
 
+@pytest.mark.slow_cases(sent=[26, 33])
 @pytest.mark.parametrize(("sent", "received"), [(3, 3), (4, 4), (33, 33), (25, 26), (26, 25)])
 def test_a_line_carries_bytes(sent: int, received: int) -> None:
     """With pauses and without, and with clocks that differ by 4 %."""
@@ -64,6 +65,7 @@ def _contents(rng: np.random.Generator, count: int) -> Iterator[bytes]:
         yield rng.integers(n % 2, 256 if n % 3 else 3, length).astype(np.uint8).tobytes()
 
 
+@pytest.mark.slow_cases(stall=[0.0])
 @pytest.mark.parametrize("stall", [0.0, 0.3])
 def test_stuffing_is_that_of_cobs(stall: float) -> None:
     contents = list(_contents(np.random.default_rng(1), 3))
@@ -98,6 +100,7 @@ def _decoded(wire: bytes) -> list[bytes | None]:
     return found
 
 
+@pytest.mark.slow
 def test_every_short_string_is_read_as_by_cobs() -> None:
     """All sequences of up to five bytes with different meanings, good and bad."""
     values = (1, 2, 3, 5, 255)
@@ -177,6 +180,7 @@ def test_only_what_is_committed_leaves() -> None:
     assert len(left) > WORDS // 20
 
 
+@pytest.mark.slow
 def test_words_are_sent_again_until_they_are_acknowledged() -> None:
     """Acknowledged at random as more words are written; some positions are those of no word."""
     queue, rng = ReplayQueue(link=WORD, depth=8), np.random.default_rng(1)

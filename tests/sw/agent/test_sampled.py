@@ -63,6 +63,7 @@ def test_a_run_without_silence_has_the_bits_of_the_round_model(k: int, agents: i
     assert settled.count(0) >= run.decision.quorum
 
 
+@pytest.mark.slow
 def test_a_whole_run_over_a_channel_has_the_rounds_of_the_model() -> None:
     scenario = Scenario(
         agents=24,

@@ -24,6 +24,7 @@ def test_a_report_goes_to_a_file_or_a_folder(tmp_path: Path, given: str, written
     assert 'id="play"' in (tmp_path / written).read_text(encoding="utf-8")
 
 
+@pytest.mark.slow
 def test_run_writes_table_json_and_picture(tmp_path: Path) -> None:
     result, picture = tmp_path / "out" / "run.json", tmp_path / "out" / "run.svg"
     scenario = tmp_path / "swarm.toml"

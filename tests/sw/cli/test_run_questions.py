@@ -48,7 +48,7 @@ def write_swarm(*lines: str, mesh: str = "complete") -> Scenario:
 
 def test_the_output_is_a_sentence_and_a_short_table(run_command: Command) -> None:
     write_swarm(CHAIN, "byzantine.mute = 1")
-    output = run_command("run swarm.toml --device verilator")
+    output = run_command("run swarm.toml --device verilator --config ecpix5")
     sentence, table = output.split("\n\n")
     assert sentence.startswith("All 6 honest agents certified a common frame for 6 of 7 agents")
     assert len(table.splitlines()) <= 15

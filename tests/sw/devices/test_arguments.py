@@ -99,6 +99,7 @@ def outcome(device: Device, call: Callable[[Device, Any], object], value: object
     return ""
 
 
+@pytest.mark.slow
 @settings(max_examples=200)
 @given(st.data())
 def test_a_hostile_array_is_refused_by_name(exact: list[Device], data: st.DataObject) -> None:

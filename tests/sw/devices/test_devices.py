@@ -16,7 +16,7 @@ from tmesh_hw.export import simulation_verilog
 from tmesh_hw.matrix import Core
 from tmesh_sim.board import SimulatedBoard
 
-pytestmark = pytest.mark.slow_cases(device=["serial"])
+pytestmark = pytest.mark.slow_cases(device=["verilator", "serial"])
 
 LSB = 2.0**-16
 #: Bars for the largest error, in LSB of Q(2,16).
@@ -144,6 +144,7 @@ def same_bits(one: Device, other: Device, n: int = 400) -> None:
             np.testing.assert_array_equal(x, y)
 
 
+@pytest.mark.slow
 def test_model_and_core_give_the_same_bits() -> None:
     with tmesh.open_device("verilator") as core, tmesh.open_device("model") as model:
         same_bits(core, model)

@@ -48,6 +48,7 @@ def grown() -> list[Event]:
     return events
 
 
+@pytest.mark.slow_cases(me=[3])
 @pytest.mark.parametrize("me", [0, 3])
 def test_nothing_is_lost_or_half_done_whichever_write_fails(me: int) -> None:
     """Of `next`, `append`, `merge`, `prune`, and events that were waiting for others."""

@@ -15,6 +15,7 @@ PLANTED = {
 }
 
 
+@pytest.mark.slow_cases(seed=[1, 2])
 @pytest.mark.parametrize("seed", range(3))
 def test_perturbed_nodes_keep_their_promises(seed):
     assert play_run(seed)["breaches"] == []

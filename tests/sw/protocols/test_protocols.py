@@ -52,6 +52,7 @@ def test_agents_that_agree_stay_with_it(name: str) -> None:
     assert wins(play(name, 1, agents=50, share=1.0, channel="uav-mesh")) == 1
 
 
+@pytest.mark.slow_cases(adversary=["stubborn", "mute"])
 @pytest.mark.parametrize("name", ["flooded sum", "W-MSR", "Ben-Or", "PBFT", "HotStuff-2"])
 @pytest.mark.parametrize("adversary", ["stubborn", "equivocate", "mute"])
 def test_honest_agents_never_split_over_a_bad_channel(name: str, adversary: str) -> None:

@@ -68,6 +68,7 @@ def expected() -> SectionResult:
     return result
 
 
+@pytest.mark.slow_cases(config=["default"])
 @pytest.mark.parametrize(("config", "arithmetic"), [("default", 1), ("ecpix5", 2)])
 def test_verilator_gives_the_certificates_of_the_model(config: str, arithmetic: int) -> None:
     swarm = SWARM.varied(config=config, rules={"arithmetic": arithmetic})

@@ -34,6 +34,7 @@ def shipped() -> Result:
         return tmesh.run(Scenario.default(), device)
 
 
+@pytest.mark.slow
 def test_the_shipped_swarm_decides_for_its_honest_majority(shipped: Result) -> None:
     """Every honest agent ends with the final certificate of one outcome."""
     assert (shipped.decided, shipped.disagreements) == (1, 0)
@@ -47,6 +48,7 @@ def test_the_shipped_swarm_decides_for_its_honest_majority(shipped: Result) -> N
     assert certificate.final
 
 
+@pytest.mark.slow
 def test_the_last_links_join_all_honest_agents_of_the_shipped_swarm(shipped: Result) -> None:
     graph = nx.Graph(shipped.links)
     assert set(graph) == set(np.flatnonzero(~shipped.byzantine))
@@ -65,6 +67,7 @@ def test_links_and_consistency_radius_include_agents_that_finished_early(kills: 
     assert result.history[-1]["consistency_radius"] == pytest.approx(spread)
 
 
+@pytest.mark.slow
 def test_the_shipped_swarm_proves_what_can_be_proven(shipped: Result) -> None:
     assert shipped.wrongly_excluded == ()
     honest = int(np.sum(~shipped.byzantine))
@@ -76,12 +79,14 @@ def test_the_shipped_swarm_proves_what_can_be_proven(shipped: Result) -> None:
     assert shipped.spent.audits > 0
 
 
+@pytest.mark.slow
 def test_the_shipped_swarm_heals_its_partition(shipped: Result) -> None:
     assert len(shipped.glued) == 1
     [partition] = Scenario.default().partitions
     assert shipped.seconds > partition.end
 
 
+@pytest.mark.slow
 def test_the_sheaf_of_opinions_ends_as_a_global_section(shipped: Result) -> None:
     first, last = shipped.history[0], shipped.history[-1]
     assert first["consistency_radius"] > 0.5
@@ -112,6 +117,7 @@ def test_model_and_core_give_the_same_states_proofs_and_certificates() -> None:
     assert on_model.cycles is None
 
 
+@pytest.mark.slow
 def test_a_proof_reaches_all_honest_agents_over_the_fewest_links() -> None:
     """Every message takes a millisecond, so times count links."""
     channel = GilbertElliott(delay="fixed", minimum=1e-6, spread=1e-3)
@@ -204,6 +210,7 @@ def test_each_subset_signs_its_own_certificates() -> None:
     assert np.all(np.isnan(result.opinions) == ~result.members)
 
 
+@pytest.mark.slow
 def test_a_subset_decides_while_it_is_cut_off() -> None:
     """Seven of 24 agents are no quorum for a decision of all, and five of seven are one for their
     own."""
@@ -232,6 +239,7 @@ def test_many_decisions_with_many_outcomes_run_together() -> None:
     assert np.all(result.outcomes == 0)
 
 
+@pytest.mark.slow
 def test_decisions_one_after_another_cost_the_same_and_leave_nothing_behind() -> None:
     """Certificates stand for all before them, and agents that were excluded stay excluded. There
     are more decisions than an agent may have open."""

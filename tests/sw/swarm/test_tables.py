@@ -183,6 +183,7 @@ READERS: dict[str, Callable[[Path, int], object]] = {
 }
 
 
+@pytest.mark.slow
 @settings(max_examples=300)
 @given(
     st.sampled_from([npz(evidence=P), npz(edges=np.array([[0, 1], [1, 2]]))]),

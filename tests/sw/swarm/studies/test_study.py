@@ -99,6 +99,7 @@ majority = { first = 0.6, last = 0.9, step = 0.1 }
     assert Study.load(file).vary == {"majority": (0.6, 0.7, 0.8, 0.9), "byzantine.mute": (0, 2)}
 
 
+@pytest.mark.slow
 def test_another_file_of_evidence_is_another_campaign(file: Path, tmp_path: Path) -> None:
     (tmp_path / "base.toml").write_text("evidence = 'own.csv'\nagents = 12\n")
     left = list[int]()
@@ -111,6 +112,7 @@ def test_another_file_of_evidence_is_another_campaign(file: Path, tmp_path: Path
     assert left == [12, 0, 12]
 
 
+@pytest.mark.slow_cases(metric=["decided"])
 @pytest.mark.parametrize(
     ("metric", "reason"), [("decided", ""), ("seconds", "rounds have no"), ("speed", "is none of")]
 )
