@@ -15,7 +15,7 @@ REPORTS := accuracy area arena asic bench claims convergence doctor exclusions e
   start swarms ties vectors votes
 ARGS ?=
 
-.PHONY: setup run quick test check long lint docs bitstream verilog timing figures tables mutants fuzz finality schedules \
+.PHONY: setup run quick test slow check long lint docs bitstream verilog timing figures tables mutants fuzz finality schedules \
   exploration perturbations lock clean fpga $(REPORTS)
 
 # Set-up: a line for each step, with its seconds.
@@ -74,12 +74,14 @@ QUICK_TESTS := $(filter-out $(LONG_TESTS:%=tests/sw/%/),$(sort $(dir $(wildcard 
 quick: setup
 	$(PYTEST) --dist worksteal -m "not slow" --deselect tests/test_docs.py::test_block_runs $(QUICK_TESTS)
 
-# Every module, in minutes. `make check` adds the tests that take long.
+# Every module, in minutes. `make slow` has the tests that take longer, and `make check` both.
 test: setup
 	$(PYTEST) --dist worksteal -m "not slow"
 
-check: lint test docs
+slow: setup
 	$(PYTEST) --dist worksteal -m "slow and not long"
+
+check: lint test docs slow
 
 # Further formats, sizes and vendors, and the large boards. CI has no time for them.
 long: setup
