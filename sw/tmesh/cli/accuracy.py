@@ -8,7 +8,9 @@ from tmesh.cli.options import JsonPath, Seed, check_outputs, write_json
 
 
 def accuracy(
-    cases: Annotated[int, typer.Option(min=1, help="Operands of each kind of work.")] = 1_000_000,
+    cases: Annotated[
+        int, typer.Option(min=1, help="Number of test inputs for each operation.")
+    ] = 1_000_000,
     seed: Seed = 0,
     json_path: JsonPath = None,
 ) -> None:

@@ -19,7 +19,11 @@ BLOCKS = (
 
 def area(
     families: Annotated[
-        bool, typer.Option("--families", help="Blocks on FPGAs of three makers instead.")
+        bool,
+        typer.Option(
+            "--families",
+            help="Count the cells of single blocks instead, on FPGAs of three vendors.",
+        ),
     ] = False,
     json_path: JsonPath = None,
 ) -> None:

@@ -19,36 +19,48 @@ def arena(
     scenario: Annotated[
         Path | None, typer.Argument(help="Scenario file to vary; default: the shipped one.")
     ] = None,
-    agents: Annotated[int | None, typer.Option(min=2, help="Agents of a swarm.")] = None,
-    topology: Annotated[str | None, typer.Option(help="Kind of the mesh.")] = None,
+    agents: Annotated[int | None, typer.Option(min=2, help="Number of agents.")] = None,
+    topology: Annotated[
+        str | None, typer.Option(help="Kind of mesh, such as geometric or ring.")
+    ] = None,
     hops: Annotated[
-        int, typer.Option(min=1, help="Links of a ring, torus or grid across which agents hear.")
+        int,
+        typer.Option(
+            min=1, help="Range of an agent, in steps along a ring, torus or grid. Needs --topology."
+        ),
     ] = 1,
     majority: Annotated[
         list[float] | None,
-        typer.Option(help="Shares of agents that start for outcome 0; may be repeated."),
+        typer.Option(help="Share of agents, from 0 to 1, that prefer outcome 0; may be repeated."),
     ] = None,
     faulty: Annotated[
         list[int] | None,
-        typer.Option(help="Numbers of Byzantine agents; may be repeated. Default: 0, 10 %."),
+        typer.Option(
+            help="Number of Byzantine agents; may be repeated. Default: 0, and a tenth of the "
+            "swarm."
+        ),
     ] = None,
     adversary: Annotated[
         list[str] | None,
         typer.Option(help="Kinds of Byzantine agents; may be repeated. Default: all."),
     ] = None,
     rule: Annotated[
-        list[str] | None, typer.Option(help="A rule, such as k=20; may be repeated.")
+        list[str] | None, typer.Option(help="Set a protocol rule, such as k=20; may be repeated.")
     ] = None,
     events: Annotated[
         list[str] | None,
-        typer.Option(help="Channels: run each cell message by message too; may be repeated."),
+        typer.Option(
+            help="Also simulate every message on this channel, such as wifi; may be repeated."
+        ),
     ] = None,
-    seeds: Annotated[int, typer.Option(min=1, help="Runs of each cell.")] = 10,
+    seeds: Annotated[int, typer.Option(min=1, help="Runs for each combination of settings.")] = 10,
     seed: Seed = 0,
     json_path: JsonPath = None,
     runs: Annotated[
         Path | None,
-        typer.Option(help="File that keeps finished runs; the same command measures the rest."),
+        typer.Option(
+            help="Keep finished runs in this file, so that repeating the command resumes it."
+        ),
     ] = None,
     k: flags.OldK = None,
     kappa: flags.OldKappas = None,

@@ -10,14 +10,17 @@ from tmesh.cli.options import JsonPath, check_outputs, write_json
 
 def asic(
     blocks: Annotated[
-        list[str] | None, typer.Argument(help="Such as 'cordic f=16'. Default: some blocks.")
+        list[str] | None,
+        typer.Argument(
+            help="Blocks to measure, such as 'cordic f=16'. Default: a built-in selection."
+        ),
     ] = None,
     layout: Annotated[
         Path | None,
         typer.Option(help="Write the blocks for LibreLane to this folder, and measure nothing."),
     ] = None,
     picture: Annotated[
-        Path | None, typer.Option(help="Draw the placed cells of the first block.")
+        Path | None, typer.Option(help="Draw the placed cells of the first block to this file.")
     ] = None,
     json_path: JsonPath = Path("build/asic.json"),
 ) -> None:

@@ -16,7 +16,9 @@ def bitstream(
             metavar="BOARD", help="icebreaker, ulx3s-25f, ulx3s-85f, ulx3s-85f-gossip, ecpix5"
         ),
     ],
-    root: Annotated[Path, typer.Option(help="Folder of all builds.")] = Path("build/boards"),
+    root: Annotated[Path, typer.Option(help="Folder for the build files of all boards.")] = Path(
+        "build/boards"
+    ),
     seed: Annotated[
         int | None, typer.Option(min=1, help="Seed of the placement. Default: the board's.")
     ] = None,

@@ -13,14 +13,25 @@ from tmesh.cli.outputs import check_files
 
 
 def board(
-    config: Annotated[str, typer.Option(help="Configuration of the core.")] = "board",
+    config: Annotated[
+        str, typer.Option(help="Name of the core's configuration, such as default or ecpix5.")
+    ] = "board",
     divisor: Annotated[
-        int, typer.Option(min=3, help="Clocks of a bit on a serial line; a board has more.")
+        int,
+        typer.Option(
+            min=3, help="Clock cycles per bit on the simulated serial line. Real boards use more."
+        ),
     ] = 3,
-    trace: Annotated[Path | None, typer.Option(help="Waveforms (.vcd, .fst).")] = None,
+    trace: Annotated[
+        Path | None, typer.Option(help="Write waveforms to this file (.vcd, .fst).")
+    ] = None,
     json_path: JsonPath = None,
     ethernet: Annotated[
-        bool, typer.Option("--ethernet", help="Use UDP on 127.0.0.1, as ecpix5 always does.")
+        bool,
+        typer.Option(
+            "--ethernet",
+            help="Use UDP on 127.0.0.1 instead of a serial line. --config ecpix5 implies this.",
+        ),
     ] = False,
 ) -> None:
     """Simulate a board behind a pseudo-terminal or a UDP socket, until interrupted."""

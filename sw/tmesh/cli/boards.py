@@ -10,10 +10,15 @@ from tmesh.cli.options import Seeds, check_outputs
 
 def boards(
     name: Annotated[
-        str | None, typer.Argument(metavar="[BOARD]", help="A board to measure first.")
+        str | None,
+        typer.Argument(metavar="[BOARD]", help="Build and measure this board before printing."),
     ] = None,
-    root: Annotated[Path, typer.Option(help="Folder of all builds.")] = Path("build/boards"),
-    file: Annotated[Path, typer.Option(help="Figures of all commits.")] = Path("docs/boards.json"),
+    root: Annotated[Path, typer.Option(help="Folder for the build files of all boards.")] = Path(
+        "build/boards"
+    ),
+    file: Annotated[
+        Path, typer.Option(help="JSON file with the measurements of each board and commit.")
+    ] = Path("docs/boards.json"),
     seeds: Seeds = 5,
 ) -> None:
     """Print size and speed of each board's design, and their changes between commits."""

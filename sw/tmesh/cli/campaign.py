@@ -16,14 +16,26 @@ def campaign(
     study: Annotated[Path, typer.Argument(help="Campaign file: see docs/campaigns.md.")],
     output: Annotated[
         Path | None,
-        typer.Option(help="Results, a line for each run: CSV or Parquet. Default: FILE.csv."),
+        typer.Option(
+            help="CSV or Parquet file with one row per run. Default: the campaign file's name "
+            "with .csv."
+        ),
     ] = None,
     workers: Annotated[
-        str, typer.Option(help="Processes, or the address of a Dask scheduler. Default: all cores.")
+        str,
+        typer.Option(
+            help="Number of processes, or the address of a Dask scheduler. Default: all cores."
+        ),
     ] = "",
-    picture: Annotated[Path | None, typer.Option(help="Draw a metric with its bands.")] = None,
+    picture: Annotated[
+        Path | None, typer.Option(help="Plot --metric with confidence bands to this file.")
+    ] = None,
     metric: Annotated[
-        str, typer.Option(help="The metric of the picture. Default: rounds, or a question's error.")
+        str,
+        typer.Option(
+            help="Result column to plot. Default: error if the scenario has a question, else "
+            "rounds."
+        ),
     ] = "",
     seed: Seed = 0,
     json_path: JsonPath = None,

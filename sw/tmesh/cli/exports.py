@@ -7,7 +7,11 @@ import typer
 
 def exports(
     names: Annotated[
-        list[str] | None, typer.Argument(help="Parts of names; default: everything, ten minutes.")
+        list[str] | None,
+        typer.Argument(
+            help="Check only designs whose name contains one of these. Default: all, which takes "
+            "ten minutes."
+        ),
     ] = None,
 ) -> int:
     """Check exported Verilog with Icarus, Verilator and Yosys."""

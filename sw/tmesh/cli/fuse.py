@@ -20,19 +20,27 @@ Repeated = list[str] | None
 
 
 def fuse(
-    file: Annotated[Path, typer.Argument(help="A CSV table or a g2o graph, also gzipped.")],
+    file: Annotated[Path, typer.Argument(help="A CSV table or a g2o pose graph; may be gzipped.")],
     kind: Annotated[
         str | None,
-        typer.Option(help="choice, point, direction, attitude or frames; default: by the header."),
+        typer.Option(
+            help="choice, point, direction, attitude or frames; default: inferred from the header."
+        ),
     ] = None,
     by: Annotated[
-        Repeated, typer.Option(metavar="COLUMNS", help="Give a result for each group of rows.")
+        Repeated,
+        typer.Option(
+            metavar="COLUMNS",
+            help="Group the rows by these columns, and fuse each group separately.",
+        ),
     ] = None,
     where: Annotated[
-        Repeated, typer.Option(metavar="COLUMN=CELL", help="Read only the rows with this cell.")
+        Repeated,
+        typer.Option(metavar="COLUMN=CELL", help="Read only the rows in which COLUMN equals CELL."),
     ] = None,
     columns: Annotated[
-        Repeated, typer.Option("--columns", metavar="COLUMNS", help="Read the evidence from these.")
+        Repeated,
+        typer.Option("--columns", metavar="COLUMNS", help="Read the evidence from these columns."),
     ] = None,
     ignore: Annotated[
         Repeated, typer.Option(metavar="COLUMNS", help="Leave these columns out.")
@@ -44,22 +52,38 @@ def fuse(
         str | None, typer.Option(help="Unit of roll, pitch and yaw: degrees or radians.")
     ] = None,
     tolerance: Annotated[
-        float | None, typer.Option(help="Degrees by which honest reports may differ; default: 8.")
+        float | None,
+        typer.Option(
+            help="Angle in degrees beyond which a direction, attitude or link is an outlier. Use "
+            "about four times the rms measurement error. Default: 8."
+        ),
     ] = None,
     faults: Annotated[
-        int | None, typer.Option(min=0, help="Liars to tolerate; default: just under a third.")
+        int | None,
+        typer.Option(min=0, help="Number of liars to tolerate; default: just under a third."),
     ] = None,
     one_sided: Annotated[
-        bool, typer.Option("--one-sided", help="Accept links that only one end states.")
+        bool,
+        typer.Option(
+            "--one-sided", help="For frames: accept a link that only one of its two agents reports."
+        ),
     ] = False,
     device: Annotated[
-        str, typer.Option(help="model, verilator, netlist, netlist:ice40, serial:PATH or udp:HOST.")
+        str,
+        typer.Option(
+            help="Device that computes: model, verilator, netlist, netlist:ice40, serial:PATH or "
+            "udp:HOST."
+        ),
     ] = "model",
     config: Annotated[
-        str | None, typer.Option(help="Configuration of the core; ecpix5 has arithmetic 2.")
+        str | None,
+        typer.Option(
+            help="Name of the core's configuration. ecpix5 uses version 2 of the arithmetic, "
+            "which changes the last bits."
+        ),
     ] = None,
     json_path: JsonPath = None,
-    output: Annotated[Path | None, typer.Option(help="Write all results as CSV.")] = None,
+    output: Annotated[Path | None, typer.Option(help="Write all results to this CSV file.")] = None,
 ) -> None:
     """Fuse the labels, points, directions, attitudes or links in a file, without a swarm."""
     from tmesh.report.fused_records import format_csv, name_components

@@ -14,7 +14,9 @@ def fusion(
     table: Annotated[
         str, typer.Argument(help="The table: frames, warnings, honest, attitude or cost.")
     ] = "frames",
-    runs: Annotated[int, typer.Option(min=1, help="Seeds for each row.")] = 40,
+    runs: Annotated[
+        int, typer.Option(min=1, help="Runs for each row of the table, each with another seed.")
+    ] = 40,
     seed: Seed = 0,
     gtsam: Annotated[
         bool, typer.Option("--gtsam", help="Add GTSAM's robust solver to the table frames.")

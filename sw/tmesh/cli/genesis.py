@@ -13,25 +13,28 @@ def genesis(
     cards: Annotated[
         list[Path] | None, typer.Argument(help="The member.json of each new node.")
     ] = None,
-    output: Annotated[Path, typer.Option(help="The swarm file, for the folder of each node.")] = (
-        Path("swarm.json")
-    ),
+    output: Annotated[
+        Path, typer.Option(help="Swarm file to write. Each node needs a copy in its folder.")
+    ] = (Path("swarm.json")),
     replaces: Annotated[
-        Path | None, typer.Option(help="The present swarm file, whose members stay.")
+        Path | None,
+        typer.Option(help="Current swarm file. Its members stay, unless --without names them."),
     ] = None,
     without: Annotated[
-        list[str] | None, typer.Option(help="HOST:PORT of a present member that leaves.")
+        list[str] | None,
+        typer.Option(help="HOST:PORT of a member to remove; may be repeated. Needs --replaces."),
     ] = None,
     faults: Annotated[
         int | None,
         typer.Option(
             min=0,
-            help="Byzantine members to tolerate; default: the most below a third. A successor "
-            "of the same size on sections keeps the present number.",
+            help="Byzantine members to tolerate; default: the largest number below a third. With "
+            "--replaces, a swarm on sections keeps its number if its size is unchanged.",
         ),
     ] = None,
     rules: Annotated[
-        Path | None, typer.Option(help="A TOML file with the rules to change.")
+        Path | None,
+        typer.Option(help="TOML file with the protocol rules to change, such as window = 5."),
     ] = None,
     protocol: Annotated[
         str | None,

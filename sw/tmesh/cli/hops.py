@@ -10,11 +10,14 @@ from tmesh.cli.outputs import check_files
 
 
 def hops(
-    line: Annotated[int, typer.Option(min=2, max=200, help="Nodes of the line.")] = 20,
+    line: Annotated[int, typer.Option(min=2, max=200, help="Number of nodes in the chain.")] = 20,
     trace: Annotated[
-        Path | None, typer.Option(help="A K7 trace of radios, for one more row.")
+        Path | None,
+        typer.Option(help="Also measure on the recorded radio links in this file (K7 format)."),
     ] = None,
-    channel: Annotated[int, typer.Option(help="The radio channel of the trace.")] = 26,
+    channel: Annotated[
+        int, typer.Option(help="Number of the radio channel to read from --trace.")
+    ] = 26,
     decisions: Annotated[int, typer.Option(min=1, help="Decisions on each mesh.")] = 10,
     json_path: JsonPath = None,
 ) -> None:

@@ -15,7 +15,7 @@ def _describe() -> None:
 
 @journal.command()
 def show(
-    folder: Annotated[Path, typer.Argument(help="The node's folder, or any journal.")],
+    folder: Annotated[Path, typer.Argument(help="The node's folder, or a journal file.")],
 ) -> None:
     """Print everything that a node signed in its open decisions, oldest first.
 

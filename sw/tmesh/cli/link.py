@@ -12,13 +12,19 @@ def link(
         int, typer.Option("--bytes", min=1, help="Bytes to carry each way.")
     ] = 1_000_000,
     rate: Annotated[
-        float, typer.Option(min=0, max=1, help="Faults per byte, of each kind.")
+        float, typer.Option(min=0, max=1, help="Probability of each kind of fault, per byte.")
     ] = 1e-3,
     engine: Annotated[
-        bool, typer.Option("--engine", help="Carry commands and replies of an engine.")
+        bool,
+        typer.Option("--engine", help="Use an engine's commands and replies as the test data."),
     ] = False,
     frames: Annotated[
-        int, typer.Option(min=0, help="Instead, send this number of bad frames to each end.")
+        int,
+        typer.Option(
+            min=0,
+            help="Run another test instead: send this number of bad frames to each end of the "
+            "link.",
+        ),
     ] = 0,
     seed: Seed = 0,
 ) -> None:

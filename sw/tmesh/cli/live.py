@@ -9,8 +9,11 @@ from tmesh.cli.options import JsonPath, check_outputs, write_json
 
 
 def live(
-    decisions: Annotated[int, typer.Option(min=1, help="Decisions of each case.")] = 50,
-    only: Annotated[str, typer.Option(help="A pattern for the names of cases.")] = "",
+    decisions: Annotated[int, typer.Option(min=1, help="Decisions to time for each setup.")] = 50,
+    only: Annotated[
+        str,
+        typer.Option(help="Measure only the setups whose name matches this regular expression."),
+    ] = "",
     json_path: JsonPath = Path("build/live.json"),
 ) -> None:
     """Measure how long real node processes take to decide over UDP.

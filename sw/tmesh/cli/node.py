@@ -10,7 +10,9 @@ from tmesh.cli.options import AsJson
 from tmesh.text import escape_controls, format_json
 
 Folder = Annotated[Path, typer.Argument(help="The node's folder.")]
-Resource = Annotated[str, typer.Argument(help="The contested resource, such as 'landing pad 3'.")]
+Resource = Annotated[
+    str, typer.Argument(help="Name of the thing to decide, such as 'landing pad 3'.")
+]
 Words = Annotated[
     list[str] | None,
     typer.Argument(
@@ -18,17 +20,37 @@ Words = Annotated[
         "An attitude: w x y z. Frames: NEIGHBOUR=w,x,y,z for each neighbour."
     ),
 ]
-Number = Annotated[int, typer.Option(min=0, help="To decide about the resource again.")]
+Number = Annotated[
+    int,
+    typer.Option(
+        min=0, help="Number of the decision on this resource. Each number is decided only once."
+    ),
+]
 Kind = Annotated[str, typer.Option(help="choice, point, direction, attitude or frames.")]
-Tolerance = Annotated[float, typer.Option(help="Degrees by which honest reports may differ.")]
+Tolerance = Annotated[
+    float,
+    typer.Option(
+        help="Angle in degrees beyond which a direction, attitude or link is an outlier. Use "
+        "about four times the rms measurement error."
+    ),
+]
 FramesFile = Annotated[
     Path | None,
-    typer.Option(help="A certificate of frames: evidence and result are in this robot's frame."),
+    typer.Option(
+        help="Certificate file of a decision on frames. With it, evidence and result are in "
+        "this robot's own frame."
+    ),
 ]
-OneSided = Annotated[bool, typer.Option("--one-sided", help="Count links that one end states.")]
-Abstain = Annotated[bool, typer.Option("--abstain", help="State no evidence.")]
+OneSided = Annotated[
+    bool,
+    typer.Option(
+        "--one-sided", help="For frames: accept a link that only one of its two agents reports."
+    ),
+]
+Abstain = Annotated[bool, typer.Option("--abstain", help="Abstain instead of giving evidence.")]
 Timeout = Annotated[
-    float | None, typer.Option(max=1e9, help="Seconds to wait; then the status is 124.")
+    float | None,
+    typer.Option(max=1e9, help="Give up after this many seconds, with exit status 124."),
 ]
 
 #: Negative numbers in the evidence are no options.
@@ -113,7 +135,9 @@ def decide(
     resource: Resource,
     evidence: Words = None,
     number: Number = 0,
-    certificate: Annotated[Path | None, typer.Option(help="Write the certificate.")] = None,
+    certificate: Annotated[
+        Path | None, typer.Option(help="Write the certificate to this file.")
+    ] = None,
     kind: Kind = "choice",
     tolerance: Tolerance = 8.0,
     frames: FramesFile = None,
@@ -160,7 +184,9 @@ def provisional(
 @node.command()
 def amend(
     folder: Folder,
-    swarm: Annotated[Path, typer.Argument(help="The file of `tmesh genesis --replaces`.")],
+    swarm: Annotated[
+        Path, typer.Argument(help="The proposal that `tmesh genesis --replaces` wrote.")
+    ],
     timeout: Timeout = None,
 ) -> None:
     """Approve a proposal of new members, and wait until a quorum has approved it."""

@@ -20,10 +20,12 @@ if TYPE_CHECKING:
 console = Console(markup=False, emoji=False, highlight=False, soft_wrap=True)
 notes = Console(stderr=True, markup=False, emoji=False, highlight=False, soft_wrap=True)
 
-JsonPath = Annotated[Path | None, typer.Option("--json", help="Write machine-readable results.")]
+JsonPath = Annotated[
+    Path | None, typer.Option("--json", help="Write the results to this JSON file.")
+]
 AsJson = Annotated[bool, typer.Option("--json", help="Print each result as a line of JSON.")]
 Seed = Annotated[int, typer.Option(min=0, help="Seed of all random numbers.")]
-Seeds = Annotated[int, typer.Option(min=1, help="Runs, each with another seed.")]
+Seeds = Annotated[int, typer.Option(min=1, help="Number of runs, each with another seed.")]
 
 
 @contextlib.contextmanager

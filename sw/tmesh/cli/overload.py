@@ -10,7 +10,9 @@ from tmesh.cli.options import JsonPath, check_outputs, write_json
 def overload(
     at_once: Annotated[
         list[int] | None,
-        typer.Option(min=1, max=10_000, help="Simultaneous decisions; default: 200 and 2,000."),
+        typer.Option(
+            min=1, max=10_000, help="Number of simultaneous decisions; default: 200, then 2,000."
+        ),
     ] = None,
     json_path: JsonPath = None,
 ) -> None:

@@ -24,21 +24,36 @@ def protocols(
     context: typer.Context,
     scenario: Annotated[
         Path | None,
-        typer.Argument(help="Scenario file, or frames. It replaces the options about the swarm."),
+        typer.Argument(
+            help="Scenario file, or the built-in scenario frames. It replaces --agents, "
+            "--channel, --topology, --rounds and --adversary."
+        ),
     ] = None,
-    agents: Annotated[int, typer.Option(min=20, help="Agents of a swarm.")] = 64,
-    seeds: Annotated[int, typer.Option(min=1, help="Runs of each row.")] = 20,
-    channel: Annotated[str, typer.Option(help="Profile of the channel.")] = "wifi",
+    agents: Annotated[int, typer.Option(min=20, help="Number of agents.")] = 64,
+    seeds: Annotated[int, typer.Option(min=1, help="Runs for each row of the table.")] = 20,
+    channel: Annotated[
+        str, typer.Option(help="Simulated channel, such as lan, wifi or lora.")
+    ] = "wifi",
     topology: Annotated[str, typer.Option(help="Kind of mesh, such as geometric.")] = "complete",
     rounds: Annotated[
-        bool, typer.Option("--rounds", help="Synchronous rounds instead of a channel.")
+        bool, typer.Option("--rounds", help="Simulate synchronous rounds instead of a channel.")
     ] = False,
-    only: Annotated[str, typer.Option(help="A pattern for the names of protocols.")] = "",
-    adversary: Annotated[str, typer.Option(help="A pattern for kinds of Byzantine agents.")] = "",
-    output: Annotated[Path, typer.Option(help="A line for each run: CSV or Parquet.")] = Path(
+    only: Annotated[
+        str, typer.Option(help="Run only the protocols whose name matches this regular expression.")
+    ] = "",
+    adversary: Annotated[
+        str,
+        typer.Option(
+            help="Use only the kinds of Byzantine agents that match this regular expression."
+        ),
+    ] = "",
+    output: Annotated[Path, typer.Option(help="CSV or Parquet file with one row per run.")] = Path(
         "build/protocols.csv"
     ),
-    picture: Annotated[Path | None, typer.Option(help="Draw the share of right runs.")] = None,
+    picture: Annotated[
+        Path | None,
+        typer.Option(help="Draw to this file how often each protocol chose the right outcome."),
+    ] = None,
     json_path: JsonPath = Path("build/protocols.json"),
 ) -> None:
     """Compare T-MESH with other protocols.

@@ -23,15 +23,21 @@ _COLUMNS = (
 
 def radio(
     agents: Annotated[
-        list[int] | None, typer.Option(min=4, help="Agents of a swarm; may be repeated.")
+        list[int] | None, typer.Option(min=4, help="Number of agents; may be repeated.")
     ] = None,
     variant: Annotated[
         list[str] | None, typer.Option(help=f"{', '.join(VARIANTS)}; may be repeated.")
     ] = None,
-    kind: Annotated[str, typer.Option(help="The kind of the question.")] = "choice",
+    kind: Annotated[
+        str, typer.Option(help="Kind of question, such as choice or point.")
+    ] = "choice",
     model: Annotated[str, typer.Option(help="The radio: 802.11 or 802.15.4.")] = "802.11",
-    neighbours: Annotated[int, typer.Option(min=1, help="Mean neighbours of an agent.")] = 15,
-    seeds: Annotated[int, typer.Option(min=1, help="Runs of a row, which shows the means.")] = 1,
+    neighbours: Annotated[
+        int, typer.Option(min=1, help="Mean number of neighbours per agent.")
+    ] = 15,
+    seeds: Annotated[
+        int, typer.Option(min=1, help="Runs to average for each row of the table.")
+    ] = 1,
     json_path: JsonPath = None,
 ) -> None:
     """Measure bytes, airtime and time of a decision on one shared radio channel.

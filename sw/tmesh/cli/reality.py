@@ -9,7 +9,9 @@ from tmesh.cli.options import JsonPath, check_outputs, write_json
 
 
 def reality(
-    decisions: Annotated[int, typer.Option(min=1, help="Decisions of each row.")] = 50,
+    decisions: Annotated[
+        int, typer.Option(min=1, help="Decisions for each row of the table.")
+    ] = 50,
     json_path: JsonPath = Path("build/reality.json"),
 ) -> None:
     """Time the same decisions in simulation and on real nodes, and compare the two."""

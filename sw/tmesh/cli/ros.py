@@ -12,7 +12,9 @@ def ros(
     folder: Annotated[Path, typer.Argument(help="The folder of a running node.")],
     resources: Annotated[
         list[str],
-        typer.Argument(help="RESOURCE=KIND, with choice, point, direction, attitude or frames."),
+        typer.Argument(
+            help="RESOURCE=KIND, where KIND is choice, point, direction, attitude or frames."
+        ),
     ],
     namespace: Annotated[str, typer.Option(help="Prefix of topics and new TF frames.")] = "/tmesh",
     world_frame: Annotated[str, typer.Option(help="The frame that all robots share.")] = "map",
@@ -20,17 +22,29 @@ def ros(
         str, typer.Option(help="Each robot's frame, with {} for its agent number.")
     ] = "robot{}/odom",
     tolerance: Annotated[
-        float, typer.Option(help="Degrees by which honest reports may differ.")
+        float,
+        typer.Option(
+            help="Angle in degrees beyond which a direction, attitude or link is an outlier. Use "
+            "about four times the rms measurement error."
+        ),
     ] = 8.0,
-    max_age: Annotated[float, typer.Option(help="Seconds for which evidence counts.")] = 2.0,
+    max_age: Annotated[float, typer.Option(help="Seconds until received evidence expires.")] = 2.0,
     allow_unbacked: Annotated[
-        bool, typer.Option("--allow-unbacked", help="Also publish results with too few witnesses.")
+        bool,
+        typer.Option(
+            "--allow-unbacked",
+            help="Also publish results for which too few robots gave evidence to outweigh liars.",
+        ),
     ] = False,
     domain: Annotated[
         int, typer.Option(min=0, max=232, envvar="ROS_DOMAIN_ID", help="The ROS 2 domain.")
     ] = 0,
     network: Annotated[
-        bool, typer.Option("--network", help="Discover beyond loopback, as CYCLONEDDS_URI says.")
+        bool,
+        typer.Option(
+            "--network",
+            help="Also discover ROS 2 nodes on other machines, as configured in CYCLONEDDS_URI.",
+        ),
     ] = False,
 ) -> None:
     """Feed a running node from ROS 2 topics, and publish its results and TF, until Ctrl-C."""

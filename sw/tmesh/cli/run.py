@@ -39,20 +39,37 @@ def run(
     ] = None,
     device: Annotated[
         str | None,
-        typer.Option(help="model, verilator, netlist, netlist:ice40, serial:PATH or udp:HOST."),
+        typer.Option(
+            help="Device that computes: model, verilator, netlist, netlist:ice40, serial:PATH or "
+            "udp:HOST."
+        ),
     ] = None,
-    config: Annotated[str | None, typer.Option(help="Configuration of the core.")] = None,
+    config: Annotated[
+        str | None,
+        typer.Option(help="Name of the core's configuration, such as default or ecpix5."),
+    ] = None,
     seed: Seed = 0,
     json_path: JsonPath = None,
     picture_path: Annotated[
-        Path | None, typer.Option("--picture", help="The mesh, and the run over time (.svg, .png).")
+        Path | None,
+        typer.Option(
+            "--picture", help="Draw the mesh and the run over time to this file (.svg, .png)."
+        ),
     ] = None,
     report: Annotated[
         Path | None,
-        typer.Option(help="A page with the swarm over time (.html), or a folder for index.html."),
+        typer.Option(
+            help="Write a page that shows the run to this .html file, or to index.html in this "
+            "folder."
+        ),
     ] = None,
     baseline: Annotated[
-        bool, typer.Option("--linear", help="Run the linear five-agent baseline instead.")
+        bool,
+        typer.Option(
+            "--linear",
+            help="Run a baseline instead: five agents with only linear gossip, which decides "
+            "nothing.",
+        ),
     ] = False,
     genesis: OldGenesis = None,
 ) -> None:

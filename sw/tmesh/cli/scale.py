@@ -9,9 +9,9 @@ from tmesh.cli.options import JsonPath, Seed, check_outputs, write_json
 
 def scale(
     agents: Annotated[
-        list[int] | None, typer.Option(min=2, help="Agents of a swarm; may be repeated.")
+        list[int] | None, typer.Option(min=2, help="Number of agents; may be repeated.")
     ] = None,
-    rounds: Annotated[int, typer.Option(min=1, help="Rounds of each swarm.")] = 50,
+    rounds: Annotated[int, typer.Option(min=1, help="Rounds to simulate for each swarm.")] = 50,
     seed: Seed = 0,
     json_path: JsonPath = None,
 ) -> None:

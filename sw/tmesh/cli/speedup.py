@@ -9,8 +9,13 @@ from tmesh.cli.options import JsonPath, Seed, check_outputs, write_json
 
 
 def speedup(
-    agents: Annotated[int, typer.Option(min=2, max=1024, help="Agents of the mesh.")] = 1000,
-    matrices: Annotated[int, typer.Option(min=1, max=100_000, help="4×4 matrices.")] = 20_000,
+    agents: Annotated[int, typer.Option(min=2, max=1024, help="Number of agents.")] = 1000,
+    matrices: Annotated[
+        int,
+        typer.Option(
+            min=1, max=100_000, help="Number of 4×4 matrices whose eigenvalues are computed."
+        ),
+    ] = 20_000,
     seed: Seed = 0,
     json_path: JsonPath = None,
 ) -> None:

@@ -9,7 +9,12 @@ from tmesh.cli.options import JsonPath, check_outputs, resumable, write_json
 
 
 def swarms(
-    seeds: Annotated[int, typer.Option(min=1, help="Runs of a cell, message by message.")] = 5,
+    seeds: Annotated[
+        int,
+        typer.Option(
+            min=1, help="Runs that simulate every message, for each combination of settings."
+        ),
+    ] = 5,
     json_path: JsonPath = Path("build/swarms.json"),
 ) -> None:
     """Measure 64 agents on four meshes against the strongest kinds of Byzantine agents.

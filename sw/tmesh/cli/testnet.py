@@ -12,7 +12,10 @@ from tmesh.text import escape_controls
 def testnet(
     nodes: Annotated[int, typer.Argument(min=1, help="Number of nodes.")] = 5,
     folder: Annotated[
-        Path | None, typer.Option(help="Folder to keep the nodes in, and to continue from.")
+        Path | None,
+        typer.Option(
+            help="Keep the nodes' files in this folder, so that a later run can continue."
+        ),
     ] = None,
     port: Annotated[int, typer.Option(min=1, max=65535, help="The first node's port.")] = 7400,
 ) -> None:

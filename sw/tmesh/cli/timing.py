@@ -9,12 +9,19 @@ from tmesh.cli.options import check_outputs
 
 
 def timing(
-    only: Annotated[str, typer.Option(help="Part of a design and its device.")] = "",
-    seeds: Annotated[int, typer.Option(min=0, help="Seeds of each; 0 only prints the report.")] = 5,
+    only: Annotated[
+        str, typer.Option(help="Route only the designs whose name or FPGA contains this text.")
+    ] = "",
+    seeds: Annotated[
+        int,
+        typer.Option(
+            min=0, help="Routing runs per design, each with another seed; 0 only prints the report."
+        ),
+    ] = 5,
     missing: Annotated[
-        bool, typer.Option("--missing", help="Leave out designs that are in the report.")
+        bool, typer.Option("--missing", help="Route only the designs that the report lacks.")
     ] = False,
-    report: Annotated[Path, typer.Option(help="Figures to update.")] = Path(
+    report: Annotated[Path, typer.Option(help="JSON file of results to update.")] = Path(
         "sw/tmesh/experiments/routed.json"
     ),
     picture: Annotated[Path, typer.Option(help="Picture to write.")] = Path("docs/routed.svg"),

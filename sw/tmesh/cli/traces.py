@@ -10,7 +10,9 @@ from tmesh.cli.options import Seed
 def traces(
     rows: Annotated[
         list[int] | None,
-        typer.Option(min=1000, max=1_000_000, help="Rows of a trace; may be repeated."),
+        typer.Option(
+            min=1000, max=1_000_000, help="Number of rows in the generated trace; may be repeated."
+        ),
     ] = None,
     seed: Seed = 0,
 ) -> None:

@@ -10,14 +10,16 @@ from tmesh.cli.options import AsJson
 
 
 def verify(
-    certificate: Annotated[Path, typer.Argument(help="The file of `tmesh node decide`.")],
+    certificate: Annotated[
+        Path, typer.Argument(help="The file that `tmesh node decide --certificate` wrote.")
+    ],
     swarm: Annotated[Path, typer.Option(help="The swarm file.")] = Path("swarm.json"),
     as_json: AsJson = False,
     keys: Annotated[
         str | None,
         typer.Option(
-            help="For a certificate, event or journal of a program without a swarm file: "
-            "a file of public keys in hexadecimal, or simulated:AGENTS:SEED."
+            help="Check a certificate, event or journal with these public keys instead of a "
+            "swarm file. Give a file of hexadecimal keys, or simulated:AGENTS:SEED."
         ),
     ] = None,
 ) -> None:

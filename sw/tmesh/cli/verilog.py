@@ -18,14 +18,19 @@ def verilog(
         str | None, typer.Option(help="Configuration of the engine; default: 'default'.")
     ] = None,
     beat: Annotated[
-        int, typer.Option(help="Bits of a beat of a block: 32, 64, 128; 0: an operand in one.")
+        int,
+        typer.Option(
+            help="Width of a block's TDATA in bits: 32, 64 or 128. With 0, one beat carries a "
+            "whole operand."
+        ),
     ] = 0,
     folder: Annotated[Path, typer.Option(help="Folder for the files.")] = Path("build/verilog"),
     tables: Annotated[
         bool, typer.Option("--tables", help="Print the engine's parameters, ports and registers.")
     ] = False,
     flag_word: Annotated[
-        bool, typer.Option("--flag-word", help="Carry a block's flags in a word, not in TUSER.")
+        bool,
+        typer.Option("--flag-word", help="Carry a block's flags in a data word, not in TUSER."),
     ] = False,
 ) -> None:
     """Write the engine or a block as Verilog with AXI ports, and files for other tools."""

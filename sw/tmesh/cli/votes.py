@@ -10,7 +10,7 @@ CERTIFYING, CHOOSING = (4, 32, 64, 1000), (4, 16, 32, 64, 128)
 
 def votes(
     agents: Annotated[
-        list[int] | None, typer.Option(min=2, max=4000, help="Size of a swarm; repeat it for more.")
+        list[int] | None, typer.Option(min=2, max=4000, help="Number of agents; may be repeated.")
     ] = None,
     seeds: Annotated[int, typer.Option(min=1, help="Simulated choices for each row.")] = 5,
 ) -> None:
