@@ -20,7 +20,7 @@ def reply_layout() -> data.StructLayout:
 
 
 def place_layout(rows: int) -> data.StructLayout:
-    """Return the layout of a state's address, row and bank, for banks of `rows` states."""
+    """Return the layout of a state's address: a row and a bank. Each bank has `rows` rows."""
     return data.StructLayout({"row": max(1, (rows - 1).bit_length()), "bank": 2})
 
 

@@ -1,3 +1,3 @@
-"""Simulation: vectors, cocotb benches, and the Verilator library behind the `verilator` device."""
+"""Hardware simulation: test vectors, cocotb benches, and the library of the `verilator` device."""
 
 import tmesh  # noqa: F401 (it serves the old names of this package, too)

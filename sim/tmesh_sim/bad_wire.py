@@ -164,9 +164,9 @@ def carry(board: VerilatedBytes, link: int, payload: int, rate: float, seed: int
 
 
 def engine() -> VerilatedBytes:
-    """Build a Verilator simulation of the engine that exchanges the link's bytes directly.
+    """Build a Verilator simulation of the engine, in the core configuration named "board".
 
-    It has no UART, and uses the core configuration named "board".
+    The simulation has no UART: the host writes and reads the link's data as whole bytes.
     """
     config = core_config("board")
     digest = build_digest(config)
@@ -211,7 +211,11 @@ def compute(board: VerilatedBytes, payload: int, rate: float, seed: int) -> Carr
 def _calls(
     rng: np.random.Generator, agents: int
 ) -> list[Callable[[Device], Sequence[npt.NDArray[np.generic]]]]:
-    """List functions that each call a device with fresh random operands and return the results."""
+    """Return functions that exercise a device, one for each operation under test.
+
+    Each function draws new random operands, runs its operation on the device, and returns the
+    results.
+    """
 
     def load(device: Device) -> list[npt.NDArray[np.generic]]:
         r = rng.normal(size=(agents, 3))

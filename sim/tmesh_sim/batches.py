@@ -67,13 +67,14 @@ def check(
     batch: tuple[IntArray, IntArray],
     patience: int = PATIENCE,
 ) -> None:
-    """Send test inputs to the Verilated block `core`, and compare its replies with the model's.
+    """Send test inputs to `core`, the Verilator simulation of a block, and check its replies.
 
-    `batch` holds the inputs and the expected replies. The batch is run several times: with
-    different rates of random stalls, and again after resets. A few of its inputs also run with an
-    output that almost always stalls.
+    `dut` is the block, and `name` its name. `batch` holds the inputs and the expected replies. The
+    batch is run several times: with different rates of random stalls, and again after resets. A few
+    of its inputs also run with an output that almost always stalls.
 
-    Raises ``AssertionError`` for a wrong or surplus reply, and `SimulationError` for a missing one.
+    Raises ``AssertionError`` for a wrong or surplus reply. Raises `SimulationError` if the block
+    takes no input and gives no reply for `patience` cycles.
     """
     inputs, expected = batch
 
@@ -192,8 +193,8 @@ def alone(name: str, dut: Any, row: IntArray) -> tuple[IntArray, int, float]:
     """Prepare a test input for measuring the latency and throughput of the block `dut`.
 
     Returns a copy of the input `row` (1, fields), the block's declared latency, and its declared
-    cycles between inputs. Some blocks have modes with different timing. For these, the copy may be
-    changed to select one mode.
+    cycles between inputs. Some blocks have modes with different timing. For a few of them, this
+    function sets a fixed mode in the copy. The returned timing always applies to the returned row.
     """
     timed = isinstance(dut, Timed)
     assert timed, f"{name} does not say its timing"

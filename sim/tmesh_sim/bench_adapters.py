@@ -64,12 +64,15 @@ class WholeTraces(wiring.Component):
 
 
 class EchoedSpectra(wiring.Component):
-    """A test wrapper around a small `SpectraPort`, with a checksum in place of the eigensolver.
+    """A test wrapper around `SpectraPort`, the unit for the batch eigenvalue command SPECTRA.
 
-    An input packet has a header word, which holds the number of matrices minus one, and then the
-    matrices. The reply has two copies of a status word, and then the checksums. A packet with only
-    a header imitates a command other than SPECTRA. Its reply is just the previous status word,
-    twice.
+    A checksum replaces the eigensolver. An input packet has a header word, which holds the number
+    of matrices minus one, and then the matrices. The reply starts with two copies of a status word,
+    which says whether the packet's length was right and whether a result saturated. If the length
+    was right, the checksums follow.
+
+    A packet with only a header imitates any other command. Its reply is just the two status words
+    of the latest packet with matrices.
     """
 
     def __init__(self, *, f: int) -> None:

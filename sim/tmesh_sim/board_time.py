@@ -77,11 +77,11 @@ def replay_call(recording: Recording, call: Callable[[Device], object]) -> Board
 
 
 class _TimedDevice(DatagramDevice):
-    """A driver for an Ethernet board that records the duration of each request and its replies.
+    """A driver for an Ethernet board that times each exchange, from the request to its last reply.
 
-    The durations are measured with the clock function `meter`, and exclude the set-up of the
-    connection. Every instance uses the same session number, so that the board's datagrams can be
-    recorded with one instance and replayed to another.
+    The list `exchanges` holds the durations, measured with the clock function `meter`. It excludes
+    the set-up of the connection. Every instance uses the same session number, so that the board's
+    datagrams can be recorded with one instance and replayed to another.
     """
 
     def __init__(

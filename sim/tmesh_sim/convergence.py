@@ -76,10 +76,10 @@ def orthogonality(x: IntArray, f: int, steps: int | None = None, arithmetic: int
 
 
 def perturbed(rng: np.random.Generator, x: IntArray, f: int) -> IntArray:
-    """Return `COPIES` random variations of each Hermitian matrix, rounded and within range.
+    """Return `COPIES` random variations of each Hermitian matrix in `x`.
 
     A copy gets Hermitian noise of a random size, or a small unitary rotation that keeps its
-    spectrum.
+    spectrum. It is then scaled down if its spectral norm exceeds `TOP`, and rounded to Q(2, f).
     """
     y = np.repeat(_exact(x, f), COPIES, axis=0)
     g = rng.normal(size=y.shape) + 1j * rng.normal(size=y.shape)
@@ -106,9 +106,10 @@ def climb(
 ) -> tuple[IntArray, dict[int, float]]:
     """Search for the matrices with the largest eigensolver error, by hill climbing from `pool`.
 
-    ``score(x, f, steps)`` gives each matrix's error after `steps` Jacobi steps. Early generations
-    are scored after fewer steps, because after all steps the error is mostly rounding noise, which
-    cannot guide the search.
+    ``score(x, f, steps)`` gives each matrix's error after `steps` Jacobi steps. After that many
+    steps, most matrices show only rounding noise, which cannot guide the search. The search
+    therefore starts with fewer steps, to find matrices that converge slowly. It raises the number
+    gradually, and reaches `steps` in the last generation.
 
     Returns the worst matrices, worst first, and the largest error for each number of steps tried.
     """

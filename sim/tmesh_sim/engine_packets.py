@@ -258,10 +258,10 @@ def _draw_audits(
 def _draw_matrices(
     rng: np.random.Generator, config: CoreConfig, count: int
 ) -> Iterator[tuple[int, int, IntArray]]:
-    """Generate `count` random MATRIX commands, and one with an opcode that the test engine lacks.
+    """Generate `count` random MATRIX commands, and a last one that asks for eigenvalues.
 
-    Every fifth command has an operator that is nearly zero, to test results that are too small to
-    normalise.
+    An engine built without an eigensolver must refuse the last one. Every fifth random command has
+    an operator that is nearly zero, to test results that are too small to normalise.
     """
     known = [code for code in Opcode if code.available(config)] or [Opcode.KRON]
     unit, diagonal = 1 << config.f, np.arange(4)
@@ -278,11 +278,12 @@ def _draw_matrices(
 def sections(config: CoreConfig, rng: np.random.Generator, count: int) -> tuple[IntArray, IntArray]:
     """Generate random test vectors for an engine: its input words, and the expected reply words.
 
-    Both arrays have a row for each word, whose last column marks the end of a packet. The input is
-    a series of equally long, independent tests, each of which loads new operators and states.
+    Both arrays have one row per word. Their last column is 1 for the last word of a packet. The
+    input is a series of equally long, independent tests. Each test loads new operators and states,
+    draws random GOSSIP bundles, and sends them several times.
 
-    `count` sets the size: it is roughly the number of distinct GOSSIP bundles in all tests. There
-    are four tests for a `count` below 400, and more for a larger one.
+    `count` sets the size: all tests together draw about `count` bundles. There are four tests for a
+    `count` below 400, and more for a larger one.
     """
     model = EngineModel(config, DIGEST)
     sent: list[IntArray] = []

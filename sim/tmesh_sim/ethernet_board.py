@@ -78,7 +78,7 @@ class VerilatedDatagrams:
         return self._handle
 
     def close(self) -> None:
-        """Free the model and finish the trace file."""
+        """Free the Verilator simulation, and finish its waveform file, if any."""
         if self._handle is not None:
             self._library.tmesh_close(self._handle)
             self._handle = None

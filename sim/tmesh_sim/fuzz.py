@@ -80,9 +80,10 @@ def _encode_unknown_kind(frame: Frame) -> bytes:
 
 
 class Noise:
-    """A `tmesh.link.Transport` to a simulated board that inserts bad frames before each good one.
+    """A test connection to a simulated board. It inserts bad frames before each good one.
 
-    `inputs` counts the bad frames to the board and to the host.
+    It implements `tmesh.link.Transport`. The list `inputs` holds two counts: the bad frames sent to
+    the board, and those sent to the host.
     """
 
     def __init__(self, board: VerilatedBytes, seed: int) -> None:
@@ -131,8 +132,8 @@ class Noise:
 def fuzz(board: VerilatedBytes, inputs: int, seed: int) -> tuple[list[int], int, int]:
     """Echo words through a simulated `Loopback` board while injecting bad frames both ways.
 
-    The run ends when board and host have each received `inputs` bad frames. Returns these two
-    counts, the number of words sent, and the number of words that came back wrong.
+    The run ends when board and host have each received at least `inputs` bad frames. Returns
+    ``([bad frames to the board, bad frames to the host], words sent, words echoed wrongly)``.
     """
     rng = np.random.default_rng(seed)
     noise = Noise(board, seed)

@@ -1,4 +1,8 @@
-"""A Verilated stream component as a shared library, built once and called with whole batches."""
+"""Simulates a hardware component with one input and one output stream, using Verilator.
+
+The component is compiled once into a shared library. Each call from Python then sends a whole array
+of inputs.
+"""
 
 import ctypes
 import dataclasses
@@ -167,9 +171,10 @@ def _compile_shared_parts() -> list[str]:
 
 
 class VerilatedCore:
-    """A running Verilated component with one stream in and one out.
+    """A running Verilator simulation of a component with one input and one output stream.
 
-    Rows are as in `tmesh_sim.payload_rows`. `cycles` counts the clocks of the last batch.
+    Inputs and replies are integer arrays with a row for each stream payload, and a column for each
+    of its scalar fields. A field wider than 62 bits has a column for every 32 bits.
     """
 
     def __init__(
@@ -203,11 +208,12 @@ class VerilatedCore:
         stalls: tuple[float, float] = (0, 0),
         seed: int = 1,
     ) -> tuple[IntArray, int]:
-        """Send `inputs` (n, fields); return the replies (answers, fields) and the cycles taken.
+        """Send `inputs` to the component; return its replies and the number of cycles taken.
 
-        `answers` defaults to one reply for each input. `stalls` are the probabilities that input
-        and output stall in a cycle, drawn with `seed`. A component without back-pressure loses
-        stalled replies.
+        Inputs and replies have a row for each payload and a column for each field. `answers` is the
+        number of replies to wait for, by default one per input. `stalls` are the probabilities that
+        input and output stall in a cycle, drawn with `seed`. A component without back-pressure
+        loses stalled replies.
 
         Raises `SimulationError` after `patience` cycles without a transfer, or on a ``$fatal`` in
         the Verilog. The core is then reset.

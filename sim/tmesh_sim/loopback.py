@@ -44,8 +44,12 @@ class Loopback(wiring.Component):
 class DatagramLoopback(wiring.Component):
     """Test gateware that echoes the host's words over UDP, through a `DatagramLink`.
 
-    In the last word of each packet, the echo has bit 0 flipped. The ports `socket` and `busy` are
-    those of `tmesh_hw.ethernet.DatagramLink`.
+    In the last word of each packet, the echo has bit 0 flipped.
+
+    Members
+    -------
+    socket: datagrams from and to the block that implements UDP
+    busy: high while the link may still send without new input
     """
 
     def __init__(self, *, link: int, depth: int | None = None) -> None:

@@ -65,6 +65,10 @@ def unpack(bits: int, layout: list[Field]) -> IntArray:
 
 
 def rows(*members: Any) -> IntArray:
-    """Flatten arrays (n, ...), one for each member of a payload, into rows (n, fields)."""
+    """Build n payloads for a hardware stream, as an integer array with one payload in each row.
+
+    A payload is a struct. Each argument gives one member of that struct for all n payloads, as an
+    array (n, ...). The arguments are flattened to n rows each, and joined side by side.
+    """
     arrays = [np.asarray(member, dtype=np.int64) for member in members]
     return np.concatenate([array.reshape(len(array), -1) for array in arrays], axis=1)

@@ -18,10 +18,13 @@ NUMBERS = len(spectra.TRIANGLE)
 def draw_bodies(
     config: CoreConfig, rng: np.random.Generator, batch: int
 ) -> Iterator[tuple[int, Records]]:
-    """Yield test cases for the SPECTRA command: a declared number of matrices, and a random body.
+    """Yield test packets for the batch eigenvalue command SPECTRA, each as (count, body).
 
-    A body is an array with a row of 32-bit integers for each packet word. Every third body is too
-    short or too long for its declared number. Only the contents depend on `rng`, not the sizes.
+    `count` is the number of matrices for the header to declare. `batch` is the most that a packet
+    may hold. `body` is the random data after the header. It has a row for each word of the packet,
+    split into 32-bit integers.
+
+    Every third body is too short or too long for its count. The sizes do not depend on `rng`.
     """
     words = spectra.count_words(NUMBERS, config)
     wrong = [(1, -1), (1, 1), (2, -words), (batch, -1), (batch, 2 * words + 1), (3, 1 - 3 * words)]

@@ -19,10 +19,11 @@ Request = tuple[Command, int, IntArray]
 
 
 def sweep_config(f: int) -> CoreConfig:
-    """Return a small test configuration for the unit that executes SWEEP commands.
+    """Return a small configuration for testing the data hazards of `SweepUnit`.
 
-    It has so few agents that random mesh links often share one. About half of the links must then
-    wait for an earlier link's result, which tests the unit's hazard logic.
+    The unit averages the states of the two agents of each mesh link, link after link. With only 13
+    agents, random links often have an agent in common. About half of the links must then wait until
+    an earlier link has updated that agent's state.
     """
     return CoreConfig(f=f, lanes=1, agents=13, links=12, rounds=0, cordics=0)
 
@@ -36,7 +37,8 @@ def draw_requests(config: CoreConfig, rng: np.random.Generator, scene: int) -> I
     `scene` modulo 4 selects the operands:
 
     - 0: valid operands.
-    - 1: scaled rotations, which move each result's trace from 1 to near or past the unit's limit.
+    - 1: each link's rotation, a unit quaternion, is slightly too long or too short. The averaged
+      state's trace then differs from 1, sometimes by more than the unit can normalise.
     - 2: operands that barely overflow the datapath.
     - 3: arbitrary numbers.
     """

@@ -1,7 +1,7 @@
-"""Test vectors: for every block, how to build it, random and extreme inputs, exact outputs.
+"""Builds each hardware block for its tests, and draws test inputs with their exact outputs.
 
-The Verilator harness and the cocotb benches run the same vectors. Expected outputs come from the
-integer model, which is itself held to the float64 reference by its own tests.
+The inputs are random or extreme. The Verilator harness and the cocotb benches run the same vectors.
+Expected outputs come from the integer model, which other tests compare with the float64 reference.
 """
 
 import dataclasses
@@ -223,11 +223,14 @@ def near_ties(
 
 
 def at_limits(rng: np.random.Generator, n: int, places: int, f: int) -> tuple[IntArray, IntArray]:
-    """Draw two arrays of Q(2, f) factors (n, places) whose products are at the edge of saturation.
+    """Draw `n` pairs of Q(2, f) factors whose products are at the edge of saturation.
 
-    Each row has one nonzero entry. The product of two matching rows' entries is chosen near one of
-    two thresholds. Above the first, the format's limit, the hardware clips. Above the second, which
-    is slightly larger, it also sets its overflow flag.
+    Returns the first and the second factors as two arrays (n, places). A row is one factor with
+    `places` real components, such as 2 for a complex number. Only one component, chosen at random,
+    is nonzero.
+
+    The products lie near the format's limit, where the hardware clips, or near the slightly larger
+    value at which it also flags an overflow.
     """
     unit, slack = 1 << f, fixed.SLACK // 2
     rows = np.zeros((2, n, places), dtype=np.int64)
@@ -306,9 +309,10 @@ def eigenvalues(rng: np.random.Generator, count: int, n: int, f: int) -> dict[st
 
 
 def highest(n: int, f: int) -> float:
-    """Return the largest eigenvalue for an n×n test matrix whose norm must stay below 2.
+    """Return the upper limit for the eigenvalues that a test may choose for an n×n matrix.
 
-    Rounding the entries to Q(2, f) can raise an eigenvalue by n/2 LSB, so the result leaves room.
+    The matrix's norm must stay below 2. Rounding its entries to Q(2, f) can raise an eigenvalue by
+    n/2 LSB, so the limit lies n/2 + 1 LSB below 2.
     """
     return 2 - 2.0**-f * (n / 2 + 1)
 
@@ -468,7 +472,11 @@ def _entropy(dut: Entropy, rng: np.random.Generator, n: int) -> Vectors:
 
 
 def _mixture(rng: np.random.Generator, count: int, n: int, f: int) -> IntArray:
-    """Draw a mix of matrices with every kind of spectrum, including spectra out of range."""
+    """Draw `count` n×n test matrices for the eigensolver, as an array (count, n, n, 2) in Q(2, f).
+
+    Most are Hermitian with a norm below 2, and of a random kind, such as pure, degenerate or
+    sparse. The others provoke overflow: they have arbitrary entries, or one eigenvalue of ±3.5.
+    """
     kinds = spectra(rng, count, n, f)
     wild = integers(rng, (count, n, n, 2), f + 2)
     wild[:, np.arange(n), np.arange(n), 1] = 0

@@ -2,9 +2,9 @@
 
 Every public call that takes numbers or arrays uses these, so all accept and refuse the same values.
 NumPy's scalars are accepted wherever Python's are. A value that conversion would change is refused:
-strings, objects, dates, booleans as numbers, floats as indices, complex numbers as reals, and
-ragged lists. So are subclasses of `numpy.ndarray`, because conversion would drop their mask, unit
-or matrix product.
+strings, dates and other non-numbers, booleans as numbers, floats as indices, complex numbers as
+reals, and ragged lists. So are subclasses of `numpy.ndarray` other than `numpy.memmap`. Conversion
+would drop their extra meaning, such as a mask, a physical unit, or `*` as the matrix product.
 
 Each check raises `InvalidInput`, and uses `name` for the argument in its message.
 """
@@ -76,7 +76,7 @@ def positive(name: str, value: object) -> float:
 
 
 def real(name: str, value: object, least: float | None = None) -> float:
-    """Return `value` as a finite float, not below `least`."""
+    """Return `value` as a finite float. A value below `least` is refused."""
     array = reals(name, value)
     if array.ndim:
         raise InvalidInput(f"{name} must be one number, not of shape {array.shape}")
@@ -243,7 +243,11 @@ def finite(name: str, result: npt.NDArray[Any]) -> npt.NDArray[Any]:
 
 
 def _to_array(name: str, value: object, kind: str, form: str = "") -> npt.NDArray[Any]:
-    """Convert `value` to an array without a cast, and check that it holds numbers of `kind`."""
+    """Convert `value` to an array of the dtype that NumPy infers, and refuse an unsuitable dtype.
+
+    `kind` names the numbers allowed: "integers", "real numbers" or "complex numbers". `form`
+    describes the expected shape in error messages.
+    """
     try:
         _check_leaves(name, value, kind, form)
         array = np.asarray(value)
@@ -260,7 +264,11 @@ def _to_array(name: str, value: object, kind: str, form: str = "") -> npt.NDArra
 
 
 def _check_leaves(name: str, value: object, kind: str, form: str) -> None:
-    """Check the entries of nested lists, before NumPy converts booleans or drops masks."""
+    """Raise `InvalidInput` if NumPy would silently misread `value` or an entry of its nested lists.
+
+    For example, NumPy reads `[True, 2]` as `[1, 2]`. Lists over `MOST_AXES` deep are refused too.
+    `kind` names the numbers allowed, such as "integers". `form` describes the shape in errors.
+    """
     level = [value]
     for _ in range(MOST_AXES + 1):
         # Level by level and type by type: a look at every entry would take longer than NumPy does.
@@ -276,10 +284,11 @@ def _check_leaves(name: str, value: object, kind: str, form: str) -> None:
 
 
 def _check_type(name: str, level: list[Any], one: type, kind: str, form: str) -> None:
-    """Raise `InvalidInput` if NumPy would silently misread list entries of the type `one`.
+    """Raise `InvalidInput` if entries of a given type are not safe to convert to a NumPy array.
 
-    Examples are booleans, masked arrays and bytes. `level` holds all entries at one depth of a
-    nested list. `kind` and `form` describe the expected numbers and shape.
+    `level` holds all entries at one depth of a nested list, and `one` is the type to check among
+    them. Booleans, masked arrays and bytearrays are refused, for example. `kind` names the numbers
+    allowed, such as "integers". `form` describes the shape in errors.
     """
     if issubclass(one, np.ndarray):
         for entry in level:

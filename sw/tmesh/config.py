@@ -30,8 +30,8 @@ class CoreConfig:
     core without them.
     agents: how many agents' states the core stores.
     operators: how many two-qubit gossip operators the core stores.
-    rounds: how many per-agent commands, such as UPDATE, may run at once, 1 to 16, or 0 for a core
-    that only combines states under unitary operators.
+    rounds: how many commands on single agents, such as an opinion update, may run at once, 1 to 16,
+    or 0 for a core that only combines states under unitary operators.
     link: bits in a word of the command stream, 32, 64 or 128.
     cordics: CORDIC units of the eigensolver, 1, 2, 4 or 8, or 0 for a core without one.
     iterative: whether the eigensolver has one iterative CORDIC instead of pipelined ones.
@@ -40,7 +40,7 @@ class CoreConfig:
     Q(2, 14), 32-bit words, and at most 8 192 agents and 16 operators.
     clock_hz: the clock frequency that converts cycle counts to time; an estimate until a board
     build measures it.
-    links: how many mesh links the sweep unit stores, or 0 for a core without it; that unit gossips
+    links: how many mesh links the core stores, or 0 for a core without sweeps; a sweep gossips
     along all links, with three qubits for each agent.
     arithmetic: version of the eigensolver's algorithm, 1 or 2; version 2 takes half the cycles, and
     its results differ in the last bits.

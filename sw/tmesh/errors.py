@@ -4,16 +4,16 @@
 
     TMeshError
     ├── InvalidInput (ValueError)       an argument, file or received bytes break a rule
-    │   ├── InvalidEvent                an event that no honest agent signed
+    │   ├── InvalidEvent                a malformed or invalid record in `tmesh.ledger`
     │   │   └── InvalidSignature
-    │   ├── InvalidMessage              a message of reconciliation that cannot be decoded
+    │   ├── InvalidMessage              a malformed message between agents that sync records
     │   ├── InvalidCertificate          a certificate that proves nothing
     │   ├── InvalidProof                a fraud proof that shows no fault
     │   ├── UnknownVersion              stored data in a format that this release does not know
     │   └── CorruptJournal              damage to a journal that no interrupted write explains
     ├── FileError (OSError)             a result, journal or cache that cannot be read or written
     ├── NotSupported (RuntimeError)     a block that this configuration lacks
-    ├── EngineError (RuntimeError)      a core that refuses a command, or that is another build
+    ├── EngineError (RuntimeError)      a core that refuses a command, or has the wrong build
     ├── LinkError (ConnectionError)     a board that is gone or does not answer
     ├── SimulationError (RuntimeError)  a simulation that stops making progress
     └── ToolError (RuntimeError)        a compiler, simulator or synthesis tool that fails
@@ -39,7 +39,7 @@ class InvalidEvent(InvalidInput):
 
 
 class InvalidSignature(InvalidEvent):
-    """An event, a record in `tmesh.ledger`, lacks a valid signature of an agent that it names."""
+    """A record in `tmesh.ledger` lacks the valid signature of its author or of a co-signer."""
 
 
 class InvalidMessage(InvalidInput):

@@ -17,9 +17,10 @@ _Batch = tuple[list[int], FloatArray, FloatArray, dict[str, Any]]
 
 @dataclasses.dataclass
 class Spent:
-    """Counters of a device's work: distinct updates and audits, opinions sent, and core cycles.
+    """Counters of the work that an `Evaluator` has given to its device.
 
-    The cycles stay 0 on a device that does not count them.
+    Identical updates or audits in one call of `Evaluator.results` count once. `opinions` counts the
+    opinions sent to the device as operands. The cycles stay 0 on a device that does not count them.
     """
 
     updates: int = 0

@@ -153,8 +153,10 @@ def read_at_most(path: Path, most: int) -> bytes:
 def decode_text(path: Path, data: bytes) -> str:
     """Decode a user's file to text with Unix line ends, and without a byte-order mark.
 
-    A byte-order mark identifies UTF-16. Any other file must be UTF-8, because legacy code pages
-    cannot be detected reliably. Raises `InvalidInput` with the line.
+    A file that starts with UTF-16's byte-order mark is read as UTF-16. Any other file must be
+    UTF-8, because legacy code pages cannot be detected reliably.
+
+    Raises `InvalidInput` if a byte cannot be decoded. The message gives `path` and the line number.
     """
     encoding = "UTF-16" if data.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)) else "UTF-8"
     try:
@@ -170,7 +172,11 @@ def _unify_line_ends(text: str) -> str:
 
 
 def write_text(path: Path, text: str) -> None:
-    """Replace a file by UTF-8 `text`; see `replacing`."""
+    """Write `text` to a file in UTF-8, and sync it to survive a power failure.
+
+    The file is replaced atomically where possible; a pipe or device is written in place. Raises
+    `FileError` if `path` cannot be written.
+    """
     with replacing(path) as new:
         # The text may quote a file name that is no UTF-8.
         new.write_text(text, encoding="utf-8", errors="backslashreplace")

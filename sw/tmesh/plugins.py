@@ -25,10 +25,11 @@ _loading = threading.RLock()
 
 
 def named(key: str, name: str, base: type, built_in: Mapping[str, type]) -> Any:
-    """Load the subclass of `base` that `name` stands for.
+    """Load the subclass of `base` that a setting's value `name` selects.
 
-    `name` is a key of `built_in`, `module:Class` or `file.py:Class`. Raises `InvalidInput`, which
-    names the setting `key`, if there is no such class.
+    `name` is `module:Class`, `file.py:Class`, or the name of a class in `built_in`. Raises
+    `InvalidInput` if the class cannot be loaded, is abstract or does not derive from `base`.
+    `key` says which setting this is, for the error message.
     """
     if ":" not in name:
         if name not in built_in:
@@ -61,7 +62,11 @@ def beside(source: Path, name: str) -> str:
 
 
 def list_sources(classes: Iterable[type]) -> list[Path]:
-    """List the user's files that define these classes or their bases, and the files they import."""
+    """List the user's source files that the plug-in `classes` depend on.
+
+    These are the files that define the classes or their bases, and all user modules imported from
+    there.
+    """
     bases = (base for cls in classes for base in _list_user_classes(cls))
     return [path for base in bases for path in _digest_sources(base)]
 
@@ -88,7 +93,7 @@ def blame_plugin(error: BaseException) -> str | None:
 
 
 def list_loaded_plugins() -> list[str]:
-    """List the names of the files that this process has taken a user's class from."""
+    """List the file names, without folders, of the user's plug-ins loaded by this process."""
     files = (getattr(sys.modules.get(name), "__file__", None) for name in _user_modules)
     return sorted({Path(file).name for file in files if file})
 

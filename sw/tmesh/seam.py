@@ -70,4 +70,7 @@ class Machine(Protocol):
         """Handle a timer that has run out."""
 
     def computed(self, token: bytes, result: Any, /) -> Sequence[object]:
-        """Handle the result of a device computation that the agent requested under `token`."""
+        """Handle the `result` of a computation that the agent asked its host to run on the device.
+
+        `token` is the id that the agent gave to that request.
+        """

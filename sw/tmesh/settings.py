@@ -26,10 +26,12 @@ _MAX_KEY_DEPTH = 32
 class Settings(BaseModel):
     """The base class of every table of settings: immutable, strict, and without unknown keys.
 
-    The string literal below a field describes it, and also appears on the reference page.
+    Describe each field in a string literal below it. The manual's reference of scenario keys is
+    generated from these descriptions.
 
     NumPy's numbers and arrays are accepted in place of Python's. Nothing else is converted: ``"8"``
-    and ``8.0`` are not integers. Raises `InvalidInput` with key, rule and value.
+    and ``8.0`` are not integers. An unknown or missing key, or a bad value, raises `InvalidInput`.
+    The message names the key and, for a bad value, the requirement that it fails.
     """
 
     model_config = ConfigDict(
@@ -68,7 +70,11 @@ class Settings(BaseModel):
 
 
 def read_toml(path: Path) -> dict[str, Any]:
-    """Read the tables of a settings file. Raises `InvalidInput` with the file and the reason."""
+    """Read a TOML settings file as nested dicts.
+
+    Raises `InvalidInput`, with the file's name and the reason, if the file is unreadable, too large
+    or not valid TOML.
+    """
     text = decode_text(path, read_at_most(path, LONGEST_FILE))
     try:
         values = tomllib.loads(text)
@@ -89,7 +95,10 @@ def _quote_line(text: str, message: str) -> str:
 
 
 def read_json(path: Path, max_bytes: int = LONGEST_FILE) -> str:
-    """Read a JSON file as text for `Settings.model_validate_json`. Raises `InvalidInput`."""
+    """Read a JSON file as text for `Settings.model_validate_json`.
+
+    Raises `InvalidInput` if the file is unreadable, longer than `max_bytes` or not valid JSON.
+    """
     text = decode_text(path, read_at_most(path, max_bytes))
     with within(path):
         try:

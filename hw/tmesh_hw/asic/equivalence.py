@@ -48,13 +48,13 @@ _PROOF = "&get; &scl; &scorr -c -C 100000; &put; dprove"
 def proven(source: str, cells: str) -> int | None:
     """Prove that the standard-cell netlist `cells` behaves like `source`; both are RTLIL text.
 
-    Return the number of registers and outputs in the proven netlist.
-
     ABC proves sequential equivalence: all outputs agree at all times and for all inputs. Registers
-    start with zeros, unless their input is constant. A read beyond the end of a memory gives one of
-    its words, as after synthesis. Other undefined bits of the source count as zeros.
+    start at zero, but a register with a constant input is replaced by that constant. A read beyond
+    the end of a memory gives whichever of its words Yosys picks, as in synthesis. Other undefined
+    bits of the source count as zeros.
 
-    Returns None if ABC finds no proof. Raises `SimulationError` if an output differs.
+    Returns the netlist's size, as register bits plus output bits, or None if ABC finds no proof.
+    Raises `SimulationError` if an output differs.
     """
     with tempfile.TemporaryDirectory() as folder:
         before, after, mapped = (Path(folder, name) for name in ("a.aig", "b.aig", "cells.il"))

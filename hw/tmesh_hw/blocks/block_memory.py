@@ -12,8 +12,9 @@ from tmesh_hw.vendor import vendor_of
 class BlockMemory(wiring.Component):
     """A memory with one write port, one read port and an output register.
 
-    A device may have a macro for it, with the register inside. Initial contents are zero on FPGAs
-    and undefined elsewhere. Reading a word while it is written gives an undefined value.
+    A read takes two cycles: one in the memory, and one in the output register. Initial contents are
+    zero on FPGAs and undefined elsewhere. Reading a word while it is written gives an undefined
+    value.
 
     Parameters
     ----------
@@ -23,8 +24,8 @@ class BlockMemory(wiring.Component):
     -------
     write: ``{address, value, valid: 1}``
     address: the read address
-    value: the word at `address`, `latency` cycles later
-    enable: while low, both read stages hold their words
+    value: the word at `address`, two cycles later
+    enable: while low, reads in progress pause, and `value` does not change
     """
 
     #: Cycles of a read: the memory, then the output register.
@@ -45,5 +46,6 @@ class BlockMemory(wiring.Component):
 
     def elaborate(self, platform: Any) -> Module:
         m = Module()
+        # The target chip may have a RAM macro that includes the output register.
         vendor_of(platform).block_memory(m, self)
         return m

@@ -73,10 +73,11 @@ class Normalise(wiring.Component):
 
     @property
     def latency(self) -> int:
-        """Cycles from input to result.
+        """Cycles from an input, which holds `states` matrices, to its result.
 
-        The block scales the input, takes the reciprocal of its trace, and multiplies by that.
-        Scaling and multiplying each take three cycles per matrix, plus a fixed pipeline delay.
+        The block scales the matrices, takes the reciprocal of their common trace, and multiplies
+        them by it. The first and the last stage each take 3 · `states` cycles, plus that stage's
+        pipeline delay.
         """
         return (5 + 3 * self.states) + self._reciprocal.latency + (7 + 3 * self.states)
 
@@ -86,10 +87,11 @@ class Normalise(wiring.Component):
         return max(3 * self.states + 1, self._reciprocal.interval)
 
     def model(self, y: IntArray) -> fixed.Normalised:
-        """Divide the 2×2 matrices `y` by their trace, with exactly the hardware's rounding.
+        """Divide groups of 2×2 matrices by their common trace, rounding exactly as the hardware.
 
-        `y` holds complex integers (..., states, 2, 2, 2). Unlike the hardware, this model has no
-        input flag ``saturated`` to forward.
+        `y` holds integers (..., n, 2, 2, 2), with n matrices in a group, and real and imaginary
+        parts in the last axis. The result's flag ``saturated`` reports only overflows in this
+        division. The hardware also sets it if the input was already marked as saturated.
         """
         return fixed.normalise(y, self.f)
 
@@ -181,12 +183,13 @@ class Normalise(wiring.Component):
     ) -> tuple[Signal, data.View, Signal]:
         """Add logic that finds the bit shift that brings an input matrix's trace into [½, 1).
 
-        The block divides by the trace, and its reciprocal unit needs that range. Returns three
+        The block divides by the trace, and its reciprocal unit needs that range. The logic samples
+        the input while `free` is high, and stores the shift when `begins` pulses. Returns three
         signals:
 
         - The number of bits to shift by.
-        - A struct with the unshifted trace in Q(2, f), and flags for a trace that is too small or
-          too large.
+        - A struct with the unshifted trace in Q(2, f) and two flags. ``vanished`` marks a trace
+          below 2^-8. ``saturated`` marks a trace of 2 or more, or an input that was saturated.
         - The shifted trace, which is valid one cycle after the number of bits.
         """
         f, full = self.f, 2 * self.f + 2

@@ -38,7 +38,7 @@ class Quotient(wiring.Component):
 
     The division is ``r = i.n * 2**f / i.d``. Purifying moves a state towards the nearest pure one,
     by ρ → ρ²/Tr ρ², or ``r = 2 r / (1 + |r|²)``. It is repeated ``i.squarings`` times. A result
-    longer than 1 is scaled back. `tmesh.golden.fractions` is the software model.
+    longer than 1 is shortened towards length 1. `tmesh.golden.fractions` is the software model.
 
     One pipelined non-restoring divider does all divisions, and takes one component per cycle. Each
     quotient is rounded half to even. Beyond ±(2^(f+1) − 1) it is clipped, and ``saturated`` is set.
@@ -48,12 +48,12 @@ class Quotient(wiring.Component):
     ----------
     f: fraction bits of Q(2, f).
     vectors: vectors that may be in progress at once, 1 to 16.
-    carry: shape of data forwarded with the result.
+    carry: shape of the caller's own data, such as a tag, which passes unchanged from `i` to `o`.
 
     Members
     -------
-    i: stream of ``{n: 3 × signed(2f+8), d: unsigned(2f+7), squarings: 2, saturated: 1, carry}``; n
-       must not be the most negative number, and `saturated` is forwarded
+    i: stream of ``{n: 3 × signed(2f+8), d: unsigned(2f+7), squarings: 2, saturated: 1, carry}``,
+       with widths in bits; n must not be the most negative number, and `saturated` is forwarded
     o: stream of ``{r: 3 × signed(f+2), saturated: 1, carry}``
     """
 
@@ -316,7 +316,11 @@ class Quotient(wiring.Component):
             )
 
     def _shorten(self, m: Module, platform: Any, stages: "_Stages") -> None:
-        """Add the divider's last stages, which scale a Bloch vector back if it is longer than 1."""
+        """Add the last pipeline stages, which shorten a result vector that is longer than 1.
+
+        The three quotients form a Bloch vector, whose length should not exceed 1. An overlong
+        vector is scaled towards length 1, but loses at most a quarter of its length.
+        """
         f, r = self.f, stages.r
         max_excess = fractions.longest(f)
         longer = Signal(range(max_excess + 1), reset_less=True)

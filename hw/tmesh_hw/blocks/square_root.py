@@ -17,7 +17,7 @@ class SquareRoot(wiring.Component):
 
     Parameters
     ----------
-    width: bits of the root; n has twice as many, at most 52.
+    width: bits of the root, from 1 to 26; n has twice as many.
 
     Members
     -------

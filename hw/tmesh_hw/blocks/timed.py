@@ -5,10 +5,11 @@ from typing import Protocol, runtime_checkable
 
 @runtime_checkable
 class Timed(Protocol):
-    """A hardware block that declares its `latency` and `interval`, which tests then verify.
+    """A hardware block that declares its timing in clock cycles, so that tests can verify it.
 
-    If a block's timing depends on the kind of input, both are methods, and their arguments describe
-    that input.
+    `latency` is the time from an input to its result. `interval` is the time between two inputs at
+    full throughput. If the timing depends on the kind of input, both are methods, and their
+    arguments describe that input.
     """
 
     @property

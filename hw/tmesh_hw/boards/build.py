@@ -1,4 +1,7 @@
-"""`tmesh bitstream BOARD`: a bitstream and its reports, cached by build plan and tools."""
+"""Builds a board's bitstream and its reports, for `tmesh bitstream BOARD`.
+
+A finished build is reused until the circuit, the build options or the tools change.
+"""
 
 import dataclasses
 import hashlib

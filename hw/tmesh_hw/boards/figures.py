@@ -1,6 +1,6 @@
 """`tmesh measure boards`: the size and speed of each board's design, recorded by commit.
 
-The file has one record for a board and commit, the newest last.
+A JSON file keeps one record for each pair of board and commit, the newest last.
 """
 
 import itertools
@@ -31,9 +31,10 @@ RATES = ("mhz_min", "mhz_median", "events", "eigen")
 
 
 def cycles(board: Board) -> dict[str, float]:
-    """Measure a board's cycles per two-body operation and per 4×4 eigenproblem, in Verilator.
+    """Simulate a board's core in Verilator, and return the mean clock cycles per operation.
 
-    The keys are ``events`` and ``eigen``; each is present if the core has that unit.
+    The key ``events`` is for combining two states, and ``eigen`` for finding the eigenvalues of a
+    4×4 matrix. A key is absent if the core lacks the hardware for that operation.
     """
     rng = np.random.default_rng(0)
     agents = min(1000, board.config.agents)
@@ -56,10 +57,14 @@ def cycles(board: Board) -> dict[str, float]:
 
 
 def measure(made: Bitstream, seeds: int, source: str) -> dict[str, Any]:
-    """Route the bitstream `made` with several seeds, and return a record of its size and speed.
+    """Place and route a built design again with other seeds, and record its size and speed.
 
-    seeds: the number of placements, including the bitstream's. A seed that cannot be routed is
-    replaced by another; `seeds` such failures raise `ToolError`. source: the commit of the build.
+    - made: the design's first build.
+    - seeds: the number of placements to measure, including that of `made`.
+    - source: the commit that was built.
+
+    A seed that fails is replaced by another. Raises `ToolError` once the number of failures
+    reaches `seeds`.
     """
     clocks, unrouted = [made.report.reached], 0
     others = (seed for seed in itertools.count(1) if seed != made.board.seed)

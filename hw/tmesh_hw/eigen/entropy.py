@@ -44,8 +44,9 @@ def _add_stage_registers(
 ) -> dict[int, Signal]:
     """Add a chain of registers that carries a value down a pipeline; return them by stage number.
 
-    There is a register for each stage from `first` + 1 to `last` + 1, and the caller drives the
-    earliest. A value moves on from stage k only while ``tags[k].valid`` is high.
+    Register k is an input of stage k. The caller computes the value in stage `first`, and writes
+    it to register `first` + 1. Each later stage k, up to `last`, copies it to register k + 1. The
+    copy is enabled by ``tags[k].valid``, which is high while stage k holds data.
     """
     registers = {
         k: Signal(shape, name=f"{name}{k}", reset_less=True) for k in range(first + 1, last + 2)

@@ -173,8 +173,9 @@ class JacobiStep:
     def _update_diagonals(self, m: Module) -> dict[Key, Any]:
         """Return the entries of the 2×2 blocks on the matrix's diagonal after this Jacobi step.
 
-        Each block is diagonalised: it gets its two eigenvalues, and a zero off the diagonal. A
-        block whose off-diagonal entry is too small to rotate keeps its diagonal and that entry.
+        Normally a block gets its two eigenvalues on the diagonal, and zero off it. If its
+        off-diagonal entry is already tiny, the rotation is skipped. The block then keeps its
+        diagonal, and that entry is only made real by a change of phase.
         """
         line, width, last = self._line, self._format.width, self._schedule.step - 1
         after: dict[Key, Any] = {}

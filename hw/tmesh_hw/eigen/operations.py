@@ -53,8 +53,8 @@ class Recording:
     ----------
     operations: All operations, in dependency order.
     values: The `Operand` that holds each eigenvalue, unsorted.
-    columns: The operands that hold each eigenvector's real and imaginary parts; empty without
-       `vectors`.
+    columns: The operands that hold each eigenvector's real and imaginary parts. It is empty if the
+       constructor's argument `vectors` is false.
     """
 
     zero, one = Operand("zero"), Operand("one")

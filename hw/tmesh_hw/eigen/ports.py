@@ -12,7 +12,11 @@ from tmesh_hw.numbers import matrix
 def solver_ports(fmt: CordicFormat, n: int, vectors: bool, carry: ShapeLike) -> dict[str, Member]:
     """Return the eigensolver's port declarations: input stream ``i`` and output stream ``o``.
 
-    `tmesh_hw.eigen.HermitianJacobi` describes their fields.
+    ``i`` takes n×n Hermitian matrices, and ``o`` gives their eigenvalues. If `vectors` is true,
+    ``o`` also has a field for the eigenvectors. `fmt` sets the widths of the numbers. `carry` is
+    the shape of side data that pass unchanged from ``i`` to ``o``.
+
+    `tmesh_hw.eigen.HermitianJacobi` documents each field.
     """
     command = {"x": matrix(n, fmt.f + 2), "small": 1, "vectors": 1, "carry": carry}
     result = {"values": data.ArrayLayout(signed(fmt.width), n)}

@@ -1,4 +1,4 @@
-"""Compiles the microcode of the eigensolver for arithmetic version 2 (`real_jacobi`).
+"""Compiles the microcode of `RealLane`, the eigensolver that first makes a Hermitian matrix real.
 
 The solver's datapath has one CORDIC and one adder. It executes one control word per enabled clock
 cycle, called a tick. A new matrix enters after a fixed number of ticks, called the interval. Each

@@ -1,4 +1,7 @@
-"""The CORDIC, adder and memory banks of the eigensolver for arithmetic version 2."""
+"""The CORDIC, adder and memory banks of the eigensolver that first makes its matrix real.
+
+`CoreConfig` selects this eigensolver with ``arithmetic=2``.
+"""
 
 from typing import Any
 
@@ -30,10 +33,11 @@ class RealDatapath(wiring.Component):
     Members
     -------
     tick: clock enable. With an iterative CORDIC, pulse it once per latency of the CORDIC.
-    row: the current control word
-    rotation: an offset for all memory addresses. The caller increments it once per pass of the
-       microcode, so that each matrix gets different addresses.
-    entry: a number of the input matrix, in Q(2, f), to be written to memory
+    row: the current control word, which is one row of the microcode
+    rotation: an offset for all memory addresses. The microcode is a loop, and one new matrix can
+       enter in each pass. The caller increments the offset once per pass, so that the matrices do
+       not overwrite each other.
+    entry: the real or imaginary part of an input matrix's element, in Q(2, f), to be stored
     stored: the value that is being read out as a result
     saturated: high if `stored` is out of range, or depends on a value that was
     """

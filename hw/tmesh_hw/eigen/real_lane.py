@@ -1,4 +1,7 @@
-"""An eigensolver whose microcode runs on one CORDIC unit, for version 2 of the core's arithmetic.
+"""An eigensolver whose microcode runs on one CORDIC unit.
+
+It makes a Hermitian matrix real before it diagonalises it, which saves CORDIC operations. The core
+uses this solver if `CoreConfig.arithmetic` is 2.
 
 This module has the solver's program counter, and its input and output registers. The arithmetic is
 in `real_datapath`.
@@ -23,8 +26,10 @@ from tmesh_hw.numbers import round_shift
 class RealLane(wiring.Component):
     """A microcoded eigensolver that makes a Hermitian matrix real, and then diagonalises it.
 
-    It computes `tmesh.golden.real_jacobi` on one CORDIC, and has the ports and parameters of
-    `HermitianJacobi`.
+    Stream `i` takes n×n matrices with `f` fraction bits, where `n` is 2 or 4. Stream `o` gives
+    their eigenvalues, and eigenvectors too if `vectors` is set. The solver has one CORDIC unit, and
+    matches `tmesh.golden.real_jacobi` bit for bit. `HermitianJacobi` lists the streams' fields and
+    the other parameters.
 
     It has a separate program for each kind of input: 2×2 or n×n, with or without eigenvectors. The
     matrices in flight all run the same program. The whole datapath pauses while a result waits for

@@ -19,14 +19,20 @@ from tmesh_hw.numbers import matrix
 
 
 class JacobiRing(wiring.Component):
-    """Diagonalises Hermitian n×n matrices as `tmesh.golden.jacobi` does, but does not sort.
+    """Diagonalises Hermitian n×n matrices like `tmesh.golden.jacobi`, with unsorted eigenvalues.
 
     It is a pipeline for one Jacobi step whose output feeds its input, so a matrix loops until it is
     done. The pipeline never stalls, so the caller must have room for each result. ``i.ready`` is
     high only in the cycle in which the offered matrix enters. That matrix's result is valid for one
-    cycle, ``timing.latency(small, vectors)`` cycles later.
+    cycle, after a delay in cycles that the method ``self.timing.latency`` returns.
 
-    `units` is the number of CORDIC units. See `HermitianJacobi` for the other parameters.
+    Parameters
+    ----------
+    f: fraction bits of the input, which is in Q(2, f).
+    n: rows of a matrix: 2, 4 or 8.
+    units: the number of CORDIC units.
+    iterative: use an iterative CORDIC instead of a pipelined one, for one matrix at a time.
+    vectors: build the logic for eigenvectors.
 
     Members
     -------

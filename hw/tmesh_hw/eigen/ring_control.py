@@ -17,18 +17,21 @@ UNHURRIED = 4
 class RingControl:
     """Decides when a matrix enters the eigensolver's pipeline, loops through it again, or leaves.
 
-    The pipeline computes one Jacobi step, and its output feeds its input. A status record with the
-    step count and flags travels with each matrix. The constructor adds the circuit to a module; `i`
-    is the input stream of matrices.
+    The pipeline computes one Jacobi step, and its output feeds its input. The constructor adds the
+    control circuit to the module `m`, and takes the input stream of matrices as its argument `i`.
+
+    A status travels with each matrix. It has a `valid` bit, the count `step` of finished steps, and
+    three flags. These say that the matrix is 2×2 (`small`), that its eigenvectors are wanted
+    (`vectors`), and that a value was out of range (`saturated`).
 
     Attributes
     ----------
-    token: The status ``{valid, step, small, vectors, saturated}`` of the matrix that begins a step.
+    token: The status of the matrix that begins a step.
     ending: The status of the matrix that ends a step.
     accepted: High when a matrix is taken from `i`.
     entering: High when the pipeline's first registers load that matrix.
     command: That matrix, with its flags.
-    saturated: An input that the caller raises if the step that ends has a value out of range.
+    saturated: An input. The caller raises it at the end of a step if a value was out of range.
     issuing: High while the CORDIC units may start operations.
     leaves: High when a matrix has finished its last step.
     """
@@ -142,9 +145,10 @@ class RingControl:
             ]
 
     def _skip(self, m: Module) -> None:
-        """End a Jacobi step early once the operations that the current matrix needs are done.
+        """End a Jacobi step early if the current matrix does not need its remaining operations.
 
-        Only a solver with one iterative CORDIC does this, for example for 2×2 matrices.
+        A 2×2 matrix has no off-diagonal blocks to rotate, and eigenvectors are rotated only on
+        request. Only a solver with one iterative CORDIC shortens its steps like this.
         """
         timing, token, phase, skip = self._timing, self.token, self._line.phase, Signal()
         last = timing.schedule.interval - 1

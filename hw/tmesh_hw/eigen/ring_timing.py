@@ -58,17 +58,20 @@ class RingTiming:
         return self.schedule.finished(*kinds)
 
     def shortest(self, small: bool, vectors: bool) -> int:
-        """Return the clock cycles that one step of the Jacobi eigensolver takes for a given matrix.
+        """Return the clock cycles of one Jacobi step, shortened where the eigensolver allows it.
 
-        `small` means that the matrix is 2×2, and `vectors` that its eigenvectors are wanted. These
-        matter only to a solver with one iterative CORDIC, which skips operations that are not
-        needed.
+        Only an iterative eigensolver shortens a step, by skipping operations that the matrix does
+        not need. A matrix needs fewer if it is 2×2 (`small`), or if its eigenvectors are not wanted
+        (`vectors` is false).
         """
         if not self.iterative:
             return self.schedule.step
         return min(self.needed(small, vectors) + 2, self.schedule.interval)
 
     def latency(self, small: bool, vectors: bool) -> int:
-        """Return the cycles from accepting a matrix to its unsorted eigenvalues."""
+        """Return the clock cycles from accepting a matrix until its unsorted eigenvalues are ready.
+
+        `small` means that the matrix is 2×2, and `vectors` that its eigenvectors are wanted.
+        """
         decided = 0 if self.iterative else 1
         return decided + self.shortest(small, vectors) * self.steps(small, vectors) + 1

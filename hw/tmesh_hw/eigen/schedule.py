@@ -1,9 +1,11 @@
-"""Assigns each operation of a Jacobi step to a CORDIC unit and a clock cycle.
+"""Schedules the Jacobi eigenvalue algorithm on CORDIC units, clock cycle by clock cycle.
 
-Every step has the same operations, for example 11 for the eigenvalues of a 4×4 matrix. The step is
-therefore scheduled once, when the gateware is generated, and nothing is arbitrated at run time.
-Matrices enter the step's pipeline at a fixed interval, and each operation starts a fixed number of
-cycles later.
+One step of the algorithm zeroes n/2 off-diagonal entries of an n×n matrix. Every step has the same
+CORDIC operations, for example 11 for the eigenvalues of a 4×4 matrix. The step is therefore
+scheduled once, when the gateware is generated, and nothing is arbitrated at run time.
+
+Matrices enter the step's pipeline at a fixed interval. Each operation has its own fixed delay,
+counted from the cycle in which its matrix entered.
 """
 
 import dataclasses
@@ -130,7 +132,7 @@ class Schedule:
     def finished(self, *kinds: str) -> int:
         """Return the cycles from the start of a Jacobi step until its operations have results.
 
-        If `kinds` are given, only operations of those kinds count.
+        If `kinds` are given, such as "phase" or "angle", only operations of those kinds count.
         """
         times = [t for o, (_, t) in self.places.items() if not kinds or o.kind in kinds]
         return max(times) + self.latency

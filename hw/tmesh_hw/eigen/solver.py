@@ -30,12 +30,14 @@ class HermitianJacobi(wiring.Component):
     the order of the inputs.
 
     The algorithm is cyclic Jacobi in parallel order: each step zeroes n/2 off-diagonal pairs, and
-    n−1 steps visit them all. A matrix takes 1, 10 or 49 steps for n = 2, 4 or 8; with eigenvectors
-    1, 12 or 56. With ``i.small``, only the top left 2×2 block is solved, in one step.
+    n−1 steps visit them all. This cycle repeats for a fixed total of 1, 10 or 49 steps for n = 2, 4
+    or 8. With eigenvectors, the total is 1, 12 or 56. With ``i.small``, only the top left 2×2 block
+    is solved, in one step.
 
     In arithmetic version 1, a step of a 4×4 matrix is 11 CORDIC operations, or 35 with
-    eigenvectors. Matrices loop through pipelines of up to four CORDIC units, on a fixed schedule. A
-    matrix waits until those in its pipeline need as many steps as it does.
+    eigenvectors. Matrices loop through pipelines of up to four CORDIC units, on a fixed schedule.
+    All matrices in a pipeline have the same mode: ``i.small``, and whether eigenvectors are
+    computed. A matrix of another mode waits at the input until the pipeline is empty.
 
     Version 2 makes the matrix real first, and allows only n = 2 or 4. A whole 4×4 matrix then takes
     58 operations, or 194 with eigenvectors. Each CORDIC unit works in a separate
@@ -49,7 +51,7 @@ class HermitianJacobi(wiring.Component):
     Parameters
     ----------
     f: fraction bits of Q(2, f). n: 2, 4 or 8. cordics: CORDIC units: 1, 2, 4 or 8.
-    iterative: one iterative CORDIC, one matrix at a time. vectors: whether there are eigenvectors.
+    iterative: one iterative CORDIC, one matrix at a time. vectors: build the eigenvector logic.
     carry: shape of data forwarded with the result. arithmetic: the version, 1 or 2.
 
     Members
@@ -57,7 +59,7 @@ class HermitianJacobi(wiring.Component):
     i: stream of ``{x: n×n Complex(f+2), small: 1, vectors: 1, carry}``; an iterative solver, or one
        of version 2, skips the eigenvectors when ``vectors`` is low
     o: stream of ``{values: n × signed(f+10), vectors: n×n Complex(f+2), saturated: 1, carry}``,
-       without ``vectors`` if there are none
+       without ``vectors`` if the solver was built without the eigenvector logic
     """
 
     def __init__(
@@ -96,7 +98,7 @@ class HermitianJacobi(wiring.Component):
 
     @property
     def schedule(self) -> Schedule:
-        """The CORDIC unit and the start cycle of each operation of a Jacobi step.
+        """The timetable of a Jacobi step: which CORDIC unit runs each operation, and when.
 
         Raises `NotSupported` for ``arithmetic=2``, whose solver runs microcode instead.
         """
@@ -383,9 +385,10 @@ def _add_queue(
 
     value: the input word, which is written to the address `entering` in every cycle.
     entering: the write pointer. The caller advances it to keep the word just written.
-    ending: the address after the last readable word. The caller advances it to let a word leave.
+    ending: the address after the last readable word. The caller advances it to make one more stored
+       word readable.
     of: the signal to drive with the registered output word.
-    ready: high when the consumer takes the output word.
+    ready: high when the consumer takes the output word, which removes it from the FIFO.
     """
     # The memory is distributed, because a block memory would be slower. `keep` stops synthesis
     # from merging the control of parallel queues.

@@ -13,12 +13,12 @@ from tmesh.errors import InvalidInput
 
 
 class Timeline:
-    """Tracks the cycle of the eigensolver's Jacobi step, and builds delay lines for its values.
+    """Counts the clock cycles of the eigensolver's Jacobi step, and builds the step's delay lines.
 
     The step is pipelined, and a new matrix may enter every `interval` cycles. A cycle counter wraps
     with that period, and enables the pipeline's registers. By default the counter is one-hot, with
-    duplicated bits to limit fan-out. If the option `jumps` is set, it is the binary signal `phase`
-    instead, which the caller may overwrite to skip cycles.
+    duplicated bits to limit fan-out. With the option `jumps`, the counter is instead a binary
+    signal, `phase`, which the caller may overwrite to skip cycles.
     """
 
     #: Uses of a bit per copy. Each use enables about 26 registers, so this limits fan-out.
@@ -84,9 +84,9 @@ class Timeline:
     def address(self, time: int, back: int) -> Value:
         """Add an address counter for a circular buffer that serves as a delay line; return it.
 
-        The counter increments every `interval` cycles, right after cycle `time` of a Jacobi step.
-        Pass `back` = 0 for the buffer's write address, or k for a read address that trails the
-        write address by k words.
+        The counter increments each time that a matrix can pass cycle `time` of the pipelined Jacobi
+        step. Pass `back` = 0 for the buffer's write address, or k for a read address that trails
+        the write address by k words.
         """
         # Each memory port gets a separate counter, to limit fan-out.
         counter = Signal(range(self._depth), init=-back % self._depth, attrs={"keep": 1})

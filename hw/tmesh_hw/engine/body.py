@@ -27,12 +27,13 @@ class BodyReader(wiring.Component):
     Members
     -------
     start: ``{words, valid: 1}``: a body of ``words + 1`` words is expected
-    i: stream of the body's words, accepted while the input `reads` is high
-    complete: the accepted word ends the packet, or is the last expected one
-    whole: one cycle after `complete`, the packet had exactly the expected length
-    fits: one cycle after `complete`, all integers fit the format
-    integers: array of signed(f+2), sized for the longest body. The method `last` selects a shorter
-       body from it.
+    i: stream of the body's words
+    reads: an input; words are accepted only while it is high
+    complete: high when the accepted word ends the packet, or is the last expected one
+    whole: high one cycle after `complete` if the packet had exactly the expected length
+    fits: high one cycle after `complete` if all integers fit the format
+    integers: array of signed(f+2), sized for the longest body. A body of n integers fills its last
+       n entries, which the method ``last(n)`` returns.
     """
 
     def __init__(self, *, config: CoreConfig) -> None:
@@ -93,10 +94,10 @@ class BodyReader(wiring.Component):
         return m
 
     def _shift(self, m: Module, came: ValueLike, word: Value, platform: Any) -> None:
-        """Add the shift register that collects a packet's body, word by word, for output.
+        """Add the shift register that collects a packet's body in the output array `integers`.
 
-        `word` is the data on the input stream. `came` is high if the stream delivered a word in the
-        previous cycle. Each delivered word is shifted in two cycles after its delivery.
+        `word` is the input stream's data, and `came` goes high one cycle after a word is accepted.
+        That word is shifted in another cycle later.
         """
         low, late = (Signal(len(word), name=name, reset_less=True) for name in ("low", "late"))
         kept = Signal.like(self.integers, reset_less=True)

@@ -18,9 +18,13 @@ COEFFICIENTS = 6 * packets.ROW_LENGTH
 class Operators(wiring.Component):
     """The engine's memory for the operators that it applies to pairs of states.
 
-    An operator is stored as eight rows of 16 coefficients. This block either stores one row, or
-    copies an operator to the gossip lanes, at one coefficient per cycle. At other times the
-    `Rounds` unit may read single coefficients.
+    An operator is stored as a table that turns two Bloch vectors into two new ones. The table has
+    eight rows of 16 coefficients. Six rows give x, y and z of the new vectors. The other two give
+    the weights by which those vectors are divided.
+
+    This block either stores one row, or copies an operator to the gossip lanes, at one coefficient
+    per cycle. At other times `Rounds`, the unit that executes the command UPDATE, may read single
+    coefficients.
 
     Parameters
     ----------
@@ -87,10 +91,10 @@ class Operators(wiring.Component):
         return m
 
     def _store(self, m: Module, memory: data.View, count: ValueLike) -> None:
-        """Add the logic that writes one row of an operator's coefficients to the port `memory`.
+        """Add the logic that copies the input `self.row` to the write port `memory`.
 
-        It writes one of the 16 coefficients per cycle, and `count` is the index of that
-        coefficient.
+        The input holds 16 coefficients, one row of the table that represents an operator. One
+        coefficient is written per cycle, and `count` is its index in the row.
         """
         write, chosen = Signal.like(memory), Signal(2)
         column, late = Signal(4), Signal(4)

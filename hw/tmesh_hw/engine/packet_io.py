@@ -147,8 +147,8 @@ class ReplyWriter(wiring.Component):
 
     Members
     -------
-    i: stream of ``{reply, long: 1, results}``; `reply_layout` gives the layout of ``reply``. An
-       input is accepted in its second valid cycle at the earliest.
+    i: stream of replies. ``reply`` is the part that every reply has, and the bit ``long`` says
+       whether the array ``results`` follows it. ``ready`` rises at least one cycle after ``valid``.
     o: stream of words of `link` bits
     """
 

@@ -1,4 +1,4 @@
-"""The SPECTRA command, which returns eigenvalues and entropy for a batch of packed matrices."""
+"""The SPECTRA command, which returns eigenvalues and entropy for a batch of Hermitian matrices."""
 
 from typing import Any
 
@@ -30,21 +30,25 @@ class SpectraPort(wiring.Component):
 
     Parameters
     ----------
-    config: the core configuration.
+    config: the core configuration. Matrices and results consist of numbers in Q(2, `config.f`).
     batch: the largest number of matrices in a packet.
 
     Members
     -------
-    start: ``{last, valid: 1}``. Announces ``last + 1`` matrices. Not allowed while `busy`.
-    busy: High from the cycle after `start` until `o_verdict` is taken.
+    start: Input with the fields `last` and `valid`. A pulse on `valid` announces a packet of
+       ``last + 1`` matrices. `valid` must stay low while `busy` is high.
+    busy: Output, high from the cycle after `start` until `o_verdict` is taken.
     i: Stream of the words of the packet's body. It is read to the end, whatever its length.
-    o_matrices: Stream to the eigensolver. A Hermitian 4×4 matrix is 16 × signed(f+2), in the order
-       of `tmesh.isa.spectra.TRIANGLE`.
-    i_results: Stream from the eigensolver, ``{numbers: 5 × signed(f+2), saturated: 1}``. The
-       numbers are four eigenvalues and the entropy.
-    o_verdict: Stream of ``{whole: 1, saturated: 1}``: whether the packet had the right length, and
-       whether any result saturated. The engine's next reply must be the one to this packet.
-    queued: High for one cycle when the engine issues a reply. Not allowed while `busy`.
+    o_matrices: Stream to the eigensolver. A Hermitian 4×4 matrix is 16 signed numbers: its upper
+       triangle, row by row, each real part before its imaginary part. Diagonal entries have only a
+       real part.
+    i_results: Stream from the eigensolver. `numbers` holds four eigenvalues and the entropy, and
+       the flag `saturated` reports an overflow.
+    o_verdict: Stream of two flags for each packet: `whole` if it had the right length, and
+       `saturated` if any result overflowed. After taking these flags, the engine must reply to this
+       packet before any other.
+    queued: Input that the engine pulses for one cycle whenever it issues a reply. It must stay low
+       while `busy` is high.
     i_replies: Stream of the words of all the engine's replies.
     o: The same stream, with the results appended to each SPECTRA reply.
     """

@@ -18,8 +18,11 @@ class Batcher(wiring.Component):
     """Decides when the board sends its next UDP datagram, and how many reply words go into it.
 
     Each datagram costs the host time, whatever its size, so the batcher waits for a full one. It
-    sends a smaller one only if the engine is idle, the host has no room for more words, or `LINGER`
-    cycles have passed.
+    sends a smaller one only in three cases:
+
+    - The engine is idle.
+    - The waiting words already fill the host's free buffer space, so the datagram cannot grow.
+    - The batcher has held the datagram back for `LINGER` cycles.
 
     Parameters
     ----------

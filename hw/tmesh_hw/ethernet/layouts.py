@@ -1,4 +1,4 @@
-"""Layouts of datagrams and of the UDP socket in the gateware."""
+"""Bit layouts of datagrams, and the signals through which gateware uses a UDP socket."""
 
 from amaranth.lib import data, stream, wiring
 from amaranth.lib.wiring import In, Out

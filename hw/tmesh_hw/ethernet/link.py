@@ -32,8 +32,9 @@ class DatagramLink(wiring.Component):
 
     It tolerates lost, repeated and reordered datagrams, and ignores damaged ones. A host opens a
     session with a RESET datagram. Replies then go to that host's address and port, and datagrams of
-    other sessions are ignored. A RESET from any host is answered with the current session's number.
-    `tmesh.isa.datagrams` defines the protocol.
+    other sessions are ignored. Any host can take over the link, with a RESET that quotes the
+    current session's number. The answer to every RESET gives that number. `tmesh.isa.datagrams`
+    defines the protocol.
 
     Parameters
     ----------

@@ -23,10 +23,10 @@ class DatagramReceiver(wiring.Component):
 
     Members
     -------
-    i: Stream of the payload's 32-bit beats. It stalls for two cycles after each datagram.
+    i: Stream of the payload's bytes, four per transfer. It stalls two cycles after each datagram.
     o: Stream of data words, without back pressure.
-    header: The current datagram's header. Its field `position` counts along: it is the sequence
-       number of the word at `o`, and finally that of the next word.
+    header: The current datagram's header. Its field `position` is the sequence number of the word
+       at `o`, and grows by 1 after each word. At the datagram's end it is one past the last word.
     ends: Pulses at the end of a datagram.
     whole: That datagram had the right length and CRC.
     """

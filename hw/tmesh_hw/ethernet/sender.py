@@ -19,14 +19,15 @@ class DatagramSender(wiring.Component):
 
     Parameters
     ----------
-    link: bits of a data word, 64 or more.
+    link: The width of a data word in bits, 64 or more.
 
     Members
     -------
-    start: Stream of headers, each of which starts a datagram. Ready when none is in progress.
+    start: Stream of headers, each of which starts a datagram. It stalls until the previous
+       datagram has been sent.
     i: Stream of data words. It must supply as many as the header announces, at least one every
        other cycle.
-    o: Stream of the datagram's 32-bit beats.
+    o: Stream of the datagram, 32 bits at a time.
     length: The length of the datagram at `o`, in bytes.
     """
 

@@ -1,4 +1,4 @@
-"""Verilog of components: for other designs, and for this project's simulators."""
+"""Converts Amaranth components to Verilog, for use in other designs and in our simulators."""
 
 from .convert import (
     TOP,

@@ -43,7 +43,7 @@ def _without_garbage_collection() -> Iterator[None]:
 def convert(top: Elaboratable, platform: Any = None, **options: Any) -> str:
     """Convert the Amaranth design `top` to RTLIL, Yosys's netlist format.
 
-    The constant `TOP` holds the name of the top module. `options` go to
+    The constant `TOP` holds the name of the top module. Further keyword arguments are passed to
     `amaranth.back.rtlil.convert`.
     """
     with _without_garbage_collection():
@@ -60,11 +60,13 @@ def to_rtlil(component: wiring.Component, platform: Any = None) -> str:
 
 
 def verilog(component: wiring.Component, name: str | None = None, platform: Any = None) -> str:
-    """Convert `component` to one Verilog module with AXI4-Stream ports, the same in every run.
+    """Convert `component` to one Verilog module with AXI4-Stream ports.
+
+    The same arguments always give the same text.
 
     `name` is the module's name. The default is made from the component's class and a hash of its
     circuit, so that different components get different names. `platform` selects the FPGA vendor
-    whose primitives are used; by default the Verilog has none.
+    whose primitives are used. By default, no vendor's primitives are used.
 
     Raises ``ValueError`` for an illegal module name, and for a component whose output cannot stall.
     """

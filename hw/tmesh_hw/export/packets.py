@@ -71,9 +71,10 @@ class Packets(wiring.Component):
     are flags, and travel in the side channel `user`. They are read from an operand's last beat, and
     sent with every beat of a result.
 
-    An input number that does not fit its field is clipped, and the next result has the flag
-    `saturated`. If a packet's last operand is incomplete, it is replaced by zeros, and its result
-    has that flag too. A packet without any complete operand is dropped.
+    An input number that does not fit its field is clipped, and its operand's result has the flag
+    `saturated`. If that operand has no result, the flag goes to the next operand that has one. If a
+    packet's last operand is incomplete, it is replaced by zeros, and is flagged in the same way. A
+    packet without any complete operand is dropped.
 
     Parameters
     ----------
@@ -110,9 +111,10 @@ class Packets(wiring.Component):
         )
 
     def flags(self, side: str) -> list[Number]:
-        """List the one-bit fields in the wrapped component's payload, lowest bit first.
+        """List the one-bit fields that packets carry for one stream of `component`, lowest first.
 
-        `side` is "i" for its input payload, or "o" for its output payload.
+        `side` is "i" for its input stream, or "o" for its output stream. The list for the output
+        always includes the flag `saturated`.
         """
         return [number for number in self.numbers[side] if number.is_flag]
 
@@ -124,7 +126,10 @@ class Packets(wiring.Component):
         return self.flag_word and bool(self.flags(side))
 
     def count_words(self, side: str) -> int:
-        """Count the 32-bit words in an input (`side` "i") or output ("o") payload, unpadded."""
+        """Count the 32-bit words that one input (`side` "i") or output ("o") takes in a packet.
+
+        The count excludes any padding that fills up the last transfer of a wider stream.
+        """
         words = sum(number.words for number in self.numbers[side] if not number.is_flag)
         return words + self.has_flag_word(side)
 
@@ -137,10 +142,11 @@ class Packets(wiring.Component):
         return m
 
     def _gather(self, m: Module, notes: SyncFIFOBuffered) -> None:
-        """Collect input beats into one operand, and hold it until the wrapped component takes it.
+        """Assemble transfers of the input stream into one operand, and offer it to `component`.
 
         For each expected result, an entry goes into the FIFO `notes`. It tells the output logic
-        whether that result ends its packet, and whether its input was clipped or incomplete.
+        whether that result ends its packet. It also says whether a number was clipped, or the
+        packet ended in the middle of an operand.
         """
         i, into, beats = self.i, self.component.i, self.beats["i"]
         words = Signal(beats * len(i.payload.data), reset_less=True)
@@ -191,9 +197,12 @@ class Packets(wiring.Component):
         return Cat(overflows).any()
 
     def _scatter(self, m: Module, notes: SyncFIFOBuffered) -> None:
-        """Split each result of the wrapped component into transfers (beats) of the output stream.
+        """Split each result of `component` into transfers of the output stream.
 
-        The next result is loaded in the cycle in which the previous one's last beat leaves, so
+        The FIFO `notes` has an entry for each result. It says whether the result ends its packet,
+        and whether to set its flag `saturated` because of bad input.
+
+        The next result is loaded in the cycle in which the previous one's last transfer leaves, so
         there is no idle cycle between them.
         """
         o, out_of, beats = self.o, self.component.o, self.beats["o"]

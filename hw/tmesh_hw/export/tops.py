@@ -67,9 +67,9 @@ class AxiStreamTop(StreamTop):
     """A top module that gives a streaming component fully compliant AXI4-Stream ports (IHI 0051).
 
     No output depends combinationally on an input. VALID and its payload stay stable until READY,
-    and VALID is low during a reset. A queue on each side ensures this for any component, and the
-    two add `LATENCY` cycles. If the component is a `Packets` wrapper, the ports include TUSER and
-    TLAST.
+    and VALID is low during a reset. Queues at the input and the output ensure this, and together
+    add `LATENCY` cycles. If the component streams packets of words (the class `Packets`), the ports
+    include TUSER and TLAST.
 
     Raises ``ValueError`` for a component whose output cannot stall.
     """

@@ -30,7 +30,7 @@ def block_design(
 
     Parameters
     ----------
-    made_of: the text by which the user chose the block, for the module's documentation.
+    made_of: a short description of the block, which the exported files quote.
     name: the module's name; by default one is generated, with a digest of the circuit.
     beat: the width of TDATA in bits, or 0 for a whole operand per transfer.
     hertz: the clock rate for the timing constraints.

@@ -32,13 +32,21 @@ def spell_in_vhdl(name: str) -> str:
 
 
 def name_python_class(name: str) -> str:
-    """Turn a Verilog identifier into a CamelCase class name, prefixed with `Core` if needed."""
+    """Turn a Verilog identifier into a CamelCase name for a generated Python class.
+
+    The name gets the prefix `Core` if it would be illegal in Python, or clash with a class that the
+    generated module imports.
+    """
     words = "".join(part.capitalize() for part in name.split("_"))
     is_free = words.isidentifier() and not keyword.iskeyword(words)
     return words if is_free and words not in _TAKEN_IN_PYTHON else f"Core{words}"
 
 
 def flatten_description(text: str) -> str:
-    """Replace the characters that would end a comment or a string in any exported language."""
+    """Make `text` safe to put into a comment or a double-quoted string of generated code.
+
+    Double quotes, backslashes, ``*/`` and unprintable characters, such as line breaks, become
+    spaces. Repeated spaces are then merged.
+    """
     printable = "".join(letter if letter.isprintable() else " " for letter in text)
     return " ".join(re.sub(r'["\\]|\*/', " ", printable).split())

@@ -50,8 +50,11 @@ def verilog(engine: Engine | MicrocodedEngine, name: str) -> str:
 def write(config: str | CoreConfig, folder: Path, name: str = "") -> list[Path]:
     """Export the engine of `config` to `folder` as Verilog, with files that help to integrate it.
 
-    Returns the paths, the Verilog file first. `name` names the Verilog module, and is derived from
-    `config` by default. Raises ``ValueError`` for a configuration without an engine.
+    The engine is the core with an interface for command packets. Raises `InvalidInput` if `config`
+    has no engine, which is the case if its `gossip_lanes` and `links` are both 0.
+
+    `name` names the Verilog module, and is derived from `config` by default. Returns the paths of
+    the written files, the Verilog file first.
     """
     chosen = core_config(config)
     if not chosen.has_engine:

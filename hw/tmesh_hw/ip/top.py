@@ -60,9 +60,10 @@ class IpTop(Elaboratable):
     The control and status registers are on ``s_axil_*``.
 
     Software can hold the engine in reset through the control register. Incoming words are then
-    discarded. AXI forbids withdrawing an output word, so a reply in progress is not simply dropped.
-    If it is incomplete, it is cut short by a zero word with TLAST set. The engine stays in reset
-    until the receiver has taken that reply. The status registers do not count such a reply.
+    discarded. AXI forbids withdrawing a word, so a word that is already on ``m_axis_*`` stays
+    there. If a reset interrupts a reply before its last word, a zero word with TLAST set ends that
+    reply. The engine stays in reset until the receiver has taken these words. The status registers
+    do not count a reply that ends during the reset.
     """
 
     def __init__(self, engine: Engine | MicrocodedEngine) -> None:

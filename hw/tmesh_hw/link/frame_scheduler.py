@@ -14,22 +14,25 @@ SETTLES = 6
 class FrameScheduler(wiring.Component):
     """Decides when the FPGA sends its next frame to the host, and of which kind.
 
-    It also decides when the send queue, a `ReplayQueue`, acts on the host's acknowledgements and
-    requests to resend. That happens only between frames, so the words within a frame are always
-    consecutive.
+    A DATA frame carries an acknowledgement and any waiting words. An AGAIN frame also asks the host
+    to resend lost words. A RESET frame confirms a reset.
+
+    The scheduler also decides when the send queue, a `ReplayQueue`, acts on the host's
+    acknowledgements and requests to resend. That happens only between frames, so the words within a
+    frame are always consecutive.
 
     Members
     -------
-    due: ``{answer, again, hello: 1}``. `answer` requests a frame, and `again` makes that frame ask
-       the host to resend lost words. `hello` requests a frame that confirms a reset.
+    due: Three flags. `answer` requests a frame, and `again` makes it an AGAIN frame. `hello`
+       requests a RESET frame.
     news: The host has sent an acknowledgement.
     rewind: The host has asked for words to be resent.
     forget: A new session begins, so a pending `news` or `rewind` is dropped.
     words: Data waits to be sent.
     paused: No frame may start in this cycle.
     o: Stream with the kind of each frame to send.
-    update: ``{valid, rewind: 1}``. Tells the send queue to drop the acknowledged words. With
-       `rewind`, it also resends the others.
+    update: Two flags. `valid` tells the send queue to drop the acknowledged words. If `rewind` is
+       also high, the queue resends the unacknowledged ones.
     """
 
     def __init__(self) -> None:

@@ -92,7 +92,10 @@ class SerialEngine(wiring.Component):
 
     Parameters
     ----------
-    config, depth, digest: see `LinkedEngine`. divisor: clock cycles per bit.
+    config: the core configuration.
+    divisor: clock cycles per bit.
+    depth: the size of the link's send queue and receive queue, in words; a power of two.
+    digest: a 128-bit number that identifies the build to the host.
 
     Members
     -------

@@ -28,8 +28,9 @@ def _check_depth(depth: int) -> int:
 
 
 class CommitQueue(wiring.Component):
-    """A receive queue that holds new words back until a commit, so that a bad frame can be undone.
+    """A receive queue that holds new words back until the caller commits or discards them.
 
+    A link's receiver can thus queue words as they arrive, and drop them if their checksum fails.
     A word's position is its sequence number, counted from the last `clear`.
 
     Parameters

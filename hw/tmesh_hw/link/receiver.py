@@ -1,4 +1,4 @@
-"""Parsing of incoming bytes into frames."""
+"""Parses the bytes that a board receives from its host into frames: a header, words and a CRC."""
 
 from typing import Any
 

@@ -32,7 +32,7 @@ class UartReceiver(wiring.Component):
 
     Parameters
     ----------
-    divisor: clock cycles per bit, at least `FEWEST`.
+    divisor: clock cycles per bit, at least 3.
 
     Members
     -------
@@ -73,7 +73,7 @@ class UartTransmitter(wiring.Component):
 
     Parameters
     ----------
-    divisor: clock cycles per bit, at least `FEWEST`.
+    divisor: clock cycles per bit, at least 3.
 
     Members
     -------

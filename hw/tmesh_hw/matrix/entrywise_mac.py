@@ -37,10 +37,11 @@ class EntrywiseMac(wiring.Component):
     room, and phase 2 only when the caller has room for Y.
 
     L and R are in Q(2, f), and X is in any format of f+2 bits. T is rounded half to even to X's
-    format, and clips with a flag. Y has f more fraction bits than X, and is not rounded. A
-    transaction takes ``interval(hermitian)`` cycles of the 4·lanes real multipliers.
+    format, and clips with a flag. Y has f more fraction bits than X, and is not rounded.
 
-    The attributes `loads` and `units` give the entries per cycle of each input and of the output.
+    Each complex multiplier consists of four real ones. A transaction occupies the multipliers for
+    ``interval(hermitian)`` cycles. In one cycle, each input matrix delivers `loads` entries, and
+    the output delivers `units` entries. Both attributes follow from `lanes`.
 
     Parameters
     ----------
@@ -51,14 +52,15 @@ class EntrywiseMac(wiring.Component):
     Members
     -------
     room: a transaction may begin
-    begin: ``{hermitian: 1, carry, valid: 1}`` begins one
+    begin: ``{hermitian: 1, carry, valid: 1}`` begins a transaction
     operators: ``{left, right: loads × Complex(f+2), valid: 1}``; L and R, row by row
     x: ``{x: loads × Complex(f+2), saturated: 1, valid: 1}``; X, column by column. Its last entry
        must not precede the last entry of `operators`.
     next: stream that offers the `carry` of a transaction that awaits phase 2; taking it starts that
        phase
     o: ``{y: units × Complex(2f+7), step, last: 1, hermitian: 1, saturated: 1, carry, valid:
-       1}``; entries of Y, the upper triangle first (`ORDER`)
+       1}``; a group of Y's entries. The upper triangle comes first, row by row, and then the lower
+       one. `step` numbers the groups from 0, and `last` marks the final group.
     """
 
     #: Cycles from an operand address to an inner product: multiply, add pairs, add up.
@@ -123,7 +125,8 @@ class EntrywiseMac(wiring.Component):
     ) -> tuple[IntArray, BoolArray]:
         """Return the unrounded ``left @ x @ right†`` and its saturation flag, as the hardware does.
 
-        The operands are integer matrices (..., 4, 4, 2).
+        The operands are integer arrays (..., 4, 4, 2), whose last axis holds the real and imaginary
+        part. With `hermitian`, the result's upper triangle is mirrored, and its diagonal is real.
         """
         return fixed.operator_mac(left, x, right, self.f, hermitian)
 
@@ -267,10 +270,13 @@ class EntrywiseMac(wiring.Component):
         rounded_tag: data.View,
         tag: data.View,
     ) -> tuple[Value, Value]:
-        """Round and store `totals`, entries of T = L X, the intermediate result of Y = L X R†.
+        """Round the entries `totals` of the intermediate product T = L X, and write them to memory.
 
-        `memory` holds the T of several products at once, each in a numbered slot. Return a bit that
-        is high when an entry was clipped, and the number of the slot being written.
+        `memory` has a numbered region for each product in progress. Returns a bit that is high when
+        an entry was clipped, and the number of the region being written.
+
+        rounded_tag: control bits, one cycle after `totals`, that say whether to write.
+        tag: the same bits another cycle later, which give the write address.
         """
         width, flags = self.f + 2, []
         for unit, value in enumerate(totals):
@@ -319,8 +325,8 @@ class EntrywiseMac(wiring.Component):
         """Store side data for each matrix product in progress, and output them with its result.
 
         The side data are an overflow flag and ``carry``, a value that the caller passes through
-        unchanged. Each product in progress has a slot number. `saturations` lists pairs of signals
-        (bit, slot number): a high bit sets the overflow flag of that product.
+        unchanged. `saturations` lists pairs of signals (overflow, index). While `overflow` is high,
+        the flag of the product with that index is set.
         """
         slot, carry = scheduler.begins_in, Value.cast(self.begin.carry)
         flags = Signal(self._slots)

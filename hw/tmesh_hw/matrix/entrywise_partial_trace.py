@@ -30,7 +30,7 @@ class EntrywisePartialTrace(wiring.Component):
     Members
     -------
     i: stream of ``{x: units × Complex(width)}``; padding after the last entry is ignored
-    o: stream of ``{r: 2 × 2×2 Complex(width + 1)}``, the first factor first
+    o: stream of ``{r: 2 × 2×2 Complex(width + 1)}``; r[0] keeps the first qubit, r[1] the second
     """
 
     latency = 1

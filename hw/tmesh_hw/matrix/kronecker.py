@@ -28,8 +28,8 @@ class Kronecker(wiring.Component):
 
     Members
     -------
-    i: stream of ``{a: 2×2 Complex(f+2), b: 2×2 Complex(f+2), fine: 1}``; ``i.ready`` rises only
-       when the last entries are read
+    i: stream of ``{a: 2×2 Complex(f+2), b: 2×2 Complex(f+2), fine: 1}``; the operands are not
+       stored, so ``i.ready`` rises only in the last of the 16/lanes cycles that read them
     o: stream of ``{k: 4×4 Complex(f+2), saturated: 1}``
     """
 

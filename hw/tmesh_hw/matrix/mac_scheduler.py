@@ -13,7 +13,8 @@ class MacScheduler(wiring.Component):
     A transaction multiplies three 4×4 matrices L, X and R†. Phase 1 computes T = L X, and phase 2
     the result Y = T R†. Several transactions may be in progress, each with its matrices in a
     separate memory region, called a slot. Phase 2 has priority over phase 1 of a later transaction.
-    Each entry of T or Y is an inner product, which is never interrupted.
+    Each entry of T or Y is an inner product, which is never interrupted. The multipliers form
+    groups that work in parallel, each on one inner product at a time.
 
     Parameters
     ----------
@@ -25,17 +26,20 @@ class MacScheduler(wiring.Component):
 
     Members
     -------
-    begin: ``{hermitian: 1, valid: 1}``. A new transaction starts, in slot `begins_in`.
-    room: A slot is free for a new transaction.
-    loaded: An input pulse: all operands of a transaction are now in memory.
-    turned: An input pulse: a transaction's T is now in memory.
-    next: Stream that offers a slot that is ready for phase 2. Taking it starts that phase.
-    phase2: The multipliers compute Y in this cycle, otherwise T.
-    term: The number of this cycle within the current inner product.
-    at: ``2 × {step, slot}``. For each phase, the next inner product to compute, and its slot.
-    tag: ``{valid, phase2, slot, step, hermitian, first, last, finish}`` describes the previous
-       cycle's work. Flags mark the `first` and `last` term of an inner product, and the `finish` of
-       a phase.
+    begin: Input ``{hermitian: 1, valid: 1}``. Starts a transaction; `hermitian` describes Y.
+    begins_in: Output. The slot that the next new transaction gets.
+    room: Output. A slot is free for a new transaction.
+    loaded: Input pulse. All operands of a transaction are now in memory.
+    turned: Input pulse. A transaction's T is now in memory.
+    next: Output stream. It offers a slot that is ready for phase 2, which starts when the consumer
+       accepts the offer.
+    phase2: Output. The multipliers compute Y in this cycle, otherwise T.
+    term: Output. The number of this cycle within the current inner product.
+    at: Output, one ``{step, slot}`` for each of the two phases. It gives the number of the next
+       inner product to compute, and its slot.
+    tag: Output ``{valid, phase2, slot, step, hermitian, first, last, finish}``. It describes the
+       previous cycle's work. Flags mark the `first` and `last` term of an inner product, and the
+       `finish` of a phase.
     """
 
     def __init__(self, *, slots: int, steps: int, hermitian_steps: int, terms: int) -> None:

@@ -46,9 +46,12 @@ class OperandReader(wiring.Component):
     Members
     -------
     i: stream of ``{opcode, u: 4×4, x: 4×4 Complex(f+2)}``; a is ``x[:2, :2]``, and b is
-       ``x[2:, 2:]``. A command is accepted only once its last entry is read.
+       ``x[2:, 2:]``. This block reads a command in place, over several cycles, and raises
+       ``i.ready`` only in the last of them.
     room: an input that is high when the MAC can begin another product
-    begin, operators, x: the outputs to the MAC, see `EntrywiseMac`
+    begin: an output that tells the MAC, an `EntrywiseMac`, to begin a product
+    operators: the output of the operands ``left`` and ``right``, row by row
+    x: the output of the operand ``x``, column by column
     """
 
     def __init__(self, *, f: int, loads: int) -> None:
@@ -173,9 +176,11 @@ class OperandReader(wiring.Component):
     ) -> None:
         """Output the middle factor X of the 4×4 matrix product L X R†, column by column.
 
-        Normally, multipliers compute X as the Kronecker product of the current command's two 2×2
-        states. If `whole_x` is high, the command holds X itself, and the multipliers multiply its
-        entries by 1.
+        Normally, X is a ⊗ b, the Kronecker product of the current command's two 2×2 states. If
+        `is_square` is high, |0⟩⟨0| replaces b. If `whole_x` is high, the command holds X itself.
+
+        If `fine` is high, X is rounded to Q(1, f+1) instead of Q(2, f). `next_beat` is the counter
+        that selects the entries, and `valid` is high when these reach the multipliers.
         """
         f, x = self.f, self.i.payload.x
         fine_now, fine_later, saturated = Signal(), Signal(), []
@@ -197,6 +202,7 @@ class OperandReader(wiring.Component):
             ]
             b = Array(x[2 + i][2 + j].as_value() for i in (0, 1) for j in (0, 1))[at_b]
             factor = Signal(Complex(f + 2), name=f"factor{e}", reset_less=True)
+            # With `whole_x`, the factor is 1, so the multiplier passes X's entry unchanged.
             m.d.sync += factor.as_value().eq((b & ~is_constant.replicate(len(b))) | (is_one << f))
             into = product.i.payload
             entries = (x[i][j] for i in range(4) for j in range(4))

@@ -14,17 +14,28 @@ from tmesh_hw.numbers import matrix
 
 
 class OperatorMac(wiring.Component):
-    """Computes ``y = left @ x @ right.conj().T`` for 4×4 complex matrices that arrive whole.
+    """Computes ``y = left @ x @ right.conj().T`` for 4×4 complex matrices.
 
-    It wraps an `EntrywiseMac`, and has that block's parameters, formats and rounding. If `left`
-    equals `right` and x is Hermitian, set ``hermitian`` to save time. Only y's upper triangle is
-    then computed, and the lower one is its conjugate. The block takes an input every
-    ``interval(hermitian)`` cycles, and uses 4·lanes real multipliers.
+    One stream transfer holds all three matrices. The block feeds their entries to an `EntrywiseMac`
+    over several cycles, and raises ``i.ready`` only in the last of these. It takes an input every
+    ``interval(hermitian)`` cycles.
+
+    If `left` equals `right` and x is Hermitian, set ``hermitian`` to save time. Only y's upper
+    triangle is then computed, and the lower one is its conjugate.
+
+    `left` and `right` are in Q(2, f), and x is in any format of f+2 bits. The product ``left @ x``
+    is rounded half to even to x's format, and sets ``saturated`` if it clips. The result y has f
+    more fraction bits than x, and is not rounded.
+
+    Parameters
+    ----------
+    f: fraction bits of Q(2, f).
+    lanes: complex multipliers: 1, 2, 4, 8 or 16. Each consists of four real ones.
+    carry: shape of the caller's own data, which passes unchanged from an input to its result.
 
     Members
     -------
-    i: stream of ``{left, x, right: 4×4 Complex(f+2), hermitian: 1, carry}``; ``i.ready`` rises only
-       when the last entries are read
+    i: stream of ``{left, x, right: 4×4 Complex(f+2), hermitian: 1, carry}``
     o: stream of ``{y: 4×4 Complex(2f+7), saturated: 1, carry}``
     """
 
@@ -57,7 +68,8 @@ class OperatorMac(wiring.Component):
     ) -> tuple[IntArray, BoolArray]:
         """Return the unrounded ``left @ x @ right†`` and its saturation flag, as the hardware does.
 
-        The operands are integer matrices (..., 4, 4, 2).
+        The operands are integer arrays (..., 4, 4, 2), whose last axis holds the real and imaginary
+        part. With `hermitian`, the result's upper triangle is mirrored, and its diagonal is real.
         """
         return self._mac.model(left, x, right, hermitian)
 

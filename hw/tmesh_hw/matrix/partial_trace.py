@@ -45,7 +45,11 @@ class PartialTrace(wiring.Component):
         )
 
     def model(self, x: IntArray) -> IntArray:
-        """Return the reduced matrices (..., 2, 2, 2) of integer matrices (..., 4, 4, 2)."""
+        """Reduce the two-qubit matrices `x` to the qubit `self.keep`, exactly as the hardware does.
+
+        `x` holds integers (..., 4, 4, 2), with real and imaginary parts in the last axis. The
+        result is (..., 2, 2, 2).
+        """
         return fixed.partial_trace(x, self.keep)
 
     def elaborate(self, platform: Any) -> Module:

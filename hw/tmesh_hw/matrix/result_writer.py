@@ -19,9 +19,12 @@ _TRACE_ENTRIES = [(2 * n + i, 2 * n + j) for n in (0, 1) for i, j in ((0, 0), (1
 
 
 def result_layout(f: int) -> data.StructLayout:
-    """Return the layout of the matrix datapath's reply: a 4×4 matrix `y`, a trace and flags.
+    """Return the layout of the matrix datapath's reply, for numbers with `f` fraction bits.
 
-    If the result is a pair of 2×2 states, they are the two diagonal blocks of `y`.
+    - y: a 4×4 matrix. If the result is a pair of 2×2 matrices, they are its diagonal blocks.
+    - weight: for normalised states, their common trace before normalisation; otherwise 0.
+    - saturated: set if a number overflowed.
+    - vanished: set if that trace was too small to divide by.
     """
     width = f + 2
     return data.StructLayout(
@@ -42,10 +45,13 @@ class ResultWriter(wiring.Component):
 
     Members
     -------
-    i: Entries of a 4×4 matrix from `EntrywiseMac`. They are used only if ``carry.joint`` is set.
+    i: Entries of a 4×4 matrix from `EntrywiseMac`. Their flag ``carry.joint`` marks the matrix as a
+       final result; entries without it are ignored.
     traces: Stream of partial traces, ``{r: 2 × 2×2 Complex(2f+8), saturated: 1}``.
     states: Stream of normalised states from `Normalise`.
-    o: Stream of ``{y: 4×4 Complex(f+2), weight: signed(f+2), saturated: 1, vanished: 1}``.
+    o: Stream of ``{y: 4×4 Complex(f+2), weight: signed(f+2), saturated: 1, vanished: 1}``. A pair
+       of 2×2 results forms the diagonal blocks of `y`. `saturated` flags an overflow. For states,
+       `weight` is their trace before normalisation, and `vanished` flags a trace near zero.
     done: High when a reply with a 4×4 matrix or partial traces leaves.
     """
 
@@ -115,9 +121,10 @@ class ResultWriter(wiring.Component):
     ) -> tuple[dict[str, Signal], list[Value]]:
         """Add three pipeline stages that round and clip a complex matrix entry to Q(2, f).
 
-        While `tracing` is high, the entry is `trace`, an entry of a partial trace. Otherwise it
-        comes from the matrix multiplier's parallel output number `unit`. `tag` must hold the
-        entry's control bits, delayed by two cycles.
+        The matrix multiplier delivers several entries per cycle, and `unit` selects one of them.
+        While `tracing` is high, the input is instead `trace`, an entry of a partial trace. `tag`
+        describes the entry that is in the third stage: its position, and whether its matrix is
+        Hermitian.
 
         Returns a dict with the signals ``re``, ``im`` and ``mirror``, and a list of their overflow
         flags. ``mirror`` is −im, which a Hermitian matrix needs for the entry across the diagonal.

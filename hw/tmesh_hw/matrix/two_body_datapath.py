@@ -31,10 +31,12 @@ class TwoBodyDatapath(wiring.Component):
         JOINT          U (a ⊗ b) U†
         PARTIAL_TRACE  both partial traces of X
 
-    Matrices pass through entry by entry, without stalls, in the formats of `tmesh.golden.fixed`.
-    Replies keep the order of the commands. With 1, 4 or 16 complex multipliers for the matrix
-    products (``config.lanes``), an EVOLVE can start every 104, 26 or 7 cycles. The Kronecker stage
-    needs 4 real multipliers for each entry that it outputs per cycle, and the division needs one.
+    One transfer on a port carries a whole command or reply, and replies keep the commands' order.
+    Inside, matrices move entry by entry, without stalls, in the formats of `tmesh.golden.fixed`.
+
+    With 1, 4 or 16 complex multipliers for the matrix products (``config.lanes``), an EVOLVE can
+    start every 104, 26 or 7 cycles. The Kronecker stage needs 4 real multipliers for each entry
+    that it outputs per cycle. The division needs one real multiplier in all.
 
     Parameters
     ----------
@@ -43,7 +45,7 @@ class TwoBodyDatapath(wiring.Component):
     Members
     -------
     i: stream of ``{opcode, u: 4×4, x: 4×4 Complex(f+2)}``; a is ``x[:2, :2]``, b ``x[2:, 2:]``.
-       ``i.ready`` rises only when the last entry is read.
+       The command waits on the port: ``i.ready`` rises only as the block reads its last entry.
     o: stream of ``{y: 4×4 Complex(f+2), weight: signed(f+2), saturated: 1, vanished: 1}``. The new
        states are the diagonal blocks of `y`, and `weight` is their trace before the division.
        `saturated` flags an overflow, and `vanished` a trace too small to divide by.
@@ -84,14 +86,19 @@ class TwoBodyDatapath(wiring.Component):
     def _spare(self) -> bool:
         """Whether an extra register buffers the partial traces on their way to normalisation.
 
-        Only the fastest configuration, with 16 complex multipliers, needs it. Its results follow so
-        closely that the multipliers would otherwise wait for the normalising stage.
+        Only the fastest configuration, with 16 complex multipliers, needs it. There, one matrix
+        product follows another so quickly that the multipliers would otherwise wait for the
+        normalising stage.
         """
         # Result n must then start before the normaliser has taken the traces of result n − 2.
         return self.config.lanes == 16
 
     def model(self, opcode: Opcode, u: IntArray, x: IntArray) -> fixed.Reply:
-        """Return the hardware's exact reply for integer matrices `u` and `x`, (..., 4, 4, 2)."""
+        """Compute in software the exact reply that the hardware gives to a command.
+
+        The operator `u` and the operand `x` are integer arrays (..., 4, 4, 2). Their last axis
+        holds the real and the imaginary part.
+        """
         return fixed.execute(opcode, u, x, self.config.f)
 
     def elaborate(self, platform: Any) -> Module:

@@ -16,8 +16,8 @@ class Commands(Macros):
     def _start(self) -> None:
         """Emit the microcode for the engine's start-up, and for the command RESET.
 
-        Both clear the performance counters. Start-up also clears the stored states and operators,
-        but only after power-up, not after a later reset.
+        Both clear the performance counters. After power-up, the start-up code also clears the
+        stored states and operators. A hardware reset runs the start-up code again, but keeps those.
         """
         p = self._p
         p.branch(Flow.IF_WARM, "restart")

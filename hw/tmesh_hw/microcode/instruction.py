@@ -3,20 +3,22 @@
 An instruction is one word, with fields for arithmetic, memory access and control flow. All fields
 act in the same cycle, on the values that the registers had before it. Only the multiplier is late:
 an instruction sees the product of the factors that the previous instruction selected. The assembler
-allows for this. The registers are:
+allows for this.
+
+An instruction can select one of the 16-bit registers in `Register`: three constants, and variables
+such as addresses and vector components. The engine also has these special registers:
 
 ====================  ==============================================================================
 register              holds
 ====================  ==============================================================================
 A, 40 bits            the accumulator
-B, 40 bits            a divisor, a sum
+B, 40 bits            a second operand for A, such as a divisor or a running sum
 Q, 24 bits            the digits of a quotient or root
 N, 16 bits            the remaining digits of a radicand
 L, 16 bits            the loop counter
 P                     an address in the memory
 M, 16 bits            the word last read from the memory
 W, 32 bits            the latest input word, and whether it ends its packet
-registers, 16 bits    `Register`; the first three are constants
 ====================  ==============================================================================
 """
 

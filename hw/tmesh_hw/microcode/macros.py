@@ -31,8 +31,8 @@ def reading(at: int) -> dict[str, Any]:
 class Macros:
     """The base class of the microcode generators, with macros for common instruction sequences.
 
-    The macros store a Bloch vector as three 16-bit words of memory: x, y and z. They store a value
-    wider than 16 bits as two signed words.
+    The macros store a Bloch vector as three 16-bit words of memory: x, y and z. A value wider than
+    16 bits takes two words, the low one first.
     """
 
     def __init__(self, config: CoreConfig) -> None:
@@ -84,6 +84,7 @@ class Macros:
         """
         p = self._p
         p.write(at)
+        # Both words are read back as signed, so subtract the low word before taking the high one.
         p.read(at)
         p.subtract(Operand.MEMORY)
         p.do(Operation.HALVE, Operation.FLOOR)

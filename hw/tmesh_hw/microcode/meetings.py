@@ -1,4 +1,4 @@
-"""Microcode of the GOSSIP command, which combines resident states."""
+"""Microcode of the GOSSIP command, which combines pairs of states stored on the chip."""
 
 from tmesh.golden import pauli
 from tmesh.isa.commands import Command

@@ -391,7 +391,11 @@ class Rounds(Macros):
         self._p.emit(operation, Operand.UNIT, Register.OPERATOR)
 
     def _if_both(self, label: str) -> None:
-        """Emit a jump to `label` if the current command asks to update both of its agents."""
+        """Emit a jump to `label` if the current command has the flag ``both`` set.
+
+        The command EVOLVE applies an operator to two agents' states. With this flag it stores both
+        new states, and otherwise only the first.
+        """
         self._p.load(Register.BITS)
         self._p.do(*[Operation.HALVE] * 3)
         self._p.branch(Flow.IF_ODD, label)

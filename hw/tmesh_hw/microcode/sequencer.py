@@ -58,14 +58,14 @@ class _State:
 class Sequencer(wiring.Component):
     """The processor of the microcoded engine, which runs one instruction per cycle.
 
-    It fetches the next instruction while the current one executes, and has no branch stalls or
-    delay slots. The price is that conditional jumps test an old value of the accumulator. A jump
-    does not see the result of its own instruction. A test for zero does not see the result of the
-    preceding instruction either.
+    One instruction can both update the accumulator and jump. The processor fetches the next
+    instruction while the current one executes, and has no branch stalls or delay slots. The price
+    is that a conditional jump tests the accumulator as it was before the instruction. A test for
+    zero uses an even older value, from before the preceding instruction.
 
     Parameters
     ----------
-    f: fraction bits of the number format, at most 14.
+    f: fraction bits of the number format, 8 to 14.
     program: the encoded instructions, see `tmesh_hw.microcode.instruction`.
     table: the 16-bit constants that the program can read.
     depth: the size of the data memory, in words.

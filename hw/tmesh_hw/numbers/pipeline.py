@@ -37,7 +37,8 @@ class Pipeline:
     def stage(self, *statements: Any) -> None:
         """Add the assignments `statements` as one registered pipeline stage.
 
-        In a build for a simulator they are combinational, and `end` adds the delay instead.
+        In a build for a simulator, the stage is combinational. The method `end`, which finishes the
+        pipeline, then delays the result by all stages at once.
         """
         self._m.d["comb" if self.retimed else "sync"] += statements
 
@@ -48,7 +49,7 @@ class Pipeline:
         return register
 
     def delay(self, cycles: int, *values: Any) -> list[Any]:
-        """Return `values` delayed by `cycles` stages."""
+        """Delay each of the signals `values` by `cycles` stages, and return them as a list."""
         if self.retimed:
             return list(values)
         casts = [Value.cast(value) for value in values]
@@ -67,9 +68,11 @@ class Pipeline:
         return self._vendor.multiply(self._m, a, b)
 
     def end(self, result: ValueLike, latency: int) -> Value:
-        """Return the pipeline's output: `result`, arriving `latency` cycles after the inputs.
+        """Finish the pipeline, and return its output, `result`.
 
-        For a simulator, whose stages have no registers, the whole delay is added here.
+        `latency` must equal the number of stages from the inputs to `result`. In a build for a
+        simulator the stages have no registers, so this method delays `result` by `latency` cycles.
+        In other builds it adds no delay.
         """
         cycles = latency if self.retimed else 0
         return self._vendor.delay_line(self._m, result, cycles)

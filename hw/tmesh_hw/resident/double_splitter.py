@@ -15,10 +15,10 @@ from tmesh_hw.vendor import vendor_of
 class DoubleSplitter(wiring.Component):
     """Turns an update of two agents into two writes, since a lane writes one state per cycle.
 
-    The update's second write is deferred to the next cycle in which its lane is idle. If a later
-    bundle may need that state sooner, an extra bundle with all deferred writes is inserted before
-    it. To detect that in time, bundles pass through a queue of four, where their addresses are
-    compared.
+    The update's second write is deferred to the next cycle in which its lane is idle. A later
+    bundle may need that state while the write is still waiting. The splitter then stalls that
+    bundle, and first issues all deferred writes as one extra bundle. To detect this in time, it
+    passes bundles through a queue of four, and compares their addresses there.
 
     Parameters
     ----------
@@ -27,9 +27,10 @@ class DoubleSplitter(wiring.Component):
 
     Members
     -------
-    i: stream of bundles, ``lanes × slot_layout(row)``
+    i: stream of bundles; each lane's operation updates one or two states (`slot_layout`)
     holding: an input that stalls `o` in the next cycle
-    o: the next bundle, ``lanes × issued_layout(row)``; it may have no valid operation
+    o: the next bundle; each lane is idle or updates one state, and the flag `repeat` marks a
+       deferred write (`issued_layout`)
     busy: a bundle or a deferred write is waiting
     """
 
@@ -112,12 +113,11 @@ class DoubleSplitter(wiring.Component):
         same lane.
 
         - pending: the lane's current deferred write.
-        - queue: the four waiting bundles, newest first. ``queue[1]`` is the bundle to check.
-        - occupied: the valid bits of ``queue[2]`` and ``queue[3]``, which may defer writes too.
+        - queue: the four waiting bundles, newest first. The check is for ``queue[1]``.
+        - occupied: the valid bits of the two older bundles, which may defer writes too.
 
-        Returns two lists. The first has one bit for each possible conflict. The second has
-        (register, value) pairs that compare addresses one step ahead; the caller must assign them
-        whenever the queue advances.
+        Returns a list of bits and a list of (register, next value) pairs. The bundle must wait if
+        any bit is high. The caller must load the registers whenever the queue advances.
         """
         arrived, compared, *before = queue
         following, leaving = (bundle[lane] for bundle in before)
@@ -130,6 +130,8 @@ class DoubleSplitter(wiring.Component):
             doubles[1] & free_none[0],
             doubles[0],
         )
+        # Addresses are compared while a bundle is still in `queue[0]`, and `registers` keep the
+        # results until it is checked in `queue[1]`.
         # One move later, the pending row is that of `leaving` if that is a double.
         rows = [pending.row, leaving.other, following.other, compared[lane].other]
         renewed = Signal(name=f"renewed{lane}")
@@ -182,6 +184,6 @@ class DoubleSplitter(wiring.Component):
 
 
 def _halves_same(one: Value, other: Value) -> tuple[Value, Value]:
-    """Compare two numbers in halves; return (low bits are equal, high bits are equal)."""
+    """Compare two bit vectors; return (lower halves are equal, upper halves are equal)."""
     half = len(one) // 2
     return one[:half] == other[:half], one[half:] == other[half:]

@@ -15,18 +15,19 @@ from tmesh_hw.vendor import vendor_of
 
 
 class Interlock(wiring.Component):
-    """Issues one bundle per cycle, and stalls a bundle that reads a state not yet written.
+    """Issues one bundle per cycle, but stalls a bundle whose inputs are still being computed.
 
-    All reads of a bundle come before its writes, and bundles take effect one after another. The
-    writes of a bundle can be read by a bundle that is issued `distance` cycles later. ::
+    A bundle is one cycle's operations on stored states. It reads all its inputs before it writes
+    any result. Bundles take effect in order, and their results can be read `distance` cycles after
+    their issue. ::
 
-        i ─► DoubleSplitter ─► LastWriterTable ─► measured ─► issuing ─► o
-                                     │ between        ▲           ▲
-                                     └─► decision ────┴───────────┘ holding
+        i ─► DoubleSplitter ─► LastWriterTable ─► two register stages ─► o
+                                     │                     ▲ stall
+                                     └───► hazard check ───┘
 
     `DoubleSplitter` splits operations that write two states. `LastWriterTable` then finds how many
-    bundles ago a bundle's inputs were last written. The bundle stalls until that writer has left
-    the lanes' pipeline.
+    bundles ago a bundle's inputs were last written. The hazard check stalls the bundle until that
+    earlier write is complete.
 
     Parameters
     ----------
@@ -98,8 +99,8 @@ class Interlock(wiring.Component):
         A bundle (one cycle's operations) is in flight for `span` cycles after its issue, and then
         writes its results. A new bundle, the reader, must wait for the bundle that last wrote its
         inputs, the writer. `between` is the number of bundles after the writer and before the
-        reader. Bundles finish in order, so the writer is done once at most `between` bundles are in
-        flight.
+        reader. Bundles finish in order, so the reader stalls while more than `between` bundles are
+        in flight.
         """
         advance = ~self.held
         issued, in_flight = Signal(span), Signal(range(span + 1))

@@ -37,11 +37,12 @@ class LastWriterTable(wiring.Component):
 
     Members
     -------
-    i: a bundle, ``lanes × issued_layout(row)``, which may have no valid operation
+    i: a bundle: for each lane, a `valid` bit and the addresses of the two states to combine. All
+       `valid` bits may be low.
     holding: an input that stalls the pipeline in the next cycle
-    o: the input bundle, `latency` unstalled cycles later
-    between: the number of bundles between `o` and the last writer of its inputs; `span` if that
-       writer is further back or does not exist
+    o: the input bundle, delayed by as many unstalled cycles as the property `latency` gives
+    between: the number of bundles between `o` and the latest bundle that wrote any of its inputs.
+       It is 0 for adjacent bundles, and `span` if the writer is further back or does not exist.
     busy: a bundle in the pipeline has a valid operation
     """
 
@@ -173,15 +174,13 @@ class LastWriterTable(wiring.Component):
     ) -> Value:
         """Add a memory that maps a state's address to the last bundle that wrote that state.
 
-        Returns the result of a lookup, a bundle's sequence number, two enabled cycles after the
-        address. The result does not yet reflect a write by the bundle just before the one that
-        looks up.
+        Returns the memory's output: the sequence number stored at the address `row`. The read takes
+        two cycles in which the clock enable `moves` is high.
 
         wrote: the operation whose write is recorded; its field `own` is the address written.
         number: the sequence number of that operation's bundle.
-        row: the address to look up.
-        moves: the clock enable of the lookup.
         """
+        # A read misses the write of the preceding bundle; `_add_distance` covers that case.
         m.submodules[name] = memory = BlockMemory(width=self.stamp, depth=1 << self.row)
         m.d.comb += [
             memory.write.address.eq(wrote.own),

@@ -43,9 +43,10 @@ class PatientLane(wiring.Component):
         return ~operand.load
 
     def model(self, c: IntArray, own: IntArray, other: IntArray) -> tuple[IntArray, BoolArray]:
-        """Return the Bloch vectors from combining `own` and `other`, and their overflow flags.
+        """Combine the Bloch vectors `own` and `other` (m, 3), with exactly the hardware's rounding.
 
-        `c` holds the operator's coefficients. See `PauliLane.model` for the shapes.
+        `c` (3, 4, 4) holds the integer coefficients of the two-qubit operator to apply. Returns the
+        new values of `own` (m, 3), and an overflow flag for each.
         """
         return self._lane.model(c, own, other)
 

@@ -21,9 +21,9 @@ class PauliLane(wiring.Component):
     """Computes an agent's new Bloch vector from its old one and a partner's, once per cycle.
 
     A two-qubit operator acts on the vectors `own` and `other`. With a 1 prepended to each, the
-    result is ``r = einsum("ijk,j,k->i", c, own, other)``, scaled back to |r| ≤ 1 + 2 LSB. The
-    operator's coefficients c come from `tmesh.golden.pauli.transfer`, and that module defines
-    formats and rounding.
+    result is ``r = einsum("ijk,j,k->i", c, own, other)``. If rounding makes r longer than 1, the
+    lane shrinks it to |r| ≤ 1 + 2 LSB. The operator's coefficients c come from
+    `tmesh.golden.pauli.transfer`, and that module defines formats and rounding.
 
     The lane stores one operator: 48 coefficients for the first agent of a pair, and 48 for the
     second. To replace them, send 96 inputs with `load` set while the pipeline is empty. Those
@@ -42,7 +42,8 @@ class PauliLane(wiring.Component):
     i: stream of ``{own: 3 × signed(f+2), other: 3 × signed(f+2), second: 1, value: signed(f+2),
        load: 1}``. `second` selects the second agent's coefficients. `load` shifts `value` in as the
        last coefficient.
-    o: stream of ``{r: 3 × signed(f+2), saturated: 1}``
+    o: stream of ``{r: 3 × signed(f+2), saturated: 1}``. `saturated` means that r or an intermediate
+       sum overflowed and was clipped.
     """
 
     #: Copies of the `load` register, which enables all coefficients.

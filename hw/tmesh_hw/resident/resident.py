@@ -46,12 +46,12 @@ def distance(lanes: int) -> int:
 class Resident(wiring.Component):
     """Keeps the agents' Bloch vectors in on-chip memory, and combines pairs of them in lanes.
 
-    Each lane is a `PauliLane`, and computes one vector per cycle. An `Interlock` stalls a bundle
-    until the states that it reads are written.
+    Each lane is a `PauliLane`, which applies a stored two-qubit operator to compute one new vector
+    per cycle. An `Interlock` stalls a bundle until the states that it reads are written.
 
     Agent a is stored in bank a mod `lanes`, at row a // `lanes`. Only lane k writes bank k. To
-    provide enough read ports, each bank has `lanes` + 1 copies. One gives the bank's lane the state
-    to update, and each other copy gives one lane its partner's state.
+    provide enough read ports, each bank has `lanes` + 1 copies. Lane k reads the state to update
+    from one copy of bank k. For the partner's state, each lane has a further copy of every bank.
 
     Parameters
     ----------
@@ -59,14 +59,15 @@ class Resident(wiring.Component):
 
     Members
     -------
-    i: stream of bundles, see `Interlock`
-    form: ``{value: signed(f+2), valid: 1}`` shifts an operator coefficient into every lane; only
-       while `idle`
-    read: ``{place, valid: 1}`` reads the state at the address `place`; only while `idle`
+    i: stream of bundles, each with at most one operation for each lane
+    form: ``{value: signed(f+2), valid: 1}`` shifts one of the operator's 96 coefficients into every
+       lane; only while `idle`
+    read: ``{place: {row, bank}, valid: 1}`` reads the state at `place`; only while `idle`
     r: that state, `read_latency` cycles later
     write: ``{place, r: 3 × signed(f+2), valid: 1}`` writes a state; only while
        `idle`. It can be read `WRITE_LATENCY` cycles later.
-    idle, held: see `Interlock`
+    idle: no bundle was waiting or in flight in the previous cycle
+    held: a bundle is stalled
     issued, saturations: how many operations were issued, and how many results saturated, this cycle
     """
 
@@ -168,10 +169,10 @@ class Resident(wiring.Component):
         A lane updates one agent per cycle, so an operation that updates both agents reaches it
         twice. The second time, the lane gets the same two vectors again, swapped.
 
-        form: a coefficient of the operator that combines the vectors. While it is valid, the lane
-           stores it and combines nothing.
+        form: the port that loads the lane's operator. While `form.valid` is high, the lane stores
+           the coefficient `form.value` and combines nothing.
         event: the lane's operation in this cycle.
-        coming: the lane's operation in the next cycle.
+        coming: its operation in the next cycle, from which the swap's control bits are registered.
         """
         held_own, held_other = (Signal.like(own, reset_less=True) for _ in range(2))
         # Separate registers, to limit fan-out.
@@ -227,6 +228,7 @@ class Resident(wiring.Component):
     def _cross_wire(self, m: Module, value: ValueLike, **options: Any) -> Any:
         """Return `value` delayed by one register in designs with several lanes, else unchanged.
 
-        The register breaks the long wires of such large designs. `options` go to `add_delays`.
+        The register breaks the long wires of such large designs. Keyword arguments configure the
+        register: ``reset_less=True`` omits its reset, and others become synthesis attributes.
         """
         return add_delays(m, value, int(self._long_wires), **options)[-1]

@@ -28,8 +28,8 @@ class Audit(wiring.Component):
     """The first stage of the AUDIT command, which checks that an agent computed its update right.
 
     The packet lists the opinions that went into the update, and then the claimed result. This stage
-    sums the opinions, one per cycle, and outputs their mean as a numerator and a denominator. The
-    claimed result travels along as ``carry.z``. Later stages divide, and compare with that claim.
+    sums the opinions, one per cycle, and outputs their mean as a numerator and a denominator. It
+    passes the claimed result on unchanged. Later stages divide, and compare with that claim.
 
     Parameters
     ----------
@@ -37,10 +37,11 @@ class Audit(wiring.Component):
 
     Members
     -------
-    start: stream of packet headers, see `START`
+    start: stream of packet headers, each with the command's type, tag and argument
     i: stream of the words of the packet's body, which are all consumed
     busy: an audit is in progress
-    o: stream of undivided means, see `fraction_layout`
+    o: stream with the mean's numerator in ``n[2]``, its denominator in `d`, and the claimed result
+       in ``carry.z``
     """
 
     def __init__(self, *, config: CoreConfig) -> None:

@@ -1,4 +1,7 @@
-"""A standalone block that audits statements, for designs that store no agents' states."""
+"""A hardware block that audits statements of the protocol *rounds*, without the rest of the core.
+
+All opinions arrive on its input stream, so it needs no memory to look them up in.
+"""
 
 from typing import Any
 
@@ -21,18 +24,18 @@ MOST = 1 << packets.ROUND["others"]
 class Auditor(wiring.Component):
     """Audits statements: recomputes the opinion that each one states, and compares the two.
 
-    A statement cites its author's last opinion and some opinions of other agents. The correct
-    result is their mean ρ, sharpened `squarings` times by ρ → ρ²/Tr ρ². Each opinion is given as z,
-    the z component of its Bloch vector.
+    A statement cites its author's last opinion and some opinions of other agents. Each opinion is a
+    number z, the Bloch z component of a density matrix. The block averages these matrices to ρ, and
+    amplifies the mean `squarings` times by ρ → ρ²/Tr ρ². The result's z is the correct opinion.
 
     Parameters
     ----------
-    f: fraction bits of Q(2, f), at least 3. vectors: statements that may be in progress at once, 1
-    to 16.
+    f: fraction bits of Q(2, f), at least 3.
+    vectors: statements that may be in progress at once, 1 to 16. Each is held as one Bloch vector.
 
     Members
     -------
-    i: stream of ``{z: signed(f+2), squarings: 2, stated: 1}``. Send a statement's 1 to `MOST` cited
+    i: stream of ``{z: signed(f+2), squarings: 2, stated: 1}``. Send a statement's 1 to 256 cited
        opinions, and then its stated opinion with `stated` set. `squarings` is read only from that
        last input.
     o: stream of ``{z: signed(f+2), equal: 1}``: the recomputed opinion, and whether it equals the
@@ -56,14 +59,15 @@ class Auditor(wiring.Component):
     def latency(self, squarings: int = 0) -> int:
         """Return the cycles from the last input of a statement to the result of its audit.
 
-        `squarings` is how often the audit squares the mean of the cited opinions, to amplify it.
+        `squarings` is the number of amplification steps, each of which squares a density matrix.
         """
         return self._quotient.latency(squarings)
 
     def interval(self, squarings: int = 0, opinions: int = 0) -> float:
         """Return the cycles per audited statement at full throughput.
 
-        Each statement cites `opinions` opinions, whose mean is amplified by `squarings` squarings.
+        `squarings` is the number of amplification steps in each audit. `opinions` is the number of
+        opinions that each statement cites. Leave it 0 to ignore the cycles that reading them takes.
         """
         return max(opinions + 1, self._quotient.interval(squarings))
 
@@ -71,7 +75,8 @@ class Auditor(wiring.Component):
     def has_result(operand: data.View) -> Value:
         """Return a bit that is high if the input `operand` produces an output.
 
-        Only a statement's last input does, which holds the opinion to be checked.
+        A statement arrives as several inputs: the cited opinions, and then the opinion to check.
+        Only that last input produces an output.
         """
         return operand.stated
 

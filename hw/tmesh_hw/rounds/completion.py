@@ -22,13 +22,13 @@ WAITING = 16
 def answer_layout(f: int) -> data.StructLayout:
     """Return the layout of a reply to a command such as UPDATE, while it waits in a queue.
 
-    Replies wait because the entropy of a state is slow to compute. The fields `first` (two
-    integers), `z` and `figure` become the four integers of the reply's body. For most commands they
-    hold the new Bloch vector's x and y, its z, and a scalar such as a denominator. Two commands
-    insert the entropy when the reply leaves the queue:
+    Replies wait because the entropy of a state is slow to compute. A finished reply has a body of
+    four integers and, outside the body, a field ``value``. They are filled from this layout's
+    fields and the entropy:
 
-    - For UPDATE, the entropy takes the place of `figure`.
-    - For OBSERVE, the entropy takes the place of `z`, and `z` moves to the reply's field ``value``.
+    - OBSERVE: the body is `first[0]`, `first[1]`, the entropy and `figure`; ``value`` is `z`.
+    - UPDATE: the body is `first[0]`, `first[1]`, `z` and the entropy; ``value`` is `outcome`.
+    - Others: the body is `first[0]`, `first[1]`, `z` and `figure`; ``value`` is `outcome`.
     """
     return data.StructLayout(
         {
@@ -63,8 +63,10 @@ class Completion(wiring.Component):
     Members
     -------
     i: stream of Bloch vectors from the divider
-    write: ``{place, r: 3 × signed(f+2), valid: 1}``, a write to the state memory
-    counts: high when a valid command's vector arrives, except for OBSERVE
+    write: ``{place, r: 3 × signed(f+2), valid: 1}``, stores the Bloch vector ``r`` at the address
+       ``place`` of the state memory
+    counts: increments the engine's counter ROUNDS. It is high when the vector of a command with the
+       status OK arrives, except for OBSERVE.
     saturates: high with `counts` if that vector was clipped
     busy: a reply is still to come
     o: stream of replies, see `ReplyWriter`
@@ -161,11 +163,11 @@ class Completion(wiring.Component):
         """Compute the numbers of a command's reply, and drive `answer` with them two cycles later.
 
         OBSERVE reports a state's eigenvalues, its purity and the entry ρ₀₀ of its density matrix.
-        Other commands report their new Bloch vector, and the denominator by which it was divided.
-        INTERFERE, which merges two states by a quantum swap test, reports half that denominator:
-        the probability that the test succeeds.
+        Other commands normalise a new Bloch vector by dividing it by a scalar, and report the
+        result and that scalar. INTERFERE, which merges two states by a swap test, reports half the
+        scalar: the probability that the test succeeds.
 
-        vector: the command's Bloch vector after that division, with the command's other data.
+        vector: the command's normalised Bloch vector, with the command's other data.
         kinds: four bits that say whether the command is OBSERVE, UPDATE, INTERFERE or AUDIT.
         length: the length of the Bloch vector that OBSERVE reads.
         """

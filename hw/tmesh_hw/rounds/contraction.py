@@ -1,4 +1,7 @@
-"""Applies an operator's coefficients to two Bloch vectors, one product per cycle."""
+"""Computes an agent's new Bloch vector from its own and a partner's, one product per cycle.
+
+The rule for combining the two vectors is a two-qubit operator, stored as a table of coefficients.
+"""
 
 from typing import Any
 
@@ -35,7 +38,8 @@ class Contraction(wiring.Component):
     second: Compute the new vector of `other` instead of `own`.
     evolving: High to apply the operator, low for the dot product.
     interfering: Add 3 to the dot product, because the command INTERFERE divides by 3 + own·other.
-    step, valid: The caller counts `step` from 0: 64 steps for an operator, 4 for a dot product.
+    step: The caller counts this up from 0: 64 steps for an operator, 4 for a dot product.
+    valid: The caller drives this high in each cycle in which it presents a `step`.
     address, coefficient: Ports to the operator memory, a `BlockMemory`.
     inner: The latest inner sum, or the dot product.
     outer: The latest outer sum.

@@ -21,10 +21,15 @@ def ticket_layout(config: CoreConfig) -> data.StructLayout:
     The divider normalises the vector that a command has computed. The next pipeline stage needs
     these fields to store that vector and to reply to the command:
 
+    kind, tag: the command's type, and the label that its reply repeats.
     place: the memory address at which to store the vector.
-    answers: whether to send a reply, with the code `status`, after this vector.
-    weight: the division's denominator. For the command OBSERVE, a state's squared length instead.
-    z: for OBSERVE, that state's z component. For the command AUDIT, the opinion to be checked.
+    answers: whether to send a reply after this vector.
+    status: the reply's status code.
+    weight: the division's denominator.
+    z: for the command AUDIT, the opinion to be checked.
+
+    The command OBSERVE only reads a stored Bloch vector, and needs no division. It puts that
+    vector's squared length into `weight`, and its z component into `z`.
     """
     return data.StructLayout(
         {
@@ -73,13 +78,15 @@ _FLAGS = (
 class FractionUnit(wiring.Component):
     """Computes a command's new Bloch vector as numerators and a denominator, for `Quotient`.
 
-    The arithmetic is that of `tmesh.golden.fractions`:
+    `Quotient` is the divider that follows. Each state is a Bloch vector, and the arithmetic is that
+    of `tmesh.golden.fractions`. The commands are:
 
     - UPDATE averages states, in 2 cycles.
-    - INTERFERE merges two states a and b into 2 (a + b) / (3 + a·b), in 13 cycles.
-    - OBSERVE needs only a state's squared length, which also takes 13 cycles.
-    - EVOLVE applies a stored operator to two states, in 79 cycles for each state that it writes. If
-      it writes both, the second agent's result comes first.
+    - INTERFERE merges two vectors a and b into 2 (a + b) / (3 + a·b), in 13 cycles.
+    - OBSERVE makes no new vector. It outputs a state's squared length and z component as side data,
+      in 13 cycles.
+    - EVOLVE applies a stored operator to two states, and outputs the new first state in 79 cycles.
+      If the command asks for both states, the new second state comes before it, in 79 more cycles.
 
     Parameters
     ----------
@@ -88,7 +95,8 @@ class FractionUnit(wiring.Component):
     Members
     -------
     i: stream of parsed commands with their states, see `round_layout`
-    address, coefficient: the read port of the operator memory, a `BlockMemory`
+    address: output, the address to read in the operator memory, a `BlockMemory`
+    coefficient: input, the number read from that memory
     busy: an output is still to come
     o: stream of undivided vectors, see `fraction_layout`
     """
@@ -197,10 +205,12 @@ class FractionUnit(wiring.Component):
     def _least(self) -> tuple[int, int]:
         """The smallest denominators by which the commands EVOLVE and INTERFERE may divide.
 
-        A smaller denominator is raised to this minimum. The pair holds fixed-point integers: 2⁻⁸
-        with 2f+1 fraction bits for EVOLVE, and 2.0 with 2f fraction bits for INTERFERE.
+        EVOLVE divides by a density matrix's trace, with the minimum 2⁻⁸. INTERFERE divides by
+        3 + a·b for two Bloch vectors a and b, with the minimum 2. A smaller denominator is raised
+        to its minimum. The pair holds both minima as fixed-point integers.
         """
-        # INTERFERE divides by 3 + a·b, which is below 2 only for Bloch vectors longer than 1.
+        # EVOLVE's denominator has 2f+1 fraction bits, and INTERFERE's has 2f.
+        # 3 + a·b is below 2 only for Bloch vectors longer than 1.
         return fractions.least_weight(self.config.f), 2 << (2 * self.config.f)
 
     def _add_fraction(

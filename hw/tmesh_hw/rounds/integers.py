@@ -19,12 +19,13 @@ class Integers(wiring.Component):
 
     Members
     -------
-    start: the parser raises it when a packet begins, with `empty` if the body has no words
+    start: the parser raises it when a packet begins
+    empty: the parser raises it together with `start` if the body has no words
     i: stream of words
     integer, valid: the next integer, and whether it has arrived
     takes: the parser consumes that integer
     finishes: with `takes`, also discard the rest of the current word
-    drops: the parser discards a whole word
+    drops: the parser discards the current word without reading an integer
     ended: no word of the packet is left
     """
 

@@ -37,9 +37,10 @@ def place_of(address: ValueLike, config: CoreConfig) -> data.View:
 def round_layout(config: CoreConfig) -> data.StructLayout:
     """Return the layout of a parsed engine command that reads stored states, such as UPDATE.
 
-    Besides the command, it holds the states that were read, as Bloch vectors. The field `own` is
-    the first of them, `other` the last, and `total` their sum. `asked` holds the command's options,
-    as listed in `packets.ROUND`. The command is executed only if its `status` is OK.
+    The layout includes the states that were read, as Bloch vectors: `own` is the first, `other` the
+    last, and `total` their sum. The field `asked` holds the command's options, such as the number
+    of states to read after the first. The parser reports a malformed packet in the field `status`,
+    and the command is executed only if that is OK.
     """
     vector = data.ArrayLayout(signed(config.f + 2), 3)
     count_bits = packets.ROUND["others"]
@@ -71,14 +72,15 @@ class OperandFetch(wiring.Component):
 
     Members
     -------
-    start: stream of packet headers, see `START`
-    i: stream of the words of the packet's body, which are all consumed; OBSERVE has no body
-    read: ``{place, valid: 1}``, a read of the state memory at the address `place`
-    r: the state that was read, `read_latency` cycles later
+    start: stream of packet headers, each with the command, its tag and the first state's address
+    i: stream of the words of the packet's body, if the command has one; all are consumed
+    read: a request to the state memory, with the address `place` and a `valid` bit
+    r: the state that was read, after the memory's fixed latency
     release: the caller pulses it each time a command writes its result to the state memory
-    waits: a read is stalled until an earlier command has written that state
+    waits: high while a read waits for an earlier command to write its state
     busy: a command has started, and has not been output yet
-    o: stream of parsed commands, see `round_layout`; a payload stays for a cycle after it is taken
+    o: stream of parsed commands, each with its first state, its last state and the sum of all. A
+       payload stays for a cycle after it is taken.
     """
 
     def __init__(self, *, config: CoreConfig) -> None:
@@ -142,11 +144,12 @@ class OperandFetch(wiring.Component):
     ) -> tuple[data.View, Value]:
         """Add the state machine that parses a command packet into the addresses of agents' states.
 
-        The addresses go to the register `coming`, one at a time, while `free` says that it has
-        room. An entry with the flag ``last`` follows them.
+        It writes one address at a time, with flags, to the register `coming`, whenever `free` is
+        high. A final write, with the flag ``last``, marks the end of the command and requests no
+        memory read.
 
-        Returns a register with the packet's other fields, and a flag that is high while parsing.
-        The fields stay valid until the ``last`` entry has left `coming`.
+        Returns a register with the command's kind, options and status, and a flag that is high
+        while parsing. That register stays valid until the final write has been taken from `coming`.
         """
         config = self.config
         m.submodules.integers = integers = Integers(link=config.link)

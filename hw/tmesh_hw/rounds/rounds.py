@@ -18,12 +18,12 @@ from tmesh_hw.rounds.operand_fetch import START, OperandFetch
 class Rounds(wiring.Component):
     """The pipeline that executes the engine's per-agent commands, such as UPDATE and AUDIT.
 
-    `tmesh.isa.commands.ROUNDS` lists these commands. Each passes through three steps:
+    `tmesh.isa.commands.ROUNDS` lists these commands. Each passes through three stages:
 
-    1. `OperandFetch` reads the stored states that the command names, and `FractionUnit` combines
-       them into a Bloch vector, given as numerators and a denominator. AUDIT carries its opinions
-       in its packet, so the block `Audit` computes its fraction instead.
-    2. `Quotient` divides.
+    1. The first stage computes a Bloch vector as three numerators and a denominator. Usually
+       `OperandFetch` reads the stored states that the command names, and `FractionUnit` combines
+       them. AUDIT has its operands in its packet, so the block `Audit` replaces these two blocks.
+    2. `Quotient` divides the numerators by the denominator.
     3. `Completion` stores the new Bloch vector and replies.
 
     The stages work on different commands at once, and replies keep their order.
@@ -34,9 +34,15 @@ class Rounds(wiring.Component):
 
     Members
     -------
-    start, i, read, r, waits: the incoming command and the state reads, see `OperandFetch`
-    address, coefficient: the read port of the operator memory, see `FractionUnit`
-    write, counts, saturates, o: the state writes and the replies, see `Completion`
+    start: stream of the commands' packet headers
+    i: stream of the words of each packet's body
+    read, r: a read request to the state memory, and the state that it returns
+    waits: a read is stalled until an earlier command has written that state
+    address, coefficient: the read port of the operator memory
+    write: the write port of the state memory
+    counts: pulses for each successful command except OBSERVE, for the performance counter ROUNDS
+    saturates: high with `counts` if that command's vector was clipped
+    o: stream of replies
     idle: no command was in progress in the cycle before
     """
 

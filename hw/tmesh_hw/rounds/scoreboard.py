@@ -21,16 +21,16 @@ class Scoreboard(wiring.Component):
     Parameters
     ----------
     rows: the number of rows in each memory bank of states.
-    claims: the largest number of claims at once.
+    claims: the capacity, in claimed addresses. The input port `claims` only shares its name.
 
     Members
     -------
     place: a state's address
-    compares: compare `place` with all claims in this cycle
-    claims: claim `place` in this cycle
+    compares: input bit; compare `place` with all claims in this cycle
+    claims: input bit; claim `place` in this cycle
     conflict: the address that was last compared is still claimed
     room: another address may be claimed
-    release: release the oldest claim, because its state is written
+    release: input bit; release the oldest claim, because its state is written
     """
 
     def __init__(self, *, rows: int, claims: int) -> None:

@@ -1,4 +1,7 @@
-"""The layouts, cycle counts and small circuits that the blocks of the sweep unit share."""
+"""Signal layouts, cycle counts and small circuits that the blocks of the sweep unit share.
+
+The sweep unit is the part of the core that runs gossip along a stored list of mesh links.
+"""
 
 from collections.abc import Sequence
 

@@ -24,7 +24,10 @@ class KroneckerColumns(wiring.Component):
     """Computes the Kronecker product a ⊗ b of two 2×2 density matrices, one column per cycle.
 
     The result is in Q(1, f+1), and equals that of `tmesh.golden.fixed.kron`. An entry that does not
-    fit raises an overflow flag instead of being clipped. The block uses nine multipliers.
+    fit wraps around, and sets its column's overflow flag. The block uses nine multipliers.
+
+    The attribute `latency` gives the cycles from an input to its first column. Inputs must be at
+    least four cycles apart (the attribute `interval`).
 
     Parameters
     ----------
@@ -32,9 +35,9 @@ class KroneckerColumns(wiring.Component):
 
     Members
     -------
-    i: ``{a, b}``, each in `qubit_layout`, at most once in `interval` cycles
-    o: a column in `column_layout`. `valid` marks column 0, `latency` cycles after the input, and
-       the other three follow in the next cycles.
+    i: the matrices ``{a, b}``; each matrix ρ is given as ρ₀₀ − ½, Re ρ₀₁ and Im ρ₀₁
+    o: a column: four complex entries and the overflow flag. `valid` marks column 0, and the other
+       three follow in the next cycles.
     """
 
     #: Cycles of the products, their sums, the rounding, and the order of the rows.

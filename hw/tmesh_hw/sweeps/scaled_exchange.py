@@ -1,4 +1,8 @@
-"""The 4×4 unitary of a gossip step, from a link's rotation and the coupling angle."""
+"""Computes the 4×4 unitary with which a gossip step mixes the qubits of two linked agents.
+
+The unitary depends on the rotation between the agents' frames, and on the *coupling angle*. That
+angle sets how strongly the qubits mix: 0 leaves them unchanged, and π/2 swaps them.
+"""
 
 from typing import Any
 
@@ -55,13 +59,16 @@ def select_entry(u: data.View, row: int, column: int) -> tuple[Term, Term]:
 class ScaledExchange(wiring.Component):
     """Computes the 4×4 unitary U = cos η · I − i sin η · G for gossip along a mesh link.
 
-    η is the coupling angle. The matrix G swaps the two agents' qubits and rotates each into the
-    other's frame. It follows from the link's rotation, a unit quaternion. The result equals that of
-    `tmesh.golden.sweeps.build_operators`.
+    The angle η sets how strongly the two agents' qubits mix. The matrix G swaps these qubits and
+    rotates each into the other's frame. G follows from the link's rotation, a unit quaternion. The
+    result equals that of `tmesh.golden.sweeps.build_operators`.
 
     Up to sign, G's entries consist of only ten real numbers, listed in `PARTS`. Three multipliers
-    compute one of them per cycle. The output's overflow flag rises if one reaches 1.5, which cannot
-    happen with a unit quaternion.
+    compute one of them per cycle. The output's overflow flag rises if any of the ten reaches 1.5,
+    which cannot happen with a unit quaternion.
+
+    The class attribute `latency` gives the cycles from an input to its result. `interval` gives the
+    fewest cycles between two inputs.
 
     Parameters
     ----------

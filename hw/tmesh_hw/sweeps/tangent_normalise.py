@@ -24,9 +24,12 @@ from tmesh_hw.vendor import MULTIPLY_LATENCY, vendor_of
 class TangentNormalise(wiring.Component):
     """Divides two 2×2 matrices by their common trace without a divider, if the trace is near 1.
 
-    Near 1, the reciprocal of 1 + ε is 1 − ε to within rounding. Dividing by the trace is then a
-    shift plus a product with a small correction. The result equals that of
-    `tmesh.golden.fixed.normalise` bit for bit. The two matrices share three multipliers.
+    For a trace of 1 + ε with a small ε, the quotient x / (1 + ε) is x − εx to within rounding. One
+    multiplication and one addition thus replace each division. The two matrices share three
+    multipliers. The result equals that of `tmesh.golden.fixed.normalise` bit for bit.
+
+    The class attribute `latency` gives the cycles from an input to its first result. `interval`
+    gives the fewest cycles between two inputs.
 
     Parameters
     ----------
@@ -35,9 +38,9 @@ class TangentNormalise(wiring.Component):
     Members
     -------
     i: both matrices and their trace, in `traces_layout`, at most once in `interval` cycles
-    o: ``{qubit, skipped}``. `valid` marks the first normalised matrix, `latency` cycles after the
-       input, and the second follows. Both are flagged `skipped` after an overflow, or if the trace
-       is too far from 1.
+    o: the two normalised matrices, in consecutive cycles, in the field `qubit`. ``o.valid`` is high
+       only for the first. The flag `skipped` is set for both after an overflow, or if the trace is
+       too far from 1.
     """
 
     #: The cycle after the input in which the first qubit's numerators are rounded.
@@ -86,11 +89,12 @@ class TangentNormalise(wiring.Component):
     def _split_gain(self, m: Module, weight: Value) -> tuple[Value, Value, Value]:
         """Add logic that approximates 1/`weight` without a divider, for a trace `weight` near 1.
 
-        In fixed point, that reciprocal is a power of two plus a small correction. Returns three
+        A weight below 1 is doubled first, as in the reference model. The reciprocal is then ½ plus
+        a small correction. For any other weight, it is 1 plus a small correction. Returns three
         signals:
 
-        - A flag that `weight` is below 1, which selects the power of two.
-        - The correction, which is valid one cycle later than the flags.
+        - A flag that `weight` is below 1.
+        - The signed correction, which is valid one cycle later than the two flags.
         - A flag that `weight` is too far from 1 for this approximation.
         """
         f = self.f

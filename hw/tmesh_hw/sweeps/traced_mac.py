@@ -39,10 +39,10 @@ def traces_layout(f: int) -> data.StructLayout:
 class TracedMac(wiring.Component):
     """Applies a 4×4 unitary U to a two-qubit state K, and outputs both partial traces of U K U†.
 
-    K arrives one column per cycle, and 64 multipliers turn it into that column of T = U K. Another
-    24 multipliers accumulate only those entries of T U† that the partial traces need. The
-    arithmetic equals that of `tmesh.golden.fixed.operator_mac`, except that an overflow is flagged
-    without clipping.
+    K arrives one column per cycle. From each, 64 multipliers compute the matching column of
+    T = U K. Another 24 multipliers accumulate only those entries of T U† that the partial traces
+    need. The arithmetic equals that of `tmesh.golden.fixed.operator_mac`, except that an entry of T
+    that overflows wraps around instead of saturating.
 
     Parameters
     ----------
@@ -51,7 +51,8 @@ class TracedMac(wiring.Component):
     Members
     -------
     u: U in `unitary_layout`; it applies to the columns that arrive from the next cycle on
-    i: a column of K in `column_layout`; `valid` marks column 0, and the others follow
+    i: a column of K in `column_layout`; `valid` marks column 0, and columns 1 to 3 follow in the
+       next three cycles
     o: the partial traces in `traces_layout`, `latency` cycles after column 0; its overflow flag is
        set if U, K or T did not fit
     """
@@ -142,9 +143,11 @@ class TracedMac(wiring.Component):
     ) -> list[Value]:
         """Return the partial traces of the outer product t u† of two complex 4-vectors.
 
-        The result lists the numbers of `traces_layout` in order, and is valid `_OUTER` cycles
-        later. The caller passes matching columns of two matrices T and U, and sums the four results
-        to get the partial traces of T U†.
+        The result has seven numbers, valid `_OUTER` cycles later. The first is the whole trace.
+        Then each qubit's 2×2 partial trace ρ follows, as ρ₀₀ − ρ₁₁, Re ρ₀₁ and Im ρ₀₁.
+
+        The caller passes matching columns of two matrices T and U, and sums the four results to get
+        the partial traces of T U†.
         """
         pipeline = Pipeline(m, platform)
         multiply, register = pipeline.multiply, pipeline.register

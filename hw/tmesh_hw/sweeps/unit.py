@@ -34,12 +34,12 @@ def build_sequencer(agents: int, links: int) -> SweepSequencer:
 class SweepUnit(wiring.Component):
     """Stores agents' qubits and mesh links, and runs sweeps: passes of gossip over all links.
 
-    It executes the commands of `tmesh.isa.commands.SWEEPS` one at a time, and replies as
-    `tmesh.golden.sweep_unit.SweepUnitModel` does. The caller must check that the argument in a
-    packet's header is in range; this unit checks the packet's body.
+    It executes the commands of `tmesh.isa.commands.SWEEPS` one at a time, and gives one reply to
+    each. The caller must check that the argument in a packet's header is in range; this unit checks
+    the packet's body. Its bit-exact model is `tmesh.golden.sweep_unit.SweepUnitModel`.
 
-    Each link of a sweep takes `interval` cycles, and more if it must wait for an earlier link's
-    result. The unit has 103 multipliers.
+    Each link of a sweep takes 12 cycles (the attribute `interval`). It takes more if it must wait
+    for qubits that an earlier link still updates. The unit has 103 multipliers.
 
     Parameters
     ----------
@@ -48,10 +48,13 @@ class SweepUnit(wiring.Component):
     Members
     -------
     i: stream of ``{kind, argument, agents: 2 × signed(f+2), numbers: 4 × signed(f+2)}``. `kind`
-       has one bit for each command. `agents` are the two ends of a link to store, and `numbers`
-       the last four integers of the packet's body.
-    o: stream of ``{status, skipped, qubit}``. `skipped` counts the qubit pairs left unchanged
-       because their update would be inexact. The payload stays until the next command.
+       has one bit for each command. `agents` are the two ends of a link to store. `numbers` are the
+       last four integers of the packet's body. Depending on the command, they hold a qubit, a
+       link's rotation, a sweep's mixing strength, or the range of sweeps to run.
+    o: stream of ``{status, skipped, qubit}``. `status` is OK, or the reason for a refusal. `qubit`
+       is the result of READ_QUBIT. `skipped` counts the qubit pairs that SWEEP left unchanged,
+       because a number overflowed or the result's trace was too far from 1. These fields keep their
+       values until the next command.
     """
 
     interval = LINK_CYCLES

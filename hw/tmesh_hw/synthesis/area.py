@@ -54,9 +54,11 @@ def report() -> list[dict[str, Any]]:
 def components() -> Iterator[tuple[str, wiring.Component]]:
     """Yield the name and Amaranth component of each design whose FPGA area is measured.
 
-    The designs are four sizes of `TwoBodyDatapath`, which applies an operator to two qubits, and
-    every named core configuration. The last is the configuration "sim-gossip" without its pipeline
-    for the protocol *rounds*.
+    The designs are, in order:
+
+    - four sizes of `TwoBodyDatapath`, which applies an operator to two qubits;
+    - every named core configuration;
+    - the configuration "sim-gossip" again, without its pipeline for the protocol *rounds*.
     """
     for f, lanes in ((16, 1), (16, 4), (16, 16), (14, 1)):
         core = TwoBodyDatapath(config=CoreConfig(f=f, lanes=lanes))

@@ -170,7 +170,11 @@ def _name_with_count(name: str, count: int, what: str) -> str:
 
 
 def measure(design: Design, seeds: Sequence[int]) -> dict[str, Any]:
-    """Place and route `design` once per seed; return its cell counts, clock rates and timing."""
+    """Place and route `design` once per seed, and return its row of the report.
+
+    The row has cell counts, the lowest and median clock rate, and the initiation interval and
+    latency in cycles.
+    """
     component = design.component()
     interval, latency = design.figures(component)
     placed = place(component, design.device, seeds, large=design.large)

@@ -82,10 +82,11 @@ async def valid_waits_for_ready(dut: Any, channels: list[Channel]) -> None:
 
 
 async def reset_in_the_middle(dut: Any, rng: Any, valid: str, times: int, patience: int) -> None:
-    """Reset the design `times` times, each time shortly after the port `valid` is high.
+    """Interrupt the design's transfers with a reset, `times` times.
 
-    Every second reset starts between two clock edges, and each lasts one to five clocks. Fails if
-    `valid` stays low for `patience` clocks.
+    Each reset starts 0 to 11 clock cycles after the port named `valid` is seen high, and lasts one
+    to five cycles. Half of the resets start between two clock edges. Fails if `valid` stays low
+    for `patience` cycles.
     """
     for n in range(times):
         for _ in range(patience):

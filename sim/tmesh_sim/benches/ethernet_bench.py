@@ -90,10 +90,10 @@ class Host:
         self._send(dpkt.ip.IP(src=HOST_IP, dst=to, p=protocol, data=content), damaged)
 
     async def receive(self, microseconds: float) -> Any:
-        """Wait up to `microseconds` for the board's next Ethernet frame; return None on a timeout.
+        """Wait up to `microseconds` for the board's next packet; return None on a timeout.
 
-        Returns the payload of an IP packet, or an ARP reply. An ARP request is answered, and the
-        wait starts again.
+        For an IP packet, return its payload. For an ARP reply, return the whole packet. If the
+        board sends an ARP request instead, answer it and start the wait again.
         """
         await self._sink.wait(round(1000 * microseconds), "ns")
         self.now = get_sim_time("sec")

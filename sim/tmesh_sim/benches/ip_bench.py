@@ -1,7 +1,10 @@
 """The cocotb bench of the exported IP core, with bus models on its three AXI interfaces.
 
-The runner supplies commands and expected replies in an NPZ file. ``TMESH_SHAPE`` names the engine,
-and ``TMESH_SEED`` seeds the stalls.
+The test runner sets three environment variables:
+
+- ``TMESH_VECTORS``: the path of an NPZ file with commands and their expected replies.
+- ``TMESH_SHAPE``: the name, fraction bits and lanes of the engine under test, separated by spaces.
+- ``TMESH_SEED``: the seed for random choices, such as the cycles in which the bus models pause.
 """
 
 import os

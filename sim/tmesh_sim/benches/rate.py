@@ -36,9 +36,9 @@ def seconds(
     `BUILDS` lists the Verilator builds to compare. The operator `form` combines the `pairs` (m, 2)
     of agents, whose Bloch vectors are `r` (n, 3). Operator and vectors are fixed-point integers.
 
-    A time is the fastest of `repeats` runs. It excludes building, starting the simulator and
-    loading the states. `EngineClient` encodes the packets, and a reply that differs from the
-    model's is an error.
+    A time is the processor time of the fastest of `repeats` runs. It excludes building, encoding
+    the packets, starting the simulator and loading the states. The benchmark fails if the engine's
+    replies differ from those of its software model.
     """
     digest = build_digest(config)
     model = EngineModel(config, digest)

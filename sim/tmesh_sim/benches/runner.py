@@ -45,7 +45,11 @@ ETHERNET = ("ethernet", ethernet_top.CONFIG.f, ethernet_top.CONFIG.lanes)
 
 
 def run(name: str, f: int, lanes: int, folder: Path, *, transactions: int, seed: int) -> None:
-    """Run one bench in `folder`. Raises ``AssertionError`` when a test in it fails."""
+    """Build the hardware block `name` in `folder`, and run its cocotb bench on random inputs.
+
+    The block has `f` fraction bits and `lanes` lanes. It gets about `transactions` inputs, or fewer
+    if it simulates slowly. Raises ``AssertionError`` if a test fails.
+    """
     block = IP.get(name, name)
     dut = build(block, f, lanes)
     if name in IP:
@@ -70,9 +74,10 @@ def run_ethernet(folder: Path) -> None:
 
 
 def ip_signals(config: CoreConfig) -> list[str]:
-    """List the signals that cocotb must access to test the exported engine (`ip_bench`).
+    """List the signals that cocotb must access to test the engine as exported with AXI ports.
 
-    They are the AXI ports, and four internal counters whose values the bench sets.
+    Besides those ports, the bench sets four internal counters: of commands, of replies, and of
+    stalled cycles at the input and at the output.
     """
     return [*(port.name for port in ports(config)), "commands", "replies", "waited", "blocked"]
 
@@ -92,10 +97,10 @@ def stimuli(name: str, dut: Any, folder: Path, transactions: int, seed: int) -> 
 
 
 def coverage(folder: Path) -> str:
-    """Summarise the last cocotb bench run in `folder`, as one line of the report.
+    """Summarise the last cocotb bench run in `folder`, in one line for `tmesh check sim` to print.
 
-    The line gives the number of replies, what the test inputs covered, and the clock cycles for
-    which the input and output streams stalled.
+    The line counts the tested block's expected outputs, and the commands or corner values that its
+    inputs covered. It also counts the clock cycles for which the input and output streams stalled.
     """
     with np.load(folder / "vectors.npz") as archive:
         replies, text = len(archive["expected"]), str(archive["covered"])
@@ -181,7 +186,10 @@ def payloads(
 
 
 def outcome(bench: tuple[str, int, int]) -> tuple[bool, str]:
-    """Run one bench, and return whether it passed and its line of the report."""
+    """Run one cocotb bench, and return whether it passed and a one-line summary to print.
+
+    `bench` is (name of the hardware block, fraction bits, lanes).
+    """
     name, f, lanes = bench
     seed = int(os.environ.get("TMESH_SEED", "1"))
     root = Path(os.environ.get("TMESH_BENCHES", "build/sim"))

@@ -1,7 +1,8 @@
-"""The cocotb bench of a stream block: it stalls both sides at random, and compares every reply.
+"""A cocotb bench that checks a hardware block's output stream against its software model.
 
-Only top-level ports (AXI4-Stream names) are touched. The vectors come as an NPZ file from the
-runner, which has the model; the seed of the stalls is in ``TMESH_SEED``.
+The bench uses only the top-level AXI4-Stream ports, and stalls the input and the output at random.
+The environment variable ``TMESH_SEED`` seeds the stalls. ``TMESH_VECTORS`` names an NPZ file with
+the inputs and the model's outputs, which `tmesh_sim.benches.runner` writes beforehand.
 """
 
 import logging

@@ -75,10 +75,10 @@ class Colluder(SectionAgent):
         return [gossip._replace(items=tuple(items)).encode()]
 
     def forge(self, to: int, slot: Slot, item: Item) -> bytes | None:
-        """Return the body to send to neighbour `to` for an `item` that this Byzantine agent signs.
+        """Return the payload that neighbour `to` gets in one of this Byzantine agent's own items.
 
-        An attack overrides this to lie, or returns None to withhold the item. By default the body
-        is unchanged.
+        The default is the true payload, `item.body`. An attack overrides this method to return a
+        false payload, which the caller then signs, or None to withhold the item.
         """
         return item.body
 

@@ -90,9 +90,10 @@ def bias_links(
     colluders: Sequence[int],
     rng: np.random.Generator,
 ) -> None:
-    """Add 6° to the rotation that each colluder reports for each of its links.
+    """Falsify by 6° the rotation that each colluder reports for each of its links.
 
-    If the link's other end is honest, averaging both reports halves the error.
+    The link's end of larger x then seems turned about the common z axis. If one end is honest,
+    averaging both ends' reports halves the error.
     """
     for left, right in _list_touched_links(links, positions, colluders):
         _turn_link(links, truth, left, right, BIAS_DEGREES, authors=colluders)
@@ -105,9 +106,10 @@ def deceive_sensors(
     colluders: Sequence[int],
     rng: np.random.Generator,
 ) -> None:
-    """Rotate a random half of the colluders' links by 40°, in the reports of both ends.
+    """Falsify a random half of the colluders' links by 40°, in the reports of both ends.
 
-    This models colluders that fool the sensors of their honest neighbours.
+    The link's end of larger x then seems turned about the common z axis. This models colluders that
+    fool the sensors of their honest neighbours.
     """
     for left, right in _list_touched_links(links, positions, colluders):
         if rng.random() < 0.5:

@@ -18,7 +18,11 @@ class _Liar(Byzantine):
 
 
 class Stubborn(_Liar):
-    """A Byzantine agent that claims certainty of the attackers' target outcome after round 0."""
+    """A Byzantine agent that always pushes for one outcome, whatever its neighbours state.
+
+    All Byzantine agents of a run share this target. In every round after round 0, the agent states
+    opinions that fully favour it.
+    """
 
     name = "stubborn"
 

@@ -48,11 +48,12 @@ class Agent:
     - self_check: whether to recompute the device's results in software before signing them.
     - memo: a cache of checked statements, which the honest agents of a process share.
     - records: the agent's journal from before a restart.
-    - archive: the host's certificates of finished decisions, by decision id. After `close`, the
-      agent has no other memory of a decision.
+    - archive: the host's certificates of finished decisions, by decision id. The agent relies on
+      them once the host has told it to forget a decision, by the method `close`.
     - subsets: whether a decision may name other agents or another fault bound than the genesis. If
       so, a member can make up a decision with itself as the only voter, and certify it. A host must
-      therefore pass False, or check the `decision` of each certificate.
+      therefore pass False, or check that each certificate's `decision` names the agents and the
+      fault bound that the host expects.
     """
 
     def __init__(

@@ -26,10 +26,11 @@ class Checked:
 class Checker:
     """Checks that each received statement follows from the statements that it cites.
 
-    A statement that passes is added to `history`, and the agent may then use it. A wrongly computed
-    update yields a fraud proof. A statement that amplifies or uses the coin in the wrong round is
-    only ignored, because a proof of that would need all earlier statements.
+    The agent may use a statement once it has passed. A wrongly computed update yields a fraud
+    proof. A statement that uses the coin or amplifies an opinion in the wrong round is only
+    ignored. A proof of that fault would need all earlier statements.
 
+    - history: this agent's store of statements, to which each passed statement is added.
     - openings: each author's first statement of round 0, to detect changed evidence.
     - locked: a callback that tells whether this agent knows a lock for (outcome, epoch).
     """
@@ -146,12 +147,15 @@ class Checker:
     ) -> Toss:
         """Work out which of an author's opinions take their sign from the coin in round `count`.
 
-        Only tied opinions that the author starts to amplify in this round qualify. Returns
-        `NO_TOSS` if there are none.
+        The coin breaks ties. An opinion is tied if the swarm's initial opinions at its branching
+        favour neither sign clearly. The coin sets a tied opinion only if all of these hold:
 
-        - begun: a bitmask of all opinions that the author starts to amplify.
-        - heard: the neighbours whose statements the author cites.
-        - frontier: the result of the author's frontier test.
+        - The author starts to amplify it in this round, as the bitmask `begun` says.
+        - The author's frontier test, with the result `frontier`, found no common sign for it.
+        - No statement that the author cites has amplified it. `heard` lists the cited neighbours.
+
+        Returns the coin with a bitmask of these opinions. Returns `NO_TOSS` if there are none, if
+        this is not the coin's round, or if the author cannot know the coin yet.
         """
         coin = self._rules.coin
         if coin.leader is None or count != coin.tossed or not begun:
@@ -218,10 +222,12 @@ class Checker:
         return passed
 
     def _step_holds(self, statement: Statement, cited: list[Statement], found: Checked) -> bool:
-        """Tell whether a statement is known to follow correctly from the `cited` statements.
+        """Tell whether a statement has been verified to follow from the `cited` statements.
 
-        If that is still unknown, an audit is requested. If the statement is wrong, a fraud proof is
-        appended to `found`.
+        If no result is cached, this asks the device to recompute the update, and returns False for
+        now. The device's result arrives later, through the method `audited`.
+
+        If the statement is wrong, this appends a fraud proof to `found` and returns False.
         """
         memo = self._context.memo
         if statement.id in memo.entries:
@@ -249,14 +255,15 @@ class Checker:
         return True
 
     def _opening_holds(self, statement: Statement, found: Checked) -> bool:
-        """Tell whether an author's initial statement (round 0) is legal and consistent.
+        """Check an author's initial statement (round 0), and return whether it passes.
 
-        An author states its evidence again in each epoch and generation, and must give the same
-        opinions each time. If it does not, or the statement is illegal, a fraud proof is appended
-        to `found`.
+        An author normally starts from its evidence. Its opinions must then stay within the
+        configured limit on their magnitude, and be the same in every epoch and generation.
 
-        An author may also start from a locked outcome instead of its evidence. Such a statement
-        need only be legal, but the caller must check that the lock exists.
+        An author may instead start from a locked outcome. Its opinions must then express certainty
+        of one outcome. The caller must check that the lock exists.
+
+        If the statement fails, a fraud proof is appended to `found`.
         """
         if self._rules.opening_fault(statement):
             self._prove(Kind.OPENING, (statement,), found)
@@ -270,7 +277,7 @@ class Checker:
         return True
 
     def _amplifies_rightly(self, statement: Statement, before: Statement) -> bool:
-        """Tell whether a statement amplifies and uses the coin exactly as the protocol prescribes.
+        """Tell whether a statement amplifies the right opinions, and applies the coin correctly.
 
         `before` is the same author's previous statement. A violation only makes this agent ignore
         the statement. It yields no fraud proof, because such a proof would have to include all

@@ -4,10 +4,14 @@ The coin is the signature of a randomly drawn leader. Agents apply it in the rou
 must start to amplify their opinions. The leader publishes it as late as possible, just in time to
 reach all agents by then.
 
-Let f be the fault bound. A sign of an opinion, + or −, has support if more than f authors started
-with that sign. An agent takes an opinion's sign from the coin only if all of this holds:
+Each opinion is positive or negative, and the coin sets the sign of tied opinions only. To find a
+tie, an agent counts the initial opinions of the authors that can still influence it. A sign has
+*support* if more authors started with it than can be Byzantine. If all honest agents started with
+one sign, only that sign has support, so the coin never overrides them.
 
-- Both signs have support, or neither has. The coin thus never overrides unanimous honest agents.
+An agent takes an opinion's sign from the coin only if all of this holds:
+
+- The opinion is tied: both signs have support, or neither has.
 - The agent's statement cites, directly or indirectly, the statement that published the coin.
 - None of the statements that it cites, directly or indirectly, already amplifies the opinion.
 

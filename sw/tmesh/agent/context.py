@@ -30,7 +30,7 @@ class Memo:
     """A cache shared by the agents of one process, so that each statement is checked only once.
 
     - audits: whether each audited statement was right, by the statement's id.
-    - entries: the record of each accepted statement, by its id.
+    - entries: each accepted statement, by its id, with a summary of the statements that it cites.
     - sent: messages in transit between these agents, by their bytes, to save decoding them. It is
       None for an agent that does not share its cache.
     """
@@ -159,9 +159,10 @@ class Context:
 
 
 class VoterJournal:
-    """Gives a `Voter` a journal without doing I/O: each write becomes a `Persist` effect.
+    """A journal of an agent's votes in one decision, which lets the votes survive a restart.
 
-    `records` holds the records from before a restart.
+    It does no I/O: each write becomes a `Persist` effect, which asks the host to store the bytes.
+    The argument `records` has the journal's contents from before the restart.
     """
 
     path = Path("journal of an agent")
@@ -170,5 +171,5 @@ class VoterJournal:
         self._context, self._head, self.records = context, head, records
 
     def append(self, record: bytes) -> None:
-        """Ask the host to store one record of the voter, by queueing a `Persist` effect."""
+        """Add `record` to the journal of votes, by queueing an effect for the host to store it."""
         self._context.do(Persist(self._head + record))

@@ -115,7 +115,11 @@ class Deliberation:
     # Inputs
 
     def hear(self, bundle: Bundle) -> None:
-        """Handle a received bundle of statements and votes."""
+        """Pass a received message's statements to the rounds, and its votes to the voter.
+
+        The message, `bundle`, is ignored once the decision has a certificate. Invalid statements
+        and votes are dropped and counted. Two conflicting votes of one author become a fraud proof.
+        """
         self._outbox.acquainted |= 1 << bundle.sender
         if self.certificate is None:
             signed = [
@@ -234,15 +238,19 @@ class Deliberation:
         return Stage(*self._parts(place))
 
     def _parts(self, place: Place) -> StageParts:
-        """Return the arguments for the constructor of a `Stage`."""
+        """Collect the constructor arguments for a `Stage`, which runs this agent's rounds.
+
+        `place` names the decision, epoch and generation of those rounds.
+        """
         context, decision, patience = self._context, self.decision, self._patience
         return context, decision, place, patience, self._openings, self._locked, self._own
 
     def _first(self, place: Place) -> Statement:
         """Build this agent's statement of round 0 for the epoch and generation in `place`.
 
-        The statement normally has the agent's evidence. If earlier epochs leave the agent with
-        exactly one locked outcome, the statement instead expresses full certainty in that outcome.
+        The statement normally holds the opinions from the agent's evidence. On entering an epoch,
+        however, the voting rules may single out one outcome that was locked in an earlier epoch.
+        The statement then expresses full certainty in that outcome.
         """
         z, lock = self._opening, 0
         if len(self._begins) == 1:
@@ -264,11 +272,11 @@ class Deliberation:
         self._flush()
 
     def _foresee(self, stage: Stage, statement: Statement) -> None:
-        """Send this agent's new statement, unless the outcome is already known; then vote instead.
+        """Send this agent's new statement, or postpone it and vote if the outcome is already known.
 
         The outcome can be known after round 1, if this agent averaged the initial opinions of all
-        members. In that case the statement is postponed for one beat. A certificate usually arrives
-        in that time, which makes further rounds unnecessary.
+        members. The postponed statement is sent one beat later, unless a certificate has arrived.
+        That usually happens, and saves all further rounds.
         """
         outcome = stage.foreseen(statement)
         if outcome is None:

@@ -124,8 +124,9 @@ def draw(genesis: Genesis, decision: Decision, epoch: int, generation: int) -> D
     2. A link is chosen if either end picked it.
     3. An agent with more than 2k chosen links drops the excess.
 
-    The choice is repeated, up to 16 attempts, if it separates agents that the mesh connects. At
-    audit level `sampled`, the chosen graph's diameter must also be below the parameter `horizon`.
+    The choice is repeated if it separates agents that the mesh connects. At audit level `sampled`,
+    it is also repeated unless its diameter is below `genesis.rules.horizon`. If all 16 attempts
+    fail, the last one is used anyway.
     """
     present = decision.agents & ~generation
     allowed = [near & present if present >> agent & 1 else 0 for agent, near in _mesh(genesis)]

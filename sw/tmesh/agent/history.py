@@ -5,20 +5,22 @@ finds a round R and a set P of authors that cite only each other after R. It pas
 opinions in round R all have one sign, say positive. That sign then lasts:
 
 1. In round R + 1, an author in P averages its opinion with those of the neighbours that it cites.
-2. These neighbours are in P. The test has seen the author's citations of round R + 1 or R, and an
-   author may drop neighbours, but never adds one.
+2. These neighbours are in P, because the test adds to P all that the author cites in round R + 1.
+   If it has not seen that statement, it uses the author's statement of round R instead. That
+   suffices, because an author may drop neighbours, but never adds one.
 3. Positive opinions are at least one LSB, and so is their mean, even after amplification.
 4. So all opinions in P are positive in round R + 1, and by induction ever after.
 
 At audit level `sampled`, R lies a fixed number of rounds back, given by the setting `horizon`. P is
 the set of authors whose statements of round R the agent cites, directly or indirectly. The test
-requires the same set for round R + 1, so step 2 holds. If the agent cites a neighbour that has
-passed the test, the agent belongs to that neighbour's set P, and may amplify too.
+requires the same set for round R + 1. The statements of P in that round then cite only P, as step 2
+needs. An agent may also amplify if it cites a neighbour that has passed the test. Neighbours cite
+each other, so that neighbour's set P includes the agent, unless the agent was dropped.
 
-The argument does not cover a liar that signs two versions of a statement, or agents that no author
-in P cites. Nor does it cover agents that amplify because they reached the limit on averaging
-rounds. Opinions can then split, and the agents need another epoch or generation. The safety of
-certificates never depends on the test.
+The argument does not cover a liar that signs two versions of a statement, or agents outside P. Nor
+does it cover agents that amplify without the test, as they do from round `SwarmRules.limit` on.
+Opinions can then split, and the agents need another epoch or generation. The safety of certificates
+never depends on the test.
 """
 
 import itertools
@@ -43,9 +45,9 @@ AHEAD = 64
 class Entry(NamedTuple):
     """A checked statement, with a summary of its past: all that it cites, directly or indirectly.
 
-    `known[a]` is the latest round of author a in the statement or its past. `amplified` is a
-    bitmask of the opinions that the statement or its past has amplified. At audit level `sampled`,
-    there is no summary, and both fields are empty.
+    `known[a]` is the latest round of author a in the statement or its past. `amplified` has one bit
+    for each branching, set if the statement or its past amplifies the opinion there. At audit level
+    `sampled`, there is no summary, and both fields are empty.
     """
 
     statement: Statement
@@ -139,9 +141,11 @@ class History:
     def _cite(self, statement: Statement) -> Statement | None:
         """Store an unchecked statement that others may cite, unless it contradicts a stored one.
 
-        Returns the contradicted statement, or None. An author must stop once its opinions settle,
-        so a statement after a settled one is a contradiction.
+        An author must make no more statements once its opinions settle. A settled statement and a
+        later one by the same author therefore contradict each other. Returns the stored statement
+        of such a pair, or None.
         """
+        # `offer` has already looked for a second statement of the same round.
         author, standing = statement.author, self._standing.get(statement.author)
         if standing is not None and standing.round < statement.round:
             return standing
@@ -155,7 +159,10 @@ class History:
         return None
 
     def signed(self, author: int, count: int) -> Statement | None:
-        """Return the author's statement of round `count`, checked or not, or None."""
+        """Return the author's statement of round `count`, or None if this history lacks it.
+
+        The statement need not have passed an audit: queued and unchecked statements count too.
+        """
         chain = self._chains.get(author, ())
         if count < len(chain):
             return chain[count].statement
@@ -176,7 +183,8 @@ class History:
     def continues(self, entry: Entry) -> bool:
         """Tell whether the statement in `entry` can be added at once, without waiting in the queue.
 
-        Another agent has already checked the statement. It can be added if three conditions hold:
+        Agents that run in one process share a cache of checked statements, and `entry` must come
+        from that cache. The statement then needs no second check. It can be added if:
 
         - It is its author's next statement in this history, and not of round 0.
         - All statements that it cites are already checked here.
@@ -220,10 +228,11 @@ class History:
         return self._cited.get(author, {}).get(count)
 
     def admit(self, statement: Statement, known: Entry | None = None) -> Entry:
-        """Add a statement that passed its checks to the history, and return its `Entry`.
+        """Add a statement that passed its checks to the history.
 
-        The statements that it cites must already be stored. `known` is an `Entry` that another
-        agent built for the same statement, which saves building it again.
+        The statements that it cites must already be stored. Returns an `Entry`: the statement with
+        a summary of all that it cites. If another agent in the same process has already built that
+        entry, pass it as `known` to save the work.
         """
         entry = known or self._build_entry(statement)
         self._chains.setdefault(statement.author, []).append(entry)
@@ -305,8 +314,8 @@ class History:
         can still influence it: these neighbours, the neighbours that they cite, and so on. It then
         compares their opinions in the latest round that `author` has seen from all of them.
 
-        Returns these agents and, for each opinion, the sign that they all share, or 0 if there is
-        none. Further averaging cannot change a shared sign.
+        Returns these agents, and one sign for each branching. It is the sign that all their
+        opinions at that branching share, or else 0. Further averaging cannot change a shared sign.
         """
         cited = self.past(author, count, heard)
         known = np.maximum.reduce([entry.known for entry in cited]).tolist()
@@ -349,9 +358,10 @@ class History:
         return sides
 
     def past(self, author: int, count: int, heard: Sequence[int]) -> list[Entry]:
-        """Return the checked statements that `author` cites in round `count`, as entries.
+        """Return the checked statements that `author` cites in round `count`.
 
         These are the previous round's statements of the author and of the neighbours in `heard`.
+        Each comes as an `Entry`, which adds a summary of all that it cites in turn.
         """
         return [self._chains[author][count - 1]] + [
             entry for agent in heard if (entry := self.at(agent, count - 1)) is not None

@@ -1,4 +1,6 @@
-"""The messages between agents: deterministic CBOR, each with its version and every field checked.
+"""The messages between agents, encoded as deterministic CBOR.
+
+Each message carries a version number. `decode` checks that number and every other field.
 
 Statements, votes and proofs carry their authors' signatures, but a message's `sender` field is
 unsigned and can be forged. A host should therefore tell `Agent.receive` where a message came from.

@@ -30,9 +30,11 @@ class Work(NamedTuple):
 
     - own: the author's previous opinion, in fixed point.
     - heard: the opinions of the neighbours that it cites.
-    - order: selects the amplification. 1 means none. A number κ > 1 turns the mean's density matrix
-      ρ into ρ^κ/Tr ρ^κ. 0 selects the formula 2 (a + b) / (3 + a·b), where a is `own` and b is the
-      mean.
+    - order: how to amplify the mean.
+
+      - With order 1, the mean is not amplified.
+      - With order κ = 2, 4, 8, …, its density matrix ρ is purified to ρ^κ/Tr ρ^κ.
+      - With order 0, it is amplified to 2 (own + mean) / (3 + own·mean).
     """
 
     own: int
@@ -191,7 +193,9 @@ def updates(
 def updated(own: Opinions, results: Sequence[int], amplified: int, rules: SwarmRules) -> Opinions:
     """Build an agent's next opinions from its previous ones, `own`, and the device's `results`.
 
-    `results` has a new value for each opinion that has not settled. The others stay unchanged.
+    `results` has a new value for each opinion that has not settled. Settled ones stay unchanged.
+    `amplified` is a bitmask of the opinions that this update amplified. An opinion settles once
+    `rules.beta` amplified updates in a row have left it close to ±1.
     """
     left, z, streaks = iter(results), list[int](), list[int]()
     for place, streak in enumerate(own.streak):
@@ -208,13 +212,14 @@ def updated(own: Opinions, results: Sequence[int], amplified: int, rules: SwarmR
 def evaluate(works: Sequence[Work], f: int) -> list[int]:
     """Compute the new opinion for each update in `works`, with the same bits as the tensor core.
 
-    Opinions are integers with `f` fraction bits. The formulas are those of
-    `tmesh.golden.fractions`, restricted to Bloch vectors along the z axis.
+    An update averages an agent's opinion with its neighbours' opinions, and may then amplify the
+    mean. Opinions are integers with `f` fraction bits.
     """
     return [_evaluate_update(work, f) for work in works]
 
 
 def _evaluate_update(work: Work, f: int) -> int:
+    # The formulas of `tmesh.golden.fractions`, restricted to Bloch vectors along the z axis.
     mean = _divide_saturating(work.own + sum(work.heard), len(work.heard) + 1, f)
     if not work.order:
         return _shorten(_interfere(work.own, _shorten(mean, f), f), f)
@@ -233,21 +238,22 @@ def _interfere(a: int, b: int, f: int) -> int:
 
 
 def _divide_saturating(n: int, d: int, f: int) -> int:
-    """Return n/d for d > 0, rounded half to even, and clipped to ±(2^(f+1) − 1).
+    """Divide the integer n by d > 0, round half to even, and clip to ±(2^(f+1) − 1).
 
-    In fixed point with `f` fraction bits, that limit is the largest number below 2.0.
+    `f` only sets that limit, which is the largest number in Q(2, f). The quotient is not scaled.
     """
     magnitude = min(_divide_rounding(abs(n), d), (2 << f) - 1)
     return magnitude if n > 0 else -magnitude
 
 
 def _shorten(z: int, f: int) -> int:
-    """Correct an opinion `z` that rounding has pushed beyond ±1, by scaling it back towards ±1.
+    """Scale an opinion `z` back to about ±1, if rounding has pushed it beyond ±1.
 
-    `z` has `f` fraction bits. The correction is at most a quarter of its magnitude.
+    `z` and the result have `f` fraction bits.
     """
     if abs(z) <= 1 << f:
         return z
+    # Multiply by 1 − (z² − 1)/2, which approximates 1/|z|, but by no less than 3/4.
     excess = (z * z - (1 << 2 * f) + (1 << f)) >> (f + 1)
     less = _divide_rounding(min(excess, 1 << (f - 2)) * abs(z), 1 << f)
     return z - less if z > 0 else z + less

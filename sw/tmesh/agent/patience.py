@@ -19,18 +19,18 @@ class Wait(NamedTuple):
 
 
 class Patience:
-    """Decides when an agent stops waiting for a silent neighbour, within one epoch.
+    """Decides when an agent stops waiting for a silent neighbour.
 
     Time is counted in beats, the periods of the agent's timer. Each statement may be `rules.grace`
     beats late without penalty. Any further delay is charged to its author, which has a budget of
-    `rules.patience` beats.
+    `rules.patience` beats in each epoch.
 
-    An author that exceeds its budget is added to `silent`, a set that all of this agent's decisions
-    share. That author then has no budget in any decision, until it sends a statement again.
+    An author that exceeds its budget is added to the set `silent`, which all of this agent's
+    decisions share. Its budget is then zero in every decision, until it sends a statement again.
 
-    A neighbour may be late only because it is waiting for a third agent. It is not charged until it
-    should have given up on that agent, so this class also estimates other agents' budgets. The
-    estimate allows `SLACK` extra beats, because news of their progress arrives late.
+    A neighbour may be late only because it waits for a third agent. The neighbour is not charged
+    while that third agent has budget left, so this class also estimates the budgets that other
+    agents grant. The estimate allows `SLACK` extra beats, because news travels with a delay.
     """
 
     SLACK = 2
@@ -48,9 +48,10 @@ class Patience:
         self._waited.clear()
 
     def beat(self, waits: Iterable[Wait]) -> None:
-        """Add one timer period to the waiting time of each overdue statement in `waits`.
+        """Count one timer period of waiting for each of `waits`, the statements that are awaited.
 
-        An author that has now kept this agent waiting for too long is marked as silent.
+        After a statement's grace period, each period is charged to its author. An author that
+        exceeds the delay that this agent allows is added to the set of silent agents.
         """
         for wait in waits:
             self._waited[wait] += 1

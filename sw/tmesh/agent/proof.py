@@ -1,15 +1,17 @@
 """Fraud proofs: signed messages that show to anybody that their author broke a rule.
 
-An honest agent cannot be convicted, provided that its device computes correctly or that it rechecks
-the results in software (`self_check`):
+An honest agent cannot be convicted, for these reasons:
 
-- It writes each statement to its journal before sending it, so it never signs two for one round.
-- It starts every epoch and generation from its original evidence, or from a locked outcome.
+- The agent writes each statement to its journal before sending it, so it never signs two for one
+  round. This fails if an old journal is restored, or if two machines use one key.
+- The agent starts every epoch and generation from its original evidence, or from a locked outcome.
+  It therefore never appears to have changed its evidence.
 - Each statement has a hash of its inputs, and a verifier recomputes the update from exactly those.
   Lost, late or reordered messages therefore cannot make an update look wrong.
-- Nobody can forge its statements, or reuse those that it signed for another swarm.
+- Nobody can forge the agent's statements, or reuse those that it signed for another swarm.
 
-The first point fails if an old journal is restored, or if two machines use one key.
+A faulty device could still make an honest agent sign a wrong update. The agent's option
+`self_check` prevents that, by recomputing the device's results in software.
 """
 
 import dataclasses

@@ -35,7 +35,10 @@ class Record(NamedTuple):
 
     @classmethod
     def decode(cls, data: bytes) -> "Record":
-        """Decode a journal record. Raises `InvalidInput` for too few bytes or an unknown kind."""
+        """Parse one record of an agent's journal.
+
+        Raises `InvalidInput` if `data` is too short, or if its first byte is not a `RecordKind`.
+        """
         if len(octets("record", data)) < _HEAD or data[0] not in _KINDS:
             raise InvalidInput("record: it is not of an agent's journal")
         return cls(RecordKind(data[0]), data[1:_HEAD], data[_HEAD:])

@@ -87,11 +87,11 @@ def read(value: object, z: Sequence[int], limit: int) -> Sight:
     """Validate and build a statement's *sight*, its summary of earlier rounds.
 
     `value` has one row for each earlier round, as decoded CBOR or as a `Level`. A row holds each
-    opinion's minimum, each opinion's maximum, and a bitmask of authors. `z` has the statement's own
-    opinions, and only their number matters here.
+    opinion's minimum, each opinion's maximum, and a bitmask of authors. `z` holds the statement's
+    own opinions; only ``len(z)`` is used, to check the size of the rows.
 
-    Raises `InvalidInput` for too many rows, a malformed row, or a fixed-point value beyond
-    ±`limit`.
+    Raises `InvalidInput` for more than 32 rows (`HORIZON`), a malformed row, or a fixed-point value
+    beyond ±`limit`.
     """
     rows = array("sight", value)
     if len(rows) > HORIZON:

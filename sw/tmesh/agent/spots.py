@@ -51,9 +51,10 @@ class Spots:
         return statement.id in self._walks
 
     def passed(self, statement: Statement) -> bool:
-        """Start or continue the random walks that pick a statement's ancestors for audit.
+        """Pick earlier statements for audit, by random walks back along `statement`'s citations.
 
-        Returns True if all walks have ended, and False if one waits for missing statements.
+        Returns False if a walk waits for missing statements; a later call resumes it. Returns True
+        once all walks have ended. The caller must still audit the picks, which `take` returns.
         """
         if statement.id in self._walks:
             _, walks = self._walks.pop(statement.id)

@@ -63,9 +63,9 @@ class Spread:
     def _below(self, author: int) -> list[int]:
         """Return the neighbours to which this agent forwards the messages of `author`.
 
-        They are this agent's children in the broadcast tree rooted at `author`. An excluded author
-        has no tree, but its votes still count. They go to all other neighbours in the current draw
-        of links.
+        These are this agent's children in the broadcast tree rooted at `author`. An excluded author
+        has no tree, but its votes still count. For such an author, the result is every neighbour in
+        the current draw of links, except the author itself.
         """
         if author not in self._trees:
             tree = self._members >> author & 1

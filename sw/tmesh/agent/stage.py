@@ -54,11 +54,14 @@ class Stage:
     Each statement takes two steps. Once the neighbours' previous statements have arrived, `advance`
     asks the device for the new opinions. `computed` then builds the statement from the results.
 
-    - place: the decision's id, the epoch and the generation.
-    - patience: tracks how long neighbours have been silent in this epoch.
-    - openings: each author's first statement of round 0, to detect changed evidence.
-    - locked: a callback that tells whether this agent knows a lock for (outcome, epoch).
-    - own: this agent's statements from before a restart.
+    Parameters
+    ----------
+    place: the decision's id, the epoch and the generation.
+    patience: tracks how long neighbours have been silent in this epoch.
+    openings: the first statement of round 0 seen from each author. All epochs and generations share
+        this dict, to detect an author that changes its evidence.
+    locked: a callback that tells whether this agent knows a lock for (outcome, epoch).
+    own: this agent's statements from before a restart.
     """
 
     def __init__(
@@ -174,10 +177,11 @@ class Stage:
         )
 
     def foreseen(self, statement: Statement) -> int | None:
-        """Return the outcome early if this agent's `statement` of round 1 decides it, else None.
+        """Return the outcome that this agent can attest early, after round 1, or None.
 
-        If every member averages the initial opinions of all members, they all get the same mean.
-        Later rounds cannot change the sign of that mean, so they can be skipped.
+        The agent's `statement` must be of round 1 and cite all members, and every member must be
+        linked to every other. All members should then get the same mean opinion. Later rounds
+        cannot change its sign, which picks the outcome. A mean of zero gives None.
 
         A Byzantine author can spoil this shortcut by showing different opinions to different
         agents. It is therefore tried only in epoch 1, and only if the swarm's setting `early` is
@@ -191,15 +195,20 @@ class Stage:
         return self._rules.tree.leaning(statement.opinions.z)
 
     def break_tie(self, statement: Statement) -> int | None:
-        """Pick the outcome to vote for when the last round ends in a tie; return None if none fits.
+        """Pick the outcome to vote for when the last round ends in a tie, or return None.
 
-        A tie is an opinion of exactly zero in `statement`, this agent's latest statement. It can
-        occur when a few strong initial opinions cancel many weak ones.
+        A tie is an opinion of exactly zero in `statement`, this agent's latest statement. A sign
+        has support if the authors that began with it outnumber the fault bound. At each tied
+        branching, this method takes the sign that has support. Other branchings keep the sign of
+        their settled opinion. These signs lead from the root of the tree to an outcome.
 
-        A sign, positive or negative, has support if more authors began with it than can be
-        Byzantine. The shared coin breaks a tie only if both signs have support, or neither has.
-        This method handles the remaining case, by picking the one sign that has support.
+        Returns None if a branching on that path gets no sign. That happens if its nonzero opinion
+        is unsettled, or if it is tied and both signs or neither have support. The result is also
+        None unless the audit level is `closure`, the rounds ended unsettled, and a quorum is
+        present.
         """
+        # A tie can occur when a few strong initial opinions cancel many weak ones. The shared coin
+        # breaks it only if both signs have support, or neither has.
         # This rule changes only votes, so releases without it still accept every statement.
         if self.sampled or not self.exhausted:
             return None
@@ -259,11 +268,11 @@ class Stage:
         self._context.do(Compute(self.decision.id + cites, works))
 
     def listen(self, before: int) -> list[int] | None:
-        """Choose the neighbours whose latest statements this agent's next statement will cite.
+        """List the neighbours that this agent's next statement will cite; None if it must wait.
 
-        `before` is a bitmask of the neighbours that this agent cited last time. Each is cited again
-        if its statement has arrived and it still hears this agent. Returns None while the statement
-        of one of them is missing and has not timed out.
+        The candidates are the neighbours that it cited last time, given as the bitmask `before`.
+        The agent waits until each candidate's statement of the previous round has arrived or timed
+        out. A candidate is chosen if its statement arrived and lists this agent as a neighbour.
         """
         me, count = self._context.me, self.round - 1
         present = self.history.present(count)
@@ -291,12 +300,12 @@ class Stage:
     ) -> list[Statement]:
         """Return the statements that agent `other` lacks, in reply to its request for them.
 
-        `heights` says how many statements of each author `other` already has. The reply has up to
-        `most` newer ones. At audit level `sampled`, it has only those by neighbours of `other`,
-        plus the statements that they cite.
+        `heights` says how many statements of each author `other` already has. This method selects
+        newer statements, up to `most` in total. At audit level `sampled`, it selects only those by
+        neighbours of `other`, and then adds the statements that they cite.
 
         `doubts` lists, as (author, round), statements that `other` holds but cannot check yet. The
-        reply also has the statements that these cite.
+        statements that these cite are added too. Added statements do not count towards `most`.
         """
         lacking = list[Statement]()
         if len(heights) == len(self._context.genesis.keys) and other < len(heights):
@@ -316,8 +325,9 @@ class Stage:
     def doubts(self, other: int) -> list[tuple[int, int]]:
         """List the statements that this agent cannot check yet, for a request to the agent `other`.
 
-        Each entry is the (author, round) of such a statement. This agent lacks some of the
-        statements that it cites, and `other` is asked to send those.
+        Each entry is the (author, round) of a statement that cites statements which this agent
+        lacks. The request asks `other` to send the missing ones. Spot checks of older statements
+        add entries only if they started from a statement by `other`.
         """
         behind = [
             statement for author, statement in self._checker.spots.missing() if author == other
@@ -337,10 +347,11 @@ class Stage:
         return {author for author, _ in new}
 
     def _waits(self) -> list[Wait]:
-        """Find the late authors that hold up this agent's next statement, directly or indirectly.
+        """Find the authors whose late statements delay this agent, directly or through others.
 
-        Each `Wait` in the result pairs a waiting agent with a late author. An author is blamed only
-        if it is not itself waiting for another agent.
+        The search follows who waits for whom, starting at this agent. It ends at authors that wait
+        for nobody, and so cause the delay themselves. Each returned `Wait` pairs such an author
+        with an agent that waits directly for it.
         """
         me, missing = self._context.me, functools.cache(self._missing)
         waits, seen, left = list[Wait](), {me}, [me]
@@ -366,14 +377,11 @@ class Stage:
         ]
 
     def _may_know(self, one: int, other: int) -> bool:
-        """Tell whether agent `one` may already have the statement that it needs from agent `other`.
+        """Tell whether agent `one` may already have the statement of `other` for its next update.
 
-        This agent has not checked that statement itself, and must judge whether `other` holds up
-        `one`.
-
-        The answer can be True only at audit level `sampled`, where agents do not relay every
-        statement. There it is True unless `one` is this agent, or has reported that it lacks the
-        statement.
+        This agent has no checked copy of that statement. At audit level `closure`, agents relay
+        every statement, so `one` is assumed to lack it too. At `sampled`, the answer is True unless
+        `one` is this agent or has reported the statement missing.
         """
         if not self._rules.sampled or one == self._context.me:
             return False

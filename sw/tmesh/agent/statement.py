@@ -53,7 +53,8 @@ class Statement:
 
     - list_: a bitmask of the cited neighbours. Bit n is the author's n-th neighbour in the draw.
     - cites: one SHA-256 over the ids of all cited statements.
-    - lock: 0, or the epoch of a lock whose outcome the author took as its initial opinions.
+    - lock: normally 0, for no lock. In round 0, the author may ignore its evidence and start out
+      certain of an outcome that an earlier epoch locked. `lock` is then that epoch's number.
     - toss: the shared tie-breaking coin, if this statement publishes or applies it.
     - sight: a summary of earlier rounds, at audit level `sampled`.
 
@@ -152,19 +153,20 @@ class Statement:
         return keys.verify(self.author, DOMAIN + self.body, self.signature)
 
     def heard(self, draw: Draw) -> tuple[int, ...]:
-        """Return the neighbours whose statements this one cites, in ascending order.
+        """Return the neighbours that the author still listens to, in ascending order.
 
-        A statement of round 0 cites nothing, so the result is then all of its author's neighbours
-        in `draw`. Raises `InvalidInput` if the statement refers to a neighbour that `draw` does not
-        have.
+        In round 0, these are all of its neighbours in `draw`. In later rounds, they are the
+        neighbours that this statement cites. Raises `InvalidInput` if it cites a neighbour that
+        `draw` does not have.
         """
         return draw.heard(self.author, self.list_) if self.round else draw.lists[self.author]
 
 
 def digest(cited: Iterable[bytes]) -> bytes:
-    """Hash the ids of the cited statements into a statement's `cites` field.
+    """Hash the ids of the cited statements, to get the value of a statement's `cites` field.
 
-    The author's previous statement comes first, then its neighbours' by ascending author.
+    The caller must order the ids: first the author's previous statement, then its neighbours'
+    statements by ascending agent number.
     """
     return hashlib.sha256(b"".join(cited)).digest()
 

@@ -148,13 +148,13 @@ class PlaceRules:
     def amplified(self, before: int, seen: Frontier, count: int) -> int:
         """Return a bitmask of the opinions that an author amplifies in round number `count`.
 
-        Opinions in `before`, the previous round's bitmask, stay amplified. `seen` is the result of
-        the author's frontier test: the agents whose opinions it compared, and the signs that they
-        share.
+        The author has one opinion, and one bit, for each branching. `before` is the bitmask of the
+        previous round, and its bits stay set. `seen` is the result of the frontier test: a set of
+        agents, and for each branching whether their opinions all have the same sign.
 
-        If these agents are a quorum, the author also amplifies each opinion whose sign they share.
-        Once the epoch's rounds for averaging are used up, a quorum makes it amplify all opinions,
-        even those without a shared sign.
+        Further bits are set only if these agents are a quorum. A branching's bit is then set if
+        they agree on its sign. Once the epoch's limit of averaging rounds is reached, all bits are
+        set, even without agreement.
         """
         if seen.present.bit_count() >= self.decision.quorum:
             limit = self.rules.limit(self.place.epoch)
@@ -166,15 +166,18 @@ class PlaceRules:
     def caught(self, cited: Sequence[Statement], sight: Sight, count: int) -> int:
         """Return a bitmask of the opinions that a statement amplifies, at audit level `sampled`.
 
-        The statement belongs to round `count`, and cites the statements `cited`. An opinion is
-        amplified if its author amplified it before, or if it passes the frontier test on `sight`,
-        the statement's summary of earlier rounds.
+        The statement belongs to round `count`, cites the statements `cited`, and summarises earlier
+        rounds in `sight`. It amplifies an opinion in any of these cases:
 
-        An opinion that passed the test in a cited statement is amplified too. That is safe, because
-        that test already covered the new statement's author.
+        - Its author amplified the opinion before.
+        - The opinion passes the frontier test on `sight`.
+        - A cited statement amplified the opinion, before the epoch's limit of averaging rounds.
+        - That limit is reached, and the oldest round in `sight` has a quorum of authors.
         """
         amplified = self.amplified(cited[0].opinions.amplified, self.frontier(sight), count)
         limit = self.rules.limit(self.place.epoch)
+        # A neighbour's test holds for this author too: it compared the signs of all agents that can
+        # influence the neighbour, and this author is one of them.
         # From round `limit` on, an author may amplify without having passed the test.
         for citation in cited:
             amplified |= citation.opinions.amplified if citation.round < limit else 0
@@ -198,14 +201,17 @@ class PlaceRules:
 
 
 def _level(statement: Statement, back: int, late: int) -> Level:
-    """Return the part of a new statement's *sight* that one cited `statement` gives for one round.
+    """Summarise one earlier round, as far as a cited `statement` knows it.
 
-    A sight summarises the earlier statements on which a new one depends, for the frontier test. For
-    each round, it has their authors and each opinion's minimum and maximum.
+    The summary has a set of authors, and the minimum and maximum of each of their opinions. It goes
+    into the *sight* of a new statement, which cites `statement`.
 
-    For a new statement of round n, this function covers round n − 1 − `back`. The cited `statement`
-    belongs to round n − 1 − `late`. `late` is 0 unless the cited author has settled and stopped
-    making statements. Its last statement then stands for all later rounds too.
+    `back` selects the round: 0 is the round just before the new statement, 1 the round before that.
+    If that round is older than `statement`, the summary comes from the sight of `statement`.
+    Otherwise it holds only the author and opinions of `statement` itself.
+
+    `late` is the round of `statement`, counted like `back`. It is 0 unless the cited author has
+    settled and stopped making statements.
     """
     if late < back <= late + len(statement.sight):
         return statement.sight[back - late - 1]

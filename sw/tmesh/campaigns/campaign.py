@@ -1,4 +1,7 @@
-"""Runs a function for every combination of parameter set (*cell*) and seed, in parallel."""
+"""Runs a function in parallel, once for each pair of a parameter set and a seed.
+
+A parameter set is called a *cell*.
+"""
 
 import concurrent.futures
 import contextlib
@@ -46,14 +49,17 @@ class Effort:
 
 
 class Campaign:
-    """A parameter sweep: calls `measure(cell, seed)` for each of `cells` and each of `seeds`.
+    """A parameter sweep, which runs a user's function for each parameter set and each seed.
 
-    A cell is a mapping of JSON values, and duplicates run once. A run is skipped if `store` has a
+    The argument `measure` is that function, called as `measure(cell, seed)`. Each of `cells` is a
+    parameter set, a mapping of JSON values. Duplicates run once. A run is skipped if `store` has a
     result for the same function, cell, seed and code. Without a store, results stay in memory.
+
+    The method `Campaign.measure` executes the runs. If a run's exception ended its last call, the
+    attribute `failed` is that run, and otherwise None.
+
     Raises `InvalidInput` for a function that worker processes cannot import, for cells that are not
     JSON, and for more than `MAX_RUNS` runs.
-
-    `failed` is the run whose exception ended the last call of `measure`, or None.
     """
 
     def __init__(

@@ -63,10 +63,11 @@ def as_json(name: str, value: object) -> str:
 
 
 def work(measure: Measure, chunk: Sequence[Run], code: Code | None = None) -> Answer:
-    """Execute a batch of runs in a worker, until all end, one fails or `SECONDS` have passed.
+    """Call the campaign's function `measure` for each run in `chunk`, and return the results.
 
+    The worker skips the remaining runs once a run fails, or two seconds (`SECONDS`) have passed.
     `code` is the fingerprint of the campaign's source code. If the worker has loaded different
-    code, the answer holds an error and no results.
+    code, the returned `Answer` holds an error and no results.
     """
     if code is None:
         return _measure_chunk(measure, chunk)

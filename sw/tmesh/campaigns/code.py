@@ -78,7 +78,11 @@ def identify_code(measure: Measure) -> Code:
 
 
 def check_code(measure: Measure, code: Code) -> None:
-    """Raise `SimulationError` if this process's loaded code differs from the fingerprint `code`."""
+    """Check that this worker process runs the same code as the campaign started with.
+
+    `code` is the fingerprint of the campaign's function `measure`. Raises `SimulationError` if a
+    package or module that the fingerprint lists has another version in this process.
+    """
     for name, version in code.packages.items():
         if (present := _find_version(name)) != version:
             raise SimulationError(

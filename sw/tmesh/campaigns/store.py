@@ -27,7 +27,7 @@ class Store:
     """A file of results, looked up by key. Each added result survives a crash or a power failure.
 
     Opening the file repairs the damage of an interrupted write. It removes an incomplete last line,
-    and skips lines that a power failure left with zero bytes.
+    and skips lines that a power failure left with NUL bytes in them.
 
     Raises `FileError` if the file cannot be written, or if another process is adding to it. Raises
     `InvalidInput`, and leaves the file unchanged, if it holds anything but results. If `add` fails,
@@ -134,7 +134,7 @@ class Store:
 def _is_interrupted(line: bytes) -> bool:
     """Tell whether an invalid line of a results file is just the remains of an interrupted write.
 
-    A killed process leaves a truncated line, and a power failure may leave zero bytes.
+    A killed process leaves a truncated line. A power failure may leave NUL bytes in place of data.
     """
     head, zero, _ = line.partition(b"\0")
     if not (head.startswith(BEGIN) or BEGIN.startswith(head)):

@@ -27,7 +27,7 @@ def area(
     ] = False,
     json_path: JsonPath = None,
 ) -> None:
-    """Count the ECP5 cells of each configuration, before place and route."""
+    """Count the ECP5 cells of each named core configuration, before place and route."""
     from tmesh_hw.catalogue import block
     from tmesh_hw.synthesis import area
     from tmesh_hw.synthesis import families as others

@@ -42,7 +42,8 @@ def campaign(
 ) -> None:
     """Simulate a scenario for every combination of varied settings, with many seeds.
 
-    FILE.jsonl keeps finished runs, so repeating the command resumes it.
+    For a campaign file FILE.toml, finished runs are kept in FILE.jsonl beside it. Repeating the
+    command therefore resumes the campaign.
     """
     import dataclasses
 

@@ -1,4 +1,8 @@
-"""`tmesh check exports`: the exported Verilog under Icarus, Verilator and Yosys."""
+"""The command `tmesh check exports`, which lints the exported Verilog.
+
+Icarus and Verilator must give no warning. Yosys must read each design quickly, and find no
+combinational path from an input to an output.
+"""
 
 from typing import Annotated
 

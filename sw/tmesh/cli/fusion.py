@@ -23,7 +23,10 @@ def fusion(
     ] = False,
     json_path: JsonPath = None,
 ) -> None:
-    """Measure accuracy and cost of fusion, beside least squares, SciPy and GTSAM."""
+    """Measure the accuracy and cost of fusion, and compare it with standard estimators.
+
+    These are least squares, SciPy's mean of rotations, and GTSAM's robust solver.
+    """
     from tmesh import checks
     from tmesh.experiments import fusion as experiments
 

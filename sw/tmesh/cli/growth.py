@@ -1,4 +1,4 @@
-"""`tmesh measure growth`: the cost of operations on the core's stored states as swarms grow."""
+"""`tmesh measure growth`: the time that gossip takes on the core as swarms grow."""
 
 from pathlib import Path
 from typing import Annotated

@@ -189,7 +189,7 @@ def amend(
     ],
     timeout: Timeout = None,
 ) -> None:
-    """Approve a proposal of new members, and wait until a quorum has approved it."""
+    """Approve a proposed change of the swarm's members, and wait until a quorum has approved it."""
     from tmesh import checks
     from tmesh.node.client import Client
     from tmesh.node.members import Swarm

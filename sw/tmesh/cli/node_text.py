@@ -100,7 +100,12 @@ def print_result(
     named: bool = False,
     own_frame: bool = False,
 ) -> None:
-    """Print a node's result on one line: as JSON, or in the command line's syntax for evidence."""
+    """Print a node's result on one line: as JSON, or in the command line's syntax for evidence.
+
+    Two options apply unless the output is JSON. `named` puts the slot's name before the value.
+    `own_frame` prints the value in this robot's frame instead of the swarm's common frame. It
+    raises `InvalidInput` if the node could not convert the value to that frame.
+    """
     fields = describe_result(result)
     if as_json:
         print(json.dumps(fields), flush=True)

@@ -41,7 +41,8 @@ def resumable(path: Path) -> Iterator[None]:
 def check_outputs(*paths: Path | None) -> None:
     """Check that a command can write its output files `paths`, before it does any work.
 
-    Use `check_files` instead if the command also reads files, which an output must not replace.
+    Raises `FileError` if a file cannot be written. Use `check_files` instead if the command also
+    reads files, which an output must not replace.
     """
     check_files({f"output {number}": path for number, path in enumerate(paths, 1)})
 

@@ -24,8 +24,10 @@ def check_files(
     """Check before a command starts that it can write its output files without doing harm.
 
     `outputs` maps each option's name to its path. Raises `InvalidInput` if an output would replace
-    an input, another output or one of a node's files, even through a link. The node's files named
-    in `node_files` are exempt. Raises `FileError` if an output cannot be written.
+    an input or another output, even through a link. Raises `FileError` if one cannot be written.
+
+    Reserved files in any node's folder, such as its secret key, also raise `InvalidInput`.
+    `node_files` lists the reserved file names that this command may write, such as "swarm.json".
     """
     inputs = [*inputs, *converted_files]
     roles = {_identify_file(path): f"the input {path}" for path in inputs if path is not None}

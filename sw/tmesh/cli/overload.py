@@ -16,7 +16,7 @@ def overload(
     ] = None,
     json_path: JsonPath = None,
 ) -> None:
-    """Measure many simultaneous decisions of seven nodes, while other work occupies all cores."""
+    """Measure the throughput of seven nodes that make many decisions at once on a busy machine."""
     from tmesh.experiments.overload import measure_overload
 
     check_outputs(json_path)

@@ -58,9 +58,11 @@ def protocols(
 ) -> None:
     """Compare T-MESH with other protocols.
 
-    The other protocols only choose between two labels. For other questions, the command compares
-    the swarm's error with that of an unchecked mean or least squares. build/protocols.jsonl keeps
-    finished runs, so repeating the command resumes it.
+    For a choice between two options, the command compares the protocols' success, time and traffic.
+    The other protocols cannot fuse measurements such as directions. For those, it compares the
+    error of T-MESH with that of a mean or least squares that trusts every report.
+
+    Finished runs are kept in build/protocols.jsonl, so repeating the command resumes it.
     """
     import dataclasses
 

@@ -17,10 +17,13 @@ def swarms(
     ] = 5,
     json_path: JsonPath = Path("build/swarms.json"),
 ) -> None:
-    """Measure 64 agents on four meshes against the strongest kinds of Byzantine agents.
+    """Measure how reliably and fast 64 agents decide on four meshes, under Byzantine attacks.
 
-    build/swarms.jsonl keeps finished runs, so repeating the command resumes it. Each seed takes
-    about five minutes of a processor core.
+    Each scenario runs 50 times in a fast model without messages. Scenarios on the random geometric
+    mesh also run --seeds times with every message simulated. Each of these seeds adds about five
+    minutes on one processor core.
+
+    build/swarms.jsonl keeps finished runs, so repeating the command resumes it.
     """
     from tmesh.experiments.swarms import RUNS, report
 

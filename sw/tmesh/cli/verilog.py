@@ -33,7 +33,7 @@ def verilog(
         typer.Option("--flag-word", help="Carry a block's flags in a data word, not in TUSER."),
     ] = False,
 ) -> None:
-    """Write the engine or a block as Verilog with AXI ports, and files for other tools."""
+    """Write the engine or a block as Verilog with AXI ports, plus FuseSoC, LiteX and C files."""
     from tmesh_hw import catalogue as blocks
     from tmesh_hw import ip
     from tmesh_hw.ip import package

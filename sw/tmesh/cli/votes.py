@@ -14,7 +14,10 @@ def votes(
     ] = None,
     seeds: Annotated[int, typer.Option(min=1, help="Simulated choices for each row.")] = 5,
 ) -> None:
-    """Compare Ed25519 votes with aggregate BLS votes. It needs the packages of `tmesh[bls]`."""
+    """Compare the bytes and time that Ed25519 votes and aggregate BLS votes cost.
+
+    This command needs the optional packages of `tmesh[bls]`.
+    """
     from tmesh.experiments.votes import measure_certificates, measure_choice, measure_prices
 
     ed25519, bls = measure_prices()

@@ -1,4 +1,4 @@
-"""Run a user's `Adversary` of the first release as a Byzantine agent of today.
+"""Run an `Adversary` class that was written for the first release as a `Byzantine` agent.
 
 A scenario names each Byzantine behaviour by a string, so that worker processes can load it. The
 string `tmesh.compat.adapter:/module/Class` stands for the old class `module:Class`.
@@ -28,9 +28,10 @@ _REPLACED = {
 
 
 def translate_kind(name: str) -> str:
-    """Translate the name of a first-release Byzantine behaviour to the name that runs it today.
+    """Translate the name of a first-release Byzantine behaviour to a name that scenarios can load.
 
-    Any other name is returned unchanged.
+    A removed behaviour maps to the most similar current one, and an `Adversary` subclass to its
+    wrapper in this module. Both cases give a deprecation warning. Other names are unchanged.
     """
     if name in _REPLACED:
         warn_deprecated(f"the adversary {name}", f"{_REPLACED[name]} runs in its place")
@@ -109,7 +110,8 @@ class _Adapter(Byzantine):
 def __getattr__(name: str) -> type[Byzantine]:
     """Create the Byzantine agent class that wraps a first-release `Adversary` (PEP 562).
 
-    `name` is `/module/Class` for a user's class, or `/name` for a registered one.
+    `name` selects the adversary: `/module/Class` by its import path, or `/key` by its key in the
+    registry `Adversary.kinds`. Raises `AttributeError` if there is no such adversary.
     """
     old_class = _find_old_class(name[1:].replace("/", ":")) if name[:1] == "/" else None
     if old_class is None:

@@ -16,10 +16,10 @@ from tmesh.numeric import BoolArray, FloatArray, IntArray
 
 @dataclasses.dataclass(frozen=True)
 class View:
-    """A batch of m messages for which an `Adversary` must choose the opinions to send.
+    """The information from which an `Adversary` chooses the opinions to send in m messages.
 
-    It has each message's sender and receiver, and the true states of all n agents. These agents may
-    belong to several independent swarms that are simulated together.
+    It has each message's sender and receiver. It also has the opinion that each of the n simulated
+    agents really holds, as a Bloch vector. These agents may belong to several independent swarms.
     """
 
     senders: IntArray
@@ -68,7 +68,7 @@ class View:
 class Poll:
     """A batch of m requests for votes: the argument of the first release's `Adversary.votes`.
 
-    `listeners` (m,) has the agents that ask. The other fields describe each agent's request.
+    In request i, the agent `listeners[i]` asks for the adversary's votes of epoch `about[i]`.
     """
 
     listeners: IntArray
@@ -120,15 +120,19 @@ class Adversary:
         return view.honest
 
     def votes(self, poll: Poll) -> BoolArray:
-        """Return the votes to show to each asking agent, as a mask (listeners, 2, outcomes).
+        """Choose the votes to show to each agent that asks for this adversary's votes in `poll`.
 
-        The middle axis separates attestations from commits.
+        Returns a mask (asking agents, 2, outcomes). Its middle axis separates attestations from
+        commits.
         """
         return poll.nothing
 
 
 def adversary(name: str) -> Adversary:
-    """Create an `Adversary` from its name or from `module:Class`. Raises `InvalidInput`."""
+    """Create an `Adversary` from its name, such as "crash", or from `module:Class`.
+
+    Raises `InvalidInput` if the class cannot be found or imported, or is not an `Adversary`.
+    """
     try:
         kind = pkgutil.resolve_name(name) if ":" in name else Adversary.kinds.get(name)
     except (ImportError, AttributeError, ValueError) as error:
@@ -214,9 +218,9 @@ class DoubleSpend(Equivocate):
 
 
 class HideLock(Equivocate):
-    """An adversary that shows the attestations that complete a lock to only one honest agent.
+    """An adversary that completes a lock with its attestations, but lets only one agent see them.
 
-    The other agents see these attestations only once they have moved to a later epoch.
+    That agent is honest. Each other agent must move to a later epoch before it sees the lock.
     """
 
     name = "hide-lock"
@@ -237,7 +241,10 @@ class Late(Equivocate):
 
 
 class Minority(Adversary):
-    """An adversary that claims certainty of the outcome that honest agents now favour less."""
+    """An adversary that always claims to be certain of the outcome that is currently losing.
+
+    The losing outcome is the one that the honest agents' mean opinion does not favour.
+    """
 
     name = "minority"
 
@@ -283,7 +290,7 @@ class Stale(Adversary):
 class Forge(Stubborn):
     """An adversary that sends false opinions in another agent's name, with invalid signatures.
 
-    They claim certainty of the outcome that the minority of honest agents favoured at the start.
+    Each opinion claims certainty of the outcome that the minority of honest agents first favoured.
     """
 
     name = "forge"

@@ -1,4 +1,8 @@
-"""Deprecated functions of `tmesh_hw.numbers`. Each now calls the platform's FPGA vendor class."""
+"""Deprecated functions of `tmesh_hw.numbers` that add arithmetic and registers to a design.
+
+Each takes an Amaranth `platform`, and delegates to the `tmesh_hw.vendor.Vendor` that builds
+circuits for that platform's FPGA family.
+"""
 
 from typing import Any
 
@@ -18,7 +22,10 @@ def copies(m: Any, value: Any, count: int, platform: Any, *, name: str, init: in
 
 
 def delayed(m: Any, value: Any, cycles: int, platform: Any, *, moves: Any = 1) -> Any:
-    """Return `value` as it was `cycles` cycles before."""
+    """Add a delay line to the module `m`, and return `value` delayed by `cycles` clock cycles.
+
+    The line advances only in cycles in which the bit `moves` is high.
+    """
     return vendor_of(platform).delay_line(m, value, cycles, moves=moves)
 
 

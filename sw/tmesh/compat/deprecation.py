@@ -13,7 +13,10 @@ _INTERMEDIATE = {"tmesh", "tmesh_hw", "tmesh_sim", "pydantic", "importlib", "dat
 
 
 class Deprecated(DeprecationWarning):
-    """A program or file uses something of an earlier release. The message names its successor."""
+    """The warning category for a deprecated name, key or flag in a user's program or file.
+
+    The message says what to use instead.
+    """
 
 
 #: The users' files that this process has converted. A scenario names only the copy, so the check

@@ -37,7 +37,11 @@ def find_moved_module(old: str) -> str | None:
 
 
 class _Finder:
-    """A finder on `sys.meta_path` for modules that moved or lost names."""
+    """An import finder on `sys.meta_path` that keeps the imports of earlier releases working.
+
+    For a module's old path, it supplies a placeholder that forwards to the new path. For a module
+    whose interface has changed, it supplies a loader that restores the old interface.
+    """
 
     @classmethod
     def find_spec(
@@ -63,7 +67,11 @@ def _describe_stand_in(old: str, new: str) -> ModuleSpec | None:
 
 
 class _Loader:
-    """An import loader that adds deprecated names and patches to a module after loading it.
+    """An import loader that loads a module, and then restores its interface of earlier releases.
+
+    It makes the module's deprecated names available. It also imports the module's patches from
+    `tmesh.compat.patches`, which restore old members and arguments of classes and functions.
+
 
     `source` is the module's real loader, or None for an old module path that no longer has a file.
     """
@@ -83,7 +91,11 @@ class _Loader:
             importlib.import_module(f"tmesh.compat.patches.{patch}")
 
     def get_code(self, name: str) -> CodeType:
-        """Return the code that `python -m name` runs, redirecting old scripts and modules."""
+        """Return the code that `python -m name` runs.
+
+        If a `tmesh` command has replaced the module `name`, the code runs that command. If the
+        module has moved, the code runs it at its new path. Otherwise it is the module's own code.
+        """
         if name in SCRIPTS:
             program = f"from tmesh.compat.flags import run_script; run_script({name!r})"
         elif new := find_moved_module(name):

@@ -1,7 +1,8 @@
 """Shows and verifies files that users' programs wrote with `tmesh.ledger` and `tmesh.finality`.
 
-No swarm file (genesis) describes the signers of such files. The first release had neither nodes nor
-swarm files, so this module handles all its files.
+Such a program uses T-MESH as a library, without a node. No swarm file (genesis) lists the signers
+of its files, so their public keys must come from elsewhere. The same holds for all files from
+T-MESH's first release, which had neither nodes nor swarm files.
 """
 
 import contextlib
@@ -33,9 +34,10 @@ _JOURNAL = b"tmesh journal "
 
 
 def describe_library_journal(path: Path) -> list[str] | None:
-    """Return lines of text that describe the records in a journal file of a user's own program.
+    """Describe the records of a journal that was written without a node, as lines of text.
 
-    Returns None if a T-MESH node wrote the journal instead.
+    A program writes such a journal when it uses T-MESH as a library, for example `tmesh.ledger`.
+    Returns None if the file is a node's journal instead.
     """
     records = stored(path)
     contents = [_load_or_none(record) for record in records]
@@ -59,9 +61,13 @@ def is_of_first_release(path: Path) -> bool:
 def verify_library_file(path: Path, keys: str | None) -> list[dict[str, Any]]:
     """Verify a certificate, event, journal or JSON result that a program wrote without a node.
 
-    Return a dict for each checked item, with a line for the user under `text`. `keys` names the
-    signers' public keys, as for `read_keys`. A simulated run's JSON needs none, because its keys
-    follow from its seed. Raises `InvalidInput`.
+    Returns a dict for each checked item, with a line for the user under `text`.
+
+    `keys` is the path of a file with the signers' public keys, or `simulated:AGENTS:SEED`. It may
+    be None for a simulated run's JSON, whose keys follow from its seed.
+
+    Raises `InvalidInput` if the keys are missing or malformed, or if the file is malformed or fails
+    verification.
     """
     is_journal = _read_start(path).startswith(_JOURNAL)
     records, data = (stored(path), b"") if is_journal else (None, read_at_most(path, BYTES))

@@ -57,9 +57,9 @@ ADVICE = {
 def translate_keys(values: dict[str, Any], folder: Path = Path()) -> dict[str, Any]:
     """Replace a scenario's old keys with today's, and warn about each old key.
 
-    If both an old key and its successor are present, the old key wins. Otherwise a call such as
-    `scenario.varied(k=4)` would have no effect. Paths in old keys are relative to `folder`. Raises
-    `InvalidInput`.
+    If both an old key and its successor are present, the old key wins. An old program can thus
+    still override a setting of a scenario that uses today's keys. Paths in old keys are relative to
+    `folder`. Raises `InvalidInput` if a value, or a file that it names, cannot be converted.
     """
     old = {key: value for key, value in values.items() if key in ADVICE}
     if not old:
@@ -70,6 +70,7 @@ def translate_keys(values: dict[str, Any], folder: Path = Path()) -> dict[str, A
     rules = {key: old[key] for key in RULES if key in old}
     if "timeout" in old:
         rules["epoch_beats"] = _count_beats("timeout", old["timeout"])
+    # The old keys come last, so that `scenario.varied(k=4)` overrides `k` in [rules].
     new["rules"] = {**_get_table(new, "rules"), **rules}
     if "rounds" in old:
         new["seconds"] = _count_beats("rounds", old["rounds"]) * _compute_beat(new)
@@ -88,8 +89,8 @@ def translate_keys(values: dict[str, Any], folder: Path = Path()) -> dict[str, A
 def _translate_byzantine(old: Mapping[str, Any], present: Mapping[str, Any]) -> dict[str, Any]:
     """Convert the old scenario keys `faulty` and `adversary` to the table [byzantine].
 
-    `present` is the scenario's existing [byzantine] table. It supplies the count or the behaviour
-    if `old` has only one of the two keys.
+    `faulty` is the number of Byzantine agents, and `adversary` is their behaviour. If `old` lacks
+    one of these keys, its value comes from `present`, the scenario's existing [byzantine] table.
     """
     kind = next(iter(present), "stubborn")
     if "adversary" in old:

@@ -21,11 +21,13 @@ _TOLERANCE = 1e-6
 
 
 def convert_states(path: Path, agents: object) -> Path:
-    """Convert a first-release file of initial qubit states to a CSV of evidence; return its path.
+    """Convert a first-release file of qubit states to a CSV of evidence; return the CSV's path.
 
     The CSV has each agent's probabilities of ``up`` and ``down``. It lies in the cache folder and
-    is named by a hash of its content, so a stale conversion is never reused. Raises `InvalidInput`
-    with the file and the row.
+    is named by a hash of its content, so a stale conversion is never reused.
+
+    `agents` is the expected number of states. Raises `InvalidInput` if the file has another number,
+    is malformed, or has a row that is not a valid state.
     """
     z = np.clip(read_bloch_vectors(path)[:, 2], -1, 1).tolist()
     if len(z) != agents:

@@ -1,4 +1,7 @@
-"""The first release's `sweep`, which runs one scenario for many seeds, on today's simulators."""
+"""Keeps the first release's function `sweep` working; it runs one scenario for many seeds.
+
+The function is now implemented with the current simulators.
+"""
 
 import dataclasses
 from typing import NamedTuple, Self
@@ -52,10 +55,14 @@ class Sweep:
         lying: BoolArray,
         epochs: IntArray,
     ) -> Self:
-        """Summarise runs from the per-agent arrays `settled_at` and `outcomes`, (seeds, agents).
+        """Summarise the runs of one scenario, given as arrays with one row for each seed.
 
-        They hold the round in which each agent reached an outcome, and that outcome. An agent that
-        reached none has NaN and −1. The other arguments become the fields of the same name.
+        `settled_at` (seeds, agents) holds the round in which each agent reached an outcome, or NaN.
+        `outcomes` holds that outcome, or −1. `states` holds each agent's last Bloch vector, and
+        `lying` marks the Byzantine agents.
+
+        `preferred` (seeds,) is the outcome that most honest agents favoured at the start, and
+        `epochs` is each run's last epoch.
         """
         outcomes, seeds = np.where(lying, -1, outcomes), np.arange(len(lying))
         labels = range(int(max(outcomes.max(), preferred.max())) + 1)
@@ -94,9 +101,15 @@ class _Ending(NamedTuple):
 def sweep(scenario: Scenario, device: Device, seeds: int, seed: int = 0) -> Sweep:
     """Simulate a scenario's decision once for each of `seeds` consecutive seeds, from `seed` on.
 
-    Partitions, killed agents and motion are left out. A decision between two outcomes runs in
-    synchronous rounds, in software that gives the same bits as `device`. With more outcomes, each
-    message is simulated. Raises `InvalidInput` if the scenario has several decisions.
+    The scenario's partitions, kills and motion are ignored: no agent dies or moves, and no
+    partition occurs.
+
+    A decision between two outcomes runs in a fast model of synchronous rounds, which takes only the
+    number format from `device`. With more outcomes, each message is simulated, and `device` does
+    the arithmetic.
+
+    Raises `InvalidInput` unless the scenario has exactly one decision, among all agents, and sets
+    no `question`.
     """
     if scenario.decisions != 1 or scenario.subsets or scenario.question is not None:
         raise InvalidInput("decisions: the round model takes one, of all agents")

@@ -100,7 +100,10 @@ class EngineClient:
     def write_operator(self, number: int, c: IntArray) -> None:
         """Store a two-qubit operator in the engine's operator memory, at index `number`.
 
-        `c` (8, 16) holds its coefficients in the Pauli basis, from `tmesh.golden.pauli.rows`.
+        `c` (8, 16) has a row of coefficients for each number that the operator computes from two
+        agents' Bloch vectors. Rows 0 to 2 give the first agent's new x, y and z, and rows 3 to 5
+        the second's. Rows 6 and 7 give the traces that normalise these two results.
+        `tmesh.golden.pauli.rows` derives the coefficients from the operator's 4×4 matrix.
         """
         arguments = (number << packets.OPERATOR_SHIFT) + np.arange(len(c))
         self._send(Command.WRITE_OPERATOR, arguments, c.astype(np.int32))
@@ -118,10 +121,12 @@ class EngineClient:
     def evolve(self, number: int, pairs: IntArray, both: bool) -> BoolArray:
         """Apply the stored operator with index `number` to the states of each pair of agents.
 
-        The operator U need not be unitary, so states a and b give a result that is divided by its
-        trace, Tr U(a⊗b)U†. The first agent of each of `pairs` (m, 2) gets a new state, and with
-        `both` the second does too. Returns a mask (m,) of the pairs that stayed unchanged, because
-        the trace was too small to divide by.
+        The operator U turns a pair's states a and b into the joint state U(a⊗b)U†. U need not be
+        unitary, so the engine divides the joint state by its trace. An agent's new state is the
+        partial trace over its partner.
+
+        The first agent of each of `pairs` (m, 2) is updated, and with `both` the second is too.
+        Returns a mask (m,) of the pairs left unchanged because the trace was too small a divisor.
         """
         replies = self._rounds(Command.EVOLVE, pairs, both=both, operator=number)
         return np.asarray(replies["status"] == Status.VANISHED)
@@ -172,7 +177,11 @@ class EngineClient:
         return replies["r"][:, 2].astype(np.int64), np.asarray(replies["equal"] == 1)
 
     def matrix(self, code: Opcode, u: IntArray, x: IntArray) -> fixed.Reply:
-        """Run the matrix operation `code` on the operands `u` and `x`, each (n, 4, 4, 2)."""
+        """Run the matrix operation `code`, such as U X U† or the eigenvalues of X, on n inputs.
+
+        `u` holds the operators U, and `x` the operands X. Both are (n, 4, 4, 2): complex 4×4
+        matrices, with the real and imaginary parts on the last axis.
+        """
         n = len(x)
         body = np.zeros(n, dtype=Command.MATRIX.spec.body)
         body["u"], body["x"] = u, x

@@ -104,7 +104,11 @@ class CoreDevice(Device):
         return self.config.q.value(self.run_command(Opcode.SQUARE, None, x).weight)
 
     def _spectrum(self, x: ComplexArray, *, vectors: bool) -> fixed.Reply:
-        """Run the core's eigensolver on matrices (m, n, n); a 2×2 is padded with zeros to 4×4."""
+        """Run the core's eigensolver on the matrices `x` (m, n, n), where n is 2 or 4.
+
+        The reply's arrays are always sized for 4×4 matrices. For n = 2, use only the first two
+        eigenvalues and the leading 2×2 block of the eigenvectors.
+        """
         n = x.shape[-1]
         operands = np.zeros((len(x), 4, 4, 2), dtype=np.int64)
         operands[:, :n, :n] = self._grid(x)

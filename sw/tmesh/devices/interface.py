@@ -51,10 +51,10 @@ class DeviceInfo:
 
 @dataclasses.dataclass(frozen=True)
 class Observation:
-    """The figures that `Device.observe` returns for m resident states.
+    """Properties of m density matrices ρ that a device stores, as `Device.observe` returns them.
 
     `eigenvalues` (m, 2) ascend. `entropy` (m,) is the von Neumann entropy in nats, and `purity`
-    (m,) is Tr ρ². `diagonal` (m, 2) holds the probabilities of the two outcomes.
+    (m,) is Tr ρ². `diagonal` (m, 2) holds ρ₀₀ and ρ₁₁, the probabilities of measuring 0 and 1.
     """
 
     eigenvalues: FloatArray
@@ -140,10 +140,11 @@ class Device(abc.ABC):
         """Apply U (..., 4, 4) to the states `a` and `b` (..., 2, 2); return both new states.
 
         The new states are the two partial traces of U(a⊗b)U†, divided by its trace p. With
-        ``weight``, p is returned as a third result. Raises ``ValueError`` if p is below 2⁻⁸.
+        ``weight``, p is returned as a third result. It is a probability, but rounding may lift it
+        slightly above 1.
 
-        U must have a spectral norm of at most 1, so p is a probability. The check tolerates 4 LSB
-        of rounding, so p may exceed 1 slightly.
+        Raises ``ValueError`` if the spectral norm of U exceeds 1 by more than 4 LSB, or if p is
+        below 2⁻⁸.
         """
         weighed = checks.flag("weight", weight)
         operator = operands.contraction("u", u, self._q)
@@ -159,11 +160,14 @@ class Device(abc.ABC):
         return new_first, new_second, np.maximum(p, MINIMUM_WEIGHT).reshape(lead)
 
     def interfere(self, a: npt.ArrayLike, b: npt.ArrayLike) -> tuple[ComplexArray, FloatArray]:
-        """Apply the swap test to the states `a` and `b` (..., 2, 2); return the new state and p.
+        """Merge the density matrices `a` and `b` (..., 2, 2) by a swap test that succeeds.
 
-        The test projects a ⊗ b onto the symmetric subspace, and p is its success probability, or
-        visibility. For Bloch vectors a and b, the new state is 2(a + b)/(3 + a·b), and
-        p = (3 + a·b)/4.
+        The test projects a⊗b onto the symmetric subspace, which leaves both qubits in the same
+        state. Returns that state's density matrix, and the test's success probability, or
+        visibility.
+
+        If the inputs have the Bloch vectors r and s, the result has the Bloch vector
+        2(r + s)/(3 + r·s). The probability is (3 + r·s)/4.
         """
         state, _, visibility = self.evolve(SYMMETRIC, a, b, weight=True)
         return state, np.clip(visibility, 0.5, 1)
@@ -191,9 +195,11 @@ class Device(abc.ABC):
         return self._eigvalsh(flat).reshape(*lead, flat.shape[-1])
 
     def eigh(self, x: npt.ArrayLike) -> tuple[FloatArray, ComplexArray]:
-        """Return the eigenvalues like `eigvalsh`, and eigenvectors (..., n, n) in columns.
+        """Return the eigenvalues and eigenvectors of Hermitian matrices `x` (..., n, n).
 
-        The phase of each eigenvector is arbitrary.
+        n is 2 or 4, and the spectral norms must be below 2. The eigenvalues (..., n) ascend. The
+        eigenvectors are the columns of the second result (..., n, n), and their phases are
+        arbitrary.
         """
         (flat,), lead = self._check_spectral(x)
         n = flat.shape[-1]
@@ -203,7 +209,8 @@ class Device(abc.ABC):
     def entropy(self, x: npt.ArrayLike, *, diagonal: bool = False) -> FloatArray:
         """Return the von Neumann entropy in nats of density matrices (..., n, n), n = 2 or 4.
 
-        With ``diagonal``, return S(diag x) instead: the entropy of a measurement's outcome.
+        With ``diagonal``, return the Shannon entropy of each matrix's diagonal instead. The
+        diagonal holds the probabilities of a measurement in the standard basis.
         """
         state = operands.density_matrix("x", x, self._q, 2, 4)
         if checks.flag("diagonal", diagonal):
@@ -216,23 +223,29 @@ class Device(abc.ABC):
         return False
 
     def run_command(self, opcode: Opcode, u: IntArray | None, x: IntArray) -> fixed.Reply:
-        """Run one command of the core on a batch of raw integer operands.
+        """Run one command of the core on a batch of m raw integer operands; return the raw reply.
 
-        The operators `u` and the matrices `x` are (m, 4, 4, 2) in Q(2, f), as in
-        `tmesh.golden.fixed`. `u` is None for a command without an operator. Norms and traces are
-        not checked, because such floating-point checks could differ between machines. Raises
-        `NotSupported` unless the device has the command.
+        The operators `u` and the matrices `x` are (m, 4, 4, 2) in Q(2, f). The last axis holds the
+        real and imaginary parts. `u` is None for a command without an operator. The reply has each
+        operation's results and error flags.
+
+        Norms and traces are not checked, because such floating-point checks could differ between
+        machines. Raises `NotSupported` unless the device has the command.
         """
         raise NotSupported(f"the {self.name} device has no integer commands")
 
     def run_sweeps(self, states: IntArray, links: ColouredLinks, couplings: IntArray) -> IntArray:
         """Mix the qubits of neighbouring agents, in repeated passes (sweeps) over all mesh `links`.
 
+        Each link has two agents, and a rotation that converts qubits between their coordinate
+        frames. A sweep partly exchanges the two agents' qubits, converted by that rotation. An
+        angle η sets the strength: 0 changes nothing, and π/2 is a full swap. `tmesh.golden.sweeps`
+        has the formula.
+
         `states` (agents, qubits, 2, 2, 2) holds 2×2 density matrices as real and imaginary parts.
-        On each link, a sweep applies a partial swap, whose angle η sets the strength of the mixing
-        (see `tmesh.golden.sweeps`). `couplings` (sweeps, 2) holds cos η and sin η for each sweep.
-        Both arrays are in Q(2, f). The caller must ensure that the states are valid, and that the
-        links' rotations are unit quaternions.
+        `couplings` (sweeps, 2) holds cos η and sin η for each sweep. Both arrays are in Q(2, f).
+        The caller must ensure that the states are valid, and that the rotations are unit
+        quaternions.
 
         Returns the new states. Raises `NotSupported` unless the device has the command EVOLVE, and
         `InvalidInput` for a wrong shape or an unknown agent.
@@ -303,8 +316,9 @@ class Device(abc.ABC):
         is as if the pairs ran one after another.
 
         U may be any operator with ‖U‖₂ ≤ 1, but one that is not unitary to within 4 LSB is slower.
-        A pair keeps its states if the trace of U(a⊗b)U† is below 2⁻⁸. The other pairs are still
-        combined, and `InvalidInput` then names the first such pair.
+
+        A pair fails, and keeps its states, if the trace of U(a⊗b)U† is below 2⁻⁸. The call still
+        combines all other pairs, and then raises `InvalidInput` for the first pair that failed.
         """
         self._capacity()
         both = checks.choice("write", write, ("first", "both")) == "both"
@@ -343,8 +357,8 @@ class Device(abc.ABC):
         `dephase`, a mean keeps only its z component. Each mean ρ is then purified to ρ^κ/Tr ρ^κ,
         with κ = `kappa`.
 
-        Returns two arrays (m,): the entropy in nats of each new state's outcome probabilities, and
-        its likelier outcome.
+        Returns two arrays (m,) that describe a measurement of each new state along z. The first
+        holds its entropy in nats. The second holds its likelier result: 1 if z is negative, else 0.
         """
         self._need_rounds()
         order, only_z = checks.choice("kappa", kappa, KAPPAS), checks.flag("dephase", dephase)
@@ -356,14 +370,14 @@ class Device(abc.ABC):
     def advance(
         self, own: npt.ArrayLike, heard: npt.ArrayLike, kappa: int = 1, *, amplify: str = "purify"
     ) -> FloatArray:
-        """Compute m agents' next opinions, from their `own` (m,) and those that they `heard`.
+        """Compute m agents' next opinions from their `own` (m,) and the ones `heard` (m, k).
 
-        An opinion is the z component of a Bloch vector. `heard` is (m, k), with NaN for none. The
-        states stored on the device do not change.
+        An opinion is a number from −1 to 1, the z component of a Bloch vector. NaN in `heard` means
+        none. The states stored on the device do not change.
 
-        Each agent's opinion is averaged with those that it heard. If `amplify` is "purify", the
-        result is that mean ρ purified to ρ^κ/Tr ρ^κ, with κ = `kappa`. If it is "interfere", the
-        result is the swap test of the agent's state with the mean.
+        An agent's opinion a and those that it heard are averaged to a mean z. If `amplify` is
+        "purify", the next opinion is tanh(κ·artanh z), with κ = `kappa`. If it is "interfere", the
+        next opinion is 2(a + z)/(3 + a·z), the state after a successful swap test.
         """
         return self._advance(*self._check_opinions(own, heard, kappa, amplify))
 
@@ -376,9 +390,14 @@ class Device(abc.ABC):
         *,
         amplify: str = "purify",
     ) -> BoolArray:
-        """Check m agents' `claimed` next opinions by recomputing them; return a boolean for each.
+        """Recompute m agents' next opinions, and tell for each whether it equals the `claimed` one.
 
-        An entry is True if `advance`, called with the other arguments, gives exactly that claim.
+        `own` (m,) holds the agents' opinions, and `heard` (m, k) their neighbours', with NaN for
+        none. As in `advance`, each agent's opinion is averaged with those that it heard, and then
+        amplified. `amplify` selects how: "purify" with the exponent `kappa`, or "interfere" by a
+        swap test.
+
+        `claimed` and the result have the shape (m,). Only an exact match counts.
         """
         first, others, order, how = self._check_opinions(own, heard, kappa, amplify)
         claims = checks.reals("claimed", claimed)
@@ -389,7 +408,7 @@ class Device(abc.ABC):
     def _check_opinions(
         self, own: npt.ArrayLike, heard: npt.ArrayLike, kappa: int, amplify: str
     ) -> tuple[FloatArray, FloatArray, int, str]:
-        """Validate the opinions and options of an update; return them converted for `_advance`."""
+        """Validate an opinion update's arguments; return them with `own` and `heard` as arrays."""
         self._need_rounds()
         order = checks.choice("kappa", kappa, KAPPAS)
         how = checks.choice("amplify", amplify, ("purify", "interfere"))
@@ -401,9 +420,11 @@ class Device(abc.ABC):
         return np.asarray(claimed == self._advance(own, heard, kappa, how))
 
     def _advance(self, own: FloatArray, heard: FloatArray, kappa: int, how: str) -> FloatArray:
-        """Compute the updated opinions for `advance` in the device's state memory.
+        """Average each opinion in `own` with its row of `heard`, and return the amplified means.
 
-        That overwrites the resident states, so they are saved first and restored afterwards.
+        `how` is "purify", with the exponent `kappa`, or "interfere", for a swap test. The
+        computation uses the device's state memory as scratch space, so the stored states are saved
+        and then restored.
         """
         resident = self._read(np.arange(self._resident)) if self._resident else None
         step = self.config.capacity // (heard.shape[1] + 2)
@@ -423,8 +444,8 @@ class Device(abc.ABC):
         """Compute updated opinions for a batch small enough to fit the device's state memory.
 
         Each opinion in `own` is averaged with its row of `heard`. If `how` is "purify", the mean is
-        purified with the exponent `kappa`. Otherwise the result is the swap test of the opinion
-        with the mean. The stored states are overwritten.
+        purified with the exponent `kappa`. Otherwise a swap test merges the opinion with the mean,
+        and the new opinion is the merged state's z component. The stored states are overwritten.
         """
         present = ~np.isnan(heard)
         count = len(own)
@@ -537,13 +558,19 @@ class Device(abc.ABC):
     def _gossip(self, pairs: IntArray, c: FloatArray, both: bool) -> None:
         """Combine the stored states of `pairs` (m, 2) of agents under a unitary operator.
 
-        `c` (8, 16) is the operator, from `tmesh.golden.pauli.rows`. The first agent of a pair is
-        updated, and with `both` the second too.
+        The first agent of a pair is updated, and with `both` the second too.
+
+        `c` (8, 16) holds the 4×4 operator as real coefficients that act on Bloch vectors. Three
+        rows for each agent give its new x, y and z, and the last two rows give traces
+        (`tmesh.golden.pauli.rows`).
         """
 
     @abc.abstractmethod
     def _gossip_weighted(self, pairs: IntArray, c: FloatArray, both: bool) -> BoolArray:
         """Combine the stored states of `pairs` (m, 2) of agents under any operator, unitary or not.
+
+        `c` (8, 16) holds the 4×4 operator as real coefficients that act on Bloch vectors. The first
+        agent of a pair is updated, and with `both` the second too.
 
         Returns a mask of the pairs left unchanged, because their result's trace was too small to
         divide by.
@@ -563,8 +590,8 @@ class Device(abc.ABC):
         the result. With `dephase`, the mean keeps only its z component. Purifying squares and
         normalises the mean density matrix `squarings` times.
 
-        Returns two arrays (m,): the entropy of each new state's two outcome probabilities, and its
-        likelier outcome.
+        Returns two arrays (m,) that describe a measurement of each new state along z. The first
+        holds its entropy. The second holds its likelier result: 1 if z is negative, else 0.
         """
 
     @abc.abstractmethod

@@ -26,10 +26,15 @@ DISTANCE = 1
 
 
 class LinkDevice(EngineDevice):
-    """A device whose engine runs on a board, behind a `tmesh.link.Link`.
+    """A device that computes on an FPGA board, over a connection that resends lost data.
 
-    `path` is the device's name, and `config` must be the board's configuration. `Link` describes
-    the other parameters.
+    - path: a label for the board in error messages and in `info`.
+    - transport: a function that opens the serial port or socket.
+    - config: the core's configuration, which must be that of the board.
+    - timeout: seconds without progress before the device gives up.
+    - patience: seconds of silence before it asks the board to resend.
+    - clock: a function that returns the time in seconds.
+    - draw: a function that returns a random integer below its argument, for session numbers.
 
     Raises `LinkError` if the board is gone or does not answer, and so does every later call until
     `reconnect`. Raises `EngineError` if the board has another configuration.
@@ -69,7 +74,10 @@ class LinkDevice(EngineDevice):
         return device_info(self._path, self.config, self.config.clock_hz, self._digest)
 
     def reconnect(self) -> None:
-        """Reopen the transport and reset the engine. Resident states must be loaded again."""
+        """Reopen the connection to the board, and reset its engine.
+
+        Any density matrices that were stored on the board must then be loaded again.
+        """
         self._resident, self._saturations_read = 0, None
         self.link.connect()
         try:
@@ -91,10 +99,11 @@ class LinkDevice(EngineDevice):
         return np.pad(words, (0, -len(words) % parts)).reshape(-1, parts)
 
     def _exchange(self, words: Words, last: npt.NDArray[np.bool_], answers: int) -> Words:
-        """Send command `words` to the board, and return the `answers` words of its replies.
+        """Send the command `words` to the board, and return the words of its replies.
 
-        `last` marks each word that ends a packet. The board's cycle counter is read before and
-        after, and the difference is added to this device's total of cycles.
+        `last` marks each word that ends a packet, and `answers` is the number of reply words to
+        wait for. The board's cycle counter is read before and after, and the difference is added to
+        this device's total of cycles.
         """
         mark = np.arange(len(self._clock)) == len(self._clock) - 1
         size = -(-8 * packets.REPLY.itemsize // self.config.link)
@@ -115,7 +124,11 @@ class LinkDevice(EngineDevice):
 
 
 class SerialDevice(LinkDevice):
-    """A `LinkDevice` at a serial port; see `SerialTransport` for paths."""
+    """A device that computes on an FPGA board at a serial port.
+
+    `path` is the port's name, or a pyserial URL such as ``socket://host:port``. Append ``?baud=N``
+    to set the baud rate.
+    """
 
     name = "serial"
 
@@ -126,7 +139,7 @@ class SerialDevice(LinkDevice):
 
 
 class DatagramDevice(LinkDevice):
-    """A `LinkDevice` whose transport carries datagrams."""
+    """A device that computes on an FPGA board, and reaches it by datagrams such as UDP."""
 
     _link_type = DatagramLink
 

@@ -91,12 +91,12 @@ class ModelDevice(CoreDevice):
     def _advance(self, own: FloatArray, heard: FloatArray, kappa: int, how: str) -> FloatArray:
         """Average each agent's opinion with those that it heard, and amplify the result.
 
-        `how` names the method of amplification. For "purify", this override computes the result
-        directly. The base class, which handles the other methods, first loads the opinions into the
-        modelled state memory. That would take most of a small batch's time.
+        If `how` is "purify", the mean is purified with the exponent `kappa`. The base class handles
+        any other `how`.
         """
         if how != "purify":
             return super()._advance(own, heard, kappa, how)
+        # Bypass the modelled state memory: loading it would take most of a small batch's time.
         present, q = ~np.isnan(heard), self.config.q
         states, others = np.zeros((len(own), 3), np.int64), np.zeros((*heard.shape, 3), np.int64)
         states[:, 2], others[present, 2] = q.quantise(own), q.quantise(heard[present])

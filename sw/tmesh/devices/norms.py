@@ -31,9 +31,10 @@ def spectral_2x2(array: ComplexArray) -> FloatArray:
 def is_positive_definite(array: ComplexArray) -> BoolArray:
     """Tell for each Hermitian matrix (..., n, n) whether it is safely positive definite.
 
-    The test runs Gaussian elimination on the whole batch at once, and requires positive pivots.
-    Eigenvalues must exceed `MARGIN`, which leaves room for rounding errors.
+    To leave room for rounding errors, a matrix gives False if an eigenvalue is below 1e-12
+    (`MARGIN`). An eigenvalue just above that may give False too.
     """
+    # Gaussian elimination of X − MARGIN·I, on the whole batch at once: all pivots must be positive.
     n = array.shape[-1]
     upper = np.moveaxis(array.reshape(-1, n, n), 0, -1).copy()
     positive = np.ones(upper.shape[-1], dtype=np.bool_)

@@ -109,7 +109,11 @@ def contraction(name: str, value: object, q: Q) -> ComplexArray:
 
 
 def check_reduced(name: str, array: ComplexArray, keep: int, q: Q) -> None:
-    """Refuse 4×4 matrices whose partial trace to qubit `keep` has a spectral norm of 2 or more."""
+    """Raise `InvalidInput` if a partial trace of the 4×4 matrices `array` might overflow the core.
+
+    The matrices are rounded to the fixed-point format `q`, and reduced to the qubit `keep`. Each
+    result must have a spectral norm below 2, which guarantees that its entries fit the format.
+    """
     reduced = partial_trace(on_grid(array, q), keep)
     check_norm(f"the partial trace of {name}", reduced)
 
@@ -122,10 +126,10 @@ def is_unitary(array: ComplexArray, lsb: float) -> bool:
 
 
 def bloch_vectors(name: str, value: object, q: Q) -> FloatArray:
-    """Validate `value` as Bloch vectors (n, 3) of length at most 1 + 4 LSB.
+    """Validate `value` as Bloch vectors, and return them as an array (n, 3).
 
-    Returns them as an array. Any vector that exceeds length 1 by more than 2 LSB is scaled back to
-    about 1.
+    Raises `InvalidInput` for a vector longer than 1 + 4 LSB. Vectors with a length between
+    1 + 2 LSB and that limit are accepted, but scaled back to a length of about 1.
     """
     array = checks.reals(name, value)
     if array.ndim != 2 or array.shape[1] != 3:
@@ -159,10 +163,11 @@ def pairs(name: str, value: object, loaded: int) -> IntArray:
 def opinions(
     name: str, own: object, other: str, heard: object, q: Q
 ) -> tuple[FloatArray, FloatArray]:
-    """Validate m agents' `own` opinions (m,) and the opinions that they `heard` (m, k).
+    """Validate the opinions that m agents hold and have heard, and return both as arrays.
 
-    Returns both as arrays. An opinion is a number from −1 to 1, and NaN in `heard` means none.
-    Error messages refer to `own` by the string `name`, and to `heard` by the string `other`.
+    An opinion is a number from −1 to 1. `own` (m,) has each agent's opinion. `heard` (m, k) has
+    those of up to k neighbours for each agent, with NaN in unused places. `name` is the label for
+    `own` in error messages, and `other` is the label for `heard`.
     """
     first, others = checks.reals(name, own), checks.reals_or_nan(other, heard)
     if first.ndim != 1:
@@ -217,9 +222,10 @@ def integers(array: ComplexArray, q: Q) -> IntArray:
 
 
 def form(c: FloatArray, q: Q) -> IntArray:
-    """Clip the real numbers `c` to ±1, and round them to integers in the fixed-point format `q`.
+    """Convert an operator's coefficients `c` to raw integers of the fixed-point format `q`.
 
-    `c` holds the coefficients that describe how a two-qubit operator acts on Bloch vectors.
+    The operator acts on two qubits. `c` gives their new Bloch vectors and traces as
+    bilinear forms in the old vectors; see `pauli.forms`. Each coefficient is first clipped to ±1.
     """
     return q.quantise(np.clip(c, -1, 1))
 

@@ -101,10 +101,15 @@ class ReferenceDevice(Device):
     def _mark_vanished(
         self, p: FloatArray, c: FloatArray, own: FloatArray, other: FloatArray, both: bool
     ) -> BoolArray:
-        """Flag the pairs of states whose result cannot be normalised, as its trace is below 2⁻⁸.
+        """Return a mask of the pairs of states whose combined state is too small to normalise.
 
-        `p` (m,) has the trace of each pair's joint state after the operator was applied. For traces
-        close to 2⁻⁸, the core's integer model decides, so that all devices refuse the same pairs.
+        An operator was applied to each of m pairs, and `p` (m,) has the traces of the results. A
+        trace below 2⁻⁸ is too small. Near that limit, the core's integer model recomputes the
+        trace, so that all devices refuse the same pairs. The other arguments are its inputs:
+
+        - c: the operator's coefficients.
+        - own, other: the Bloch vectors (3, m) of each pair's first and second state.
+        - both: whether both states are updated, or only the first.
         """
         vanished, near = p < MINIMUM_WEIGHT, _mark_borderline(p, self._q)
         if np.any(near):

@@ -1,4 +1,4 @@
-"""Requests to the engine: batches of packets of one command, encoded as words of the link."""
+"""Requests to the engine: encoding batches of packets of one command, and decoding the replies."""
 
 from collections.abc import Callable, Sequence
 from typing import NamedTuple
@@ -34,9 +34,9 @@ class Request(NamedTuple):
     results: int = 0
 
     def encode_packets(self, parts: int) -> tuple[Words, BoolArray]:
-        """Encode the packets as link words (m, parts); return them with end-of-packet flags (m,).
+        """Encode the packets as words for the engine, each word of `parts` 32-bit integers.
 
-        `parts` is the number of 32-bit integers in a word.
+        Returns an array with one row for each word, and a mask of the words that end a packet.
         """
         n, start = len(self.arguments), max(_HEADER, parts)
         integers = np.zeros(0, np.uint32) if self.body is None else self.body.view(np.uint32)
@@ -62,7 +62,9 @@ class Request(NamedTuple):
     def decode_replies(self, words: Words) -> tuple[Replies, Words]:
         """Decode the `words` with which the engine answered this request's n packets.
 
-        Returns the n reply records, and the result integers appended to them, (n, `self.results`).
+        Returns two arrays with one row for each packet. The first has the reply records. The
+        second, of shape (n, `self.results`), has the integers that the engine sent after each.
+
         Raises `EngineError` if a reply reports an error, or lacks the tag that identifies its
         packet. The status VANISHED (a state's trace was too small to normalise by) does not raise.
         """

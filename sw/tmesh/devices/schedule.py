@@ -20,9 +20,8 @@ def bundles(pairs: IntArray, both: bool, agents: int, lanes: int, distance: int)
     its first agent's state, and with `both` the second's too. Only lane i mod `lanes` can update
     agent i, and the new state is readable `distance` cycles later.
 
-    Each pair gets the earliest cycle in which its states are readable and its lanes are free. If
-    both updates fall to one lane, the second takes that lane's next free cycle. Idle cycles get no
-    bundle number, because the core inserts the necessary stalls itself.
+    Each pair starts in the earliest cycle in which its states are readable and its lanes are free.
+    The result numbers these starting cycles, skipping cycles in which all lanes are idle.
     """
     agents, lanes = checks.integer("agents", agents), checks.integer("lanes", lanes, least=1)
     distance = checks.integer("distance", distance, least=1)
@@ -30,6 +29,7 @@ def bundles(pairs: IntArray, both: bool, agents: int, lanes: int, distance: int)
     # Compiled code would write beyond its arrays for an agent out of range.
     checks.numbered("pairs", events, agents, "agents")
     cycles, taken = _assign_cycles(events, both, agents, lanes, distance)
+    # Idle cycles get no bundle number, because the core inserts the necessary stalls itself.
     return np.asarray((np.cumsum(np.any(taken, axis=0)) - 1)[cycles])
 
 
@@ -37,9 +37,12 @@ def bundles(pairs: IntArray, both: bool, agents: int, lanes: int, distance: int)
 def _assign_cycles(
     pairs: IntArray, both: bool, agents: int, lanes: int, distance: int
 ) -> tuple[IntArray, BoolArray]:
-    """Give each of `pairs` the earliest cycle in which its operands and lanes are available.
+    """Find the earliest clock cycle in which each of `pairs` (m, 2) of agents can gossip.
 
-    Returns these cycles, and a mask (lanes, cycles) that shows when each lane is busy.
+    A pair reads both agents' states, and updates the first, or with `both` the second too. Each
+    update needs a free lane, and its result is readable `distance` cycles later.
+
+    Returns each pair's starting cycle, and a mask (lanes, cycles) of when each lane is busy.
     """
 
     def free(taken: IntArray, time: int) -> int:
@@ -84,6 +87,7 @@ def _assign_cycles(
             taken[partner, time] = 1
             second = time
         elif both:
+            # Both updates fall to one lane, so the second takes that lane's next free cycle.
             second = free(taken[lane], time + 1)
             while np.any(doubles[lane, time:second]):
                 time = second

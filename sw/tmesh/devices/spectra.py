@@ -20,7 +20,7 @@ _TRIANGLE = np.array(spectra.TRIANGLE)
 
 
 class SpectraClient:
-    """A client that gets eigenvalues and entropy of 4×4 matrices from the engine, by SPECTRA."""
+    """A client for the engine's command SPECTRA: eigenvalues and entropy of 4×4 matrices."""
 
     def __init__(self, send: Send, config: CoreConfig) -> None:
         self._send, self._config = send, config
@@ -30,9 +30,9 @@ class SpectraClient:
     def pack_matrices(self, x: ComplexArray) -> tuple[Records, bool]:
         """Symmetrise, round and pack Hermitian matrices (m, 4, 4) for the command SPECTRA.
 
-        Returns the packed rows, and whether a quick test proved all matrices valid. If not, the
-        caller must run the full checks of `tmesh.Device.eigvalsh`. If those pass, the rows can be
-        used.
+        Returns one packed row for each matrix, and a flag. The flag is True if a quick test proved
+        that all matrices are Hermitian and have a norm below 2. The test can fail for valid
+        matrices too. After False, use the rows only if an exact check accepts the matrices.
         """
         parts = np.ascontiguousarray(x, dtype=np.complex128).view(np.float64).reshape(-1, 32)
         records = np.zeros((len(x), self._matrix_size), dtype=np.uint32)

@@ -1,4 +1,8 @@
-"""The host's client for the engine's sweep unit, which evolves qubits along stored mesh links."""
+"""The host's client for the engine's sweep unit, which runs the gossip for a common frame.
+
+The unit keeps the mesh links in on-chip memory. For each link in turn, it mixes the qubits of the
+two linked agents.
+"""
 
 from collections.abc import Iterator
 
@@ -40,12 +44,13 @@ class SweepClient:
     ) -> IntArray | None:
         """Run gossip sweeps on the engine's sweep unit, and return the agents' new `states`.
 
-        A sweep visits all `links`, and partially swaps the qubits of the two agents on each. An
-        angle sets the strength of the swap. `couplings` has its cosine and sine, in one row per
-        sweep.
+        `states` holds three qubits for each agent, one for each axis of the common frame. A sweep
+        visits all `links`, and partially swaps the two linked agents' qubits, axis by axis. Each
+        row of `couplings` gives one sweep's swap strength, as the cosine and sine of an angle.
 
-        Returns None if the operands exceed the unit's memory or number range, or do not have three
-        qubits for each agent. It also returns None if the unit could not compute a step exactly.
+        Returns None if the unit cannot hold the operands: too many agents, numbers out of range, or
+        not three qubits per agent. It also returns None if a step overflowed, or gave a state whose
+        trace is too far from 1.
         """
         qubits = pack_qubits(states, self._f)
         if not (
@@ -102,10 +107,12 @@ def _plan_sweeps(
 ) -> Iterator[Request]:
     """Yield the engine requests for a series of sweeps, each a gossip pass over all mesh links.
 
-    `couplings` has one row for each sweep: the cosine and sine of the angle that sets how strongly
-    linked agents mix. `parts` holds the links, in chunks that fit the engine's link memory. `loads`
-    has one request for each chunk, which writes it to that memory in the first sweep. `reloads` has
-    the corresponding requests for later sweeps.
+    Each row of `couplings` gives one sweep's mixing strength, as the cosine and sine of an angle.
+
+    `parts` holds the links, in chunks that fit the engine's link memory. A chunk is loaded by one
+    request, which writes only the links that differ from the memory's contents. The memory starts
+    with different contents in the first sweep, which uses the requests in `loads`. Later sweeps use
+    those in `reloads`.
     """
     for start in range(0, len(couplings), COUPLINGS):
         body = _build_body(Command.WRITE_COUPLING, coupling=couplings[start : start + COUPLINGS])

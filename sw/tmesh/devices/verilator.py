@@ -58,7 +58,7 @@ class VerilatorDevice(EngineDevice):
             self._client.identify(digest)
 
     def _source(self, digest: int, verilog: str | None) -> "Source":
-        """Return a `Source`: a function that gives the core's Verilog, and its build's cache key.
+        """Return the core's Verilog as a `Source`, which generates it only if no build is cached.
 
         `digest` is the number that identifies the build to the host. If the text `verilog` is
         given, it replaces the generated Verilog.

@@ -16,20 +16,20 @@ from tmesh.text import escape_controls
 
 @dataclasses.dataclass(frozen=True)
 class Row:
-    """Statistics over all simulated runs with one kind and number of Byzantine agents.
+    """Statistics over the simulated runs of one scenario, with one attack and number of liars.
 
     Runs either simulate every message, or use the round model, which simulates none. These fields
     are shares of the runs:
 
-    - decided: every honest agent got a certificate. In the round model: enough agents settled on an
-      outcome to form a certificate that could reach all.
+    - decided: every honest agent got a certificate. In the round model: a quorum settled on one
+      outcome, and the honest agents either were connected among themselves or had all settled.
     - stalled: not decided, although the honest agents were connected among themselves.
     - split: honest agents ended with different outcomes.
     - wrong: an honest agent ended with an outcome that the honest majority did not prefer.
     - followed: the honest majority got the outcome that it preferred.
-    - stated: the winner was the outcome that all stated evidence favoured, lies included. A run
-      counts only if the mean evidence is at least a tenth of the strongest allowed. None if no run
-      counts.
+    - stated: the outcome was the one that the agents' mean initial opinion favoured, lies included.
+      This share omits near ties, where that mean is below a tenth of the strongest initial opinion
+      that the rules allow. It is None if all runs were near ties.
 
     `rounds_p50` and `rounds_p95` are percentiles of the number of rounds, in the runs that decided.
     `excluded` is the largest number of honest agents that any run excluded as liars.

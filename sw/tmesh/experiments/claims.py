@@ -1,4 +1,11 @@
-"""`tmesh check claims`: experiments that test three promises of quantum-inspired consensus."""
+"""`tmesh check claims`: experiments that refute three claims about quantum-inspired consensus.
+
+Other projects make these claims:
+
+- Agents can hold their opinions in quantum superposition.
+- The swarm has decided as soon as its agents' opinions become certain.
+- Agents agree if the mesh's first cohomology group, H¹, is zero.
+"""
 
 from collections.abc import Iterator, Sequence
 from typing import NamedTuple
@@ -69,11 +76,14 @@ def _split(result: Result) -> bool:
 
 
 def cohomology() -> Table:
-    """Test whether sheaf cohomology detects disagreement between agents, and return a table.
+    """Test the claim that H¹ = 0 proves agreement between agents, and return a table.
+
+    H¹ is the mesh's first sheaf cohomology group. Here its dimension counts the mesh's independent
+    cycles, so it does not depend on the opinions.
 
     The meshes are a line and a ring. On each, the agents either all agree or form two opposed
-    halves. For each case, the table compares the dimension of the cohomology group H¹ with the
-    consistency radius, the largest disagreement across any link.
+    halves. For each case, the table has the dimension of H¹ and the largest disagreement across
+    any link (the consistency radius).
     """
     line = [(agent, agent + 1) for agent in range(AGENTS - 1)]
     opinions = {"all agree": np.ones(AGENTS), "halves disagree": np.repeat([1, -1], AGENTS // 2)}

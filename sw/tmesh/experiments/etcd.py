@@ -35,9 +35,12 @@ def found() -> bool:
 
 @dataclasses.dataclass(frozen=True)
 class Member:
-    """The addresses of an etcd member, each as `HOST:PORT`.
+    """The three addresses of one etcd member, each as `HOST:PORT`.
 
-    It binds `listen` for other members, which reach it at `peers`. Clients connect to `clients`.
+    - `listen`: where this member accepts connections from other members.
+    - `peers`: the address that other members dial to reach this one. It differs from `listen` if a
+      relay stands in between, such as one that adds a delay.
+    - `clients`: where this member accepts connections from clients.
     """
 
     listen: str

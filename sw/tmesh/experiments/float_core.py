@@ -1,4 +1,4 @@
-"""Gossip and projection in floating point, as a user of NumPy would write them."""
+"""A speed baseline: the core's work in fusing frames, written in floating-point NumPy."""
 
 import numpy as np
 

@@ -1,4 +1,8 @@
-"""A variant of *sections* that floods every item, to measure the savings of selective relaying."""
+"""A variant of the protocol *sections* in which agents forward every item to all neighbours.
+
+Normally, an agent forwards an item only to neighbours that subscribed to its author. Comparing the
+two variants shows how many bytes the subscriptions save.
+"""
 
 from tmesh.sections import SectionAgent, SectionEffect
 from tmesh.sections.message import Gossip

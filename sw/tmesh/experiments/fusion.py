@@ -33,7 +33,8 @@ ATTACKS = [(liars, lie) for liars in (9, FAULTS) for lie in (MUTE, *LINK_LIES)]
 def measure_honest(seeds: range) -> Iterator[Row]:
     """Compare the error of fused frames with that of least squares, in swarms without liars.
 
-    The rows cover rings of several sizes, and random meshes at 16, 14 and 12 fraction bits.
+    Yields the rows of a table. Three rows cover small, medium and large rings, fused with 16
+    fraction bits. Three more cover random meshes, fused with 16, 14 and 12 fraction bits.
     """
     for least, most in ((3, 8), (9, 32), (33, 64)):
         rings = [
@@ -48,9 +49,10 @@ def measure_honest(seeds: range) -> Iterator[Row]:
 
 
 def measure_frames(seeds: range, with_gtsam: bool = False) -> Iterator[Row]:
-    """Compare the error of fused frames with that of plain least squares, under each attack.
+    """Compare the error of fused frames with that of plain least squares, in swarms with liars.
 
-    `with_gtsam` adds GTSAM's robust solver to the comparison.
+    Yields a table row for each entry of `ATTACKS`: a number of colluding agents and their lie, such
+    as inventing links. `with_gtsam` adds GTSAM's robust solver to the comparison.
     """
     for liars, lie in ATTACKS:
         errors: dict[str, list[FloatArray]] = defaultdict(list)

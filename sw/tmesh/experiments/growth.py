@@ -53,7 +53,10 @@ class Point:
 
 
 def points(seed: int) -> Iterator[Point]:
-    """Yield the cost of combining one pair of states, as agents, pairs and lanes grow in number."""
+    """Time several runs of gossip, and yield each run's nanoseconds and cycles per pair of states.
+
+    The runs vary first the number of agents, then the number of pairs to combine, then the lanes.
+    """
     for agents in AGENTS:
         yield from (_point(device, 1, agents, EVENTS[0], seed) for device in DEVICES)
     for events in EVENTS:
@@ -186,8 +189,9 @@ def _count_bundles(pairs: IntArray, both: bool, lanes: int) -> Iterator[int]:
 def picture(measured: list[Point], path: Path) -> None:
     """Plot the gossip measurements, and save the figure at `path`.
 
-    One panel shows useful multiplications per cycle against multipliers. The other shows the time
-    per pair of states against the number of agents.
+    One panel shows multiplications per cycle against the lanes' number of hardware multipliers. It
+    counts only the multiplications that compute a new state. The other panel shows the time per
+    pair of states against the number of agents.
     """
     figure = Figure(figsize=(9, 3.8), layout="constrained")
     roof, cost = figure.subplots(1, 2)

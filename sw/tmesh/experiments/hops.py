@@ -38,7 +38,7 @@ Delivery = Mapping[tuple[int, int], float]
 
 
 class MeasuredLinks(Channel):
-    """A channel that drops packets at random, with a separate delivery ratio for each link."""
+    """A channel that loses messages at random, with a separate delivery ratio for each link."""
 
     delivery: dict[tuple[int, int], float]
 
@@ -118,9 +118,10 @@ def measure_mesh(delivery: Delivery, decisions: int) -> dict[str, Any]:
 
 
 def measure_split() -> dict[str, Any]:
-    """Partition six real nodes into halves that favour different labels, then reconnect them.
+    """Partition six real nodes while they choose between two options, then reconnect them.
 
-    Returns their provisional and final results, and the seconds from reconnecting to the decision.
+    Each half favours a different option. Returns the nodes' provisional and final results, and the
+    seconds from reconnecting to the decision.
     """
     evidence = [{"east": 0.9, "west": 0.1}] * 3 + [{"east": 0.4, "west": 0.6}] * 3
     everyone = link_perfectly(nx.complete_graph(len(evidence)))

@@ -30,7 +30,7 @@ BEFORE, CUT = 3.0, 10.0
 class System(NamedTuple):
     """A running T-MESH swarm or etcd cluster, as the outage experiment drives it.
 
-    - write: a function (machine, number) that makes one decision at a machine.
+    - write: a function (machine, n) that asks a machine for the n-th decision, and waits for it.
     - last: a function that returns the number of the latest decision that a machine knows.
     - apart: the machines to cut off from the others.
     """
@@ -57,12 +57,13 @@ def report() -> list[dict[str, Any]]:
 
 
 def measure(ether: Ether, system: System) -> dict[str, float]:
-    """Make decisions on `system` before and during a network partition, and return measurements.
+    """Measure how a network partition delays the decisions of a T-MESH swarm or etcd cluster.
 
-    The result has these keys:
+    `system` is the swarm or cluster, and `ether` is the emulated network that it runs on. Decisions
+    are requested one after another. The result has these keys:
 
     - decisions: the number of decisions made.
-    - before, cut: the most seconds between two decisions, before and during the partition.
+    - before, cut: the longest wait for a decision in seconds, before and during the partition.
     - agreed: the seconds from the partition's end until the cut-off machines know all decisions.
     """
     ends, stopped = [time.monotonic()], threading.Event()

@@ -74,7 +74,7 @@ FIGURES = ("steps", "depth", "seconds", "frames", "bytes", "airtime_seconds", "s
 
 @dataclasses.dataclass(frozen=True)
 class Row:
-    """Statistics over all runs of one protocol with one kind and number of Byzantine agents.
+    """Statistics over all runs with the same protocol, attack and number of Byzantine agents.
 
     `shares` maps each of these results to its share of the runs, with a 95 % Wilson interval:
 
@@ -83,10 +83,10 @@ class Row:
     - right: all chose the outcome that most honest agents preferred.
     - wrong: all chose the other outcome.
 
-    `medians` has the median costs of a run, or None for a cost that was not simulated. Frames,
-    bytes and signatures are per agent. `airtime_seconds` is the time to send all frames at
-    `BIT_RATE`. With `estimated`, bytes and signatures are estimates from
-    `tmesh.swarm.round_model.traffic`.
+    `medians` has the median costs of a run, or None for a cost that was not simulated. Messages
+    (under the key ``frames``), bytes and signatures are per agent. ``airtime_seconds`` is the time
+    to send the bytes of all agents at `BIT_RATE`. If `estimated` is True, bytes and signatures are
+    estimates from `tmesh.swarm.round_model.traffic`.
     """
 
     protocol: str
@@ -333,8 +333,9 @@ def _row(cell: Mapping[str, Any], ends: list[dict[str, Any]]) -> Row:
 def tables(rows: Sequence[Row]) -> Iterator[str]:
     """Yield the lines of three Markdown tables that compare the protocols in `rows`.
 
-    The first shows how often runs decided and were right, and the second further costs. The third
-    compares each baseline protocol with T-MESH, and appears only if `rows` has runs of T-MESH.
+    The first shows how the runs ended, their duration and their bytes. The second shows causal
+    depth, airtime and signatures. The third compares each baseline protocol with T-MESH, and
+    appears only if `rows` has runs of T-MESH.
     """
     timed = any(row.medians["seconds"] for row in rows)
     time, unit, scale = ("seconds", "ms", 1e3) if timed else ("steps", "rounds", 1.0)
@@ -357,7 +358,12 @@ def tables(rows: Sequence[Row]) -> Iterator[str]:
 
 
 def _relations(rows: Sequence[Row], title: str, time: str) -> Iterator[str]:
-    """Yield the table that compares each baseline with T-MESH, by ratios and differences."""
+    """Yield the lines of a Markdown table that compares each baseline protocol with T-MESH.
+
+    Duration, bytes and signature checks appear as ratios, baseline / T-MESH. The shares of
+    undecided and of wrong runs appear as differences, in percentage points. `time` is the
+    duration's key in `Row.medians`, and `title` heads its column.
+    """
     variants = {*OURS, SECTIONS}
     ours = {(_who(row), row.protocol): row for row in rows if row.protocol in variants}
     if not ours:

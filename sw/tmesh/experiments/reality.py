@@ -53,8 +53,9 @@ def report(decisions: int) -> list[dict[str, Any]]:
 def simulated(loss: float, decisions: int, port: int) -> dict[str, Any]:
     """Simulate seven nodes of the protocol *rounds*, to compare them with real node processes.
 
-    `loss` is the share of messages lost. Returns the seconds that each decision took, and the mean
-    statements and kilobytes sent per node and decision.
+    `loss` is the share of messages lost. `port` only fills in the nodes' addresses; no socket is
+    opened. Returns the seconds that each decision took. Also returns how many statements and
+    kilobytes a node sent per decision, on average.
     """
     with tempfile.TemporaryDirectory() as place:
         homes = [Home(folder) for folder in folders(Path(place), NODES, port, rules=ROUNDS_RULES)]

@@ -71,9 +71,11 @@ def draw_density_matrices(count: int, seed: int) -> ComplexArray:
 
 
 def run_pass(cocycle: Cocycle, frames: IntArray, core: CountingCore) -> IntArray:
-    """Run the job that the gossip benchmark times: refine the agents' `frames` once on `core`.
+    """Run the job that the gossip benchmark times: all the sweeps that refine `frames` on `core`.
 
-    `cocycle` holds the mesh links, with the rotation measured on each.
+    `frames` has a quaternion for each agent, (n, 4), and the sweeps average them between
+    neighbours. `cocycle` holds the mesh links, with the rotation measured on each. Returns the new
+    frames.
     """
     return Gossip(core, traced=False).refine_frames(cocycle, frames)
 

@@ -1,4 +1,4 @@
-"""`tmesh measure start`: seconds until a Verilated core answers, with and without a build."""
+"""`tmesh measure start`: seconds until a Verilated core answers, on first use and once cached."""
 
 import os
 import subprocess
@@ -31,7 +31,11 @@ def seconds(config: str, cache: str) -> float:
 
 
 def report() -> list[dict[str, Any]]:
-    """Time the start of Verilated cores, with and without a build; print and return the rows."""
+    """Time the start of Verilated cores; print and return one row for each configuration.
+
+    A row has the seconds of the first start, which compiles the simulator, and of a later start,
+    which reuses it.
+    """
     print("| configuration | first time, s | once built, s |\n|---|--:|--:|")
     rows = []
     for config in CONFIGURATIONS:

@@ -41,10 +41,10 @@ KINDS = ("stubborn", "evidence", "deaf", "mute", "slow", "sacrifice")
 
 
 def cells() -> Iterator[Scenario]:
-    """Yield the scenarios to measure: every combination of mesh, initial majority and attack.
+    """Yield the scenarios to measure: each mesh and initial majority, with each attack or none.
 
-    The initial majority is the share of agents that prefer outcome 0. Further scenarios have audits
-    switched off.
+    The initial majority is the share of agents that prefer outcome 0. Each majority is also run
+    without audits on the random geometric mesh, with the attack ``stubborn`` and with no attack.
     """
     base = Scenario(channel=PROFILES["wifi"], seconds=SECONDS)
     for mesh in MESHES:
@@ -56,10 +56,10 @@ def cells() -> Iterator[Scenario]:
 
 
 def report(seeds: int) -> list[dict[str, Any]]:
-    """Measure swarms of 64 agents under attack, print a table of results, and return its rows.
+    """Measure how reliably and fast 64 agents decide under attack; print and return the table.
 
-    Some scenarios are also simulated message by message, and `seeds` is the number of such runs for
-    each.
+    Every scenario runs 50 times in the round model, which simulates no messages. Those on the
+    random geometric mesh also run `seeds` times message by message, over simulated Wi-Fi.
     """
     variants = list(cells())
     rows = list[Row]()

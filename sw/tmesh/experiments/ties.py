@@ -34,7 +34,7 @@ SWARMS = {
 
 
 def cells() -> Iterator[dict[str, Any]]:
-    """Yield the setups to measure: each swarm without attackers, and with attacks on the coin.
+    """Yield the setups to measure, each a swarm from `SWARMS` with an attack or with none.
 
     The attackers withhold or bias the shared coin that breaks ties.
     """

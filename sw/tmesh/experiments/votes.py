@@ -41,7 +41,8 @@ class CertificateCost(NamedTuple):
 class ChoiceCost(NamedTuple):
     """The cost of deciding one choice over a simulated radio, as medians over several seeds.
 
-    `bytes` and `signature_seconds` are per agent, and `seconds` is the duration of the decision.
+    `bytes` is the mean number of bytes that an agent sends. `signature_seconds` is an agent's mean
+    processor time to sign and verify. `seconds` is the simulated duration of the decision.
     """
 
     bytes: float
@@ -86,10 +87,10 @@ def measure_prices() -> list[Prices]:
 def measure_choice(
     agents: int, seeds: int, ed25519: Prices, bls: Prices | None = None
 ) -> ChoiceCost:
-    """Simulate a choice on an 802.11 radio with 8 % loss, and return its median costs.
+    """Simulate a choice on an 802.11 radio with 8 % loss, and return its cost in bytes and time.
 
-    `ed25519` and `bls` give the processor time per signature. If `bls` is given, the swarm uses
-    aggregate BLS votes.
+    Each figure is the median over `seeds` runs. `ed25519` and `bls` give the processor seconds to
+    sign and to verify in each scheme. If `bls` is given, the swarm uses aggregate BLS votes.
     """
     scenario = Scenario.model_validate(
         {
@@ -151,7 +152,7 @@ def _time_checks(swarms: list[tuple[bytes, list[bytes]]]) -> list[float]:
 
 
 def _time_fastest(series: Sequence[Sequence[Callable[[], object]]]) -> list[float]:
-    """Time several lists of calls, and return the fastest processor time in each list.
+    """Time each call once, and return the processor seconds of the fastest call in each list.
 
     The lists are interleaved, so that other load on the machine affects them equally.
     """

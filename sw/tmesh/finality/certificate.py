@@ -71,7 +71,10 @@ class Decision:
         labels: tuple[str, ...] = ("no", "yes"),
         number: int = 0,
     ) -> "Decision":
-        """Make a decision among agents 0 to `agents` − 1. `faults` defaults to ⌊(n − 1)/3⌋."""
+        """Create a `Decision` in which the agents 0 to `agents` − 1 all vote.
+
+        `faults` defaults to the most Byzantine agents that they can tolerate, ⌊(`agents` − 1)/3⌋.
+        """
         agents = integer("agents", agents, least=1, below=AGENTS + 1)
         faults = tolerated(agents) if faults is None else faults
         return cls(resource, (1 << agents) - 1, faults, labels, number)
@@ -343,11 +346,15 @@ class ValueCertificate(Certificate):
     It proves that a quorum signed the value `verdict` for `slot`. The signatures do not cover the
     list of agents that may vote, so check that list with `tmesh.node.members.Swarm.verify`.
 
-    If the value is a choice, `decision.labels` holds the winning label and any other labels that
-    the caller asked about. `outcome` is the winner's index among them. Only the winner is signed.
+    If the value is a choice, `decision.labels` lists the winning label, and possibly losing ones.
+    `outcome` is the winner's index in that list. Only the winner is signed.
 
-    The fields `late`, `stood`, `own_value` and `warnings` describe the local call that returned the
-    certificate. They are not part of its encoding.
+    The node that returns the certificate adds four fields, which are neither signed nor encoded:
+
+    - `late`: whether this robot's evidence came too late to be signed.
+    - `stood`: whether the node's last provisional result equals the final one; None if it had none.
+    - `own_value`: the result in this robot's own frame, or None if that is not available.
+    - `warnings`: messages for the user about the result.
     """
 
     verdict: Value
@@ -371,8 +378,8 @@ class ValueCertificate(Certificate):
     ) -> Self:
         """Build a certificate from a quorum's `signatures` of the fused value `verdict`.
 
-        If the value is a choice, the certificate's `outcome` is the index of the winning label in
-        its list of labels. That list is `decision.labels`, with the winner added if it is missing.
+        If the value is a choice, the certificate lists `decision.labels` and the winning label,
+        sorted by their UTF-8 bytes. Its `outcome` is the winner's index in that sorted list.
         """
         labels, outcome = _place_winner(decision.slot, verdict, decision.labels)
         labelled = dataclasses.replace(decision, labels=labels)
@@ -448,8 +455,8 @@ def _place_winner(slot: Slot, verdict: Value, labels: Iterable[str]) -> tuple[tu
     If the value is a choice, the labels are `labels` plus its winning label. Any other kind of
     value gives no labels and index 0.
 
-    A change of members is a special case. The certificate of its `slot` reads as an approval, so
-    the labels are "no" and "yes", and "yes" wins.
+    One kind of choice differs: a `slot` that is reserved for a change of members. Its certificate
+    approves that change, so the labels are always "no" and "yes", and "yes" wins.
     """
     if verdict.kind != "choice":
         return (), 0

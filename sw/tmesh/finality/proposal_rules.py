@@ -1,17 +1,17 @@
 """The voting rules of the protocol *sections*, which use Tendermint's locking rule.
 
 They modify the base class `Rules`. There, an agent that has committed attests the value of its
-latest lock as soon as an epoch begins (the rule *Keep*). A Byzantine agent can exploit that: it
-completes locks in private and reveals them late, so honest agents keep attesting different values.
+latest lock as soon as an epoch begins (the rule *Keep*). A Byzantine agent can exploit that. It
+withholds its attestation, so that only it sees a lock, and reveals the lock late. Honest agents
+then keep attesting different values.
 
-Here an agent attests only the value that its caller passes in the input `Collapsed`. In epoch 1,
-that is the result of the agent's own fusion. Each later epoch has one agent as its proposer, and
-the caller passes that agent's value. An honest proposer therefore brings all honest agents to one
-value.
+Here an agent attests only a value that is passed to the method `step`, in a `Collapsed` message. In
+epoch 1, that value is the result of the agent's own fusion. In each later epoch, one agent is the
+proposer and supplies the value. An honest proposer therefore brings all honest agents to one value.
 
-The safety argument of `Rules` still holds. An agent that committed to a value attests another value
-only after seeing a later lock of that other value. It therefore cannot help to form the first such
-lock.
+The rules remain safe. Suppose that a quorum has committed to a value v. A later lock of another
+value w needs an attestation from an honest member of that quorum. But that member attests w only if
+it has already seen such a lock. So the first such lock can never form.
 """
 
 from tmesh.finality.rules import Act, Reply, Rules, State
@@ -44,7 +44,7 @@ class ProposalRules(Rules):
         """Return `state` unchanged, to switch off the base class's automatic attestation.
 
         In the base class, an agent that has committed attests again as soon as an epoch begins.
-        Here it waits for its caller to pass a value.
+        Here it attests only when a value for that epoch is passed to the method `step`.
         """
         return state
 

@@ -8,13 +8,20 @@ The rules are safe: once a quorum commits to outcome v in epoch e, no other outc
 on. This holds while at most f of the n > 3f agents are Byzantine. Any two quorums of
 ⌊(n + f)/2⌋ + 1 agents then share an honest one.
 
-Proof: suppose that epoch e′ is the first from e on with a lock of another outcome, w. Some honest
-agent both committed to v in e and attested w in e′. If e′ = e, both outcomes were locked in e,
-although an honest agent attests only once in an epoch.
+The proof uses four rules that every honest agent follows:
 
-So e′ > e. An agent commits only in its current epoch, so this one committed before it attested w.
-It could then attest only v, or the outcome of a later lock. By the choice of e′, any such lock was
-for v too. So it attested v in e′, a contradiction.
+1. It attests at most once in an epoch. So an epoch has at most one lock.
+2. It votes only in its current epoch, and commits only to the outcome that is locked there.
+3. It never returns to an earlier epoch. If it sees a lock of a later epoch, it moves there.
+4. Once it has committed, it attests only the outcome of the latest lock that it knows.
+
+Suppose that epoch e′ is the first from e on with a lock of another outcome, w. The one lock of e is
+for v, so e′ > e. The first quorum to attest w in e′ shares an honest agent with the quorum that
+committed in e.
+
+That agent attested w after its commit, and before the lock of e′ existed. So the latest lock that
+it knew was from one of the epochs e to e′ − 1. All locks of those epochs are for v, so rule 4
+forbade it to attest w, a contradiction.
 """
 
 import dataclasses
@@ -117,8 +124,11 @@ class Start:
 class Begin:
     """Notice from the voting rules to their caller that a new `epoch` begins.
 
-    `outcomes` lists the outcomes with a lock that the agent may adopt. If there is exactly one, the
-    agent starts the epoch fully in favour of it. Otherwise it starts from its own evidence.
+    `outcomes` lists every outcome that the agent knows to have been locked. Once the agent has
+    committed, it lists only the outcome of the latest lock.
+
+    In *rounds*, the agent opens the epoch with opinions that fully favour the listed outcome, if
+    there is exactly one. Otherwise it opens with its own evidence.
     """
 
     epoch: int
@@ -141,17 +151,17 @@ class State:
     """One agent's voting state in one decision.
 
     - bound: the epoch and outcome of the agent's last commit.
-    - locks: the last lock of each outcome that the agent has seen, in the order of arrival.
-    - tallies: each known vote, with the bitmask of its signers.
+    - locks: for each outcome, the latest lock that the agent knows, in the order of arrival.
+    - tallies: pairs of a known vote and the bitmask of its signers.
     - timed: whether the current epoch's timer has started.
 
     The size of `tallies` is bounded, whatever Byzantine agents send:
 
-    - It covers the 2 `HORIZON` + 1 epochs around the current one.
-    - For each author and epoch, it keeps at most five votes: two commits and two attestations, plus
-      a third attestation if one has a quorum.
-    - Beyond those, it keeps two votes of each author: its last enter vote, and its attestation of
-      the latest lock.
+    - It covers the epochs that are at most `HORIZON` before or after the current one.
+    - For each author and epoch, it keeps at most two commits and two attestations. It keeps a third
+      attestation only if a quorum signed that same vote.
+    - It also keeps two votes of each author, whatever their epoch: its last enter vote, and its
+      attestation of the latest lock.
     """
 
     epoch: int = 1
@@ -204,9 +214,11 @@ class Rules:
         return quorum(self.agents.bit_count(), self.faults)
 
     def step(self, state: State, message: Message) -> tuple[State, tuple[Reply, ...]]:
-        """Apply one input to the voting state: received votes, the agent's outcome, or a timeout.
+        """Apply one input to the voting state, and return the new state and the replies.
 
-        Returns the new state, and the actions and notices for the caller, such as `Sign`.
+        The input `message` reports received votes, a timeout, or the outcome that the agent wants
+        to attest. A reply asks the caller to sign a vote or start a timer. It may also announce a
+        new epoch or the final outcome.
         """
         replies: list[Reply] = []
         if state.final is not None:
@@ -228,13 +240,17 @@ class Rules:
         return self._trimmed(self._follow(state, replies)), tuple(replies)
 
     def begin(self) -> tuple[State, tuple[Reply, ...]]:
-        """Return a new agent's voting state in epoch 1, and the caller's first actions."""
+        """Return a new agent's voting state in epoch 1, and requests and notices for the caller.
+
+        The first request asks the caller to sign the agent's vote to enter that epoch.
+        """
         return self.resume(())
 
     def resume(self, own: Iterable[Vote]) -> tuple[State, tuple[Reply, ...]]:
-        """Rebuild the voting state after a restart, from the votes that the agent had signed.
+        """Rebuild the voting state after a restart, from the votes `own` that the agent had signed.
 
-        Returns that state, and the actions and notices for the caller, as `step` does.
+        Returns that state and the replies. A reply asks the caller to sign a vote or start a timer.
+        It may also announce the current epoch or the final outcome.
         """
         votes = list(own)
         commits = [Lock(epoch, outcome) for act, epoch, outcome in votes if act == Act.COMMIT]
@@ -379,11 +395,14 @@ class Rules:
     def _count(self, state: State, vote: Vote, signers: int) -> State:
         """Return a voting state that also records the agents in `signers` as signers of `vote`.
 
-        If nothing new is recorded, `state` itself is returned.
+        If nothing new is recorded, `state` itself is returned. Three limits bound the memory:
 
-        To bound memory, outdated votes are ignored. So is a signer that has already cast this type
-        of vote for two other outcomes in the same epoch. Neither limit applies if the vote is the
-        first of its type and epoch to reach a quorum.
+        - A vote more than `HORIZON` epochs ahead of this agent counts only as an enter vote.
+        - An attestation or commit more than `HORIZON` epochs behind is ignored.
+        - A signer is ignored if it has cast this type of vote for two other outcomes in that epoch.
+
+        The limits do not apply if the old and new signers of `vote` together form a quorum. This
+        exception holds for only one outcome in each epoch and type of vote.
         """
         rivals = [
             voters
@@ -419,8 +438,8 @@ class Rules:
         """Drop the votes that are more than `HORIZON` epochs from the current one, to bound memory.
 
         Three kinds of vote are always kept: enter votes, the commits that made the decision final,
-        and the attestations of the latest lock. Other agents may have committed to an older lock,
-        and need to see those attestations before they may vote for another outcome.
+        and the attestations of the latest lock. An agent that committed earlier needs to see the
+        latest lock before it may attest another outcome.
         """
         last = max(state.locks, default=None)
         tallies = tuple(

@@ -3,16 +3,17 @@
 Memory is bounded: one Byzantine agent can make a voter store at most 167 votes. The voter keeps:
 
 - Attestations and commits within `HORIZON` epochs of its current epoch. Two of each are kept per
-  author and epoch, since two different ones already prove a lie. A third attestation is kept only
-  if it is part of a quorum.
-- Each author's latest enter vote. Any vote more than `HORIZON` epochs ahead is treated as an enter
+  author and epoch, since two different ones already prove a lie.
+- Each author's latest enter vote. A vote more than `HORIZON` epochs ahead is treated as an enter
   vote for its epoch.
 - The lock of the highest epoch.
 
-Dropping other votes does not block progress. A quorum of votes that arrives in one message is
-accepted for any epoch, unless another outcome has a quorum in that epoch. Agents therefore send all
-votes of an old lock in one message. An agent that is far behind jumps to the latest epoch that an
-honest agent has provably reached. Its neighbours then resend the votes that it dropped.
+There is one exception to these limits. A quorum of equal votes in one message is counted in any
+epoch, unless another outcome already has a quorum there. Agents therefore send all votes of an old
+lock in one message.
+
+The limits do not block progress. A lagging agent jumps to a later epoch once it sees a lock of that
+epoch, or more agents there than can be Byzantine. Its neighbours then resend the votes it dropped.
 """
 
 import dataclasses
@@ -74,8 +75,10 @@ def pack(votes: Signed) -> bytes:
     """Encode signed votes as CBOR for sending.
 
     `votes` maps each vote to its signatures by author. The encoding lists the votes in sorted
-    order, each with a bitmask of its authors and their signatures. Raises `InvalidInput` for votes
-    that `unpack` would refuse.
+    order, each with a bitmask of its authors and their signatures.
+
+    Raises `InvalidInput` if a vote has no signature, or if a vote, author or signature is
+    malformed. Also raises it if the encoding exceeds the size limit `BYTES`.
     """
     if not votes:
         return NO_VOTES
@@ -176,7 +179,7 @@ class Summary:
 
     @classmethod
     def decode(cls, data: bytes) -> "Summary":
-        """Parse the serialised form. Raises `InvalidInput` for any other bytes."""
+        """Parse a summary from CBOR. Raises `InvalidInput` for malformed or non-canonical bytes."""
         known = []
         for entry in array("summary", loaded(data, BYTES)):
             *vote, signers = array("summary", entry, 4)
@@ -190,8 +193,9 @@ class Summary:
 class Voter:
     """One agent's voting in one decision: it signs its votes, and verifies and counts the others'.
 
-    The voter appends messages to the list `replies`, and the caller must act on them. `Begin`
-    announces a new epoch, `Start` requests an epoch's timer, and `Final` announces the result.
+    The voter appends events to the list `replies`, and the caller must act on them. `Begin`
+    announces a new epoch, `Start` requests an epoch's timer, and `Final` announces the result. The
+    voter sends nothing itself: the caller gets the votes to send from `lacking`.
 
     The agent's signatures are written to `journal` before they can be sent. After a restart with
     the same journal, the agent has all its votes, and the lock that justified its last commit. Each
@@ -286,8 +290,10 @@ class Voter:
         )
 
     def collapsed(self, outcome: int) -> None:
-        """Attest the outcome that the agent's opinion settled on, if the rules allow it now.
+        """Attest `outcome` in the current epoch, because the agent's opinion has settled on it.
 
+        The call does nothing if the decision is final, or if the agent has already attested in this
+        epoch. An agent that has committed may attest only the outcome of the latest lock it knows.
         Raises `InvalidInput` for an outcome that this decision cannot have.
         """
         vote = self.decision.checked((Act.ATTEST, self.epoch, outcome))
@@ -344,13 +350,15 @@ class Voter:
     def lacking(self, summary: Summary, limit: int | None = None) -> Signed:
         """Select the vote signatures to send to a neighbour, whose `summary` lists those it has.
 
-        At most `limit` signatures are returned. A signature has priority if the neighbour does not
-        yet know that its signer has reached the vote's epoch. Next in priority is the vote's
-        nearness to this agent's epoch. Among the signatures of one vote, this agent's comes first.
+        Once the decision is final, the result is the certificate's signatures that the neighbour
+        lacks. Until then, it is up to `limit` missing signatures, chosen by these sort keys:
 
-        Two cases ignore `limit`. A lock from a much earlier epoch is sent whole, because the
-        neighbour would drop its votes if they arrived singly. Once the decision is final, the
-        result is all signatures of the certificate that the neighbour lacks.
+        1. Signers that the neighbour has not yet seen reach the vote's epoch come first.
+        2. Votes from epochs nearer to this agent's epoch come first.
+        3. Among the signatures of one vote, this agent's comes first.
+
+        A missing lock from a much earlier epoch is added whole, beyond `limit`. The neighbour would
+        drop its votes if they arrived singly.
         """
         if self.certificate is not None:
             return self._select_final_proof(self.certificate, summary)
@@ -379,9 +387,10 @@ class Voter:
         return missing
 
     def _select_final_proof(self, certificate: Certificate, summary: Summary) -> Signed:
-        """Return the signatures of a final certificate that a neighbour's `summary` lacks.
+        """Return only those signatures of the final `certificate` that a neighbour is missing.
 
-        The result is empty if the summary shows that the neighbour already has a quorum of commits.
+        `summary` lists the votes that the neighbour holds, with their signers. The result is empty
+        if the neighbour already has a quorum of commits.
         """
         agents, quorum = self.decision.agents, self.decision.quorum
         for known, signers in summary.known:
@@ -509,7 +518,10 @@ class _Draft:
         self.step(Heard(vote, bitmap(signed)))
 
     def store(self, vote: Vote, signed: dict[int, bytes]) -> None:
-        """Add a vote's verified signatures to this pending update, but skip the voting rules."""
+        """Add a vote's verified signatures to this pending update, without counting the vote.
+
+        Unlike `hear`, this triggers no reaction, such as a commit or a new epoch.
+        """
         self.signatures.setdefault(vote, {}).update(signed)
 
     def end(self, final: Certificate) -> None:

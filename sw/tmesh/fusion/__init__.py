@@ -7,8 +7,9 @@
     evidence ──encode_evidence──▶ report ─┘
 
 `collapse` computes in integers on a device, so agents with the same reports get the same bits and
-can vote on their digest. `fuse` does both steps in one process. This package knows no key and no
-network. docs/fusion.md specifies it, and `tmesh.fusion.kind` is the place to start reading.
+can vote on a digest of the result. `fuse` does both steps in one process. This package handles
+neither signatures nor networking. docs/fusion.md specifies it, and `tmesh.fusion.kind` is the place
+to start reading.
 """
 
 from tmesh.fusion.attitude import Attitude

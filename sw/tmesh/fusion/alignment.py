@@ -1,12 +1,15 @@
 """Computes each agent's rotation against a common frame, from rotations between neighbours.
 
-1. Restriction: keep the links whose two agents report the same rotation.
-2. Cohomology: the rotations around a cycle of links must compose to the identity. Estimate rough
-   frames, and prune the links that break this rule.
-3. Gossip: refine the frames by averaging along the kept links.
-4. Projection: keep exactly the links that fit the refined frames. Repeat step 3 if that changes
-   the set of kept links.
-5. Collapse: an agent gets a frame in the result only if its neighbours' estimates of it agree.
+1. Keep the links whose two agents report the same rotation.
+2. The rotations around a cycle of links must compose to the identity. Estimate rough frames, and
+   prune the links that break this rule.
+3. Refine the frames by gossip, which averages along the kept links.
+4. Keep exactly the links that fit the refined frames. Repeat step 3 if that changes the set of kept
+   links.
+5. Predict each agent's frame from each of its neighbours' frames. The agent gets a frame in the
+   result only if these predictions agree with each other.
+
+docs/fusion.md calls these steps restriction, cohomology, gossip, projection and collapse.
 """
 
 import dataclasses
@@ -100,12 +103,14 @@ def _restrict_links(
 def _grant_frames(
     cocycle: Cocycle, frames: IntArray, tolerance: int, core: CountingCore
 ) -> tuple[RotationTable, float]:
-    """Keep only those of the agents' `frames` that their neighbours agree about.
+    """Keep an agent's frame only if its neighbours' predictions of that frame agree.
 
-    `cocycle` holds the measured rotation on each link. With it, each neighbour's frame gives an
-    estimate of an agent's frame. The entropy of these estimates measures their spread, and must be
-    below a limit derived from `tolerance`. Returns the kept frames by agent number, and the agents'
-    mean entropy in nats.
+    `cocycle` holds the rotation measured on each link. A neighbour's entry in `frames` and the
+    link's rotation together give one prediction. The entropy of an agent's predictions measures
+    their spread, and must be below a limit derived from `tolerance`.
+
+    Only agents in the largest connected component are considered. Returns the kept frames by agent
+    number, and the mean entropy in nats over that whole component.
     """
     if not len(cocycle.pairs):
         return {}, 0.0

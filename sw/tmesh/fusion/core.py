@@ -51,7 +51,7 @@ class CountingCore:
     def join_qubits(self, a: IntArray, b: IntArray) -> IntArray:
         """Return the Kronecker products a ⊗ b, (..., 4, 4, 2), of qubits (..., 2, 2, 2).
 
-        The leading axes of `a` and `b` broadcast.
+        The last axis holds real and imaginary parts. The leading axes of `a` and `b` broadcast.
         """
         operands = fixed.block_diagonal(a, b)
         reply = self._run_command(Opcode.KRON, None, operands.reshape(-1, 4, 4, 2))
@@ -60,8 +60,9 @@ class CountingCore:
     def carry_rotations(self, a: IntArray, b: IntArray) -> IntArray:
         """Compose the rotations `a` and `b`, quaternions (m, 4), and return density matrices.
 
-        Each product q = a·b is returned as the matrix q qᵀ, in an array (m, 4, 4, 2). The core
-        computes it as U (b bᵀ) U†, where the matrix U multiplies a quaternion by a from the left.
+        Each product q = a·b is returned as the matrix q qᵀ. The array is (m, 4, 4, 2), with real
+        and imaginary parts in the last axis. The core computes q qᵀ as U (b bᵀ) U†, where the
+        matrix U multiplies a quaternion by `a` from the left.
         """
         left = quaternions.to_left_matrix(round_shift(a, quaternions.BITS - self.f))
         u, rho = states.to_complex(left), states.to_projectors(b, self.f)
@@ -78,7 +79,12 @@ class CountingCore:
         return quaternions.normalise(projectors[np.arange(len(projectors)), longest])
 
     def run_sweeps(self, qubits: IntArray, links: ColouredLinks, couplings: IntArray) -> IntArray:
-        """Return the agents' qubits after gossip; see `tmesh.Device.run_sweeps`."""
+        """Mix the `qubits` of neighbouring agents by gossip, and return the new qubits.
+
+        A sweep is one pass over all `links`. `couplings` has a row for each sweep: the cosine and
+        sine of an angle that sets how strongly it mixes. `tmesh.Device.run_sweeps` lists the shapes
+        and formats.
+        """
         self._count_commands(Opcode.EVOLVE, len(couplings) * len(links.pairs) * qubits.shape[1])
         return self._device.run_sweeps(qubits, links, couplings)
 
@@ -96,7 +102,10 @@ class CountingCore:
         return reply.y[:, :size, size - 1], reply.entropy
 
     def measure_entropies(self, mixtures: IntArray) -> IntArray:
-        """Return the entropies (m,) of density matrices (m, 4, 4, 2)."""
+        """Return the entropy, in nats, of each of m density matrices.
+
+        `mixtures` is (m, 4, 4, 2), with real and imaginary parts in the last axis.
+        """
         return self._run_command(Opcode.EIGENVALUES_4, None, mixtures).entropy
 
     def _run_command(self, opcode: Opcode, u: IntArray | None, x: IntArray) -> fixed.Reply:

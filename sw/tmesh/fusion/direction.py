@@ -23,7 +23,9 @@ class Direction:
     vector
         The direction as x, y and z. Any length but zero will do.
     tolerance_degrees
-        The angle by which honest reports may differ, from 0.01 to 180.
+        The largest angle between an honest report and the report at the centre of the majority,
+        from 0.01 to 180. Reports that lie farther out are pruned. Set it to about four times the
+        root mean square error of a measurement.
     frames
         The `Value` of an earlier decision on a common frame. Pass it if `vector` is in the agent's
         own coordinates, so that it can be rotated into the common frame.

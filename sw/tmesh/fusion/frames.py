@@ -1,6 +1,7 @@
-"""The kind *frames*: how each agent's body is turned against one common frame.
+"""The kind *frames*: each agent's rotation relative to one common coordinate frame.
 
-This module has the evidence and the formats; `tmesh.fusion.alignment` has the collapse.
+This module defines the evidence, and the byte encodings of reports and results. The fusion itself
+is in `tmesh.fusion.alignment`.
 """
 
 import dataclasses
@@ -35,7 +36,8 @@ class Frames:
     tolerance_degrees
         The angle by which two honest measurements of a link may differ, from 0.01 to 180.
     one_sided
-        Whether a link counts if only one end states it. One liar can then make a false link.
+        If True, a link counts even when only one of its two agents reports it. A single liar can
+        then invent a link. By default, both agents must report it.
 
     Raises
     ------
@@ -66,8 +68,8 @@ class FramesKind(Kind[Frames, RotationTable, Alignment]):
     """Fuses the rotations measured between neighbours into one rotation for each agent.
 
     That rotation relates the agent's frame to a common frame. Fusion prunes links that appear
-    false. The results of two agents are consistent if a path of unpruned links between honest
-    agents joins them.
+    false. Two agents get nearly the same common frame if a path of unpruned links between honest
+    agents joins them. The possible error grows with the length of that path.
     """
 
     name = "frames"

@@ -106,7 +106,7 @@ def _prepare_axes(frames: IntArray, f: int) -> IntArray:
 
     The qubits' Bloch vectors are the common frame's x, y and z axes, as the agent sees them.
     `frames` holds n quaternions, (n, 4). The result holds 2×2 complex density matrices with `f`
-    fraction bits, (n, 3, 2, 2, 2).
+    fraction bits, (n, 3, 2, 2, 2). Its last index selects the real or imaginary part.
     """
     # The length is ½: pure qubits would precess about each other instead of converging.
     return states.to_qubits(quaternions.rotate_vectors(frames[:, None], _UNIT_AXES // 2), f)

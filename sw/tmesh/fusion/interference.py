@@ -1,9 +1,9 @@
 """Fusion of reported directions or attitudes into their mean, after pruning outliers.
 
 Each report becomes the density matrix of a pure state, and these matrices are averaged. The
-average's dominant eigenvector is the reports' mean, and its entropy measures their disagreement.
-The report farthest from the mean is pruned until the entropy is low, or only a bare majority is
-left.
+average's dominant eigenvector is the reports' mean. The average's entropy measures how much the
+reports disagree. The report farthest from the mean is pruned until the entropy is low, or only a
+bare majority is left.
 
 Liars could drag the mean of all reports towards themselves. Pruning therefore starts from the
 tightest cluster of reports, not from all of them.
@@ -43,10 +43,10 @@ class FramesValue(Protocol):
 
 
 def check_frames(frames: object) -> FramesValue:
-    """Check the argument `frames` by which a user names an agreed common frame; return its value.
+    """Extract the agreed common frame from a user's argument, as a `Value` of the kind "frames".
 
-    The argument must be a `Value` of the kind "frames", or a certificate or a result of `fuse` that
-    holds such a value. Raises `InvalidInput` otherwise.
+    `frames` may be that `Value` itself, or a certificate or a result of `fuse` that holds it.
+    Raises `InvalidInput` for anything else.
     """
     frames = getattr(frames, "verdict", frames)  # a certificate, or the result of `fuse`
     if not isinstance(frames, FramesValue):
@@ -93,7 +93,11 @@ class PureStateKind(Kind[EvidenceT, Ray, Mean]):
 
     @abc.abstractmethod
     def to_closeness(self, angle: int) -> int:
-        """Convert an angle in hundredths of a degree to the score of `measure_closeness`."""
+        """Return the closeness of two directions or attitudes that lie `angle` apart.
+
+        `angle` is in hundredths of a degree. Closeness is an integer score that is higher for a
+        smaller angle. The result serves as a threshold for the scores from `measure_closeness`.
+        """
 
     @abc.abstractmethod
     def turn_units(self, rotation: IntArray, units: IntArray) -> IntArray:

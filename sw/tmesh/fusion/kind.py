@@ -1,6 +1,8 @@
 """The interface of a kind of question.
 
-A kind defines three types, and the way from each to the next::
+A kind, such as choice or point, defines how measurements become a result. A *reading* is one
+agent's evidence, decoded from its report. An *answer* is the fusion of all agents' readings. The
+kind's methods lead from each form to the next::
 
     evidence ──encode_report, read_report──▶ reading ──collapse──▶ answer ──to_result──▶ result
 
@@ -30,7 +32,11 @@ Link = tuple[int, int]
 
 @dataclasses.dataclass(frozen=True)
 class Report(Generic[ReadingT]):
-    """One agent's decoded report: its evidence, and the options that define its question."""
+    """One agent's decoded report: its evidence, and the settings for fusing it.
+
+    `options` encodes the settings that reports must share to be fused together, such as the number
+    of a point's coordinates.
+    """
 
     reading: ReadingT
     options: bytes = b""  #: reports of a kind answer the same question only if these are equal
@@ -41,9 +47,9 @@ class Report(Generic[ReadingT]):
 class Testimony(Generic[ReadingT]):
     """The input of one fusion: the decoded evidence of all agents that answer the same question.
 
-    Two reports answer the same question if they have the same kind, such as choice or point, and
-    the same options. If a slot's reports answer several questions, only the most common one is
-    fused.
+    Two reports answer the same question if they have the same kind, such as point, and the same
+    `options`. These are settings of the kind, such as the number of a point's coordinates. If a
+    slot's reports answer several questions, only the most common one is fused.
     """
 
     readings: Mapping[int, ReadingT]  #: by author, in ascending order; never empty

@@ -38,7 +38,12 @@ def describe_value(value: Value) -> dict[str, Any]:
 
 
 def describe_evidence(evidence: Evidence | None) -> dict[str, Any]:
-    """Convert evidence to the JSON object that `parse_evidence` reads. Raises `InvalidInput`."""
+    """Convert evidence to a JSON object, from which `parse_evidence` can rebuild it.
+
+    The key `evidence` holds the measurement, and other keys hold its kind and options. Anything but
+    None, a point, a direction, an attitude or frames counts as a choice. Raises `InvalidInput` if
+    that choice is invalid.
+    """
     match evidence:
         case None:
             return {"evidence": None}
@@ -70,10 +75,16 @@ def read_weights(choice: Choice | Mapping[str, float] | str) -> dict[str, float]
 
 
 def parse_evidence(fields: Mapping[str, Any]) -> Evidence | None:
-    """Build evidence from a JSON object. Raises `InvalidInput` if it does not fit its kind.
+    """Build evidence from the JSON object `fields`, in which only the key `evidence` is required.
 
-    The key `evidence` is required. `kind`, `tolerance_degrees`, `frames` and `one_sided` are
-    optional.
+    - evidence: the measurement. If it is null, the agent abstains, and the result is None.
+    - kind: the kind of the measurement, by default "choice".
+    - tolerance_degrees: the angular tolerance of a direction, an attitude or frames.
+    - frames: for a direction or an attitude, the verdict of a decision of frames, in hexadecimal.
+      It turns the measurement into the common frame.
+    - one_sided: for the kind "frames", whether a link counts if only one end reports it.
+
+    Raises `InvalidInput` if the kind is unknown, or if the keys do not give valid evidence of it.
     """
     kind = checks.choice("kind", fields.get("kind", "choice"), list(KINDS))
     data, tolerance = fields["evidence"], fields.get("tolerance_degrees", DEFAULT_TOLERANCE_DEGREES)
@@ -106,7 +117,11 @@ def _parse_frames(digits: Any) -> Value:
 
 
 def parse_rotation(data: object) -> Any:
-    """Return the SciPy rotation of a unit quaternion [w, x, y, z]. Raises `InvalidInput`."""
+    """Convert a unit quaternion [w, x, y, z] to a SciPy rotation.
+
+    Raises `InvalidInput` unless `data` is four finite numbers, whose Euclidean norm is within
+    `LENGTH_SLACK` of 1.
+    """
     from scipy.spatial.transform import Rotation
 
     quaternion = checks.reals("evidence", data)

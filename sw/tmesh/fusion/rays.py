@@ -1,8 +1,8 @@
 """Conversion of directions, rotations and tolerances between users' types and wire formats.
 
 On the wire, a direction or a rotation is a *ray*: a vector of 16-bit integers, scaled so that its
-largest component is ±32767 (`FULL_SCALE`). Its angular resolution is 0.003°. Unlike the length of a
-rounded unit vector, this scaling can be checked exactly.
+largest component is ±32767 (`FULL_SCALE`). Its angular resolution is 0.003°. A receiver can check
+this scaling exactly. It could not do so for unit vectors, because rounding changes their length.
 
 A direction has three components. A rotation is a quaternion with four, whose sign is chosen so that
 its first component of magnitude 32767 is positive.
@@ -44,7 +44,10 @@ def quantise_rotation(rotation: "Rotation") -> Ray:
 
 
 def to_rays(units: IntArray) -> list[Ray]:
-    """Quantise fixed-point unit vectors (m, 3) or quaternions (m, 4) to 16-bit wire vectors."""
+    """Quantise fixed-point unit vectors (m, 3) or quaternions (m, 4) for sending.
+
+    Each becomes a *ray*: a tuple of 16-bit integers, scaled so that the largest is ±32767.
+    """
     return [_fix_sign(tuple(row)) for row in quaternions.scale_largest(units, FULL_SCALE).tolist()]
 
 

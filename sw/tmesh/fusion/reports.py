@@ -29,8 +29,8 @@ def encode_evidence(evidence: Evidence | None, author: int) -> bytes:
     Raises
     ------
     InvalidInput
-        If the evidence is invalid. Evidence measured in the author's own frame is also refused if
-        its table of agreed `frames` lacks the author.
+        If the evidence is invalid. Also if it refers to an earlier decision on the agents'
+        coordinate frames (``evidence.frames``), and that decision gave `author` no frame.
     """
     author = checks.integer("author", author, 0, MAX_AGENTS - 1)
     if evidence is None:

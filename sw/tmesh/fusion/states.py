@@ -17,7 +17,7 @@ ENTROPY_FLOOR = 66
 
 
 def to_complex(real: IntArray) -> IntArray:
-    """Convert a real array (...) to a complex one (..., 2) of real and zero imaginary parts."""
+    """Make a real array complex: add a last axis that holds (value, 0) for each entry."""
     return np.stack([real, np.zeros_like(real)], axis=-1)
 
 
@@ -66,9 +66,10 @@ def to_rotations(kets: IntArray) -> IntArray:
 def compute_entropy_limit(tolerance: int, size: int, f: int) -> int:
     """Return the entropy, in Q(2, f), below which directions or attitudes count as agreeing.
 
-    Fusion averages these reports as `size`×`size` density matrices, and the average's entropy grows
-    with their scatter. The limit is the entropy of reports that lie evenly around their mean, at
-    half the angle `tolerance` from it. `tolerance` is in hundredths of a degree.
+    Fusion averages the measured directions or attitudes as `size`×`size` density matrices. The more
+    they scatter, the higher is the average's entropy. The limit is the entropy that results if each
+    deviates from the mean by `tolerance`/2, evenly to all sides. `tolerance` is an angle in
+    hundredths of a degree. The limit is at least `ENTROPY_FLOOR`.
     """
     # Each state has the weight sin²(tolerance/4) outside the dominant eigenvector, shared equally
     # among the other eigenvectors.

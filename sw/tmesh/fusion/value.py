@@ -71,15 +71,16 @@ class Value:
         return KINDS[self.kind].to_result(self.answer) if self.kind else None
 
     def in_frame(self, frames: "Value", agent: int) -> Any:
-        """Convert this direction (3,) or attitude from the common frame into an agent's frame.
+        """Return this fused direction or attitude in `agent`'s own coordinates.
 
-        `frames` is the value in which the swarm agreed on its frames. Returns None if this value is
-        inconclusive.
+        `frames` is the result of the earlier decision that fixed the swarm's common frame. Returns
+        a vector (3,) or a `Rotation`, or None if the fusion gave no result.
 
         Raises
         ------
         InvalidInput
-            If this value's evidence did not refer to `frames`, or `frames` lacks the agent.
+            If this value is not a direction or attitude that was fused in that common frame, or if
+            `frames` has no rotation for the agent.
         """
         common = check_frames(frames)
         frame = common.get_frame(agent)

@@ -91,9 +91,10 @@ class SectionRules(Settings):
 
     @model_serializer(mode="wrap")
     def _omit_unused(self, serialise: SerializerFunctionWrapHandler) -> dict[str, Any]:
-        """Serialise the rules without `aggregate` if it is off.
+        """Serialise the rules, leaving out the option `aggregate` (aggregate votes) if it is off.
 
-        A genesis from before that option existed thus keeps its bytes, and so its swarm id.
+        A genesis written before this option existed then serialises to the same bytes as before.
+        Its swarm id, the digest of those bytes, therefore does not change.
         """
         fields: dict[str, Any] = serialise(self)
         if not self.aggregate:

@@ -6,7 +6,8 @@ if the format represents the operands exactly. Products of two rounding errors a
 where a division amplifies them.
 
 The derivations follow `tmesh.golden.fixed`, which applies an operator U to two states a and b. It
-computes K = a ⊗ b, then T = U K, and finally divides by the weight p = Tr T U†.
+computes K = a ⊗ b and T = U K. The new states are the two partial traces of T U†, each divided by
+the weight p = Tr T U†.
 """
 
 import math

@@ -48,9 +48,10 @@ class EngineModel:
     def execute(self, packet: Words) -> Words:
         """Execute one command packet, and return its reply.
 
-        Both are uint32 arrays with one row for each word of the link, so a 128-bit link has four
-        columns. A bad command gets a reply with an error status. Raises `InvalidInput` for an array
-        of another type or shape.
+        Both are uint32 arrays with one row for each word of the packet. A word is as wide as the
+        link to the host, and is split into 32-bit columns: four for a 128-bit link. A bad command
+        gets a reply with an error status. Raises `InvalidInput` for an array of another type or
+        shape.
         """
         parts = self.config.link // packets.INTEGER
         if packet.dtype != np.uint32 or packet.ndim != 2 or packet.shape[1] != parts:

@@ -70,6 +70,10 @@ def terms(values: IntArray, f: int) -> IntArray:
 
 
 def entropy(values: IntArray, f: int) -> IntArray:
-    """Return the entropy (...,) in nats, in Q(2, f), of eigenvalues (..., n) with n ≤ 4."""
+    """Return the entropy (...,) of the eigenvalues `values` (..., n), with n ≤ 4.
+
+    The eigenvalues are integers with ``CordicFormat(f).fraction`` fraction bits. The result is in
+    nats, as integers with `f` fraction bits.
+    """
     total = np.sum(terms(values, f), axis=-1)
     return np.asarray(round_shift(total, SUM_FRACTION - f), dtype=np.int64)

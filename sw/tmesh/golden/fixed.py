@@ -5,13 +5,14 @@ matrix is (..., 2, 2, 2), a 4×4 one (..., 4, 4, 2). The format Q(i, f) has i in
 the sign, and f fraction bits.
 
 The main operation applies a 4×4 operator U to two qubit states a and b. It computes Y = U(a⊗b)U†,
-takes both partial traces Tr_i, and divides them by the weight p = Tr Y. Before the division,
-numerators and p are shifted left by s bits. The table shows where values are rounded:
+takes both partial traces Tr_i, and divides them by the weight p = Tr Y. The numerators of this
+division are the Bloch components of each Tr_i. First, the numerators and p are scaled by the power
+of two, 2^s, that brings p into [½, 1). The table shows where values are rounded:
 
 ===========  =====================  =======================================  ==================
 value        format                 rounded                                  overflow
 ===========  =====================  =======================================  ==================
-U, a, b      Q(2, f)                by the host, to the grid                 refused by the host
+U, a, b      Q(2, f)                by the host, to f fraction bits          refused by the host
 K = a ⊗ b    Q(1, f+1)              once, from the full product              clips, flagged
 T = U K      Q(1, f+1)              once, from the full 4-term sum           clips, flagged
 Y = T U†     2f+1 fraction bits     never (full width)                       cannot
@@ -21,8 +22,8 @@ numerators   Q(1, f+1), scaled      once, after scaling by 2^s (½ ≤ 2^s p)   
 results      Q(2, f)                once, from the full product              cannot
 ===========  =====================  =======================================  ==================
 
-The numerators are a result's Bloch components before the division by p. A density matrix holds half
-of each Bloch component, so it gets half of their error.
+A result is a density matrix, whose entries hold half of each Bloch component. A component's
+rounding error is therefore halved in the result.
 """
 
 import dataclasses
@@ -43,10 +44,12 @@ SLACK = 64
 
 @dataclasses.dataclass(frozen=True)
 class Normalised:
-    """Density matrices after division by their common trace; the result of `normalise`.
+    """The result of `normalise`: groups of 2×2 density matrices, each divided by its trace.
 
-    `states` (..., states, 2, 2, 2) is in Q(2, f), and `weight` is the trace. `saturated` flags an
-    overflow, and `vanished` a trace too small to divide by.
+    `states` has the shape (..., k, 2, 2, 2): k matrices per group, with real and imaginary parts on
+    the last axis. It is in Q(2, f). The other fields have one entry per group. `weight` is the
+    trace that each of its matrices had before the division. `saturated` flags an overflow, and
+    `vanished` a trace too small to divide by.
     """
 
     states: IntArray
@@ -56,7 +59,7 @@ class Normalised:
 
 
 def identity(n: int, f: int) -> IntArray:
-    """Return the n×n identity matrix (n, n, 2) in Q(2, f)."""
+    """Return the n×n identity in Q(2, f), as (n, n, 2) with real and imaginary parts last."""
     eye = np.zeros((n, n, 2), dtype=np.int64)
     eye[..., 0] = np.eye(n, dtype=np.int64) << f
     return eye
@@ -71,21 +74,22 @@ def complex_multiply(a: IntArray, b: IntArray, conjugate: bool = False) -> IntAr
 
 
 def dagger(x: IntArray) -> IntArray:
-    """Return the conjugate transpose of matrices (..., n, n, 2)."""
+    """Conjugate and transpose matrices (..., n, n, 2), with real and imaginary parts last."""
     return np.asarray(np.swapaxes(x, -2, -3) * np.array([1, -1]))
 
 
 def matmul(a: IntArray, b: IntArray) -> IntArray:
-    """Multiply complex integer matrices (..., n, n, 2) exactly, without rounding."""
+    """Multiply integer matrices (..., n, n, 2), with real and imaginary parts last, exactly."""
     re = a[..., 0] @ b[..., 0] - a[..., 1] @ b[..., 1]
     im = a[..., 0] @ b[..., 1] + a[..., 1] @ b[..., 0]
     return np.stack([re, im], axis=-1)
 
 
 def kron(a: IntArray, b: IntArray, f: int, fine: bool) -> tuple[IntArray, BoolArray]:
-    """Return a ⊗ b of matrices (..., 2, 2, 2), and an overflow flag for each product.
+    """Return the Kronecker products a ⊗ b of 2×2 matrices, and an overflow flag for each.
 
-    The product is rounded to Q(2, f), or to Q(1, f+1) if `fine` is set.
+    `a` and `b` are (..., 2, 2, 2) in Q(2, f), with real and imaginary parts on the last axis. The
+    product is rounded to Q(2, f), or to Q(1, f+1) if `fine` is set.
     """
     full = complex_multiply(a[..., :, None, :, None, :], b[..., None, :, None, :, :])
     full = full.reshape(*full.shape[:-5], 4, 4, 2)
@@ -100,8 +104,8 @@ def operator_mac(
     """Multiply three 4×4 matrices to Y = L X R†; return Y unrounded, and its overflow flags.
 
     L = `left` and R = `right` are in Q(2, f), and X = `x` is in any format of f + 2 bits. All have
-    the shape (..., 4, 4, 2). The intermediate product L X is rounded to the format of X, and may
-    overflow.
+    the shape (..., 4, 4, 2), with real and imaginary parts on the last axis. The intermediate
+    product L X is rounded to the format of X, and may overflow. Y has f more fraction bits than X.
 
     With `hermitian`, Y is made Hermitian by mirroring its upper triangle and keeping the real part
     of its diagonal. Use this if L = R and X is Hermitian.
@@ -116,7 +120,10 @@ def operator_mac(
 
 
 def partial_trace(x: IntArray, keep: int) -> IntArray:
-    """Reduce matrices (..., 4, 4, 2) to qubit `keep` (0 or 1), without rounding."""
+    """Reduce two-qubit matrices to the 2×2 matrices of qubit `keep` (0 or 1), without rounding.
+
+    `x` is (..., 4, 4, 2), with real and imaginary parts on the last axis.
+    """
     tensor = x.reshape(*x.shape[:-3], 2, 2, 2, 2, 2)
     if keep == 0:
         return tensor[..., :, 0, :, 0, :] + tensor[..., :, 1, :, 1, :]
@@ -134,9 +141,11 @@ def reciprocal(p: IntArray, f: int) -> IntArray:
 def normalise(y: IntArray, f: int) -> Normalised:
     """Divide groups of Hermitian 2×2 matrices by their trace, to get density matrices in Q(2, f).
 
-    `y` is (..., states, 2, 2, 2) with 2f + 1 fraction bits, and the states of a group have the same
-    trace. A trace below 2⁻⁸ sets the result's flag `vanished`, and gives maximally mixed states. A
-    trace of 2 or more sets `saturated`.
+    `y` is (..., k, 2, 2, 2): k matrices per group, with real and imaginary parts on the last axis.
+    It has 2f + 1 fraction bits. All matrices of a group must have the same trace.
+
+    A trace below 2⁻⁸ sets the result's flag `vanished`, and gives maximally mixed states. A trace
+    of 2 or more sets `saturated`.
     """
     full = 2 * f + 2
     p = y[..., 0, 0, 0, 0] + y[..., 0, 1, 1, 0]
@@ -165,9 +174,11 @@ def normalise(y: IntArray, f: int) -> Normalised:
 def evolve(u: IntArray, a: IntArray, b: IntArray, f: int) -> Normalised:
     """Apply the 4×4 operator U = `u` to the qubit states `a` and `b`, as the core does.
 
-    `u` is (..., 4, 4, 2), and `a` and `b` are (..., 2, 2, 2), all in Q(2, f). The result's `weight`
-    is the trace of U(a⊗b)U†. Its `states` are the two partial traces divided by that weight,
-    stacked on axis -4.
+    `u` is (..., 4, 4, 2), and `a` and `b` are (..., 2, 2, 2). All are in Q(2, f), with real and
+    imaginary parts on the last axis.
+
+    The result's `weight` is the trace of U(a⊗b)U†. Its `states` are the two partial traces divided
+    by that weight: the new a and b, stacked as (..., 2, 2, 2, 2).
     """
     k, k_flag = kron(a, b, f, fine=True)
     y, t_flag = operator_mac(u, k, u, f, hermitian=True)
@@ -202,10 +213,11 @@ def round_joint(y: IntArray, f: int) -> tuple[IntArray, BoolArray]:
 class Reply:
     """The core's answer to a batch of matrix operations; fields that are not computed are zero.
 
-    `y` (..., 4, 4, 2) is the 4×4 result, or holds two 2×2 states as its diagonal blocks. `values`
-    (..., 4) are the eigenvalues. The other fields have one entry for each operation. `weight` is
-    the trace before normalising. `saturated` flags an overflow, and `vanished` a trace too small to
-    divide by.
+    `y` is (..., 4, 4, 2), with real and imaginary parts on the last axis. It is the 4×4 result, or
+    holds two 2×2 states as its diagonal blocks. `values` (..., 4) are the input's eigenvalues.
+
+    The other fields have one entry for each operation. `weight` is the result's trace before it was
+    normalised. `saturated` flags an overflow, and `vanished` a trace too small to divide by.
     """
 
     y: IntArray
@@ -217,7 +229,10 @@ class Reply:
 
 
 def block_diagonal(a: IntArray, b: IntArray) -> IntArray:
-    """Return matrices (..., 4, 4, 2) with `a` and `b` (..., 2, 2, 2) as their diagonal blocks."""
+    """Return 4×4 matrices with the 2×2 matrices `a` and `b` as their diagonal blocks.
+
+    `a` and `b` are (..., 2, 2, 2), with real and imaginary parts on the last axis.
+    """
     a, b = np.broadcast_arrays(a, b)
     x = np.zeros((*a.shape[:-3], 4, 4, 2), dtype=np.int64)
     x[..., :2, :2, :] = a
@@ -226,11 +241,13 @@ def block_diagonal(a: IntArray, b: IntArray) -> IntArray:
 
 
 def execute(opcode: Opcode, u: IntArray, x: IntArray, f: int, arithmetic: int = 1) -> Reply:
-    """Execute one matrix operation of the core on a batch of operands (..., 4, 4, 2).
+    """Execute one matrix operation of the core on a batch; return the results and their flags.
 
-    `u` is the operator, and `x` the matrix to work on. An operation on two qubit states finds them
-    in the two diagonal 2×2 blocks of `x`. `arithmetic` is the version of the eigensolver. Raises
-    ``ValueError`` for operands that are not integers of Q(2, f).
+    `u` is the operator, and `x` the matrix to work on. Both are (..., 4, 4, 2), with real and
+    imaginary parts on the last axis. An operation on two qubit states finds them in the two
+    diagonal 2×2 blocks of `x`. `arithmetic` is the version of the eigensolver.
+
+    Raises ``ValueError`` for operands that are not integers of Q(2, f).
     """
     u, x = _check_operand("u", u, f), _check_operand("x", x, f)
     a, b = x[..., :2, :2, :], x[..., 2:, 2:, :]

@@ -7,13 +7,14 @@ table, r, a and b are Bloch vectors, and ρ is the density matrix of r.
 operation                          numerator / denominator
 =================================  =======================
 mean of a vector and k others      Σ r / (k + 1)
-swap test                          2 (a + b) / (3 + a·b)
+a swap test that succeeds          2 (a + b) / (3 + a·b)
 any operator U with ‖U‖ ≤ 1        C_i(a, b) / C_0(a, b)
 a step of purifying, ρ²/Tr ρ²      2 r / (1 + |r|²)
 =================================  =======================
 
-Applying U to the states a and b gives the matrix U(a⊗b)U†. C_0 is its trace, and C_i is component i
-of the new Bloch vector before the division. Both are bilinear in a and b, see `tmesh.golden.pauli`.
+Each quotient is a new Bloch vector. Applying U to the states a and b gives the two-qubit matrix
+U(a⊗b)U†. C_0 is its trace, and C_i is component i of the first qubit's new Bloch vector before the
+division. Both are bilinear in a and b, see `tmesh.golden.pauli`.
 
 Rounding can leave a vector longer than 1. If the excess is e LSB, and e ≥ ½, a last step multiplies
 the vector by 1 − e·2⁻ᶠ.
@@ -110,19 +111,20 @@ def least_weight(f: int) -> int:
 
 
 def weight(fraction: Fraction, f: int) -> IntArray:
-    """Return the traces by which m states must be divided after an operator, (m,) in Q(2, f).
+    """Round the denominators of `fraction` to Q(2, f), and return them as weights (m,).
 
     An operator U turns two states a and b into U(a⊗b)U†, whose trace is called the *weight*.
-    `fraction` comes from the function `weigh`, and holds these traces unrounded as its
-    denominators.
+    `fraction` must come from `weigh`, which puts these traces into the denominators. A weight
+    beyond the range of Q(2, f) is clipped.
     """
     return saturate(round_shift(fraction.denominator, f + 1), f + 2)[0]
 
 
 def visibility(fraction: Fraction, f: int) -> IntArray:
-    """Return the probability that a swap test of two states succeeds, (m,) in Q(2, f).
+    """Return the probability that a swap test succeeds, for m pairs of states, (m,) in Q(2, f).
 
-    `fraction` is the result of the function `interfere` for m pairs of states.
+    For Bloch vectors a and b, the probability is (3 + a·b)/4. `fraction` holds the states after the
+    test, as `interfere` returns them, and its denominators are 3 + a·b.
     """
     return round_shift(fraction.denominator, f + 2)
 
@@ -149,10 +151,10 @@ def _fraction(numerator: IntArray, denominator: IntArray) -> Fraction:
 
 
 def longest(f: int) -> int:
-    """Return the most, in LSB, by which the core shortens a Bloch vector that is longer than 1.
+    """Return the limit, in LSB, on the correction of a Bloch vector that is longer than 1.
 
-    The limit is a quarter of the unit length. Such an excess comes from rounding errors, which grow
-    when the core divides by a trace as small as 2⁻⁸.
+    Rounding errors can make a vector too long, and dividing by a trace as small as 2⁻⁸ magnifies
+    them. The core then shortens the vector, but by at most a quarter of its length.
     """
     return 1 << (f - 2)
 
@@ -205,8 +207,8 @@ def square_root(n: IntArray) -> IntArray:
 def _eigenvalues(length: IntArray, f: int) -> IntArray:
     """Return the eigenvalues (m, 2) of qubit states, given the lengths of their Bloch vectors.
 
-    A length L gives ½(1 − L) and ½(1 + L). The result is in fixed point with
-    ``CordicFormat(f).fraction`` fraction bits, and `length` must have one fraction bit fewer.
+    A length L gives ½(1 − L) and ½(1 + L). `length` has f + 5 fraction bits. The result has f + 6,
+    like the coordinates of the core's CORDIC.
     """
     half = 1 << (CordicFormat(f).fraction - 1)
     return np.stack([half - length, half + length], axis=1)

@@ -11,9 +11,10 @@ tiny pivot can need a large rotation, which refills entries that the sweep has a
 sweeps therefore skip pairs with small pivots (`SPARED`).
 
 To negate a number x, the solver takes its bitwise complement ~x, which needs no carry chain in
-hardware. That is off by one internal unit, far below an LSB of the result.
+hardware. That errs by only 1/64 LSB of Q(2, f), because the solver keeps six extra fraction bits.
 
-This is version 1 of the arithmetic. `tmesh.golden.real_jacobi` has version 2, and `eigh` runs both.
+This method is version 1 of the solver, and `tmesh.golden.real_jacobi` has version 2. The caller of
+`eigh` chooses one of them.
 """
 
 import dataclasses
@@ -75,12 +76,14 @@ def spared_bits(n: int, fmt: CordicFormat) -> list[tuple[int, int]]:
 
 @dataclasses.dataclass(frozen=True)
 class Spectrum:
-    """Eigenvalues and eigenvectors from `eigh`, with ``CordicFormat(f).fraction`` fraction bits.
+    """Eigenvalues and eigenvectors from `eigh`, with six more fraction bits than its input.
 
     `values` (..., n) are the ascending eigenvalues. `vectors` (..., n, n, 2) has the eigenvectors
-    in its columns, or is None. `saturated` flags each matrix for which an intermediate value
-    exceeded ±3; the results for such a matrix are zero. Version 1 of the solver checks only
-    diagonal entries against that limit, and version 2 checks every operand.
+    in its columns, with real and imaginary parts on the last axis. It is None unless requested.
+
+    `saturated` flags each matrix for which an intermediate value exceeded ±3; the results for such
+    a matrix are zero. Version 1 of the solver checks only diagonal entries against that limit, and
+    version 2 checks every operand.
     """
 
     values: IntArray
@@ -91,11 +94,15 @@ class Spectrum:
 def eigh(
     x: IntArray, f: int, *, vectors: bool, steps: int | None = None, arithmetic: int = 1
 ) -> Spectrum:
-    """Diagonalise Hermitian matrices (..., n, n, 2) in Q(2, f), for n = 2, 4 or 8.
+    """Compute the eigenvalues of Hermitian n×n matrices, and with `vectors` their eigenvectors.
 
-    Only the upper triangle is read. The results are not rounded: see `to_format`. `steps` overrides
-    the number of Jacobi steps. `arithmetic` is the solver's version; version 2 takes no 8×8
-    matrices. Raises `InvalidInput` for another shape, or numbers outside the format.
+    `x` (..., n, n, 2) is in Q(2, f), with real and imaginary parts on the last axis. Only the upper
+    triangle is read. The results have f + 6 fraction bits; `to_format` rounds them to Q(2, f).
+
+    `steps` overrides the number of Jacobi steps. `arithmetic` is the solver's version. Version 1
+    takes n = 2, 4 or 8, and version 2 takes n = 2 or 4.
+
+    Raises `InvalidInput` if `x` has another shape, or numbers outside Q(2, f).
     """
     fmt, vectors = CordicFormat(f), checks.flag("vectors", vectors)
     x = Q(2, fmt.f).fitting("x", x, " (..., n, n, 2)")
@@ -193,9 +200,10 @@ def _solve_pairs(
     """Start a Jacobi step: diagonalise each 2×2 block on the diagonal of `matrix`, in place.
 
     Returns two arrays with one fixed-point angle for each block, in units of π. The first holds the
-    phase of the block's off-diagonal entry, and the second twice the block's rotation angle. If
-    `spared` is given, a block is not rotated if that entry's magnitude is below 2^`spared` LSB of
-    the format `fmt`.
+    phase of the block's off-diagonal entry. The second holds the block's rotation angle, doubled.
+
+    A block is not rotated if its off-diagonal entry, in the raw integers of `matrix`, has a
+    magnitude below 2^`spared`. With `spared` None, every block is rotated.
     """
     re, im = matrix[..., 0], matrix[..., 1]
     p = np.arange(0, re.shape[-1], 2)
@@ -219,9 +227,9 @@ def _turn_block(
 ) -> None:
     """Apply a Jacobi step's rotations to one off-diagonal 2×2 block of `matrix`, in place.
 
-    The block has the rows 2j, 2j + 1 and the columns 2k, 2k + 1. Its rows get phase shift j and
-    plane rotation j, and its columns get those of index k. `phases` holds the phase shifts, and
-    `turns` twice the rotation angles, both in fixed point and in units of π.
+    The step gives each pair of indices (2i, 2i + 1) a phase shift and a plane rotation. Entry i of
+    `phases` is that shift, and entry i of `turns` is the rotation's angle, doubled. Both are in
+    fixed point, in units of π. The block lies in the rows of pair `j` and the columns of pair `k`.
     """
     a, b, c, d = (matrix[..., 2 * j + row, 2 * k + col, :] for row in (0, 1) for col in (0, 1))
     phi_j, phi_k = phases[..., j], phases[..., k]
@@ -246,7 +254,8 @@ def _turn_columns(basis: IntArray, phases: IntArray, turns: IntArray, fmt: Cordi
 def _permute_indices(matrix: IntArray, places: IntArray) -> IntArray:
     """Permute rows and columns of Hermitian matrices, of which only the upper triangle is valid.
 
-    An entry needed from below the diagonal is taken as the conjugate of its mirror image.
+    Row and column i of the result come from row and column ``places[i]`` of `matrix`. An entry
+    needed from below the diagonal is taken as the conjugate of its mirror image.
     """
     rows, columns = places[:, None], places[None, :]
     permuted = matrix[..., np.minimum(rows, columns), np.maximum(rows, columns), :]

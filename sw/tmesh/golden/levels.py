@@ -19,12 +19,13 @@ CHUNK = 8192
 
 
 def levels(members: IntArray, both: bool, agents: int) -> IntArray:
-    """Assign each gossip event to the earliest batch, or level, in which it can run; return (m,).
+    """Return each gossip event's level: the earliest batch in which it can run, counted from 0.
 
-    Row i of `members` (m, n) lists the agents whose states event i reads, with −1 for none. The
-    event writes the first agent, and with `both` the second too. Running the levels in order gives
-    the same result as running the events one by one. Raises `InvalidInput` for an agent number that
-    is not below `agents`.
+    `members` has one row for each event. The row lists the agents whose states the event reads,
+    padded with −1. The event overwrites the first agent's state, and with `both` the second's too.
+    Running the batches in order gives the same result as running the events one by one.
+
+    Raises `InvalidInput` for an agent number that is not below `agents`.
     """
     agents = checks.integer("agents", agents, least=0)
     return _levels(_check_events("members", members, both, agents), both, agents)
@@ -55,9 +56,10 @@ def _levels(members: IntArray, both: bool, agents: int) -> IntArray:
 def in_levels(members: IntArray, both: bool, agents: int) -> Iterator[tuple[IntArray, IntArray]]:
     """Split gossip events into batches that can each run at once, and yield them in order.
 
-    Each row of `members` (m, n) lists the agents of one event. It writes the first agent, and with
-    `both` the second too. A batch has at most `CHUNK` events, and is yielded as their indices and
-    their rows.
+    `members` has one row for each event. The row lists the agents whose states the event reads,
+    padded with −1. The event overwrites the first agent's state, and with `both` the second's too.
+
+    A batch has at most `CHUNK` events, and is yielded as their indices and their rows.
     """
     level = levels(members, both, agents)
     order = np.argsort(level, kind="stable")
@@ -71,10 +73,11 @@ def in_levels(members: IntArray, both: bool, agents: int) -> Iterator[tuple[IntA
 
 
 def _check_events(name: str, value: IntArray, both: bool, agents: int) -> IntArray:
-    """Validate `value` (m, n) as the agent numbers of m gossip events, and return it as an array.
+    """Validate `value` as a table of gossip events, one in each row, and return it as an array.
 
-    An event writes the first agent of its row, and with `both` the second too. These must be valid
-    numbers below `agents`. The other entries may also be −1, for no agent.
+    A row lists the agents whose states the event reads, as numbers below `agents`. An entry of −1
+    means no agent. The event overwrites the first agent's state, and with `both` the second's too,
+    so those entries must not be −1.
     """
     members = checks.integers(name, value, " (m, n)")
     written = 1 + both

@@ -6,25 +6,26 @@ agent's new vector is a real bilinear form of r and t::
 
     own'_i = Σ_jk C_ijk r_j t_k,   C_ijk = ¼ Tr[(σ_i⊗I) U (σ_j⊗σ_k) U†]
 
-The partner's new vector has the same form, with own and other exchanged. For a unitary U, a new
-vector takes 45 multiplications: 36 for the sums M over t, and 9 for those over r. The table shows
-where values are rounded, for the core's format Q(2, f):
+The partner's new vector has the same form, with own and other exchanged. The core first sums over
+k, which gives a matrix M, and then over j. For a unitary U, these two steps take 36 and 9
+multiplications. The table shows where values are rounded, for the core's format Q(2, f):
 
 ===========================  ================  ===============================  ================
 value                        format            rounded                          overflow
 ===========================  ================  ===============================  ================
-C, own, other                Q(2, f)           by the host, to the grid         refused there
+C, own, other                Q(2, f)           by the host                      host refuses
 M_ij = Σ_k C_ijk t_k, j ≥ 1  Q(1, f+1)         once, from the full sum          clips, flagged
 M_i0                         2f fraction bits  never (full width)               cannot
 own'_i = M_i0 + Σ_j M_ij r_j Q(2, f)           once, from the full sum          clips, flagged
-renormalised own'            Q(2, f)           the correction, to the grid      cannot
+renormalised own'            Q(2, f)           once, the amount subtracted      cannot
 ===========================  ================  ===============================  ================
 
-Rounding can leave a vector longer than 1. If the excess is e ≥ ½ LSB, the vector is scaled by
-1 − e·2⁻ᶠ, with e rounded and at most 15. That limit covers all roundings above, and so small a
-factor needs no multiplier.
+Rounding can leave a vector longer than 1. Renormalising subtracts e·2⁻ᶠ times the vector, where e
+is the excess length in LSB, rounded and capped at 15. The roundings in the table cannot add more
+than that. Since e has only four bits, the hardware needs no multiplier for this product.
 
-The integers are held in float64, which is exact below 2⁵³ and which NumPy multiplies much faster.
+The integers are held in float64, which is exact below 2⁵³. NumPy multiplies float64 matrices much
+faster than integer ones.
 """
 
 from typing import TypeVar
@@ -84,9 +85,11 @@ def weights(u: ComplexArray) -> FloatArray:
 def rows(u: ComplexArray) -> FloatArray:
     """Convert an operator (4, 4) to the coefficients (8, 16) that the engine stores.
 
-    Each row is a flattened 4×4 bilinear form of two agents' Bloch vectors. Rows 0 to 2 give the
-    first agent's new x, y and z, and rows 3 to 5 the second's. Rows 6 and 7 give the trace by which
-    the first and the second result are divided.
+    The operator updates two agents' Bloch vectors. Write r for (1, x, y, z) of one agent, and t for
+    the same of its partner. Each row is a flattened 4×4 matrix C, which gives one number, rᵀ C t.
+
+    Rows 0 to 2 give the first agent's new x, y and z, and rows 3 to 5 the second's. Rows 6 and 7
+    give the trace by which the first and the second result are divided.
     """
     return np.concatenate([transfer(u).reshape(6, 16), weights(u).reshape(2, 16)])
 
@@ -94,9 +97,10 @@ def rows(u: ComplexArray) -> FloatArray:
 def forms(rows: npt.NDArray[_Number]) -> npt.NDArray[_Number]:
     """Regroup by agent the coefficients (8, 16) that the engine stores for a two-agent operator.
 
-    The result (2, 4, 4, 4) has four 4×4 matrices for each of the two agents. Each matrix is a
-    bilinear form, which maps both agents' old Bloch vectors to one number. The first three give the
-    agent's new x, y and z, and the fourth gives the trace by which these are divided.
+    The result (2, 4, 4, 4) has four 4×4 matrices C for each of the two agents. Write r for
+    (1, x, y, z) of that agent's old Bloch vector, and t for the same of its partner's. For the
+    first three matrices, rᵀ C t is the agent's new x, y and z. For the fourth, it is the trace by
+    which these are divided.
     """
     split = rows.reshape(8, 4, 4)
     return np.stack([split[[0, 1, 2, 6]], split[[3, 4, 5, 7]]])
@@ -107,9 +111,11 @@ def evolve(
 ) -> tuple[FloatArray, BoolArray]:
     """Combine the Bloch vectors `own` and `other` (3, m) under a unitary, as a lane does.
 
-    `c` (3, 4, 4) describes the unitary by one bilinear form for each of x, y and z, from
-    `transfer`. Returns the new `own` (3, m) and its saturation flags (m,). All numbers are integers
-    of Q(2, f), held in float64.
+    `c` (3, 4, 4) has the unitary's coefficients for one agent; see the function `transfer`. With
+    r = (1, own) and t = (1, other), component i of the new vector is rᵀ c[i] t.
+
+    Returns the new `own` (3, m) and its saturation flags (m,). All numbers are integers of Q(2, f),
+    held in float64.
     """
     moved = c[..., 1:].reshape(12, 3) @ other
     moved = moved.reshape(3, 4, -1) + c[..., :1] * 2.0**f
@@ -130,9 +136,10 @@ def _round_and_clip(x: FloatArray, f: int, slack: int) -> tuple[FloatArray, Bool
 
 
 def renormalise(r: FloatArray, f: int, longest: int = LONGEST) -> FloatArray:
-    """Shorten the Bloch vectors `r` (3, m) that rounding has left longer than 1.
+    """Scale the Bloch vectors `r` (3, m) back to length 1, if rounding has made them longer.
 
-    An excess below ½ LSB is ignored, and no vector is shortened by more than `longest` LSB.
+    An excess below ½ LSB is ignored. `longest` caps the correction, in LSB, so a vector with a
+    larger excess stays too long.
     """
     excess = np.sum(r * r, axis=0) - 2.0 ** (2 * f)
     k = np.clip(np.floor((excess + 2.0**f) * 2.0 ** -(f + 1)), 0, longest)
@@ -144,9 +151,11 @@ def gossip(
 ) -> tuple[IntArray, int]:
     """Apply a two-agent unitary to pairs of the Bloch vectors `r` (n, 3), one pair after another.
 
-    `rows` (8, 16) has the unitary's coefficients, as the engine stores them. `pairs` (m, 2) has the
-    agents' numbers. Only the first agent of each pair is updated, unless `both` is true. In that
-    case, both updates use the old vectors.
+    `rows` (8, 16) describes the unitary, in the layout of the function `rows`. Its first six rows
+    have 16 coefficients each for the new x, y and z of the two agents. The last two are unused.
+
+    `pairs` (m, 2) has the agents' numbers. Only the first agent of each pair is updated, unless
+    `both` is true. In that case, both updates use the old vectors.
 
     Returns the new vectors, and the number of updates that saturated.
     """

@@ -34,17 +34,21 @@ W = TypeVar("W", bound=_Invertible)
 
 
 class Units(Protocol[W]):
-    """The three arithmetic operations from which the eigensolver is built.
+    """The eigensolver's three arithmetic operations: `vector`, `rotate` and `butterfly`.
 
-    Operands may have any type: the model computes on integers, and the gateware generator records
-    the operations.
+    The operands have the generic type `W`, so one algorithm serves two implementations. The
+    software model computes on integers. The gateware generator passes placeholders instead, and
+    records the operations as a program.
     """
 
     zero: W
     one: W
 
     def vector(self, x: W, y: W) -> tuple[W, W]:
-        """Convert (x, y) to polar form, and return its length, which may be negative, and angle."""
+        """Convert (x, y) to polar form, and return (length, angle).
+
+        The angle is atan(y/x), within a quarter turn of 0, so the length has the sign of x.
+        """
 
     def rotate(self, x: W, y: W, *angles: W, halve: bool = False) -> tuple[W, W]:
         """Rotate (x, y) by the sum of one or two `angles`; with `halve`, by half of that sum."""
@@ -76,14 +80,17 @@ class IntegerUnits:
             self.saturated |= (word < -self._limit) | (word >= self._limit)
 
     def vector(self, x: IntArray, y: IntArray) -> tuple[IntArray, IntArray]:
-        """Convert (x, y) to polar form by integer CORDIC; return its signed length and angle."""
+        """Convert (x, y) to polar form by integer CORDIC, and return (length, angle).
+
+        The angle is atan(y/x) in units of π, from −½ to ½, so the length has the sign of x.
+        """
         self.check_range(x, y)
         return cordic.vector(x, y, self._format)
 
     def rotate(
         self, x: IntArray, y: IntArray, *angles: IntArray, halve: bool = False
     ) -> tuple[IntArray, IntArray]:
-        """Rotate (x, y) by the sum of `angles`, or by half of it, with the integer CORDIC."""
+        """Rotate (x, y) by the sum of `angles`, by integer CORDIC. `halve` halves that sum."""
         self.check_range(x, y)
         return cordic.rotate(x, y, sum(angles, self.zero) >> int(halve), self._format)
 
@@ -120,8 +127,12 @@ def solve(
 ) -> tuple[list[W], list[list[tuple[W, W]]]]:
     """Diagonalise a Hermitian n×n matrix with the operations of `units`, for n = 2 or 4.
 
-    `entries` is the upper triangle, in the order of `list_entries`. Returns the unsorted
-    eigenvalues and a list of their eigenvectors, which is empty unless `vectors` is set.
+    `entries` is the upper triangle as n² real numbers, column by column. An entry above the
+    diagonal gives its real and then its imaginary part. `steps` is the number of Jacobi steps for
+    n = 4, and is ignored for n = 2.
+
+    Returns the unsorted eigenvalues and a list of their eigenvectors, which is empty unless
+    `vectors` is set. Each eigenvector is a list of (real, imaginary) pairs.
     """
     diagonal, beside, turns = _reduce(units, dict(zip(list_entries(n), entries, strict=True)), n)
     if n == 2:

@@ -75,8 +75,9 @@ def meet(c: FloatArray, own: FloatArray, other: FloatArray) -> FloatArray:
     Each vector is first extended to (1, x, y, z). `c` (n, 4, 4) holds the forms, and row k of the
     result (n, m) is ownᵀ c[k] other.
 
-    This is how a two-qubit operator acts on Bloch vectors. If `c` comes from an operator, through
-    `tmesh.golden.pauli`, the result is the state `own` after that operator has acted on the pair.
+    This is how a two-qubit unitary acts on Bloch vectors. `tmesh.golden.pauli.transfer` converts
+    the unitary to three forms for each qubit, which give that qubit's new x, y and z. The result is
+    not normalised.
     """
     c, own, other = (checks.reals(*named) for named in (("c", c), ("own", own), ("other", other)))
     if c.shape[1:] != (4, 4) or own.shape != other.shape or own.shape[:1] != (3,):
@@ -89,7 +90,11 @@ def meet(c: FloatArray, own: FloatArray, other: FloatArray) -> FloatArray:
 
 
 def unchecked_meet(c: FloatArray, own: FloatArray, other: FloatArray) -> FloatArray:
-    """Evaluate bilinear forms `c` on Bloch vectors like `meet`, without validating the arrays."""
+    """Combine m pairs of Bloch vectors through n bilinear forms, without validating the arrays.
+
+    Each vector of `own` and `other` (3, m) is first extended to (1, x, y, z). `c` (n, 4, 4) holds
+    the forms, and row k of the result (n, m) is ownᵀ c[k] other.
+    """
     moved = c[..., 1:].reshape(-1, 3) @ other + c[..., 0].reshape(-1, 1)
     moved = moved.reshape(len(c), 4, -1)
     return np.asarray(moved[:, 0] + np.sum(moved[:, 1:] * own, axis=1))
@@ -102,7 +107,8 @@ def meet_in_order(
 
     - r: the agents' Bloch vectors, (n, 3).
     - pairs: the agents' indices, (m, 2).
-    - c: the operator, (2, 3, 4, 4), as `tmesh.golden.pauli.transfer` returns it.
+    - c: the operator, (2, 3, 4, 4), from `tmesh.golden.pauli.transfer`. For each agent of a pair,
+      three 4×4 bilinear forms give its new x, y and z from the two old vectors.
     - both: whether to update both agents of a pair, or only the first.
     - longest: a new vector that is longer than this is scaled to length 1.
     """

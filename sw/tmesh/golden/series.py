@@ -38,7 +38,10 @@ def log(x: int) -> int:
 
 
 def _list_exponential_terms(x: int) -> list[int]:
-    """List xᵏ/k! from k = 0 until a term rounds to zero."""
+    """List the terms xᵏ/k! of the series for eˣ, from k = 0 to the first that rounds down to zero.
+
+    `x` and the terms are integers with `BITS` fraction bits.
+    """
     terms = [ONE]
     while terms[-1]:
         terms.append(terms[-1] * x // (len(terms) * ONE))

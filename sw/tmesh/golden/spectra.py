@@ -16,8 +16,9 @@ Records = npt.NDArray[np.uint32]
 def pack_records(numbers: IntArray, config: CoreConfig) -> Records:
     """Pack each row of `numbers` (m, k) into 32-bit integers, as the command SPECTRA sends them.
 
-    Each number takes f + 2 bits, where f is `config.f`, starting at the lowest bit. Each row is
-    padded with zeros to a multiple of the link's word size.
+    Each number takes ``config.f + 2`` bits. A row's numbers follow each other without gaps, from
+    the lowest bit, so one may span two integers. Zeros pad each row to a multiple of `config.link`
+    bits, the word size of the engine's packets.
     """
     width, count = config.f + 2, numbers.shape[1]
     bits = np.zeros((len(numbers), INTEGER * spectra.count_integers(count, config)), np.uint8)
@@ -34,7 +35,10 @@ def unpack_records(records: Records, count: int, config: CoreConfig) -> IntArray
 
 
 def solve_triangles(triangles: IntArray, config: CoreConfig) -> IntArray:
-    """Compute eigenvalues and entropy of Hermitian 4×4 matrices, given as upper triangles (m, 16).
+    """Compute eigenvalues and entropy of m Hermitian 4×4 matrices, given as upper triangles.
+
+    `triangles` (m, 16) lists each triangle row by row. A diagonal entry takes one number. Any other
+    entry takes two: its real part, then its imaginary part.
 
     Each row of the result (m, 6) has four ascending eigenvalues, the entropy and the saturation
     flag.

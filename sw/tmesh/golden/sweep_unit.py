@@ -1,8 +1,9 @@
 """An integer model of the sweep unit, the hardware that mixes neighbours' qubits link by link.
 
-One step applies an operator to the qubits at the two ends of a mesh link. The unit expects unitary
-operators, so it can neither divide by a trace nor clip an overflow. It skips and counts a step that
-would need either. All other steps give the same bits as `tmesh.golden.fixed.evolve`.
+One step applies an operator to the qubits at the two ends of a mesh link. Unitary operators keep
+the trace at 1 and all numbers in range, so the unit is built without a divider and without
+clipping. It skips and counts a step that would need either. All other steps give the same bits as
+`tmesh.golden.fixed.evolve`.
 """
 
 import numpy as np
@@ -35,14 +36,16 @@ def fits_qubit(qubits: IntArray, f: int) -> bool:
 
 
 def mark_skipped(exchange: IntArray, u: IntArray, a: IntArray, b: IntArray, f: int) -> BoolArray:
-    """Flag the pairs of qubits that the gossip hardware skips, as it cannot update them exactly.
+    """Flag the pairs of qubits that the gossip hardware leaves unchanged on one mesh link.
 
-    For one mesh link, the hardware computes U(a⊗b)U† from the link's 4×4 operator U = `u`. `a` and
-    `b` each hold m density matrices, as complex integers (m, 2, 2, 2). A pair is skipped if an
-    intermediate value overflows, or if the result's trace is too far from 1.
+    The hardware computes U(a⊗b)U†, where U = `u` is the link's 4×4 operator. It skips a pair if an
+    intermediate value overflows, or if the result's trace is too far from 1. `a` and `b` each hold
+    m density matrices (m, 2, 2, 2), with real and imaginary parts on the last axis. All numbers are
+    in fixed point, with `f` fraction bits.
 
-    `exchange` is the matrix that swaps the link's two qubits, from which U was built. If it holds a
-    value of 1.5 or more, all pairs are skipped.
+    U is built from the 4×4 matrix `exchange`, which swaps two qubits and rotates each into the
+    other agent's frame. If a real or imaginary part in `exchange` is 1.5 or more, that matrix is
+    far from unitary, and all pairs are skipped.
     """
     products = fixed.complex_multiply(a[:, :, None, :, None], b[:, None, :, None, :])
     k = round_shift(products.reshape(-1, 4, 4, 2), f - 1)
@@ -105,11 +108,11 @@ class SweepUnitModel:
         return Status.OK
 
     def _run_sweeps(self, links: int, couplings: IntArray) -> int:
-        """Mix the qubits at the two ends of each of the first `links` stored links, repeatedly.
+        """Run one gossip sweep over the first `links` stored links for each row of `couplings`.
 
-        Each row of `couplings` gives one pass over these links. The row holds the cosine and sine
-        of an angle that sets how strongly qubits mix. Returns the number of qubit pairs that were
-        skipped, because the hardware cannot compute them exactly.
+        A sweep mixes pairs of qubits, one from each end of a link. A row holds the cosine and sine
+        of an angle that sets how strongly they mix. A pair stays unchanged if a value overflows or
+        the result's trace is too far from 1. Returns how often that happened.
         """
         f, skipped_steps = self._f, 0
         exchanges = sweeps.build_exchanges(self.rotations[:links], f)

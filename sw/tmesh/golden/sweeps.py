@@ -5,9 +5,11 @@ from j's frame into i's. A sweep applies to the two ends of each link a partial 
 
     U = cos η · I − i sin η · G,    G = F† SWAP F = (u ⊗ u†) SWAP,    F = I ⊗ u.
 
-G exchanges the two qubits and turns each into the frame of its new holder. One step is the command
-EVOLVE: Kronecker product, 4×4 MAC, partial trace and normalisation. `run_sweeps` gives the bits of
-`tmesh.golden.fixed.evolve` from one compiled loop, since a large mesh takes millions of steps.
+G exchanges the two qubits and turns each into the frame of its new holder.
+
+On the core, applying U to one pair of qubits is the command EVOLVE: Kronecker product, 4×4 matrix
+products, partial trace and normalisation. A large mesh needs millions of these commands, so
+`run_sweeps` uses a compiled loop. It matches their model, `tmesh.golden.fixed.evolve`, bit for bit.
 """
 
 import dataclasses

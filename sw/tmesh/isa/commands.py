@@ -46,11 +46,13 @@ class Argument(enum.Enum):
         return self not in (Argument.NONE, Argument.ROUND)
 
     def count(self, config: CoreConfig) -> int:
-        """Return the number of valid indices for this kind of command argument, given `config`.
+        """Return how many objects, such as counters, this kind of command argument can select.
 
-        There are two exceptions. For `AGENT`, the address of a stored state, the result is the
-        number of states in just one memory bank. For `OPCODE`, it also counts the matrix operations
-        that an engine with `config` lacks.
+        `config` describes the engine. An argument is normally valid if it is below the result, but
+        two kinds differ:
+
+        - `AGENT` selects a stored state. The result counts the states of only one memory bank.
+        - `OPCODE` selects a matrix operation. The result counts even those that the engine lacks.
         """
         return {
             Argument.PART: identity.PARTS,
@@ -130,10 +132,10 @@ def _body(**shapes: tuple[int, ...]) -> Layout:
 
 
 def _reply(value: str = "value", **shapes: tuple[int, ...]) -> Layout:
-    """Build the NumPy dtype of one command's reply, by naming the fields of `packets.REPLY`.
+    """Build the NumPy dtype of one command's reply: `packets.REPLY` with more specific fields.
 
-    `value` is the command's name for the generic 32-bit field ``value``. Each keyword argument
-    names an int32 array in the reply's body, and gives its shape.
+    The 32-bit field ``value`` is renamed to the string `value`. The field ``body`` is split into
+    int32 arrays, whose names and shapes are given by `shapes`.
     """
     body = _body(**shapes)
     unused = (packets.REPLY["body"].itemsize - body.itemsize) // 4

@@ -1,4 +1,4 @@
-"""The opcodes of the command MATRIX, which operates on the matrices in its packet."""
+"""The codes that select an operation, such as a Kronecker product, in the core's command MATRIX."""
 
 import enum
 
@@ -11,8 +11,8 @@ OPCODE_BITS = 4
 class Opcode(enum.IntEnum):
     """The matrix operations that the core's command MATRIX can execute.
 
-    The command carries two 4×4 matrices: an operator U and an operand X. Operations on two qubits
-    take their 2×2 states a and b from the diagonal blocks of X.
+    The command carries two 4×4 matrices: an operator U and an operand X. Some operations act on
+    2×2 states instead of all of X. State a is the upper left block of X, and b the lower right.
     """
 
     EVOLVE = 0  #: both reduced states of U(a⊗b)U†/p, and the weight p

@@ -38,7 +38,7 @@ def of_packets() -> Iterator[str]:
 
 
 def of_frames() -> Iterator[str]:
-    """Yield the Markdown tables of a frame's header and of the kinds of frames."""
+    """Yield Markdown tables for the frames on the link to a board: header fields and types."""
     header = frames.HEADER
     yield _format_table(
         ("header", "bits", "meaning"),
@@ -67,7 +67,11 @@ def _describe_reply(spec: CommandSpec) -> str:
 
 
 def _join_names(names: Sequence[str], layout: Layout) -> str:
-    """Join the names of fields with commas, and add the length of each array."""
+    """Join field `names` with commas, for a table cell; return "none" if there are no names.
+
+    A field that takes several 32-bit integers in `layout` is followed by their number, as in
+    "x (4)".
+    """
     counts = [layout[name].itemsize // 4 for name in names]
     labels = (n if count == 1 else f"{n} ({count})" for n, count in zip(names, counts, strict=True))
     return ", ".join(labels) or "none"

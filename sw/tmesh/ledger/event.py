@@ -49,16 +49,18 @@ class Event:
     """A signed entry of a ledger: event number `seq` in the hash chain of `author`.
 
     `previous` is the id of the author's preceding event, and empty for the first. `parents` cites
-    other authors' events, in ascending order. `decision` has 32 bytes that identify the decision.
-    `payload` is free content, but the whole event may have at most `LARGEST` bytes.
+    other authors' events, sorted by author, number and id. `decision` is the 32-byte id of the
+    decision that the event concerns. `payload` is free content.
 
-    A *meeting* is an event that several agents use together. The authors of its parents may sign it
-    too, and `witnesses` holds their (agent, signature) pairs in ascending order.
+    An event of the kind `MEETING` records that several agents update their opinions from the same
+    statements. The authors of its parents may co-sign it. `witnesses` holds these co-signatures as
+    (agent, signature) pairs, sorted by agent.
 
-    An event's id is the SHA-256 of its fields without the signatures, so more witnesses do not
-    change it. Two events with the same author and number but different ids are an equivocation.
+    An event's id is the SHA-256 of its fields without the signatures, so co-signing does not change
+    it. Two events with the same author and number but different ids are an equivocation.
 
-    Raises `InvalidEvent` for fields that `decode` would refuse, so no invalid event gets signed.
+    Raises `InvalidEvent` if a field is malformed or breaks these rules, or if the encoded event
+    would exceed 64 KiB. A malformed event thus never gets signed.
     """
 
     author: int
@@ -111,10 +113,10 @@ class Event:
         return dataclasses.replace(self, signature=signer.sign(self.body))
 
     def witnessed(self, signer: Signer) -> Self:
-        """Return a copy of this meeting event with `signer`'s signature added to `witnesses`.
+        """Return a copy of this event, with `signer`'s co-signature added to `witnesses`.
 
-        A meeting is an event that several agents use together. `signer` should be one of them,
-        other than the event's author.
+        Raises `InvalidEvent` unless the event is of the kind `MEETING`, and `signer` wrote one of
+        the events in `parents`.
         """
         others = [witness for witness in self.witnesses if witness[0] != signer.author]
         witnesses = sorted([*others, (signer.author, signer.sign(self.body))])
@@ -132,7 +134,10 @@ class Event:
 
     @classmethod
     def decode(cls, data: bytes) -> "Event":
-        """Parse the serialised form; `verify` checks the signatures. Raises `InvalidEvent`."""
+        """Decode an event from bytes, without checking its signatures.
+
+        Raises `InvalidEvent` unless `data` is the canonical encoding of a well-formed event.
+        """
         if not isinstance(data, bytes):
             raise InvalidEvent(f"event: {shown(data)} is not bytes")
         return _decode_event(data)
@@ -153,7 +158,12 @@ class Event:
         return cbor2.dumps([self.body, signature, witnesses], canonical=True)
 
     def _check(self) -> None:
-        """Validate the fields, and convert them to their declared types. Raises `InvalidInput`."""
+        """Validate the fields, and convert them to their declared types.
+
+        Raises `InvalidInput` if a field has the wrong type, range or length, or if the event
+        exceeds 64 KiB. It also raises if parents or co-signers are unsorted, repeated or not
+        allowed.
+        """
         seq, kind = number("seq", self.seq), number("kind", self.kind)
         if kind not in _KINDS:
             raise InvalidInput(f"there is no kind {kind}")

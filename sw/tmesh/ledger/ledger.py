@@ -1,4 +1,8 @@
-"""The directed acyclic hypergraph of signed events, which two agents can merge in any order."""
+"""The ledger: an agent's store of signed records, called events, that cite earlier events.
+
+The citations form a directed acyclic hypergraph. Agents merge each other's ledgers, and the order
+of the merges does not affect the result.
+"""
 
 import contextlib
 import dataclasses
@@ -60,7 +64,10 @@ class Equivocation:
 
     @classmethod
     def decode(cls, data: bytes) -> "Equivocation":
-        """Parse the serialised form, without checking signatures. Raises `InvalidEvent`."""
+        """Decode a proof of equivocation from bytes, without checking its signatures.
+
+        Raises `InvalidEvent` unless `data` is the canonical encoding of two well-formed events.
+        """
         try:
             first, second = array("proof", loaded(data, 2 * LARGEST_EVENT + 16), 2)
         except InvalidInput as error:
@@ -72,11 +79,11 @@ class Equivocation:
 
 
 class Ledger:
-    """A set of signed events that cite each other, and that agents can merge in any order.
+    """An agent's store of signed records, called events, that cite earlier events.
 
     Each event has an author and a sequence number. An event is *admitted* only after all events
-    that it cites, and waits in a buffer until then. Merging is the union of sets, so it is
-    commutative, associative and idempotent.
+    that it cites, and waits in a buffer until then. Merging two ledgers takes the union of their
+    events, so neither order nor repetition matters.
 
     Two different events with one author and number prove that the author lies, so both are
     admitted. A third adds no proof, and is admitted only if another author's event depends on it.
@@ -102,7 +109,7 @@ class Ledger:
     Raises
     ------
     InvalidEvent
-        If the journal holds an event that is invalid, or lacks an event that it cites.
+        If an event in the journal is invalid, or cites an event that is missing from the journal.
     CorruptJournal
         If the journal holds records that are not a ledger's.
     """
@@ -156,11 +163,14 @@ class Ledger:
     ) -> Event:
         """Create, sign, append and return the signer's next event.
 
-        The new event cites the events in `used`, which may be in any order. If the ledger has a
-        journal, the event is on disk when this returns, so the caller may send it at once.
+        `kind` is the event's type, and `decision` the 32-byte id of the decision that it concerns.
+        The event cites the signer's previous event, and the other authors' events in `used`, given
+        in any order. If the ledger has a journal file, the event is on disk on return, so the
+        caller may send it at once.
 
-        Raises `InvalidInput` if the ledger lacks an event in `used`, and otherwise the same errors
-        as `append`.
+        Raises `InvalidInput` if the ledger lacks another author's event in `used`. Raises
+        `InvalidEvent` if a field or the signature is invalid, or the ledger's `check` callback
+        rejects the payload. Raises ``OSError`` if the journal cannot be written.
         """
         parents = {event.reference for event in used if event.author != signer.author}
         for parent in parents:
@@ -192,7 +202,11 @@ class Ledger:
         return len(self) - before
 
     def missing(self) -> set[bytes]:
-        """Return the ids of the events to fetch: cited by waiting events, but not yet received."""
+        """Return the ids of the events that the ledger needs to fetch.
+
+        A received event waits in a buffer until all events that it cites have arrived. The result
+        lists the cited events that have not arrived yet.
+        """
         cited = {reference.id: reference for event in self._waiting for reference in event.cited}
         return {
             name
@@ -223,7 +237,10 @@ class Ledger:
         )
 
     def verify(self) -> None:
-        """Recheck every event's encoding, signatures and citations. Raises `InvalidEvent`."""
+        """Recheck every event in the ledger, and raise `InvalidEvent` at the first bad one.
+
+        An event is bad if its encoding, a signature, its payload or a citation is invalid.
+        """
         seen: dict[bytes, Event] = {}
         for event in self:
             if Event.decode(event.encoded) != event:
@@ -257,12 +274,11 @@ class Ledger:
         rise, and the ledger must hold the event with that number. The journal is rewritten with the
         remaining events.
 
-        Two kinds of events survive below a floor. The first are pairs that prove an equivocation,
-        in which an author signed two events with one number. The second are the events whose ids
-        are in `keep`, which each later call must list again.
+        An event below its floor is dropped unless its id is in `keep`, which applies to this call
+        only. Events that share an author and a number also stay, because they prove a lie.
 
-        Afterwards, the ledger treats every event below a floor as already received. New events may
-        cite such an event, but it is never admitted again. New equivocations below a floor thus go
+        New events may still cite a dropped event. From now on, the ledger ignores any event that
+        arrives with a number below its floor. New equivocations there thus go
         undetected.
 
         Raises `InvalidInput` if the event at a new floor is missing, and `FileError` if the journal
@@ -291,20 +307,24 @@ class Ledger:
         return gone
 
     def get(self, name: bytes) -> Event | None:
-        """Return the admitted event with the id `name`, or None."""
+        """Return the ledger's event with the id `name`, or None.
+
+        An event that is still buffered, waiting for other events to arrive, also gives None.
+        """
         return self._events.get(name)
 
     @property
     def ids(self) -> set[bytes]:
-        """The ids of all admitted events."""
+        """The ids of the ledger's events, except those still buffered until others arrive."""
         return set(self._events)
 
     @property
     def surplus(self) -> list[Event]:
-        """The buffered events whose author already has two events with the same sequence number.
+        """The events that are held back only because their sequence number is already used twice.
 
-        Two such events prove that the author lies, so the ledger admits a third only if another
-        author cites it. Until then the third stays in the buffer, so that it is not fetched again.
+        Two events with one author and number prove that the author lies. The ledger accepts a
+        further one only if another author cites it. Until then that event stays in a buffer, so
+        that it is not fetched again.
         """
         return [event for event in self._waiting if self._waiting.complete(event.id)]
 
@@ -324,7 +344,11 @@ class Ledger:
         return iter(list(self._events.values()))
 
     def copy(self) -> Self:
-        """Return a copy with the same admitted events and pruning limits, but no journal."""
+        """Return an in-memory copy of the ledger, which writes nothing to disk.
+
+        The copy remembers which old events were dropped. It omits buffered events, which still wait
+        for others to arrive.
+        """
         other = type(self)(self.keys, self._check)
         other._floors = self.floors
         for event in self:
@@ -417,14 +441,14 @@ class Ledger:
         return list(ready.values())
 
     def _has_valid_citations(self, current: Event, event: Event, get: Get) -> bool:
-        """Return whether `current` gives the right author and number for each event that it cites.
+        """Return whether the event `current` cites other events by their true author and number.
 
-        The ledger calls this before it admits `event`. `current` is either `event` itself, or a
-        buffered event on which `event` depends. `get` looks up a cited event by its id, and
-        citations of unknown events are not checked.
+        `event` is about to enter the ledger, and `current` is either that event or one of its
+        buffered ancestors. `get` looks up a cited event by id; unknown ids are not checked.
 
-        If the check fails, `current` is dropped from the buffer of waiting events. If `current` is
-        `event`, the method then raises `InvalidEvent` instead of returning False.
+        A wrong citation removes `current` from the buffer of waiting events. If an ancestor is at
+        fault, `event` is buffered and the result is False. If `event` itself is at fault, the
+        method raises `InvalidEvent`.
         """
         try:
             _check_citations(current, get)
@@ -473,7 +497,7 @@ class _Draft:
         self.places[event.author, event.seq] += 1
 
     def get(self, name: bytes) -> Event | None:
-        """Return the event with the id `name` from the ledger or the draft, or None."""
+        """Look up an event by id, in the ledger or among those about to enter it; else None."""
         return self._present.get(name) or self.events.get(name)
 
 
@@ -529,9 +553,10 @@ def _encode_batch(events: Iterable[Event]) -> bytes:
 
 
 def decode_batch(path: Path, record: bytes) -> list[Event]:
-    """Decode the events in one record of a ledger's journal.
+    """Decode the events in one record of a ledger's journal file.
 
-    A record holds a batch of events, or a single event if the first release wrote it.
+    A record holds a batch of events. In journals from the first version of T-MESH, it holds a
+    single event.
     """
     try:
         items = array("record", loaded(record, LARGEST_RECORD))

@@ -1,4 +1,8 @@
-"""A buffer for events that a ledger cannot admit yet, with a size limit for each author."""
+"""A bounded buffer for events that cannot enter the ledger yet.
+
+The ledger is a log of signed entries, called events, which cite earlier events. An event that
+arrives out of order must wait for the events that it cites.
+"""
 
 from collections.abc import Iterator
 
@@ -10,11 +14,14 @@ EVENTS, BYTES = 256, 1 << 18
 
 
 class Waiting:
-    """A bounded buffer for events that a ledger cannot admit yet, usually for lack of a parent.
+    """A bounded buffer for events that cannot enter the ledger yet.
 
-    Each author has a limit on its waiting events. Above it, the author's events with the highest
-    sequence numbers are evicted first. The ledger would admit these last anyway, and can fetch them
-    again from a peer.
+    The ledger is a log of signed entries, called events. An event usually waits because it cites
+    another event that is still missing.
+
+    Each author has a limit on its waiting events. Above that limit, the author's events with the
+    highest sequence numbers are evicted first, since they have the longest wait ahead. A peer can
+    send them again.
 
     An event is protected if a waiting event of another author depends on it. Protected events are
     evicted last, oldest first. A Byzantine author thus cannot block other authors' events by
@@ -43,11 +50,11 @@ class Waiting:
         return self._events.get(name)
 
     def complete(self, name: bytes) -> bool:
-        """Return whether the event with the id `name` waits although it lacks no parent.
+        """Tell whether the event with the id `name` waits only because it reuses a sequence number.
 
-        That happens if its author has signed several events with one sequence number. The ledger
-        admits two of them, which prove the fraud. A further one waits until another author cites
-        it.
+        The ledger, a log of signed events, accepts two events with the same author and number as
+        proof of fraud. A third stays in this buffer until another author's event cites it, and so
+        needs it in the ledger.
         """
         return name in self._events and name not in self._lacks
 
@@ -56,11 +63,13 @@ class Waiting:
         return [self._events[waiter] for waiter in sorted(self._wanted.get(name, ()))]
 
     def put(self, event: Event, lacks: Reference | None) -> None:
-        """Buffer an event that the ledger cannot admit yet.
+        """Buffer `event`, a signed entry that cannot be added to the ledger's log yet.
 
-        `lacks` refers to the missing event that it waits for. With None, it instead waits until
-        another author's event cites it. If its author now has too many waiting events, some are
-        evicted.
+        `lacks` identifies the missing event that must be added first. Pass None if `event` is held
+        back only because its author has already used the same sequence number twice.
+
+        If the author of `event` now exceeds its share of the buffer, some of that author's events
+        are evicted.
         """
         self.drop(event.id)
         self._events[event.id] = event
@@ -80,7 +89,11 @@ class Waiting:
                 self.drop(name)
 
     def _list_evictable(self, author: int) -> list[bytes]:
-        """List the ids of an author's waiting events in the order of eviction."""
+        """List the ids of all of an author's buffered events, starting with the first to evict.
+
+        The order is by falling sequence number. As an exception, events on which another author's
+        buffered event depends go to the end, oldest first.
+        """
         own = self._authors[author]
         needed = set[bytes]()
         falling = sorted(own, key=lambda key: (self._events[key].seq, key), reverse=True)

@@ -38,11 +38,15 @@ _RESIDUE = zlib.crc32(bytes(frames.CRC_BYTES))
 class Frame:
     """One frame of the link between host and board: a header and a run of data words.
 
-    `tmesh.isa.frames` describes the header's fields. `link` is the word size in bits, `words` has
-    the shape (n, link/32), and `last` (n,) marks the words that end a packet. `version` must be
-    this release's version of the link protocol, except in a RESET frame.
+    `session` identifies the period since the link's last reset. Words are numbered within a
+    session, and `position` is the number of this frame's first word. The sender expects the word
+    number `acknowledged` next, and has room for the numbers before `limit`.
 
-    Raises `InvalidInput` for invalid fields. The rules are the same for sent and received frames.
+    The field `link` is the word size in bits. `words` (n, link/32) holds n words, each split into
+    32-bit integers. `last` (n,) marks the words that end a packet.
+
+    Raises `InvalidInput` if a field has the wrong type, range or shape. It is also raised if a
+    RESET frame has words, or if any other frame's protocol `version` differs from this release's.
     """
 
     kind: Kind
@@ -56,6 +60,7 @@ class Frame:
     version: int = frames.VERSION
 
     def __post_init__(self) -> None:
+        # Sent and received frames pass the same checks.
         if not isinstance(self.kind, Kind):
             raise InvalidInput(f"kind must be a Kind, not {self.kind!r}")
         limits = dict.fromkeys(("session", "position", "acknowledged", "limit"), 1 << 16)
@@ -213,12 +218,18 @@ class Decoder:
         self.link, self._rest = link, b""
 
     def feed(self, data: bytes) -> Iterator[Frame | None]:
-        """Add received bytes, and yield each frame that they complete; None for a damaged frame."""
+        """Append `data` to the receive buffer, and yield each complete frame, decoded.
+
+        A damaged frame yields None. An incomplete frame stays in the buffer for the next call.
+        """
         for piece in self.split(data):
             yield decode(piece, self.link)
 
     def split(self, data: bytes) -> list[bytes]:
-        """Add received bytes, and return the link frames that they complete, still COBS-encoded."""
+        """Append `data` to the receive buffer; remove and return all complete link frames.
+
+        The frames are still COBS-encoded, and lack their closing zero.
+        """
         *pieces, self._rest = (self._rest + data).split(b"\0")
         self._rest = self._rest[-LONGEST - 1 :]  # one more, so that it is known to be too long
         return [piece for piece in pieces if piece]

@@ -289,11 +289,17 @@ class Link:
         return Header(kind, self._session, *counts, self.bits)
 
     def _send(self, transport: Transport, header: Header, words: Words, last: Bools) -> None:
-        """Write `words` to the board in as many frames as needed; no words give one empty frame."""
+        """Write `words` to the board in as many frames as needed.
+
+        If `words` is empty, one frame is still sent, to carry the `header`.
+        """
         transport.write(encode_burst(header, words, last, self._most))
 
     def _receive(self, data: bytes) -> list[Content | None]:
-        """Decode the frames that the received bytes `data` complete; None marks a damaged one."""
+        """Pass the received bytes `data` to the decoder, and return the frames that are now whole.
+
+        A damaged frame is returned as None.
+        """
         return [read_content(piece, self.bits) for piece in self._decoder.split(data)]
 
     def _join(self, bodies: list[bytes]) -> Words:

@@ -1,4 +1,4 @@
-"""Transports that carry the bytes of a link."""
+"""Transports, such as a serial port, that carry bytes between a computer and an FPGA board."""
 
 import contextlib
 import select

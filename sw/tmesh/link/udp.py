@@ -63,10 +63,10 @@ def encode_datagrams(header: Header, words: Words, last: Bools) -> list[bytes]:
 
 @functools.cache
 def _encode_first_bytes(kind: Kind, link: int, version: int) -> tuple[int, int]:
-    """Return the first header byte of two datagrams: one of `kind`, and one of kind DATA.
+    """Return a pair of header bytes: for a message's first datagram, and for each further one.
 
-    A long message starts with the former, and continues with the latter. The byte packs the
-    datagram's kind, the word size (`link` bits), and the format's `version`.
+    A datagram's first byte packs its kind, the word size (`link` bits) and the protocol `version`.
+    The message's first datagram has the given `kind`, and any further ones have the kind DATA.
     """
     return frames.first_byte(kind, link, version), frames.first_byte(Kind.DATA, link, version)
 
@@ -74,8 +74,8 @@ def _encode_first_bytes(kind: Kind, link: int, version: int) -> tuple[int, int]:
 def decode_datagram(datagram: bytes, link: int) -> Content | None:
     """Decode a received datagram into header and body, for a link with words of `link` bits.
 
-    Returns None if it is damaged, or has an unknown kind, another version or another word size. A
-    RESET is accepted with any version and word size.
+    Returns None if the datagram is damaged or its kind is unknown. Also returns None if its word
+    size is not `link` or its protocol version is not `frames.VERSION`, unless it is a RESET.
     """
     if len(datagram) < _HEADER.size + frames.CRC_BYTES or not has_good_crc(datagram):
         return None
@@ -102,8 +102,8 @@ class DatagramLink(Link):
     def _reset(self, transport: Transport) -> None:
         """Reset the board, and start a new session, which a random number identifies.
 
-        The board obeys a RESET datagram only if it also names the session to be replaced. The host
-        may not know that session. It then learns it from the board's answer, and sends RESET again.
+        The board obeys only a RESET datagram that quotes the number of its current session. If the
+        host quotes a wrong number, the board answers with the right one, and the host tries again.
         """
         deadline, replaced = self._clock() + self._timeout, 0
         self._begin(0)
@@ -147,7 +147,10 @@ class DatagramLink(Link):
 
 
 def split_address(address: str) -> tuple[str, int]:
-    """Split ``HOST`` or ``HOST:PORT``. Raises `InvalidInput` for any other text."""
+    """Parse ``HOST:PORT`` into host and port; a bare ``HOST`` gets the port `datagrams.PORT`.
+
+    Raises `InvalidInput` for any other text.
+    """
     host, colon, number = address.partition(":")
     port = datagrams.PORT
     if colon:

@@ -1,4 +1,4 @@
-"""The simulated network: channels, meshes, partitions, messages in the order of time."""
+"""The simulated network: its channels, meshes and partitions, and the delivery of messages."""
 
 from tmesh.network.channel import PROFILES, Channel, GilbertElliott, Medium, RadioChannel
 from tmesh.network.network import Network, Partition

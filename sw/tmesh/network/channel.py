@@ -206,19 +206,20 @@ class RadioChannel(Channel):
 
     @property
     def profile(self) -> RadioProfile:
-        """The frame size and timing of the radio."""
+        """The radio standard's constants, such as its largest payload and its back-off times."""
         return RADIOS[self.name]
 
     @property
     def mean(self) -> float:
-        """The delay of a full frame on an idle channel, in seconds."""
+        """The delay in seconds of a radio frame of the largest size, on an idle channel."""
         return self.minimum + self.profile.compute_airtime(self.profile.payload_bytes) / 1e6
 
     def compute_beat(self, neighbours: float) -> float:
         """Return a period in seconds at which agents can broadcast without crowding the channel.
 
-        `neighbours` is the number of other agents in range. If an agent and all of these send one
-        full frame per period, they occupy about the fraction `RADIO_LOAD` of the airtime.
+        `neighbours` is the number of other agents in range. Suppose that an agent and its
+        neighbours each send one radio frame of the largest size per period. They then occupy about
+        the fraction `RADIO_LOAD` of the airtime.
         """
         return (neighbours + 1) * (self.mean - self.minimum) / RADIO_LOAD + self.minimum
 

@@ -92,16 +92,19 @@ class Ether:
         self._stack.close()
 
     def address(self, host: int) -> str:
-        """Return the IPv4 address of a host."""
+        """Return the IPv4 address of the emulated machine with index `host`."""
         return socket.inet_ntoa(_PREFIX + (host + 1).to_bytes(2))
 
     def command(self, host: int, command: Sequence[str]) -> list[str]:
-        """Wrap a command line so that it runs in a host's network namespace."""
+        """Wrap a command line to run in the network namespace of the emulated machine `host`."""
         network = f"/proc/{os.getpid()}/fd/{self._networks[host]}"
         return ["nsenter", f"--net={network}", *command]
 
     def call(self, host: int, function: Callable[[], _Result]) -> _Result:
-        """Call a function in a host's network namespace. Sockets that it opens stay there."""
+        """Call a function in the network namespace of the emulated machine with index `host`.
+
+        Sockets that the function opens stay in that namespace.
+        """
 
         def work() -> _Result:
             _check_errno(

@@ -1,8 +1,9 @@
-"""A simulated radio channel that all stations share, with airtime, back-off and collisions.
+"""A simulated radio channel that all radios share, with airtime, back-off and collisions.
 
-A receiver locks onto a frame that starts on a quiet channel, and misses all that start meanwhile.
-All frames in range are equally strong, and those out of range do not interfere. Broadcast frames
-have no acknowledgement, so the radio never repeats one.
+A radio can receive a frame only if the channel was quiet when that frame started. A second frame
+that overlaps it is lost, and may corrupt the first. All frames in range are equally strong, and
+those out of range do not interfere. Broadcast frames have no acknowledgement, so a radio never
+repeats one.
 """
 
 import dataclasses
@@ -100,7 +101,7 @@ class RadioMedium:
         return self._agenda[0][0] / _MICROSECONDS if self._agenda else math.inf
 
     def count_queued(self, source: int) -> int:
-        """Return the number of a station's frames that wait or are on air."""
+        """Count the radio frames that radio number `source` has queued or is still sending."""
         return len(self._stations[source].queue)
 
     def queue_frame(self, time: float, source: int, frame: Any, size: int) -> None:

@@ -15,12 +15,12 @@ from tmesh.network.topology import Mesh
 class RadioNetwork(Network):
     """A simulated network in which all agents broadcast on one shared radio channel.
 
-    The attribute `radio` simulates that channel. A frame enters its radio's queue after a fixed
-    delay of `channel.minimum` seconds. Agents on different sides of a partition neither hear nor
-    disturb each other.
+    The argument `channel` holds the channel's parameters, and the attribute `radio` simulates it.
+    Each agent has a send queue, which a broadcast enters after a fixed delay of `channel.minimum`
+    seconds. Agents on different sides of a partition neither hear nor disturb each other.
 
-    `delivery` optionally maps (sender, receiver) to the measured share of frames that arrive. If
-    the mesh has no link for such a pair, a one-way link is added.
+    `delivery` optionally maps (sender, receiver) to the measured share of broadcasts that arrive.
+    If the mesh has no link for such a pair, a one-way link is added.
     """
 
     def __init__(
@@ -42,16 +42,21 @@ class RadioNetwork(Network):
         self.radio = RadioMedium(channel.profile, self._list_links(), rng)
 
     def broadcast(self, source: int, message: Any, size: int) -> None:
-        """Queue a frame with `size` bytes of payload. Raises `InvalidInput` if it is too long."""
+        """Queue `message` for broadcast from the agent `source` to all agents in radio range.
+
+        `size` is the message's length in bytes. Raises `InvalidInput` if it exceeds the radio's
+        largest payload.
+        """
         self.frames += 1
         self.bytes += self._header_bytes + size
         self.radio.queue_frame(self.now + self.lookahead, source, message, size)
 
     def window(self, until: float) -> list[tuple[float, int, Any]]:
-        """Remove and return the next batch of arriving messages, as (time, agent, message).
+        """Simulate the radio, and return the next batch of arrivals as (time, receiver, message).
 
-        This extends `Network.window` to radio frames. The batch is empty if nothing arrives before
-        the time `until`.
+        A broadcast arrives once for each agent that hears it. A batch is sorted by time, and spans
+        at most the channel's minimum delay. It is empty if nothing arrives before the time `until`.
+        The clock `now` advances to the batch's end.
         """
         arrived = list[tuple[float, int, Any]]()
         while not arrived:

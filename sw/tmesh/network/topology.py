@@ -49,13 +49,16 @@ class Topology(Settings):
 class Mesh:
     """The neighbours of each agent, which change over time if agents move or `edges` have times.
 
-    `edges` has rows (agent, agent), or (time, agent, agent). The links of one time hold until the
-    next time, and the earliest ones hold from the start. Raises `InvalidInput` if the mesh is not
-    connected, or if an edge joins an agent to itself.
+    `edges` lists the links as rows (agent, agent) or (time, agent, agent). Rows with the same time
+    form a snapshot of the mesh, which holds until the next snapshot. The first snapshot holds from
+    the start.
 
-    The attribute `positions` has the agents' places on the unit square for a geometric mesh, and is
-    None otherwise. `ever` has each agent's neighbours over all times; for moving agents, only the
-    initial ones.
+    The attribute `ever` lists each agent's neighbours from all snapshots together. If agents
+    move, it lists only the initial neighbours. The attribute `positions` has the agents' places on
+    the unit square for a geometric mesh, and is None otherwise.
+
+    Raises `InvalidInput` if the links in `ever` do not connect all agents, or if an edge joins an
+    agent to itself.
     """
 
     def __init__(

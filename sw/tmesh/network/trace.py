@@ -11,8 +11,9 @@ class Trace:
     """Plays back a recording of a mesh whose links change over time.
 
     Each of `rows` is (time, agent, agent), and names a link. The rows with the same time form a
-    snapshot of the mesh, which holds until the next one. The first snapshot also holds before its
-    time. Lists of neighbours are built on demand, to save work on snapshots that are never reached.
+    snapshot of the mesh, which applies until the next one. The first snapshot applies from the
+    start of the playback, even if its time is later. Lists of neighbours are built on demand, to
+    save work on snapshots that are never reached.
     """
 
     def __init__(self, rows: FloatArray, agents: int) -> None:

@@ -18,7 +18,10 @@ _HOST_NAME = re.compile(r"([\w-]{1,63}\.)*(?!\d+\.?$)[\w-]{1,63}\.?")
 
 
 def split_address(text: str) -> Address:
-    """Return host and port of `HOST:PORT`. Raises `InvalidInput`."""
+    """Return host and port of `HOST:PORT`.
+
+    Raises `InvalidInput` if the host is missing, or the port is not a number from 1 to 65535.
+    """
     host, _, port = text.rpartition(":")
     if not host or not port.isdecimal() or not 0 < int(port) < 1 << 16:
         raise InvalidInput(f"address: {text[:80]!r} is not HOST:PORT")
@@ -38,9 +41,11 @@ def checked_address(text: str) -> str:
 
 
 def check_reachable(address: str) -> None:
-    """Raise `InvalidInput` unless `HOST:PORT` can name one machine to the other members.
+    """Raise `InvalidInput` if other members cannot use `HOST:PORT` to address a single machine.
 
-    Names are not resolved, since they may exist only in the robots' network.
+    Malformed, wildcard and multicast addresses are refused, as is 255.255.255.255. So is a
+    link-local IPv6 address without an interface. Host names are not resolved, since they may exist
+    only in the robots' network.
     """
     host, _ = split_address(address)
     if flaw := _find_flaw(host):

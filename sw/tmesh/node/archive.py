@@ -114,9 +114,8 @@ class Archive(Mapping[bytes, Certificate]):
     def find(self, slot: Slot) -> list[Certificate]:
         """Return a list of the undamaged certificates of a slot.
 
-        If the protocol *sections* decided the slot, only that one certificate is considered.
-        Otherwise the list has the slot's certificates from the older protocol *rounds*, which can
-        issue several for one slot.
+        A slot that the protocol *sections* decided gives at most one certificate. Any other slot
+        gives its certificates from the older protocol *rounds*, which can issue several.
         """
         keys = [slot.id] if slot.id in self._keys else self._rounds_keys.get(slot.id, ())
         return list(filter(None, map(self.read_intact, keys)))

@@ -44,11 +44,17 @@ class Beliefs:
         return parse_evidence(self._records[slot.resource]) if slot in self else None
 
     def store(self, resource: str, evidence: Evidence | None) -> None:
-        """Store evidence for a resource; None stores an abstention. Raises `FileError`."""
+        """Store evidence for a resource; None stores an abstention.
+
+        Raises `FileError` if the change cannot be written to disk.
+        """
         self._write({"resource": resource, "genesis": self._genesis, **describe_evidence(evidence)})
 
     def forget(self, resource: str) -> None:
-        """Drop the evidence for a resource. Raises `FileError`."""
+        """Drop the evidence stored for a resource.
+
+        Raises `FileError` if the change cannot be written to disk.
+        """
         if Slot(resource) in self:
             self._write({"resource": resource})
 

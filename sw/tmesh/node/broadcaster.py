@@ -31,7 +31,7 @@ class Broadcaster:
         return self._directory.agents.keys() & self._messenger.answering
 
     def send_frame(self, frame: bytes) -> None:
-        """Send a frame to all neighbours."""
+        """Send a radio frame to all neighbours, by unicast where multicast does not reach."""
         message, audience = self._wrap(Subject.FRAME, frame), self.audience
         if audience:
             self._messenger.sent += self._group.send(message)

@@ -49,23 +49,26 @@ class Client:
 
         certificate = tmesh.Client("robot").decide("landing pad 3", {"east": 0.7, "west": 0.3})
 
-    The calls are those of `tmesh.Node`, and continue across a change of members. They raise
-    `LinkError` if no node runs there or it stops, and `InvalidInput` with the node's reason.
-    timeout: seconds that a call waits, by default for ever; the decision continues after a
-    ``TimeoutError``.
+    The methods mirror those of `tmesh.Node`. If the node restarts for a change of members, a
+    pending call is sent again, unless its evidence refers to frames. A call raises `LinkError` if
+    no node runs in the folder or the node stops, and `InvalidInput` if the node rejects the call.
+
+    `timeout` is the most seconds that a call waits for a reply, by default for ever. After a
+    ``TimeoutError``, the node continues the decision.
     """
 
     def __init__(self, folder: str | Path, timeout: float | None = None) -> None:
         self._folder, self._timeout = Path(folder), timeout
 
     def status(self) -> dict[str, Any]:
-        """Return the state of the node."""
+        """Return the node's peers, its open and final decisions, and its counters."""
         return self._call("status")
 
     def believe(self, resource: str, evidence: Evidence | None) -> None:
         """Store default evidence for `resource`.
 
-        The node submits it whenever another member opens a slot of that resource.
+        The node submits it whenever another member opens a slot of that resource. If `evidence` is
+        None, the node abstains at once in each such slot.
         """
         self._call("believe", resource=resource, **describe_evidence(evidence))
 
@@ -74,12 +77,15 @@ class Client:
         self._call("forget", resource=resource)
 
     def decide(self, resource: str, evidence: Evidence | None, number: int = 0) -> Certificate:
-        """State this robot's evidence, and wait for the swarm's certificate."""
+        """Submit this robot's evidence for a slot, and wait for the certificate of the result.
+
+        `resource` and `number` identify the slot. If `evidence` is None, the robot abstains.
+        """
         reply = self._call("decide", **_name_slot(resource, number), **describe_evidence(evidence))
         return parse_certificate(reply)
 
     def final(self, resource: str, number: int = 0) -> Certificate:
-        """Wait for the certificate of a slot, without stating evidence."""
+        """Wait for a slot's certificate. The call submits neither evidence nor an abstention."""
         return parse_certificate(self._call("final", **_name_slot(resource, number)))
 
     def provisional(self, resource: str, number: int = 0) -> Provisional | Certificate:
@@ -136,10 +142,9 @@ class Client:
     def _stream(self, command: str, **arguments: object) -> Generator[dict[str, Any], None, None]:
         """Send a command to the node, and yield its replies.
 
-        If the node restarts for a change of members, the command is sent again. The exception is
-        evidence of the kind *frames*, or evidence expressed in an agreed common frame, which raises
-        `LinkError`. Such evidence refers to agents by number, and the change may have renumbered
-        them.
+        If the node restarts for a change of members, the command is sent again. But the change may
+        renumber the agents, and frames refer to agents by number. A restart therefore raises
+        `LinkError` if the command's evidence is of the kind *frames*, or is given in agreed frames.
         """
         request, restart_deadline = json.dumps({command: arguments}).encode() + b"\n", 0.0
         # Evidence that refers to frames has the old members' numbers.

@@ -28,10 +28,13 @@ def draft_swarm(
     If `present` is None, the swarm is new. Otherwise the result proposes a change to the swarm
     `present`. `newcomers` are the cards of members to add, and `leavers` the addresses of members
     to remove. `rules_file` overrides single rules, and `arithmetic` sets the version of the core's
-    arithmetic. Raises `InvalidInput`.
+    arithmetic.
 
     If `protocol` is None, an existing swarm keeps its protocol. A new swarm runs *sections*, unless
     `rules_file` sets a rule that exists only in *rounds*.
+
+    Raises `InvalidInput` if a leaver is not a member, or if the resulting swarm would be invalid.
+    Examples are a swarm without members, and a rule that its protocol does not have.
     """
     old = present.members if present else ()
     for address in set(leavers) - {member.address for member in old}:

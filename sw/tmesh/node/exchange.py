@@ -154,7 +154,11 @@ class Exchange:
         self.answering: set[int] = set()
 
     def send(self, to: int, message: bytes, now: float) -> list[Datagram]:
-        """Return the datagrams of a message, or queue the message until the peer answers."""
+        """Encrypt `message` for the agent `to`, and return the datagrams to transmit.
+
+        If the handshake with that agent is not yet complete, the result is empty. The message is
+        then queued, and `receive` returns its datagrams when the handshake completes.
+        """
         peer = self.peers[to]
         if peer.session.ready and peer.address is not None:
             return _seal_contents(peer, peer.sender.contents(message))
@@ -200,7 +204,8 @@ class Exchange:
     def is_urgent(self) -> bool:
         """Tell whether `tick` should be called more often than usual, so that it can retry soon.
 
-        That is so while a connected peer's message is incomplete, or a keep-alive is unanswered.
+        That is so while a message from a connected peer has arrived only in part, or while such a
+        peer has not answered a keep-alive.
         """
         peers = (self.peers[number] for number in self.answering)
         return any(peer.receiver.is_waiting or peer.unanswered for peer in peers)

@@ -40,7 +40,11 @@ class Subscription(Generic[EventT]):
 
 
 class Feed(Generic[EventT]):
-    """Publishes events to subscribers by key, until the future `stopped` is done."""
+    """Delivers a node's events to subscribers, until the future `stopped` is done.
+
+    An event may be published under a `key`, a label such as the slot that it concerns. It then
+    reaches only the subscribers that asked for that label.
+    """
 
     def __init__(self, stopped: asyncio.Future[None]) -> None:
         self._subscriptions: dict[Hashable, set[Subscription[EventT]]] = {}
@@ -48,12 +52,15 @@ class Feed(Generic[EventT]):
         stopped.add_done_callback(lambda _: self._end_all())
 
     def publish(self, event: EventT, key: Hashable = None) -> None:
-        """Hand an event to the subscribers of a key."""
+        """Hand an event to the subscribers that asked for the label `key`, such as a slot.
+
+        With None, the event reaches only the subscribers that gave no label.
+        """
         for subscription in self._subscriptions.get(key, ()):
             subscription.put(event)
 
     def publish_to_all(self, event: EventT | LinkError) -> None:
-        """Hand an event to the subscribers of every key."""
+        """Hand an event to all subscribers, whichever events they subscribed to."""
         for subscriptions in self._subscriptions.values():
             for subscription in subscriptions:
                 subscription.put(event)
@@ -75,7 +82,8 @@ class Feed(Generic[EventT]):
     async def stream(self, first: Iterable[EventT] = ()) -> AsyncGenerator[EventT, None]:
         """Yield the initial events `first`, and then new events as they are published.
 
-        Events that are published under a key are left out. Raises `LinkError` when the node stops.
+        The stream omits events that `publish` addresses to a label, such as one slot. Raises
+        `LinkError` when the node stops, or if the reader falls too far behind.
         """
         with self.subscribe() as subscription:
             for event in list(first):

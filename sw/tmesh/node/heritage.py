@@ -87,9 +87,9 @@ class Heritage:
     def wanted(self) -> list[Estate]:
         """The estates (a team's slots in an earlier genesis) for which this node must fetch seals.
 
-        Before it votes, the node needs seals from a quorum of the previous genesis. It may also owe
-        a seal for that genesis itself. Signing one needs a quorum of seals from one genesis
-        earlier, so the list can reach further back.
+        To vote in genesis g, the node needs seals from a quorum of genesis g − 1. If the node was a
+        member of g − 1, it must also sign a seal for g − 1. Signing requires seals from a quorum of
+        g − 2, so the list can reach further back.
         """
         wanted, unsealed = set[Estate](), self._list_unsealed()
         for prefix in self._swarm.genesis.deciders:
@@ -110,9 +110,11 @@ class Heritage:
     def sign_seals(self) -> None:
         """Sign and store the seals that this node still owes after changes of the swarm's members.
 
-        For each earlier genesis, it owes one seal for each group of voters that it belonged to: a
-        team, or the whole swarm. A seal must pass on the locks of the genesis before its own. The
-        node therefore postpones it until it holds a quorum of seals from that older genesis.
+        For each earlier genesis, the node owes one seal for each group of voters that it belonged
+        to: a team, or the whole swarm.
+
+        A seal for genesis g must include the locks inherited from genesis g − 1. That seal is
+        therefore postponed until the node holds seals from a quorum of genesis g − 1.
         """
         for estate in self._list_unsealed():
             generation, signer = estate[0], self._signers[estate[0]]
@@ -131,7 +133,8 @@ class Heritage:
     def store_seal(self, seal: Seal) -> bool:
         """Save an old member's verified seal to disk, and return whether it is now stored.
 
-        A seal lists certificates. It is not stored until this node's archive holds all of them.
+        The node must already hold every certificate that the seal lists. If one is missing, nothing
+        is saved, and the caller must try again once that certificate has arrived.
         """
         if self.authors[seal.estate] >> seal.author & 1:
             return True

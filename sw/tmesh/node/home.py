@@ -121,7 +121,11 @@ class Home:
         return home
 
     def add_vote_key(self) -> None:
-        """Add a BLS key for aggregate votes to the node's card file. Raises `TMeshError`."""
+        """Add a BLS key for aggregate votes to the node's card file.
+
+        Raises `NotSupported` without the BLS packages, and `FileError` if the write fails. Raises
+        `InvalidInput` if the card or the secret key is unusable, or if they do not match.
+        """
         path, secret = self.folder / CARD, self.secret
         card = Member.load(path)
         with within(path):
@@ -145,7 +149,11 @@ class Home:
 
     @cached_property
     def settings(self) -> NodeSettings:
-        """The settings in node.toml. Raises `InvalidInput` with file, key and reason."""
+        """The settings in node.toml.
+
+        Raises `InvalidInput` if the file is missing, unreadable or not TOML, or has a bad setting.
+        The message names the file, the reason and any bad key.
+        """
         path = self.folder / SETTINGS
         values = read_toml(path)
         with within(path):
@@ -220,7 +228,10 @@ class Home:
 
 
 def write_nested(path: Path, data: bytes) -> None:
-    """Write a file durably, creating up to two levels of parent folders. Raises `FileError`."""
+    """Write a file durably, creating missing parent folders. Raises `FileError` if that fails.
+
+    Only the two innermost new folders are certain to survive a power failure.
+    """
     with named(path.parent):
         path.parent.mkdir(parents=True, exist_ok=True)
         for folder in path.parents[1:3]:

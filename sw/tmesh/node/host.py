@@ -88,7 +88,7 @@ class Host(abc.ABC):
         self._run(self._keep_up)
 
     def read(self, station: int, message: bytes) -> None:
-        """Handle a message from another node. An invalid one is counted in `refused`."""
+        """Handle a message from the node `station`. If it is invalid, add 1 to `self.refused`."""
 
         def dispatch() -> None:
             try:
@@ -153,11 +153,14 @@ class Host(abc.ABC):
 
     @abc.abstractmethod
     def _resume(self) -> None:
-        """Start the agent."""
+        """Do the protocol's start-up work. In *rounds*, that resumes the journal's decisions."""
 
     @abc.abstractmethod
     def _dispatch(self, station: int, message: bytes) -> None:
-        """Route a message to its handler. Raises `InvalidInput` if it breaks a rule."""
+        """Route a message from the node `station` to its handler.
+
+        Raises `InvalidInput` if the message is malformed, or if its handler rejects it.
+        """
 
     @abc.abstractmethod
     def _send_gossip(self, agent: int, message: bytes) -> None:
@@ -193,10 +196,10 @@ class Host(abc.ABC):
     # Effects
 
     def _run(self, call: Callable[[], Iterable[object] | None]) -> None:
-        """Call `call`, and carry out the agent's effects that it returns, in order.
+        """Run the function `call`, and carry out in order any effects that it returns.
 
-        Any exception stops the agent. If it continued, it would wrongly assume that its records
-        were written and its messages sent.
+        Any exception stops the agent. Otherwise the agent would continue as if its records had been
+        written and its messages sent.
         """
         if self.stopped.done():
             return

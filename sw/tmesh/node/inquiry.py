@@ -19,12 +19,16 @@ class Inquiry:
     number: int
     #: The kind of the first evidence that the node heard; empty if the asker abstained.
     kind: str
-    #: The labels of that evidence, if it is a choice.
+    #: The labels of all the choices that the node heard, sorted.
     labels: tuple[str, ...]
 
     @classmethod
     def of_reports(cls, slot: Slot, reports: Mapping[int, bytes]) -> "Inquiry":
-        """Build the inquiry for a slot from the validated reports received so far, by author."""
+        """Describe a `slot` that waits for this node's evidence, from other members' reports.
+
+        `reports` maps each author to its validated report. The first report gives the kind of
+        evidence. For a choice, the labels of all reports are collected.
+        """
         decoded = [decode_report(report, author, MAX_AGENTS) for author, report in reports.items()]
         choices = [report.reading.shares for kind, report in decoded if kind.name == "choice"]
         kind = decoded[0][0].name if decoded else ""

@@ -107,7 +107,10 @@ class Member(Settings):
 
     @classmethod
     def load(cls, path: Path) -> Self:
-        """Read a card from a JSON file. Raises `InvalidInput` with the file and the reason."""
+        """Read a card from a JSON file, without verifying its signature.
+
+        Raises `InvalidInput`, naming the file, if it is unreadable, too large or malformed.
+        """
         text = read_json(path, LARGEST_CARD)
         with within(path):
             return cls.model_validate_json(text)
@@ -169,10 +172,14 @@ class Swarm(_Charter):
         rules: SwarmRules | SectionRules | None = None,
         earlier: Sequence[Earlier] = (),
     ) -> Self:
-        """Make a swarm from the members' cards, numbered by public key. Raises `InvalidInput`.
+        """Make a swarm from the members' cards, numbered by public key.
 
         `faults` is the number of Byzantine members to tolerate, by default the largest below a
-        third. The type of `rules` selects the protocol; the default is *sections*.
+        third. The type of `rules` selects the protocol; the default is *sections*. `earlier` lists
+        the swarm's former geneses, oldest first, if it has any.
+
+        Raises `InvalidInput` if a card, `faults`, `rules` or `earlier` is invalid, or if a new
+        address is unusable or already taken.
         """
         ordered = sorted(members, key=lambda member: member.key)
         return cls.in_order(ordered, faults, rules, earlier)
@@ -185,7 +192,15 @@ class Swarm(_Charter):
         rules: SwarmRules | SectionRules | None = None,
         earlier: Sequence[Earlier] = (),
     ) -> Self:
-        """Make a swarm from the members' cards, numbered in the order given. See `Swarm.of`."""
+        """Make a swarm from the members' cards, numbered in the order given.
+
+        `faults` is the number of Byzantine members to tolerate, by default the largest below a
+        third. The type of `rules` selects the protocol; the default is *sections*. `earlier` lists
+        the swarm's former geneses, oldest first, if it has any.
+
+        Raises `InvalidInput` if a card, `faults`, `rules` or `earlier` is invalid, or if a new
+        address is unusable or already taken.
+        """
         sections = None
         if not isinstance(rules, SwarmRules):
             sections = rules or SectionRules()
@@ -212,14 +227,21 @@ class Swarm(_Charter):
 
     @classmethod
     def load(cls, path: Path) -> Self:
-        """Read and check a swarm file. Raises `InvalidInput` with the file and the reason."""
+        """Read a swarm file, and verify its cards and its chain of geneses.
+
+        Raises `InvalidInput`, naming the file, if it is unreadable, too large or malformed, or if
+        the verification fails.
+        """
         text = read_json(path, LARGEST)
         with within(path):
             return cls.parse(text)
 
     @classmethod
     def parse(cls, text: str | bytes) -> Self:
-        """Read and check the text of a swarm file. Raises `InvalidInput`."""
+        """Parse the text of a swarm file, and verify its cards and its chain of geneses.
+
+        Raises `InvalidInput` if the text is malformed, or if the verification fails.
+        """
         swarm = cls.model_validate_json(text)
         swarm.check()
         return swarm
@@ -250,7 +272,7 @@ class Swarm(_Charter):
         return swarm
 
     def save(self, path: Path) -> None:
-        """Write the swarm file durably. Raises `FileError`."""
+        """Write the swarm file durably. Raises `FileError` if the write fails."""
         write_text(path, self.model_dump_json(indent=2) + "\n")
 
     def successor(
@@ -345,18 +367,18 @@ class Swarm(_Charter):
 
     @property
     def root_generation(self) -> int:
-        """The index in `geneses` of the oldest genesis whose members write seals when replaced.
+        """The index in `geneses` of the last genesis that runs *rounds*, or 0 if none does.
 
-        A seal hands an old member's certificates and locks to the new members. Seals are written
-        only if the new members run the protocol *sections*. The index is therefore that of the last
-        genesis that ran the older protocol *rounds*, or 0 if none did.
+        Seals exist only from this genesis on. Members write seals when a genesis that runs
+        *sections* replaces theirs, and a swarm never returns from *sections* to *rounds*.
         """
         return max(0, sum(genesis.sections is None for genesis in self.geneses) - 1)
 
     def verify(self, certificate: Certificate) -> None:
-        """Check that a certificate is final, and signed by a quorum of its slot's voters.
+        """Check that `certificate` holds the commits of a quorum of its slot's voters.
 
-        The voters may belong to the present genesis or an earlier one. Raises `InvalidCertificate`.
+        The voters may belong to the present genesis or an earlier one. Raises `InvalidCertificate`
+        if it is only a lock, or if it is valid in none of these geneses.
         """
         if not certificate.final:
             raise InvalidCertificate("it is a lock, which is not final")
@@ -390,9 +412,12 @@ def seat_members(
 ) -> tuple[list[Member], dict[int, int]]:
     """Assign agent numbers to the `new` members, keeping as many `old` numbers as possible.
 
-    Evidence of frames names agents by number, so numbers should be stable. Newcomers take the
-    numbers of departing members, and the highest-numbered members fill any remaining gaps. Returns
-    the members in their new order, and a map from each old number still in use to its new number.
+    Numbers should be stable, because measurements of frames refer to agents by number. First,
+    newcomers take the numbers of departing members, or further numbers if those run out. Then the
+    highest-numbered members move into any remaining gaps.
+
+    Returns the members in their new order, and a map from each member's number before that move to
+    its final number. The map includes the newcomers.
     """
     cards, old_keys = {member.key: member for member in new}, [member.key for member in old]
     for member in new:

@@ -34,9 +34,11 @@ Letter = tuple[Subject, bytes]
 class Membership(Mandate):
     """A node's part in changing the swarm's members.
 
-    It exchanges approvals of the new member list with other nodes, and the old members' locks and
-    seals (signed records of their decisions). It also tells the node's agent in which slots it may
-    vote, and which values earlier members have already locked or decided.
+    Nodes exchange their approvals of the new member list. They also exchange the old members' locks
+    and seals (signed records of their decisions). This class handles those messages.
+
+    It also tells the node's agent in which slots it may vote, and which values the old members have
+    already locked or decided.
     """
 
     def __init__(self, home: Home, archive: Archive) -> None:
@@ -98,8 +100,9 @@ class Membership(Mandate):
         The node must help to finish each slot that earlier members locked but did not decide. It
         abstains there, so the evidence is None.
 
-        Once a quorum has approved a proposed member list, the node must also open the slot that
-        chooses the next list. Its evidence there is the lowest id of an approved proposal.
+        Once a quorum has approved one or more new member lists, the node must also open the slot
+        that chooses among them. Each list has an id, and the node gives the lowest id as its
+        evidence.
         """
         for _, lock in self.heritage.list_locks():
             yield lock.slot, None
@@ -107,9 +110,10 @@ class Membership(Mandate):
             yield self.reserved_slot, min(self.successors.candidates).hex()
 
     def find_successor(self) -> Swarm | None:
-        """Return the swarm file that the members chose as the next one, with its certificate.
+        """Return the swarm file that the members chose to replace the current one.
 
-        Returns None until this node has both the certificate and the proposal that it names.
+        The certificate of their choice holds only the file's id. The result is None until this node
+        has both that certificate and the file. The returned file includes the certificate.
         """
         for certificate in self._archive.find(self.reserved_slot):
             # An id covers no addresses, so the user's own copy goes before a relayed one.
@@ -122,9 +126,9 @@ class Membership(Mandate):
     def may_leave(self) -> bool:
         """Whether this node has been removed from the swarm, and may now shut down.
 
-        It must stay until enough present members confirm that they stored the old members' seals
-        (signed records of their decisions). Enough is n − f in the whole swarm and in each team,
-        for n members of which f may be Byzantine.
+        It must stay until the new swarm has stored the old members' seals (signed records of their
+        decisions). In the new swarm and in each of its teams, n − f members must confirm that. Here
+        n is the size of that group, and f is how many of them may be Byzantine.
         """
         receipts = self.successors.endorsements.find_signers(RECEIPT)
         return self.signer is None and all(
@@ -147,9 +151,9 @@ class Membership(Mandate):
     def take_fingerprints(self) -> list[bytes]:
         """Return three hashes by which neighbours compare their progress in a change of members.
 
-        The first covers the members' signatures that approve a new member list or confirm a
-        handover. The second covers the proposed member lists that a quorum approved. The third
-        covers the locks that earlier members left unfinished.
+        The first covers the signatures by which members approve a new member list, or confirm that
+        they stored the old members' decisions. The second covers the new member lists that a quorum
+        approved. The third covers the old members' locks in slots that have no certificate yet.
         """
         locks = sorted((lock.slot.id, rank) for rank, lock in self.heritage.list_locks())
         parts = self.successors.endorsements.encode(), sorted(self.successors.candidates), locks
@@ -158,8 +162,8 @@ class Membership(Mandate):
     def answer_fingerprints(self, theirs: object) -> Iterator[Letter]:
         """Yield the messages that bring a neighbour up to date on a change of members.
 
-        `theirs` is the result of the neighbour's `take_fingerprints`. It has one hash each of its
-        signed approvals, its approved proposals and its locks. Where a hash differs from this
+        `theirs` holds three hashes, which cover the neighbour's collected signatures, approved
+        member lists and locks (see `take_fingerprints`). For each hash that differs from this
         node's, the messages carry this node's data of that type. Raises `InvalidInput` if `theirs`
         is malformed.
         """

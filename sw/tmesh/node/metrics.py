@@ -63,10 +63,12 @@ def _collect_silences(peers: dict[str, dict[str, Any]]) -> Metric:
 
 
 def serve(address: str, status: Callable[[], dict[str, Any]]) -> Callable[[], None]:
-    """Serve the metrics over HTTP at `HOST:PORT`, and return a function that stops the server.
+    """Serve a node's status as Prometheus metrics, and return a function that stops the server.
 
-    `status` returns `Node.status`, and is called in another thread. Raises `LinkError` if the
-    address is taken.
+    The HTTP server listens on `address`, given as ``HOST:PORT``. For each request, it calls
+    `status` in another thread. That callback must return the node's current figures, in the dict
+    that `Node.status` builds. Raises `LinkError` if the server cannot listen, as when the address
+    is taken.
     """
     host, port = split_address(address)
     registry = CollectorRegistry()

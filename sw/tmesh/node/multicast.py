@@ -45,7 +45,10 @@ class Multicast:
         self._loop.add_reader(self._socket, lambda: deliver(self._read_messages()))
 
     def send(self, message: bytes) -> int:
-        """Multicast a message, and return the bytes sent. An empty message is a keep-alive."""
+        """Multicast a message, and return the datagram's size in bytes, or 0 if sending fails.
+
+        An empty message is a keep-alive.
+        """
         try:
             return self._socket.sendto(self.keys.seal_frame(message), self._address)
         except OSError:  # the neighbours notice the silence, and then get their own copies

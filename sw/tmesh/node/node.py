@@ -38,15 +38,20 @@ RSS_UNIT = 1 if sys.platform == "darwin" else 1024
 
 
 class Node:
-    """The agent of a folder that `tmesh node init` made, as an asynchronous context manager::
+    """Runs one agent of a swarm on a real network, as an asynchronous context manager.
+
+    `folder` holds the node's keys, settings and state; `tmesh node init` creates it. For a folder
+    named ``robot``::
 
         async with tmesh.Node("robot") as node:
             pad = await node.decide("landing pad 3", {"east": 0.7, "west": 0.3})
             meeting = await node.decide("meet", tmesh.Point([12.0, 4.5, 30.0]))
 
-    Its records are on disk before a message that depends on them leaves. So a node may be killed at
-    any moment, and continues from its folder. Raises `TMeshError` if the folder, the device or the
-    address cannot be used. Calls that wait raise `LinkError` if the node stops meanwhile.
+    The node saves its state to disk before it sends a message that depends on that state. It may
+    therefore be killed at any moment, and resumes from its folder.
+
+    Raises `TMeshError` if the folder, the device or the address cannot be used. Calls that wait
+    raise `LinkError` if the node stops meanwhile.
     """
 
     _host: Host
@@ -144,20 +149,23 @@ class Node:
     ) -> Certificate:
         """State this robot's evidence, and wait for the swarm's certificate.
 
-        `asyncio.timeout` limits the wait, and the decision continues without the caller.
+        To limit the wait, wrap the call in `asyncio.timeout`. After a timeout, the node still works
+        on the decision.
 
         Parameters
         ----------
         resource, number
             The slot, which gets one value for good. Another number decides the resource again.
         evidence
-            Weights by label, a `tmesh.Point`, `Direction`, `Attitude` or `Frames`. None abstains.
+            For a choice, a dict from each option's label to its weight. For the other kinds, a
+            `tmesh.Point`, `Direction`, `Attitude` or `Frames`. None abstains.
 
         Returns
         -------
         Certificate
             `label` is the winner of a choice, and `value` the result of any kind. On *sections* it
-            is a `tmesh.finality.ValueCertificate`, which also says if the evidence was `late`.
+            is a `tmesh.finality.ValueCertificate`. Its flag `late` is true if this call's evidence
+            came too late to be signed, and so did not count.
 
         Raises
         ------
@@ -207,7 +215,10 @@ class Node:
         return await self._host.amend(proposal)
 
     async def final(self, decision: Decision) -> Certificate:
-        """Wait for the certificate of a decision, without stating evidence."""
+        """Wait for a slot's certificate, without submitting evidence or an abstention.
+
+        `decision` identifies the slot, in either protocol. Build it with `Node.decision`.
+        """
         return await self._host.wait_final(decision)
 
     def watch(self) -> AsyncGenerator[Certificate, None]:

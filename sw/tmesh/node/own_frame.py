@@ -58,10 +58,10 @@ class OwnFrame:
 
 
 def find_mismatch(verdict: Value, evidence: Evidence | None) -> tuple[str, ...]:
-    """Return a warning if this robot's `evidence` was incompatible with the swarm's `verdict`.
+    """Return a warning if the fusion ignored this robot's `evidence` as incompatible.
 
-    Evidence does not count if it differs from the verdict in its kind, its number of coordinates or
-    its common frame. The result is a tuple with one warning, or an empty tuple.
+    Evidence is incompatible if its kind, number of coordinates or common frame differs from that of
+    the swarm's `verdict`. The result is a tuple with one warning, or an empty tuple.
     """
     if evidence is None:
         return ()
@@ -81,5 +81,8 @@ def find_mismatch(verdict: Value, evidence: Evidence | None) -> tuple[str, ...]:
 
 
 def get_frames_digest(verdict: Value) -> bytes:
-    """Return the digest of the agreed frames that a value is expressed in, or empty bytes."""
+    """Return the digest of the agreed frames in which `verdict` is expressed.
+
+    Returns empty bytes if the verdict refers to no agreed frames.
+    """
     return getattr(verdict.answer, "frames_digest", b"")

@@ -49,9 +49,11 @@ class Sender:
         self._number = secrets.randbits(32)
 
     def contents(self, message: bytes) -> list[bytes]:
-        """Return the first datagram payloads for a message: all of it, or its first parts.
+        """Return the datagram payloads to send now for a new message.
 
-        A message that needs several parts is kept, so that the peer can request the others.
+        A short message fits into one payload. A long one is split into parts, and only the first
+        `WINDOW` parts are returned, to avoid flooding the network. All parts are kept, so that the
+        peer can request the remaining ones and any lost ones.
         """
         if len(message) < CONTENT_BYTES:
             return [WHOLE + message]
@@ -138,9 +140,10 @@ class Receiver:
         return b"".join(part for part in partial.parts if part is not None)
 
     def questions(self, now: float) -> Iterator[bytes]:
-        """Yield the requests for missing parts of long messages that are due at `now`.
+        """Yield requests that ask the peer for the missing parts of incomplete messages.
 
-        An incomplete message is dropped after `TRIES` unanswered requests.
+        A message gets a request once its expected parts have all arrived, or have timed out by the
+        time `now`. The message is dropped after `TRIES` unanswered requests.
         """
         for number, partial in list(self._partial.items()):
             if partial.asked and now - partial.since < min(

@@ -41,7 +41,8 @@ class Reach:
         """Merge a neighbour's report of the members that it can reach into this node's table.
 
         `entries` comes from the neighbour's `list_reachable`; `InvalidInput` is raised if it is
-        malformed. `neighbours` is the number of members that this node hears directly.
+        malformed. `neighbours` is the number of members that this node hears directly. That number
+        limits how many relays a route can have, and entries with more relays are ignored.
         """
         for entry in array("reachable", entries):
             agent, tenths, relays = array("reachable", entry, 3)

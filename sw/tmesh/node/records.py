@@ -76,8 +76,8 @@ def stored(path: Path) -> list[bytes]:
 def _read_decision_id(record: bytes) -> bytes:
     """Return the id of the decision or slot that a journal record belongs to.
 
-    A fraud proof of the protocol *rounds* must be kept after its decision ends. It therefore
-    belongs to no decision, and gives empty bytes.
+    The id is used to drop a decision's records once it is final. A fraud proof of the protocol
+    *rounds* must never be dropped, so the result for such a record is empty bytes.
     """
     return b"" if record[:1] == bytes([RecordKind.PROOF]) else record[1:33]
 

@@ -9,7 +9,7 @@ _FULL = (1 << WINDOW) - 1
 class ReplayWindow:
     """Detects replayed datagrams, by a sliding window over one sender's message counters.
 
-    At the start, all counters up to `highest` count as used.
+    The constructor's argument `highest` marks all counters up to that value as already used.
     """
 
     def __init__(self, highest: int = 0) -> None:

@@ -219,9 +219,9 @@ def _check_choice(evidence: Evidence | None) -> Mapping[str, float]:
 
 
 def _to_probabilities(weights: Mapping[str, float], decision: Decision) -> list[float]:
-    """Normalise weights by label into one probability for each outcome of a decision.
+    """Normalise `weights` into one probability for each outcome of a decision.
 
-    Labels that are not among the decision's outcomes are ignored.
+    `weights` maps an outcome's name to its weight. Names that the decision lacks are ignored.
     """
     labels = [unicodedata.normalize("NFC", label) for label in decision.labels]
     warn_of_case(decision.slot, [*weights, *labels])

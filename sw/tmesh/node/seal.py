@@ -57,7 +57,12 @@ class Seal:
 
     @classmethod
     def decode(cls, data: bytes, swarm: Swarm) -> Self:
-        """Read a seal of an earlier genesis, and verify it and its locks. Raises `InvalidInput`."""
+        """Decode a seal, and verify its signature and its locks.
+
+        `swarm` is the present swarm, which also holds the keys of its earlier geneses. Raises
+        `InvalidInput` if the seal is malformed or has an invalid lock. It also does so unless the
+        signer was a member of the seal's team in one of those geneses.
+        """
         signature, body = data[:SIGNATURE_BYTES], data[SIGNATURE_BYTES:]
         check_version(fields := loaded(body, MAX_SEAL_BYTES), DOMAIN)
         domain, generation, prefix, author, keys, locks = array("seal", fields, 6)
@@ -84,7 +89,11 @@ def read_estate(generation: object, prefix: object, swarm: Swarm) -> Estate:
 
 
 def read_lock(data: object, swarm: Swarm) -> Certificate:
-    """Decode and verify a lock from an earlier genesis of `swarm`. Raises `InvalidInput`."""
+    """Decode a lock that a quorum signed before a change of members, and verify it.
+
+    Raises `InvalidInput` if `data` is malformed, or if the lock is not valid in an earlier genesis
+    of `swarm` that has seals.
+    """
     lock = Certificate.decode(octets("lock", data))
     if not swarm.root_generation <= swarm.find_generation(lock) < swarm.generation:
         raise InvalidInput("lock: it is of no sealed generation")

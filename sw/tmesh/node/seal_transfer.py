@@ -1,4 +1,7 @@
-"""Downloading seals from other nodes in parts, without clock or socket."""
+"""Downloading seals from other nodes in chunks.
+
+This module builds and handles the messages. Its caller sends them, and decides when to retry.
+"""
 
 import dataclasses
 import random
@@ -43,7 +46,7 @@ class SealTransfer:
         self._downloads: dict[tuple[int, Estate], _Download] = {}
 
     def store_complete(self) -> None:
-        """Store each downloaded seal once the archive has all the certificates that it lists.
+        """Store each downloaded seal, if this node already holds every certificate listed in it.
 
         Also cancel the downloads for estates that already have enough seals.
         """

@@ -58,7 +58,7 @@ _EVERYONE = -1
 
 
 class SectionsHost(MeshHost):
-    """Runs an agent of the protocol *sections* on a node that is a present member of its swarm."""
+    """Runs an agent of the protocol *sections* on a node that has not left its swarm."""
 
     agent: SectionAgent
 
@@ -117,7 +117,7 @@ class SectionsHost(MeshHost):
         return dataclasses.replace(certificate, late=is_late, warnings=warnings)
 
     async def find_provisional(self, decision: Decision) -> Provisional | Certificate:
-        """Return the slot's certificate, or else the fusion of the evidence received so far."""
+        """Return the certificate of `decision`, or else the fusion of its evidence so far."""
         slot = decision.slot
         with self._news.subscribe(slot) as news:
             self.act(self.agent.request_provisional(slot))

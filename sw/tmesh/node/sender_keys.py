@@ -48,10 +48,7 @@ class SenderKeys:
 
     @property
     def audience(self) -> set[int]:
-        """The neighbours that hear this node's multicast, by their own latest report.
-
-        Each is given by its station number.
-        """
+        """The stations of the neighbours that last said that they hear this node's multicast."""
         return {station for station, neighbour in self._neighbours.items() if neighbour.hears_me}
 
     def build_introduction(self, station: int, now: float) -> bytes:

@@ -23,7 +23,10 @@ _STDIN = 0
 
 
 def list_stop_signals() -> list[signal.Signals]:
-    """Return the signals that end a program cleanly. Under `nohup`, SIGHUP stays ignored."""
+    """Return the signals on which a program should stop cleanly: SIGINT, SIGTERM and SIGHUP.
+
+    SIGHUP is left out if this process ignores it, as it does under `nohup`.
+    """
     hangup = [] if signal.getsignal(signal.SIGHUP) == signal.SIG_IGN else [signal.SIGHUP]
     return [signal.SIGINT, signal.SIGTERM, *hangup]
 

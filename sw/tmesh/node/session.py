@@ -75,13 +75,17 @@ class Session:
         return self._theirs
 
     def hello(self, address: object) -> bytes:
-        """Return a handshake datagram that asks the peer to prove that it receives at `address`."""
+        """Return a handshake datagram, whose answer will prove the peer reachable at `address`."""
         return self._encode_hello(self._make_challenge(address), _NOTHING)
 
     def greet(self, data: bytes, source: object, *, known: bool) -> Greeting | None:
-        """Handle a handshake datagram from the address `source`. Return None if it is forged.
+        """Handle a handshake datagram that came from the address `source`.
 
-        `known` says whether the peer has already proven that it receives at this address.
+        Returns None if the datagram is forged. Otherwise the result holds the reply to send, if
+        any, and says whether the datagram proved the peer reachable at `source`.
+
+        Set `known` if an earlier handshake has proved that. The reply then asks for a new proof
+        only if the peer has restarted.
         """
         nonce, sealed = _split_body(data, NONCE_BYTES)
         opened = _decrypt(self._hellos, nonce, sealed, data[: HEAD.size])

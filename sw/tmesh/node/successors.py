@@ -35,7 +35,7 @@ def check_runnable(proposal: Swarm) -> None:
     """Check that the nodes could run a proposed swarm, before they switch to it irreversibly.
 
     Raises `NotSupported` if the proposal needs a version of the core's arithmetic that this release
-    lacks. Raises `InvalidInput` if its swarm file is too large for a message between nodes.
+    lacks. Raises `InvalidInput` if the proposal, as JSON, is too large for a message between nodes.
     """
     if proposal.sections is None:
         return
@@ -163,7 +163,9 @@ class Successors:
     def add_candidate(self, proof: bytes) -> None:
         """Verify and store a proposal of new members that a quorum has approved.
 
-        `proof` holds its swarm file and the quorum's signatures. Raises `InvalidInput`.
+        `proof` holds the proposed swarm as JSON, and the quorum's signatures. Raises `InvalidInput`
+        if `proof` is malformed, or its signatures are forged or too few. It also does so unless the
+        proposed swarm is a valid, direct successor of the present one.
         """
         text, pairs = array("candidate", loaded(proof, LARGEST), 2)
         proposal = self._swarm.parse_later(

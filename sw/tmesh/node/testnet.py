@@ -183,7 +183,10 @@ def _await_links(started: Mapping[Path, Process], in_range: InRange) -> None:
 
 
 def _find_problem(folder: Path, is_near: Callable[[int], bool]) -> str | None:
-    """Return why a testnet's node is not ready, or None once it hears all peers in its range."""
+    """Return why the node in `folder` is not ready, or None if it is ready.
+
+    A node is ready once it answers commands and hears every peer for which `is_near(peer)` is true.
+    """
     peers = _fetch_peers(folder)
     if peers is None:
         return "it does not answer commands"

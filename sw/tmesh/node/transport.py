@@ -59,8 +59,9 @@ class Wire(Protocol):
     async def open(self, exchange: Exchange, receive: Receiver) -> None:
         """Open the sockets, and start passing incoming datagrams to the callback `receive`.
 
-        `exchange` holds the node's encrypted sessions; the wire supplies their peers' addresses.
-        Raises `LinkError` if opening fails.
+        `exchange` holds the node's peers and its encrypted sessions with them. The wire finds each
+        peer's address, as by a name look-up, and stores it there. Raises `LinkError` if opening
+        fails.
         """
 
     def put(self, datagram: Datagram) -> None:

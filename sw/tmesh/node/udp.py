@@ -150,7 +150,11 @@ class UdpWire:
 
 
 async def resolve_address(text: str) -> tuple[Address, ...]:
-    """Return the IP addresses of `HOST:PORT`, best first. Raises `OSError` or `UnicodeError`."""
+    """Resolve `HOST:PORT` to (IP address, port) pairs, in the operating system's preferred order.
+
+    Raises `InvalidInput` if `text` has another form, and `OSError` if the lookup fails. Raises
+    `UnicodeError` if the host name cannot be encoded for DNS.
+    """
     host, port = split_address(text)
     ip = parse_ip(host)
     look_up = partial(socket.getaddrinfo, str(ip or host), port, type=socket.SOCK_DGRAM)

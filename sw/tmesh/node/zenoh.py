@@ -1,7 +1,8 @@
 """Datagrams over Zenoh, which finds the other machines and routes between networks.
 
-Each node subscribes to `tmesh/SWARM/AGENT/*`. A sender publishes to that key, with its number in
-place of `*`. Datagrams are encrypted as over UDP, so a Zenoh router cannot read or forge them.
+A datagram is published under the key `tmesh/SWARM/RECEIVER/SENDER`. SWARM is the start of the swarm
+id, and RECEIVER and SENDER are agent numbers. Each node subscribes to the keys that name it as the
+receiver. Datagrams are encrypted as over UDP, so a Zenoh router cannot read or forge them.
 """
 
 import asyncio

@@ -1,4 +1,4 @@
-"""The base class of the protocols for comparison that end in a quorum's certificate."""
+"""The base class for baseline consensus protocols whose agents finish with a certificate."""
 
 import abc
 

@@ -25,9 +25,10 @@ class _Question(NamedTuple):
 
 
 class _Answer(NamedTuple):
-    """A message with the number (`word`) that `sender` reports in a step of the protocol.
+    """A message with the value that `sender` holds in one step of a simulated consensus protocol.
 
-    `last` means that the sender has stopped, so the number also holds for all later steps.
+    `word` is that value, such as a vote or an opinion, encoded as a number. `last` means that the
+    sender has stopped, so the value also holds for all later steps.
     """
 
     sender: int

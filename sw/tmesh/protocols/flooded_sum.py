@@ -40,11 +40,15 @@ class FloodedSum(Certifying):
         return self.game.neighbours[agents]
 
     def claims(self, lies: IntArray, truth: FloatArray, step: int) -> FloatArray:
-        """Return the answers that Byzantine peers give to the agents that poll them in `step`.
+        """Return the answers (m, k) that m agents would get if all k polled peers were Byzantine.
 
-        The protocol floods evidence first, and then votes. In the flood of votes, Byzantine peers
-        tell each agent that they voted for its entry in `lies`. In the flood of evidence, they lie
-        only under the attack `equivocate`, which shows different evidence to different agents.
+        `lies` (m,) has the answer, 0 or 1, that the attackers want each agent to hear. The honest
+        answers, `truth`, only set the result's shape.
+
+        Depending on `step`, the protocol floods either evidence or votes. For votes, an answer is
+        the outcome voted for, and is taken from `lies`. For evidence, 0 means the peer's true
+        evidence and 1 its negation. Here the answer is taken from `lies` only if
+        `self.game.adversary` is "equivocate", and is otherwise 0.
         """
         if step < self._width and self.game.adversary != "equivocate":
             lies = np.zeros_like(lies)

@@ -117,10 +117,11 @@ class Game:
         return self._common[step]
 
     def lies(self, opinions: IntArray, askers: IntArray) -> IntArray:
-        """Return the outcome that a Byzantine agent claims when each of `askers` polls it.
+        """Return, for each agent in `askers`, the answer it gets from polling any Byzantine agent.
 
-        `NONE` means no answer. `opinions` has every agent's current outcome, 0 or 1, which lets an
-        attack side with the honest minority.
+        An answer is the outcome 0 or 1, or `NONE` for silence. `opinions` has every agent's current
+        outcome. The attack ``hold`` reads it, to answer with the outcome that fewer honest agents
+        hold.
         """
         match self.adversary:
             case "mute":

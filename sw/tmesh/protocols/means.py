@@ -30,10 +30,11 @@ class LinearGossip(Protocol):
         return (self.words < 0).astype(np.int64)
 
     def claims(self, lies: IntArray, truth: FloatArray, step: int) -> FloatArray:
-        """Return the false values that Byzantine agents report to the agents that poll them.
+        """Return the false answers (m, k) that m agents get if all their k neighbours lie.
 
-        `lies` has, for each polling agent, the outcome that the liars want it to choose. They
-        report +1 for outcome 0, and −1 for outcome 1.
+        `lies` (m,) has the outcome that the liars want each agent to choose. They answer +1 for
+        outcome 0 and −1 for outcome 1, in every `step`. The honest answers, `truth`, only set the
+        result's shape.
         """
         return super().claims(1 - 2 * lies, truth, step)
 
@@ -55,9 +56,10 @@ class LinearGossip(Protocol):
 
     @staticmethod
     def mix(own: FloatArray, heard: FloatArray, faults: int) -> FloatArray:
-        """Average each of m agents' value `own` (m,) with its neighbours' values `heard` (m, k).
+        """Return the mean of each agent's value and its neighbours' values.
 
-        NaN marks a missing answer, which is ignored.
+        `own` (m,) has the values of m agents, and `heard` (m, k) those of their k neighbours. NaN
+        marks a missing answer, which is ignored. `faults` is unused; `Wmsr` needs it.
         """
         count = 1 + np.sum(~np.isnan(heard), axis=1)
         return np.asarray((own + np.nansum(heard, axis=1)) / count)
@@ -78,6 +80,7 @@ class GeodesicGossip(LinearGossip):
 
         An opinion z stands for the density matrix diag(1 + z, 1 − z)/2. `own` (m,) has the opinions
         of m agents, and `heard` (m, k) those of their k neighbours, with NaN for a missing answer.
+        The means are returned as opinions (m,). `faults` is unused.
         """
 
         def logarithm(z: FloatArray) -> FloatArray:

@@ -1,8 +1,10 @@
 """The base class of the baseline protocols, in which agents poll their peers step by step.
 
-A protocol chooses the peers to ask in a step, and computes the next state from their answers. The
-module `rounds` runs it synchronously, and `events` over a lossy channel. All arrays have a row for
-each agent, so one call serves many agents.
+A protocol chooses the peers to ask in a step, and computes the next state from their answers. All
+arrays have a row for each agent, so one call serves many agents.
+
+Two simulators run these protocols. `tmesh.protocols.rounds` steps all agents synchronously, and
+`tmesh.protocols.events` sends their messages over a lossy channel.
 """
 
 import abc

@@ -15,8 +15,10 @@ class _Views(Certifying):
     """The base of leader-based protocols. Leaders take turns, and each turn is called a view.
 
     An agent locks the outcome that a quorum accepted. It then accepts another outcome only from a
-    leader whose lock is at least as recent. A proposal is encoded as one number: the outcome (0 or
-    1), plus twice the number of the view in which it was locked.
+    leader whose lock is at least as recent.
+
+    A proposal is encoded as the number outcome + 2 · view. The outcome is 0 or 1. The view, counted
+    from 1, is the one in which that outcome was locked, or 0 without a lock.
     """
 
     complete = True
@@ -167,8 +169,8 @@ class HotStuff2(_Views):
         """Return the answers that Byzantine agents give in a step of HotStuff-2.
 
         `lies` has the outcome that they want each listener to hear, and `truth` has the honest
-        answers. They lie in all steps but the two in which the leader must show a quorum's
-        signatures, because they cannot forge those.
+        answers. The Byzantine agents tell the truth only in the two steps in which the leader must
+        show a quorum's signatures, which they cannot forge.
         """
         return truth if step % self.steps in (2, 4) else super().claims(lies, truth, step)
 

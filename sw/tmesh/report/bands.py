@@ -77,7 +77,11 @@ def _compute_band(values: pandas.Series) -> list[float]:
 
 
 def check_picture(study: Study, metric: str, path: Path) -> None:
-    """Raise `InvalidInput` before a campaign starts if its picture could not be drawn."""
+    """Check, before the campaign `study` runs, that its `metric` can be plotted to the file `path`.
+
+    Raises `InvalidInput` if the campaign does not measure that metric, or if Matplotlib cannot
+    write a file with that suffix.
+    """
     check_suffix(path)
     known = list(METRICS)
     if columns := study.list_question_columns():

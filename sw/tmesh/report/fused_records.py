@@ -38,7 +38,11 @@ def build_record(question: EvidenceTable, fused: Fused) -> Record:
 
 
 def convert_value(question: EvidenceTable, value: Any) -> object:
-    """Convert a fused value to JSON types. Frames are keyed by the agent ids of the user's file."""
+    """Convert a fused value to JSON types; a rotation becomes a quaternion [w, x, y, z].
+
+    `question` is the table of evidence that was fused. Frames become a dict with a rotation, or
+    None, for each agent id in that table.
+    """
     if value is None or question.kind == "choice":
         return value
     if question.kind == "attitude":
@@ -56,14 +60,22 @@ def _convert_rotation(rotation: Rotation) -> list[float]:
 
 
 def name_components(question: EvidenceTable) -> Sequence[str]:
-    """Return the column names for a fused value: its label, coordinates or quaternion parts."""
+    """Return the CSV column titles for the value that is fused from the evidence in `question`.
+
+    A point or direction keeps the titles of its input columns. A choice has the one column
+    ``label``, for the winning option. An attitude or a frame has the four parts of a quaternion.
+    """
     if question.kind in ("point", "direction"):
         return question.titles
     return ["label"] if question.kind == "choice" else ["qw", "qx", "qy", "qz"]
 
 
 def format_csv(kind: str, components: Sequence[str], records: Sequence[Record]) -> str:
-    """Return CSV text with a row for each question or, for frames, for each of its agents."""
+    """Format fused results as CSV text, with a row for each of the `records`.
+
+    If `kind` is *frames*, each record gets one row per agent instead. `components` are the titles
+    of the columns that hold the fused value.
+    """
     value_titles = ["agent", *components] if kind == "frames" else components
     rows: list[Sequence[object]] = [_make_unique([*records[0]["group"], *value_titles, *_CSV_KEYS])]
     for record in records:

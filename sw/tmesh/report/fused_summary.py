@@ -19,7 +19,11 @@ _MAX_ROWS, _MAX_LISTED = 10, 6
 
 
 def format_summary(kind: str, components: Sequence[str], records: Sequence[Record]) -> str:
-    """Return the text that `tmesh fuse` prints: one result in full, or a row for each group."""
+    """Return the text that `tmesh fuse` prints for the fused results in `records`.
+
+    If the option ``--by`` split the input rows into groups, the text has a table of the groups'
+    results. Otherwise it describes the single result in full.
+    """
     if records[0]["group"]:
         lines = _summarise_groups(kind, components, records)
     else:

@@ -75,7 +75,7 @@ def save_picture(result: SectionResult, path: Path) -> None:
 
 
 def list_symbols(figure: Figure) -> list[str]:
-    """Return the legend labels of the marker and line styles that a figure's swarm maps use."""
+    """Return the legend labels, such as "pruned link", of the map symbols drawn in `figure`."""
     used = {line.get_label() for axes in figure.axes for line in axes.lines}
     return [name for name in _SYMBOLS if name in used]
 
@@ -164,9 +164,10 @@ def _draw_agents(axes: Axes, result: SectionResult, arrows: Arrows) -> None:
 
 
 def _draw_points(axes: Axes, places: FloatArray, arrows: Arrows, symbol: str) -> None:
-    """Mark each agent's reported or certified point on a map, joined to the agent by a line.
+    """Draw the location that each agent believes in, when the swarm decides on a point.
 
-    `places` has the agents' positions, and `arrows.points` their points. `symbol` names the marker.
+    A line joins each location in `arrows.points` to its agent's position in `places`. `symbol`
+    names the marker: "reported point" before the decision, and "certified point" after it.
     """
     ties = [(places[agent], point, (np.nan, np.nan)) for agent, point in arrows.points.items()]
     _draw_symbols(axes, np.array([end for tie in ties for end in tie]), "agent to its point")

@@ -66,8 +66,12 @@ def state_outcome(result: SectionResult) -> str:
 def list_answer_rows(answer: Answer) -> list[Row]:
     """Return the rows of a run's summary table for the swarm's answer to one question.
 
-    They give the answer's error, if known, and the number of witnesses or of pruned reports or
-    links.
+    One row gives the answer's error, if known. If there was evidence, another row has a count:
+
+    - frames: the pruned links. If no link was pruned or kept, it counts those that their other
+      end omits or contradicts.
+    - a direction or attitude: the pruned reports.
+    - a choice or point: the witnesses.
     """
     kind, fused, rows = answer.question.kind, answer.fused, list[Row]()
     if answer.error is not None and kind == "choice":

@@ -24,7 +24,8 @@ def audits(result: Result) -> list[dict[str, Any]]:
     This covers the first `MOST` statements of the first decision, and all statements in fraud
     proofs. Each dict has these keys:
 
-    - `agent`, `place`, `round`: the author, the epoch and generation in words, and the round.
+    - `agent`, `round`: the statement's author and round.
+    - `place`: a label for its epoch and generation, such as "epoch 1, 2 excluded".
     - `cited`: the indices, in the returned list, of the statements that it cites.
     - `stated`: the opinions that the author signed, in units of 2⁻ᶠ.
     - `recomputed`: the opinions that follow from the cited statements, or None without any.

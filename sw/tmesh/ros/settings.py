@@ -65,7 +65,10 @@ class BridgeSettings:
 
 
 def parse_kinds(words: Iterable[str]) -> dict[str, str]:
-    """Parse arguments such as `meet=point` into a kind for each resource. Raises `InvalidInput`."""
+    """Parse arguments such as `meet=point` into a kind for each resource.
+
+    Raises `InvalidInput` if an argument has no `=`, or if a resource is named twice.
+    """
     kinds: dict[str, str] = {}
     for word in words:
         resource, separator, kind = word.partition("=")

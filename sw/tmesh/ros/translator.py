@@ -1,7 +1,7 @@
 """Converting ROS 2 messages to evidence, and certified values to messages, without any I/O.
 
-ROS 2 and SciPy both order a quaternion x, y, z, w. A transform turns vectors of its child frame
-into its parent frame.
+ROS 2 and SciPy both order a quaternion x, y, z, w. A transform of ROS 2's library TF converts
+coordinates in its child frame to coordinates in its parent frame.
 """
 
 import json
@@ -44,7 +44,7 @@ class Translator:
     def read_evidence(self, resource: str, message: Any) -> Evidence:
         """Convert a ROS 2 message into this robot's evidence for `resource`.
 
-        The bridge's settings give the resource's kind, such as point or direction.
+        The resource's kind, such as point, comes from the settings given to the constructor.
         """
         kind, tolerance = self._settings.kinds[resource], self._settings.tolerance_degrees
         if kind == "choice":
@@ -60,7 +60,15 @@ class Translator:
         return Attitude(_read_rotation(message.quaternion), tolerance, self._get_frames())
 
     def build_result(self, resource: str, verdict: Value, stamp: messages.Time) -> Any:
-        """Convert a certified value to a message. Raises `InvalidInput` if it is not usable."""
+        """Convert the certified value `verdict` of `resource` to a ROS 2 message.
+
+        Raises `InvalidInput` if the value:
+
+        - has no result, or is of another kind than the resource;
+        - is not backed, unless the settings allow that;
+        - needs a common frame that this robot lacks;
+        - does not fit the message, such as a point without three coordinates.
+        """
         kind = self._settings.kinds[resource]
         self._check_verdict(verdict, kind)
         header = messages.Header(stamp, self._name_frame(kind))

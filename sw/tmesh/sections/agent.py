@@ -33,12 +33,12 @@ class SectionAgent:
     """One agent of the protocol *sections*: the member `signer` of the swarm `genesis`.
 
     It has no clock, socket, disk or device. Each call returns effects, which the host carries out
-    in order (`tmesh.seam`, `tmesh.sections.effects`).
+    in order (`tmesh.seam`, `tmesh.sections.effects`). Always call `start` before any other method.
 
     Parameters
     ----------
     records
-        The journal's records, if the agent restarts. Call `start` before any other method.
+        After a restart, the records that the agent had asked the host to store in its journal.
     archive
         Certificates that the host stores, by slot id. The agent reads a certificate from there
         once `forget` has removed it from memory.
@@ -46,8 +46,9 @@ class SectionAgent:
         The host's policy on which slots and values the agent may vote on, after a change of
         members. The host must call `open` only for slots that this policy allows.
     frame_bytes
-        The largest frame size, for a host with a radio. The agent then returns `Broadcast`
-        instead of `Send`, and understands only agents that broadcast too (docs/radio.md).
+        For a host with a radio, the most bytes that one radio frame can carry. The agent then
+        returns `Broadcast` effects instead of `Send`, and understands only agents that broadcast
+        too (docs/radio.md).
 
     Attributes
     ----------
@@ -304,10 +305,11 @@ class SectionAgent:
         return slot.id in self.certificates or slot.id in self._archive
 
     def _answer_straggler(self, source: int, gossip: Gossip) -> None:
-        """Tell a lagging neighbour that a slot is final, or send the certificate if it asks for it.
+        """Answer a neighbour that is still working on a slot that is final at this agent.
 
-        If the neighbour's message carries votes, it is not told. It is then most likely about to
-        complete the certificate by itself.
+        A neighbour that asks for the certificate gets it. Any other gets a notice that the slot is
+        final, unless its message carries votes. A neighbour that sends votes is most likely about
+        to complete the certificate by itself.
         """
         if gossip.asks and gossip.rank != FINAL and (final := self.find_certificate(gossip.slot)):
             self._reply(source, Gossip(gossip.slot, rank=FINAL, certificate=final.encoded))

@@ -268,10 +268,10 @@ class Aggregator:
     # Sums
 
     def _add_votes(self) -> tuple[Aggregate, ...]:
-        """Sum and verify the votes of this agent's subtree, giving one BLS aggregate per value.
+        """Sum the votes of this agent's subtree by value, and return up to two verified BLS sums.
 
-        Agents may have voted for different values, but at most two aggregates are returned. The
-        value that this agent voted for comes first, then the values with the most votes.
+        The value that this agent voted for ranks first, and the others rank by their number of
+        votes. Only the top two values are summed, in that order.
         """
         parts = defaultdict[bytes, Parts](list)
         if self._own_vote is not None:

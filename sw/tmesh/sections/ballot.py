@@ -90,7 +90,11 @@ class Ballot:
         self._recount_outcome(self._store_value(lock.verdict))
 
     def attest(self, epoch: int, value: Value) -> None:
-        """Attest a value if the rules allow it in this epoch."""
+        """Sign an attestation of `value` in `epoch`, unless a voting rule forbids it.
+
+        The agent attests only in its current epoch, and only once in it. If its last commit was to
+        another value, it must also have seen a lock of `value` from an epoch after that commit.
+        """
         outcome = self._store_value(value)
         self._step(Collapsed(epoch, outcome))
         self._recount_outcome(outcome)

@@ -46,7 +46,10 @@ class BaseRelay(abc.ABC):
 
     @abc.abstractmethod
     def hear(self, source: int, gossip: Gossip) -> None:
-        """Record which items the neighbour `source` holds and requests. Raises `InvalidInput`."""
+        """Record which items the neighbour `source` holds and requests, from its message `gossip`.
+
+        Raises `InvalidInput` if the message contains a malformed request to compare openings.
+        """
 
     @abc.abstractmethod
     def spread(self) -> None:

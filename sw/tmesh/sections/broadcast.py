@@ -1,12 +1,13 @@
-"""Relaying the items of one slot by radio, where every neighbour hears every frame.
+"""Relaying the items of one slot by radio, where all neighbours hear each message.
 
 Time is divided into periods called beats, and an agent has one turn to send in each, at a random
 time. In its turn, it sends the items that neighbours requested, its own requests
 (`tmesh.sections.orders`), and the list of its items.
 
 While nothing changes, it repeats that list after pauses that double, as in Trickle (RFC 6206). In
-Trickle, a node skips a transmission if it overhears the same from a neighbour. Here an agent always
-sends a requested item, because a liar could otherwise keep it silent.
+Trickle, a node skips a transmission if it overhears the same from a neighbour. A liar could abuse
+that rule to silence an agent, by sending copies that the requester cannot hear. An agent here
+therefore always sends a requested item.
 """
 
 from typing import Any
@@ -39,7 +40,7 @@ LINGER_TURNS, LONGEST_LINGER = 8, 128
 
 
 class BroadcastRelay(BaseRelay):
-    """Relays one slot's items by broadcasting frames, which all neighbours in range hear."""
+    """Relays one slot's items by radio broadcasts, which all neighbours in range hear."""
 
     def __init__(self, scope: SlotScope, ballot: Ballot) -> None:
         super().__init__(scope, ballot)
@@ -182,9 +183,11 @@ class BroadcastRelay(BaseRelay):
     def _take_unasked(self) -> dict[str, Any]:
         """Collect the data that this agent broadcasts without a request, and mark it as sent.
 
-        Returns keyword arguments for a `Gossip` message. They hold the items that this agent has
-        newly signed, and its queued messages for summing aggregate votes along a tree. A new lock
-        or certificate is included if it is small and has an aggregate signature.
+        Returns keyword arguments for a `Gossip` message:
+
+        - items: the items that this agent has newly signed.
+        - notes: its queued notes, the messages with which agents sum their votes along a tree.
+        - certificate: a new lock or certificate, if it is small and has an aggregate signature.
         """
         scope, best, lock = self._scope, self._ballot.best, b""
         own = {topic for topic, mask in self._pool.listed.items() if mask >> scope.me & 1}
@@ -230,8 +233,8 @@ class BroadcastRelay(BaseRelay):
     def _repeat_status(self) -> None:
         """Broadcast the unchanged list of this agent's items again, and lengthen the next pause.
 
-        The pause between repeats doubles each time, up to `LONGEST_PAUSE` turns. It jumps to that
-        maximum once the agent has heard from all neighbours, and none lacks anything that it holds.
+        The pause between repeats doubles each time, up to `LONGEST_PAUSE` turns. The pause jumps to
+        that maximum once every neighbour has been heard from and has caught up with this agent.
         """
         self._pause = LONGEST_PAUSE if self._do_all_agree() else min(2 * self._pause, LONGEST_PAUSE)
         self._send_status(self._compare_openings() if self._final_at is None else {})

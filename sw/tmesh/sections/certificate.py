@@ -72,7 +72,10 @@ class SlotCertificate:
 
     @property
     def value(self) -> Any:
-        """The label, array, rotation or frames that the swarm agreed on; None if inconclusive."""
+        """The label, array, rotation or frames that the swarm agreed on.
+
+        It is None if the swarm agreed that its evidence gives no result.
+        """
         return self.verdict.result
 
     @property
@@ -107,7 +110,11 @@ class SlotCertificate:
 
     @classmethod
     def decode(cls, data: bytes) -> Self:
-        """Parse the serialised form; `verify` checks signatures. Raises `InvalidCertificate`."""
+        """Parse a certificate's bytes, without checking its signatures; `verify` does that.
+
+        Raises `InvalidCertificate` if `data` is not the canonical encoding of a certificate or
+        lock.
+        """
         try:
             check_version(fields := loaded(data, BYTES), DOMAIN)
             fields = array("certificate", fields, 8)

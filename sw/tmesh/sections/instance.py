@@ -55,22 +55,22 @@ class Instance:
     def is_established(self) -> bool:
         """Whether the openings or a lock prove that an honest agent takes part in this slot.
 
-        Such a slot is not an invention of Byzantine agents. The agent therefore keeps it in memory,
-        even when no member requests that any more.
+        Such a slot is not an invention of Byzantine agents. This agent therefore keeps the slot in
+        memory, even without an offer (a member's request to keep it).
         """
         section, faults = self.section, self.scope.deciders.faults
         authors = section.covered if section.has_enough_witnesses else section.witnesses
         return authors.bit_count() > faults or self.ballot.best is not None
 
     def take_openings(self, gossip: Gossip) -> Gossip | None:
-        """Handle a received message by a fast path, if it cannot trigger a protocol step.
+        """Take a fast path for a received message that cannot trigger a protocol step.
 
-        That is the case if its only new items are openings, and too few to lead to a vote. The
-        method then stores them and returns None.
+        If the message brings only new openings, too few to lead to a vote, store them and return
+        None. Otherwise store nothing, and return the message for full processing. The returned
+        message omits items that the agent already has, and a lock that is no newer than the
+        agent's.
 
-        Otherwise it stores nothing, and returns the message for full processing. It first removes
-        any items that the agent already has, and any lock that is no newer than the agent's. Raises
-        `InvalidInput` for an invalid opening or lock.
+        Raises `InvalidInput` for an invalid opening or a malformed lock.
         """
         items = self.scope.pool.drop_known(gossip.items) if gossip.items else []
         best, lock = self.ballot.best, gossip.certificate
@@ -85,7 +85,10 @@ class Instance:
         return None
 
     def gather(self, items: Iterable[Item]) -> None:
-        """Verify and store the openings, proofs and offers in `items`. Raises `InvalidInput`."""
+        """Verify and store the openings, fraud proofs and offers in `items`.
+
+        Raises `InvalidInput` at the first invalid item. The items before it remain stored.
+        """
         for item in items:
             if item.topic in (OPENINGS, PROOFS):
                 self.section.glue(item)
@@ -94,7 +97,11 @@ class Instance:
                 self.scope.pool.add(item)
 
     def hear_votes(self, items: Sequence[Item]) -> None:
-        """Verify and store the votes and proposals in `items`. Raises `InvalidInput`."""
+        """Verify and store the votes and proposals in `items`.
+
+        A proposal is a lock or section that an epoch's proposer asks all agents to attest. Raises
+        `InvalidInput` at the first invalid item. The items before it remain stored.
+        """
         scope, votes = self.scope, list[Item]()
         checked = scope.precheck_votes(items)
         try:
@@ -111,7 +118,11 @@ class Instance:
             self.ballot.count_votes(votes)
 
     def hear_notes(self, source: int, notes: Iterable[bytes]) -> None:
-        """Pass a neighbour's notes about summed votes to the aggregator. Raises `InvalidInput`."""
+        """Handle notes from neighbour `source`: the messages by which agents sum votes in a tree.
+
+        Notes are ignored until the slot's window has started. Raises `InvalidInput` if a note is
+        invalid, or if this swarm does not aggregate votes.
+        """
         if self._aggregator is None:
             raise InvalidInput("message: it has notes, but this swarm does not aggregate votes")
         if self.section.window_started:  # a slot may wait for ever, and sums cost pairings

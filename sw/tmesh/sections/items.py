@@ -57,7 +57,11 @@ class Topic(NamedTuple):
 
     @classmethod
     def read(cls, form: object, epoch: object) -> "Topic":
-        """Build a topic from two untrusted fields of a message. Raises `InvalidInput`."""
+        """Build a topic from two untrusted fields of a message.
+
+        Raises `InvalidInput` if `form` is not the number of a `Form`, or if `epoch` is invalid. The
+        epoch must be 0 for openings and fraud proofs, and otherwise a positive 32-bit integer.
+        """
         if type(form) is type(epoch) is int and (topic := _COMMON_TOPICS.get((form, epoch))):
             return topic
         known = _FORMS[number("form", form, below=len(_FORMS))]
@@ -150,7 +154,11 @@ def pack_items(items: Iterable[Item]) -> list[Any]:
 
 
 def unpack_items(fields: object) -> tuple[Item, ...]:
-    """Invert `pack_items`, without checking signatures. Raises `InvalidInput`."""
+    """Rebuild items from a message's CBOR `fields`, as `pack_items` wrote them.
+
+    Signatures are not verified. Raises `InvalidInput` if a field has the wrong type, length or
+    range.
+    """
     items = list[Item]()
     for batch in array("items", fields):
         form, epoch, body, authors, signatures = array("batch", batch, 5)

@@ -79,7 +79,10 @@ class Quorum(NamedTuple):
 
 @decoded_once(count=128, size=2048)  # few, as a short list can name a bitmask of 32 KiB
 def decode_note(data: bytes) -> Tally | Quorum:
-    """Parse an encoded `Tally` or `Quorum`, without checking signatures. Raises `InvalidInput`."""
+    """Parse an encoded `Tally` or `Quorum`, without checking signatures.
+
+    Raises `InvalidInput` if the bytes are malformed or too long, or a field is out of range.
+    """
     fields = array("note", loaded(data, _MAX_NOTE_BYTES))
     if len(fields) == 2:
         return Quorum(_read_form(fields[0]), _unpack_aggregate(fields[1]))

@@ -34,10 +34,13 @@ class Quotas:
         return bool(self._members.get(slot))
 
     def charge(self, member: int, slot: Slot, number: int) -> Slot | None:
-        """Count a slot against the quota of a member that asked this agent to hold it.
+        """Count `slot` against the quota of `member`, which wants it kept in this agent's memory.
 
-        `number` is the sequence number of the member's offer, or 0 if it only sent an opening. If
-        the quota overflows, returns the evicted slot, which may be `slot` itself; otherwise None.
+        `number` is the sequence number of the member's offer. Pass 0 if the member sent an opening
+        for the slot instead of an offer.
+
+        Returns None unless the quota overflows. Then the member's slot with the lowest number is
+        evicted and returned, which may be `slot` itself. Slots exempted by `pin_slot` are skipped.
         """
         numbers = self._numbers[member]
         numbers[slot] = max(number, numbers.get(slot, 0))
@@ -51,7 +54,7 @@ class Quotas:
         return displaced
 
     def pin_slot(self, slot: Slot) -> None:
-        """Exempt a slot from eviction when a member asks this agent to hold too many slots.
+        """Protect a slot from being evicted by an overflow of a member's quota.
 
         Use it for a slot that this agent will keep in memory until it is final, whatever other
         members request.
@@ -84,7 +87,7 @@ class OfferQueue:
             self._line[slot] = None
 
     def remove(self, slot: Slot) -> None:
-        """Remove a slot, whether it is offered, queued or withdrawn."""
+        """Forget a slot: stop offering it, unqueue it, and drop any record of its past offers."""
         self.offered.pop(slot, None)
         self._line.pop(slot, None)
         self.withdrawn.discard(slot)
@@ -104,8 +107,8 @@ class OfferQueue:
     def rotate(self) -> list[Slot]:
         """Withdraw old offers to make room for queued slots, and return the withdrawn slots.
 
-        An offer is old if it was made before the previous call of this method. No more offers are
-        withdrawn than slots are waiting. A withdrawn slot goes to the back of the queue.
+        An offer is old if it was made before the previous call of this method. At most one offer is
+        withdrawn for each queued slot. A withdrawn slot goes to the back of the queue.
         """
         aged = (slot for slot, rotations in self.offered.items() if rotations)
         leaving = list(itertools.islice(aged, len(self._line)))

@@ -131,14 +131,13 @@ class Orders:
     def _reorder_failed(
         self, free: Mapping[int, Neighbour], unordered: Inventory
     ) -> dict[int, Inventory]:
-        """Request again the items that were asked for but never arrived.
+        """Request again the items whose earlier requests failed; return the requests by neighbour.
 
-        Returns the new requests, by neighbour. `free` holds the neighbours that may be asked now.
-        Those asked least often are tried first, so that one Byzantine neighbour cannot withhold an
-        item for ever.
+        `free` holds the neighbours that may be asked now. The least often asked neighbours are
+        tried first, so that one Byzantine neighbour cannot withhold an item for ever.
 
-        `unordered` holds all missing items that still need a request. This method removes the items
-        that never arrived from it, so that the caller does not request them too.
+        `unordered` holds the missing items that still need a request. This method removes all
+        failed items from `unordered`, so that the caller does not request them too.
         """
         orders, failed = dict[int, Inventory](), _intersect(self._failed, unordered)
         for agent in sorted(free, key=lambda agent: free[agent].draws) if failed else ():
@@ -152,11 +151,12 @@ class Orders:
     def _order_greedily(
         self, free: Mapping[int, Neighbour], unordered: Inventory, orders: dict[int, Inventory]
     ) -> None:
-        """Choose a neighbour to ask for each missing item in `unordered`, and add it to `orders`.
+        """Choose a neighbour to ask for each missing item in `unordered`.
 
-        `free` holds the neighbours that may be asked now. Neighbours with the fewest failed
-        deliveries come first. Ties go to the neighbour that can supply more of the items, so that
-        its answer fills whole radio frames.
+        Each item is added to `orders`, under the chosen neighbour. `free` holds the neighbours that
+        may be asked now. Neighbours with the fewest failed deliveries in a row come first. Ties go
+        to the neighbour that can supply more of the items, so that its answer fills whole radio
+        frames.
         """
         offers: dict[int, Mapping[Topic, int]] = {agent: n.holds for agent, n in free.items()}
         while offers := {a: o for a, held in offers.items() if (o := _intersect(unordered, held))}:

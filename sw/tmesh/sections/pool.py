@@ -32,8 +32,8 @@ class Pool:
     def listed(self) -> dict[Topic, int]:
         """The items that the agent announces to its neighbours, as author bitmasks by topic.
 
-        The topics in `withheld` are left out. Their votes are summed along a tree instead of being
-        relayed one by one.
+        Votes that are summed along a tree need no relaying, so their topics (`Pool.withheld`) are
+        left out.
         """
         if not self.withheld:
             return self.authors

@@ -46,7 +46,7 @@ class JournalEntry(NamedTuple):
     def is_replaceable(self) -> bool:
         """Whether a later entry of the same type and slot makes this entry obsolete.
 
-        That holds for offers, and for evidence that is not signed yet (`BELIEF` and `CALL`).
+        That holds for offers, and for evidence that the agent has stored but not yet signed.
         """
         is_offer = any(item.topic.form == Form.OFFER for item in self.read_items())
         return is_offer or self.content in (Content.BELIEF, Content.CALL)

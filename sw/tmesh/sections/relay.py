@@ -71,8 +71,8 @@ class Relay(BaseRelay):
     def update_peers(self) -> None:
         """Update the relay's list of neighbours after agents have come into range or left it.
 
-        The items of an author that is out of range are forwarded by a neighbour, at this agent's
-        request. If that neighbour has left, the author is marked as needing a new forwarder.
+        This agent relies on neighbours to forward the items of authors that are out of range. This
+        call marks each such author that has no forwarder now, but sends no request itself.
         """
         scope = self._scope
         others = scope.deciders.members & ~(1 << scope.me)
@@ -84,7 +84,10 @@ class Relay(BaseRelay):
         self._has_news = True
 
     def hear(self, source: int, gossip: Gossip) -> None:
-        """Record which items a neighbour holds, and answer its requests. Raises `InvalidInput`."""
+        """Record which items the neighbour `source` holds, and answer the requests in its message.
+
+        Raises `InvalidInput` if the message has malformed data for set reconciliation.
+        """
         peer = self._peers.get(source) or self._peers.setdefault(source, _Peer(Gossip(gossip.slot)))
         self._has_news |= (gossip.inventory, gossip.rank) != (peer.last.inventory, peer.last.rank)
         peer.last = gossip._replace(items=(), certificate=b"", ranges=b"")
@@ -124,12 +127,12 @@ class Relay(BaseRelay):
             self._schedule_beat(1.0)
 
     def finish(self) -> None:
-        """Send the neighbours the items still owed to them, once the slot has become final.
+        """Send a last message, which says that the slot is final and carries any pending items.
 
-        The message also tells them that the slot is final. A neighbour that is owed nothing still
-        gets it, if it relies on this agent to forward items or has not announced any item yet.
-        Other neighbours get the commits from other agents, or ask for the certificate later.
+        The message goes to each neighbour that has items pending, relies on forwarded items, or has
+        announced no item yet. A neighbour whose slot is already final is skipped.
         """
+        # The other neighbours get the commits from other agents, or ask for the certificate later.
         for peer in self._peers.values():
             peer.due = bool(peer.last.subscribed or peer.last.unrouted) or not peer.last.inventory
         self._flush()
@@ -149,9 +152,9 @@ class Relay(BaseRelay):
     def _find_owed(self, peer: _Peer) -> Inventory:
         """Return the items that this agent should send to the neighbour `peer`.
 
-        These are the items that the neighbour lacks, if this agent signed them or the neighbour has
-        asked it to forward their author's items. The result maps each topic to a bitmask of
-        authors.
+        An item qualifies if the neighbour lacks it and wants its author's items. Until its slot is
+        final, a neighbour wants this agent's own items, and those of the authors it subscribed to.
+        The result maps each topic to a bitmask of authors.
         """
         wanted = 0 if peer.last.rank == FINAL else peer.last.subscribed | 1 << self._scope.me
         return {
@@ -262,10 +265,10 @@ class Relay(BaseRelay):
                         unordered[topic] &= ~order
 
     def _ask_for_lock(self) -> None:
-        """Ask one neighbour for its lock, if that is more recent than this agent's latest lock.
+        """Request a newer lock from one neighbour, if this agent has failed to catch up by itself.
 
-        The relay calls this periodically. It asks only if the agent was already behind at the
-        previous call.
+        The relay calls this periodically. It sends the request if, at both this call and the last,
+        some neighbour had a newer lock. This agent's own lock must not have changed in between.
         """
         rank = self._rank
         ahead = [agent for agent, peer in self._peers.items() if peer.last.rank > rank]

@@ -123,7 +123,12 @@ class SlotScope:
         return item
 
     def lacks_item(self, item: Item) -> bool:
-        """Return whether the agent still needs an item with this item's author and topic."""
+        """Return whether `item` would be new and useful to this agent.
+
+        The agent keeps one item per author and topic, such as the commit votes of epoch 2. The
+        answer is False if it already holds that item or one that supersedes it. It may also be
+        False if the item's epoch is far from the current one.
+        """
         return bool(self.pool.find_lacking(item.topic) >> item.author & 1)
 
     def precheck_votes(self, items: Iterable[Item]) -> set[Item]:

@@ -75,9 +75,13 @@ class Section:
             self.witnesses |= bool(report) << self._scope.me
 
     def glue(self, item: Item) -> None:
-        """Verify and add an opening or fraud proof. Raises `InvalidInput`.
+        """Verify an opening or fraud proof, and add it to the section.
 
-        A second, different opening of one author turns into a fraud proof.
+        A second, different opening of one author turns into a fraud proof. A repeated opening is
+        ignored, and so is any item of an author that already has a fraud proof against it.
+
+        Raises `InvalidInput` if the item is malformed, badly signed, or refused by the host's
+        policy, or if its author does not decide this slot.
         """
         pool = self._pool
         first = pool.get(OPENINGS, item.author) if item.topic == OPENINGS else None
@@ -94,12 +98,13 @@ class Section:
     def is_unmoved_by(self, items: Sequence[Item]) -> bool:
         """Return True if storing new `items` cannot trigger a protocol step, such as a vote.
 
-        The caller can then save time by only storing them. The items must all be openings. They
-        must be too few to end the wait for openings, or to give a choice its value before that wait
-        ends.
+        The caller can then save time by only storing them. The result is True if all of these hold:
 
-        The result is False if the slot's timeouts have not started. It is also False while the
-        witnesses are so few that all of them could be Byzantine.
+        - The slot's timeouts have started.
+        - The section has more witnesses than there can be Byzantine agents.
+        - All `items` are openings.
+        - They are too few to end the wait for openings.
+        - They are too few to make the winner of a choice certain before that wait ends.
         """
         deciders, witnesses = self._scope.deciders, self.witnesses.bit_count()
         is_established = witnesses > deciders.faults

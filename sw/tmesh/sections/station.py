@@ -20,12 +20,14 @@ MAX_REPLIES = 64
 
 
 class Station:
-    """An agent's radio interface: it turns messages into frames of at most `frame_bytes`, and back.
+    """An agent's radio interface, which turns messages into radio frames and back.
 
-    `replies` holds messages that wait to be broadcast, by slot id. They answer neighbours' requests
-    about slots that are not open at this agent, such as slots that are already final. Each reply
-    waits for a random delay. Otherwise all receivers of a request would answer at once, and their
-    frames would collide.
+    `frame_bytes` is the most bytes that the radio sends at once.
+
+    `replies` maps a slot's id to a reply that waits to be broadcast. It answers a neighbour's
+    request about a slot that is not open at this agent, such as one that is already final. Each
+    reply waits for a random delay. Otherwise all receivers of a request would answer at once, and
+    their broadcasts would collide.
     """
 
     def __init__(self, signer: Signer, agents: int, frame_bytes: int) -> None:
@@ -61,23 +63,25 @@ class Station:
         return self.encode(gossip)
 
     def encode(self, gossip: Gossip) -> list[Broadcast]:
-        """Encode a message as frames, and return a `Broadcast` effect for each."""
+        """Encode a message as radio frames, and return the effects that broadcast them."""
         size = MAX_MESSAGE_BYTES if gossip.is_whole else self.frame_bytes
         return self.split(encode_frames(gossip, self._agents, size))
 
     def split(self, frames: Iterable[bytes]) -> list[Broadcast]:
-        """Return the effects that broadcast radio `frames`, splitting those that are too long.
+        """Return the effects that broadcast the encoded messages in `frames`.
 
-        A frame of more than `frame_bytes` bytes is sent as several fragments.
+        A message longer than the radio's limit, `self.frame_bytes`, is cut into fragments. Each
+        fragment gets its own broadcast.
         """
         return [
             Broadcast(part) for frame in frames for part in split_frame(frame, self.frame_bytes)
         ]
 
     def unpack(self, frame: bytes, source: int) -> Gossip | None:
-        """Decode a neighbour's radio frame into a message. Raises `InvalidInput` if malformed.
+        """Decode a radio frame from the neighbour `source` into a message.
 
-        Returns None if it is a fragment of a longer frame that is still incomplete.
+        The frame may be only a fragment of a message. In that case it is stored, and the result is
+        None until all fragments have arrived. Raises `InvalidInput` if the frame is malformed.
         """
         if type(frame) is not bytes:
             frame = octets("frame", frame)

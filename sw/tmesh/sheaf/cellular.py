@@ -5,10 +5,12 @@ space, its stalk, and a linear map into each cell that it bounds. A k-cochain is
 every cell of dimension k. The coboundary δ measures how much the vectors on the boundary of a cell
 disagree (Curry 2014; Hansen, Ghrist 2019).
 
-This module checks two kinds of report. For vectors x on the nodes, it measures the disagreement
-‖(δx)_e‖ across each edge e. For differences b claimed on the edges, it measures how far b is from
-δx for the best x. The cohomology H¹ would be no such check, as it depends only on the graph and the
-maps.
+This module checks two kinds of report:
+
+- Each node reports a vector. For these vectors x, the check gives the disagreement ‖(δx)_e‖ across
+  each edge e.
+- Each edge reports the difference between the vectors of its two nodes. For these differences b,
+  the check gives the distance from b to δx, for the x that fits best.
 """
 
 from collections.abc import Sequence
@@ -47,12 +49,14 @@ FITS, EXPLAINED = 30, 1e-6
 class CellularSheaf:
     """Vector spaces on the nodes, edges and faces of a complex, with linear maps between them.
 
-    Each cell's vector space is called its stalk. `stalks` gives their dimensions, as one array for
-    the nodes, one for the edges, and optionally one for the faces. `incidences` holds the maps from
-    nodes to edges, and optionally from edges to faces.
+    Nodes, edges and faces are called cells, and a cell's vector space is its stalk. `stalks` gives
+    the dimensions: one array for the nodes, one for the edges, and optionally one for the faces.
 
-    Raises `InvalidInput` for an unknown cell, an edge without two nodes, or a map that does not fit
-    its stalks. It is also raised if the maps do not commute around a face.
+    `incidences` starts with an `Incidence` that lists each edge's two nodes, each with a matrix
+    that maps it to the edge. A second `Incidence` does the same for the edges of any faces.
+
+    Raises `InvalidInput` for a cell number out of range, an edge without two nodes, or a map that
+    does not fit its stalks. It is also raised if the maps do not commute around a face.
     """
 
     def __init__(self, stalks: Sequence[npt.ArrayLike], incidences: Sequence[Incidence]) -> None:
@@ -112,9 +116,12 @@ class CellularSheaf:
     ) -> Self:
         """Build a sheaf that compares the vectors of agents within groups, the `hyperedges`.
 
-        The graph has one node for each agent, followed by one for each group. An edge joins each
-        group to each of its members, and measures the group's vector minus the member's. If given,
-        `frames` (agents, dim, dim) first maps each member's vector into common coordinates.
+        The graph has one node for each agent, followed by one for each group. So when you pass node
+        vectors to the sheaf, include one for each group, such as the mean of its members.
+
+        An edge joins each group to each of its members, and measures the group's vector minus the
+        member's. If given, `frames` (agents, dim, dim) first maps each member's vector into common
+        coordinates.
         """
         agents, dim = checks.integer("agents", agents, least=0), checks.integer("dim", dim, least=1)
         members = [
@@ -199,7 +206,8 @@ class CellularSheaf:
         """Return the dimensions of the sheaf's cohomology groups H⁰ and H¹, its Betti numbers.
 
         For a graph with one number per node and identity maps, they count the connected components
-        and the independent cycles.
+        and the independent cycles. They depend only on the cells and maps, so they cannot show
+        whether agents' reports are consistent.
         """
         ranks = [rank(delta) for delta in self._coboundaries]
         dim_c0, dim_c1 = (int(starts[-1]) for starts in self._starts[:2])
@@ -288,10 +296,11 @@ class CellularSheaf:
         return rescaled("b", self._measure_edges(rest), exponent)
 
     def localise(self, x: npt.ArrayLike, tau: float, faults: int) -> IntArray:
-        """Return the nodes that disagree by more than `tau` with more than `faults` neighbours.
+        """Find faulty nodes: return those that are in conflict with more than `faults` neighbours.
 
-        `x` holds the nodes' vectors. No honest agent is returned, provided that honest agents agree
-        within `tau` and each has at most `faults` faulty neighbours.
+        `x` holds the nodes' vectors. Two neighbours are in conflict if they disagree by more than
+        `tau`. No honest node is returned, provided that honest nodes never conflict and each has at
+        most `faults` faulty neighbours.
         """
         tau, faults = checks.real("tau", tau, least=0), checks.integer("faults", faults, least=0)
         ends = self._list_ends()[self.residuals(x) > tau]
@@ -302,8 +311,9 @@ class CellularSheaf:
     def without(self, nodes: npt.ArrayLike) -> Self:
         """Return a copy without `nodes` and their edges. Only a sheaf on a graph supports this.
 
-        The other nodes keep their numbers: each removed node stays as a placeholder, whose vector
-        has length 0. When you pass node vectors to the new sheaf, leave out the removed nodes.
+        The remaining nodes are not renumbered, because a removed node's number stays reserved, with
+        a vector space of dimension 0. Pass the copy only the vectors of the remaining nodes, in
+        ascending order of their numbers.
         """
         if len(self.incidences) != 1:
             raise InvalidInput("only a graph can be pruned")
@@ -344,7 +354,7 @@ class CellularSheaf:
     def _check_cochain(self, name: str, value: npt.ArrayLike, k: int) -> FloatArray:
         """Validate `value` as one vector for each cell of dimension `k`, and return it flattened.
 
-        It may be flat already, or have one row for each cell if all these vectors have one size.
+        `value` may be flat already. If the vectors are equally long, it may also have one per row.
         """
         array = checks.reals(f"{name}: a cochain", value)
         size, dims = int(self._starts[k][-1]), self.stalks[k][self.stalks[k] > 0]

@@ -1,10 +1,12 @@
 """Links that carry rotations, and the check that both ends of a link agree.
 
-The link (i, j) carries the rotation qᵢⱼ from j's frame into i's, and qⱼᵢ is its inverse. All links
-together are a cocycle with values in SO(3). *Frames* give each agent a rotation Rᵢ from one common
-frame into the agent's. They *explain* a link if Rᵢ = qᵢⱼ Rⱼ, within a tolerance.
+The link (i, j) carries the rotation qᵢⱼ from j's frame into i's, and qⱼᵢ is its inverse. A set of
+such links is called a *cocycle* here, even if its rotations around a loop do not cancel. *Frames*
+give each agent a rotation Rᵢ from one common frame into the agent's. They *explain* a link if
+Rᵢ = qᵢⱼ Rⱼ, within a tolerance.
 
-Rotations are those of `tmesh.golden.quaternions`, and tolerances count hundredths of a degree.
+Rotations are unit quaternions (w, x, y, z) in fixed point, with 30 fraction bits. Tolerances are in
+hundredths of a degree.
 """
 
 import dataclasses
@@ -43,7 +45,10 @@ class Cocycle:
         return Cocycle(self.agents, self.pairs[selected], self.rotations[selected])
 
     def select_agents(self, indices: list[int]) -> "Cocycle":
-        """Return a cocycle with only the agents at ascending `indices`, and their shared links."""
+        """Return a copy with only some of the agents, and the links between them.
+
+        `indices` gives their positions in `self.agents`, and must be in ascending order.
+        """
         inside = np.isin(self.pairs, indices).all(axis=1)
         pairs = np.searchsorted(indices, self.pairs[inside])
         return Cocycle(self.agents[indices], pairs, self.rotations[inside])

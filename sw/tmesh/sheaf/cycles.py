@@ -65,8 +65,9 @@ def _score_suspicion(unexplained: IntArray) -> int:
     """Score how many agents a list of inconsistent links puts under suspicion; lower is better.
 
     `unexplained` has one pair of agents for each link. The score adds two counts: all agents on
-    these links, and the liars needed to explain them, estimated by a greedy vertex cover. The
-    second count makes one liar with ten deceived neighbours score better than eleven liars.
+    these links, and the liars needed to explain them, estimated by a greedy vertex cover. For
+    example, one liar with false links to ten neighbours scores 11 + 1. False links among eleven
+    agents score more if they need several liars.
     """
     score = len(np.unique(unexplained))
     while len(unexplained):

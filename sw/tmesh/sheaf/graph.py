@@ -12,7 +12,10 @@ from tmesh.numeric import IntArray
 
 
 class Graph:
-    """Agents 0 to `size` − 1, joined by the links `pairs` (m, 2), each with its lower end first."""
+    """An undirected graph whose vertices are the agents 0 to `size` − 1.
+
+    `pairs` (m, 2) lists the m links. Each row has two agent numbers, the smaller one first.
+    """
 
     def __init__(self, size: int, pairs: IntArray) -> None:
         self._pairs: list[list[int]] = pairs.tolist()
@@ -54,8 +57,8 @@ class Graph:
     def estimate_diameter(self, start: int) -> int:
         """Estimate the diameter of the component of `start` by two breadth-first searches.
 
-        The second starts at the lowest of the agents farthest from `start`. The result is at least
-        half the diameter, and exact for trees and rings.
+        The second search begins at the agent farthest from `start`; the smallest agent number wins
+        a tie. The result is at least half the diameter, and exact for trees and rings.
         """
         *_, farthest = self.walk_layers(start)
         return len(list(self.walk_layers(min(farthest)))) - 1
@@ -76,7 +79,10 @@ class Graph:
         return np.array(colours, dtype=np.int64)
 
     def walk_triangles(self) -> Iterator[tuple[int, int, int]]:
-        """Yield the numbers of the links (i, j), (j, k) and (i, k) of each triangle i < j < k."""
+        """Yield the links (i, j), (j, k) and (i, k) of each triangle of agents i < j < k.
+
+        Each link is given as its index in the graph's list of links.
+        """
         for link, (i, j) in enumerate(self._pairs):
             for k in sorted(self.neighbours[i].keys() & self.neighbours[j].keys()):
                 if k > j:

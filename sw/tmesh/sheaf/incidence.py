@@ -1,4 +1,8 @@
-"""The maps of a sheaf from nodes to edges and from edges to faces, and their validation."""
+"""The linear maps of a cellular sheaf, and their validation.
+
+A cellular sheaf attaches a vector space to each cell of a graph: its nodes, edges and any faces.
+Matrices map the vectors of a node to its edges, and those of an edge to its faces.
+"""
 
 import dataclasses
 from collections.abc import Sequence
@@ -55,10 +59,17 @@ def stalk_dimensions(k: int, value: npt.ArrayLike) -> IntArray:
 
 
 def checked_incidence(k: int, given: Incidence, faces: int, cofaces: int) -> Incidence:
-    """Validate and copy `given`, a sheaf's maps from cells of dimension `k` to the next higher.
+    """Validate and copy `given`, the matrices that map vectors from lower cells to higher cells.
 
-    `faces` is the number of lower cells, and `cofaces` of higher ones. Raises `InvalidInput` for an
-    unknown cell, a bad sign or map, or an edge without two nodes.
+    The lower cells have dimension `k`: for 0 they are a graph's nodes, and the higher cells are its
+    edges. There are `faces` lower cells and `cofaces` higher ones. Each matrix comes with the
+    numbers of its two cells, and a sign for their relative orientation.
+
+    Raises `InvalidInput` if:
+
+    - The fields of `given` differ in length, or a cell's number is out of range.
+    - A sign is not ±1, or a matrix has an entry that is not a real number within ±`LARGEST`.
+    - An edge does not have exactly two nodes.
     """
     name = f"incidences[{k}]"
     if not isinstance(given, Incidence):

@@ -47,8 +47,8 @@ def scaled_matrix(delta: Matrix) -> Matrix:
 def rank(delta: Matrix) -> int:
     """Return the numerical rank of a sparse matrix δ.
 
-    That is the number of nonzero eigenvalues of the smaller of δᵀδ and δδᵀ. By Sylvester's law of
-    inertia, it equals the number of positive pivots of δᵀδ − tolerance · I.
+    Let G be δᵀδ or δδᵀ, whichever is smaller. The rank is the number of G's eigenvalues above a
+    threshold, which is `TOLERANCE` times G's largest absolute row sum.
     """
     delta, (rows, columns) = scaled_matrix(delta), delta.shape
     square = (delta.T @ delta if columns <= rows else delta @ delta.T).tocsc()
@@ -57,6 +57,7 @@ def rank(delta: Matrix) -> int:
         return 0
     # The norm of rows bounds the largest eigenvalue.
     tolerance = TOLERANCE * float(abs(square).sum(axis=1).max())
+    # By Sylvester's law of inertia, `shifted` has as many positive pivots as positive eigenvalues.
     shifted = square - tolerance * sparse.identity(size)
     factors = splu(
         shifted, permc_spec="MMD_AT_PLUS_A", diag_pivot_thresh=0.0, options={"SymmetricMode": True}

@@ -42,8 +42,9 @@ class FrameSearch:
     def grow_frames(self, root: int) -> IntArray:
         """Compute the agents' frames as quaternions (agents, 4), outwards from the agent `root`.
 
-        An agent with a frame proposes one for each neighbour, from the rotation on their link. The
-        agent whose proposals agree most clearly gets its frame next.
+        An agent with a frame proposes one to each neighbour, from the rotation on their link. The
+        proposals that an agent receives may disagree. The next agent to get a frame is the one
+        whose largest group of agreeing proposals outnumbers the rest by the most.
         """
         proposals = [_Proposals(self._min_overlap) for _ in self._outward]
         proposals[root].add_frame(IDENTITY)
@@ -62,10 +63,11 @@ class FrameSearch:
         return np.array([frames[agent] for agent in sorted(frames)], dtype=np.int64)
 
     def join_frames(self, links: Iterable[int]) -> IntArray:
-        """Compute a frame (n, 4) for each agent, by merging groups as in Kruskal's algorithm.
+        """Compute the agents' frames as quaternions (agents, 4), by merging groups of agents.
 
-        `links` lists link indices, the most trusted first. When a link joins two groups of agents,
-        all frames of the smaller group are rotated to fit the larger group.
+        `links` lists link indices, the most trusted first. As in Kruskal's algorithm, each agent
+        starts as its own group. When a link joins two groups, all frames of the smaller group are
+        rotated to fit the larger group.
         """
         frames: list[_Quaternion] = [IDENTITY] * len(self._outward)
         groups = [[agent] for agent in range(len(frames))]

@@ -41,8 +41,9 @@ class Journal:
     an unknown format; the file is then unchanged. It raises ``OSError`` if another process holds
     the lock file `<path>.lock`.
 
-    If a later call raises ``OSError``, the journal is unchanged and the call can be retried. A
-    record whose write failed may still be found on disk after a crash.
+    If a later write raises ``OSError``, the journal continues with its previous records, and the
+    call can be retried. However, the failed write may have reached the disk. If the process crashes
+    before its next successful write, reopening may therefore find the failed write's records.
     """
 
     def __init__(self, path: str | Path) -> None:
@@ -159,8 +160,8 @@ class Journal:
     def _replace(self, data: bytes) -> None:
         """Atomically replace the journal file by a new one that holds `data`.
 
-        If this fails, the journal keeps its old records. The old file stays open in that case, so
-        that a later write can restore them.
+        If this fails, the path may already point to the new file. The old file therefore stays
+        open, and the next `append` first copies its records back to the path.
         """
         new = Path(f"{self.path}.new")
         file = os.open(new, os.O_RDWR | os.O_CREAT | os.O_TRUNC, 0o600)
@@ -182,7 +183,10 @@ class Journal:
 
 
 def stored(path: Path) -> list[bytes]:
-    """Read a journal's records without locking or changing it. Raises `CorruptJournal`."""
+    """Read a journal's records without locking or changing it; skip an incomplete last record.
+
+    Raises `CorruptJournal` if the header or a record before the last is damaged.
+    """
     with named(path):
         return _read(path, path.read_bytes())[1]
 

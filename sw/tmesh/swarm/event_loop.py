@@ -36,9 +36,10 @@ class _Kill(NamedTuple):
 class EventLoop(abc.ABC, Generic[AgentT]):
     """Runs a swarm's agents in simulated time: delivers messages, fires timers, keeps journals.
 
-    The callback `restore` rebuilds a killed agent from its journal. `keys` is the key set of the
-    agents' genesis, which counts signature checks. These attributes record the run, in simulated
-    seconds:
+    The callback `restore` rebuilds a killed agent from its journal. `keys` holds the agents' public
+    keys, and counts how many signatures each agent verifies.
+
+    These attributes record the run, with times in simulated seconds:
 
     - decided: when each agent got each certificate, by (agent, id of the decision or slot).
     - exposed: when each agent got a fraud proof, by (agent, accused agent).

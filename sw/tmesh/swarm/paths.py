@@ -12,9 +12,10 @@ Rename = Callable[[str], str]
 def map_paths(
     values: Mapping[str, Any], rename_table: Rename, rename_class: Rename
 ) -> dict[str, Any]:
-    """Copy a scenario's unvalidated settings, and rewrite the file names in them.
+    """Copy a scenario's unvalidated settings, and rewrite their references to files.
 
-    Paths of data files go through `rename_table`, and plug-in class names through `rename_class`.
+    `rename_table` rewrites the path of each data file. `rename_class` rewrites the name of each
+    adversary and channel model, since such a name can point to a file: ``file.py:Class``.
     """
     mapped = dict(values)
     for key in ("evidence", "edges"):

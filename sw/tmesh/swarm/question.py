@@ -15,11 +15,14 @@ Magnitude = Annotated[float, Field(ge=0, le=1e6, allow_inf_nan=False)]
 
 
 class Question(Settings):
-    """A measurement that the swarm fuses.
+    """A quantity that a simulated swarm measures and fuses, such as a direction.
 
-    Without a `file`, the simulator picks a random true value and adds noise to make each agent's
-    evidence. The run then reports how far the result is from that truth. For a choice, the
-    scenario's `outcomes`, `majority`, `confidence` and `noise` determine the evidence.
+    The agents' evidence is read from `file`, if that key is set. Otherwise the simulator picks a
+    random true value, adds noise for each agent, and reports the result's distance from the truth.
+
+    Generated evidence for a choice follows the scenario's top-level keys instead. `outcomes` is the
+    number of options, and `majority` the share of agents that prefer the first. `confidence` sets
+    the strength of each preference, and the top-level `noise` its random variation.
     """
 
     kind: Annotated[str, AfterValidator(partial(checks.choice, "it", options=list(KINDS)))]

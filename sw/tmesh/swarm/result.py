@@ -38,8 +38,8 @@ class Suspect:
     ) -> tuple["Suspect", ...]:
         """Return a `Suspect` for each Byzantine agent, with the times at which it was exposed.
 
-        `kinds` maps each Byzantine agent to its kind. `exposed` has the time at which each fraud
-        proof arrived, by (receiving agent, accused agent).
+        `kinds` maps each Byzantine agent to the name of its attack. `exposed` has the time at which
+        each fraud proof arrived, by (receiving agent, accused agent).
         """
         times: dict[int, list[float]] = {agent: [] for agent in kinds}
         for (holder, author), seconds in exposed.items():
@@ -167,9 +167,10 @@ class Result:
 
     @property
     def stalls(self) -> int | None:
-        """The core's overhead in clock cycles, against an ideal of one cycle per input opinion.
+        """The core's total clock cycles in the run, minus the cycles that an ideal core would need.
 
-        It is None if the run's device does not count cycles.
+        An ideal core needs one cycle for each opinion that an update or an audit reads. The value
+        is None if the run's device does not count cycles.
         """
         return None if self.cycles is None else self.cycles - self.spent.opinions
 

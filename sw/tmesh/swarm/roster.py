@@ -28,7 +28,10 @@ class Group:
     labels: tuple[str, ...]
 
     def decision(self, number: int) -> Decision:
-        """Build the `Decision` for one of this group's decisions, given its index in the run."""
+        """Describe one of this group's decisions for voting: its members, fault bound and labels.
+
+        `number` is the decision's index among the decisions of all groups in the simulated run.
+        """
         agents = sum(1 << agent for agent in np.nonzero(self.there)[0].tolist())
         place = number - self.decisions.start
         resource = f"subset {self.name}" if self.name else "swarm"
@@ -46,9 +49,10 @@ class Roster:
 
     @classmethod
     def of(cls, scenario: Scenario) -> Self:
-        """Build a scenario's groups of deciding agents: first the whole swarm, then each subset.
+        """Build the groups of agents that take decisions in a scenario.
 
-        A group that has no decision to take is left out.
+        The whole swarm comes first, then the groups listed in `scenario.subsets`. A group that has
+        no decision to take is left out.
         """
         everyone = np.ones(scenario.agents, dtype=np.bool_)
         digits = len(str(scenario.outcomes - 1))

@@ -59,8 +59,11 @@ class Sampler:
     def read_links(self) -> dict[tuple[int, int], float]:
         """Return, for each link (i, j), the opinion that agent i last heard from agent j.
 
-        This covers the run's first decision, and the links in use between honest agents, with i <
-        j. If i has finished or has not heard from j yet, j's current opinion is returned instead.
+        The links are those in use between honest agents, with i < j. The opinion is the one at the
+        root branching of the run's first decision.
+
+        Agent i may hold no statement of j: none has arrived yet, or i discarded them after getting
+        its certificate. The current opinion of j is then returned instead.
         """
         swarm, heard = self._swarm, dict[tuple[int, int], float]()
         opinions, unit = swarm.read_opinions(0), swarm.genesis.rules.one

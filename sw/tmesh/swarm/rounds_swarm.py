@@ -22,10 +22,12 @@ from tmesh.swarm.simulation import Simulation
 
 
 class RoundsSwarm:
-    """A simulated swarm that runs the protocol *rounds*; a seed draws liars, mesh and evidence.
+    """A simulated swarm that runs the protocol *rounds*.
 
-    A scenario may name subsets of agents that decide among themselves. Raises `InvalidInput` if
-    such a subset is unable to decide.
+    `seed` determines the random choice of the Byzantine agents, the mesh and the evidence.
+
+    A scenario may name subsets of agents that decide among themselves. The constructor raises
+    `InvalidInput` if a subset has no honest agent, or if a static mesh does not connect its agents.
     """
 
     def __init__(self, scenario: Scenario, device: Device, seed: int) -> None:

@@ -37,9 +37,11 @@ def run(
     when the scenario's time limit is reached. `progress` is called with each new row of the
     result's `history`. If it returns true, the run ends there.
 
-    Raises `InvalidInput` if one of the scenario's `subsets` of agents cannot decide. Raises
-    `NotSupported` if the device computes in floating point, or has another version of the
-    arithmetic than the scenario.
+    A scenario may list `subsets`: groups of agents that decide among themselves. Raises
+    `InvalidInput` if such a group has no honest agent, or if a static mesh does not connect it.
+
+    Raises `NotSupported` if the device computes in floating point. It is also raised if the device
+    and the scenario differ in the setting `arithmetic`, the version of the fixed-point algorithms.
     """
     seed = checks.seed("seed", seed)
     if not isinstance(scenario, Scenario):

@@ -253,7 +253,7 @@ class Scenario(Settings):
         return type(self)(**{**fields, **changes})
 
     def kinds(self, rng: np.random.Generator) -> dict[int, str]:
-        """Return the adversary's name for each Byzantine agent, by agent number.
+        """Map each Byzantine agent's number to the name of its behaviour.
 
         Where the scenario gives only a count of agents, `rng` picks them.
         """
@@ -323,7 +323,8 @@ class Scenario(Settings):
     def edges_given(self) -> IntArray | FloatArray | None:
         """Return the links in the scenario's `edges` file as an array, or None without that file.
 
-        Each row is a pair of agents, preceded by a time if the file has times.
+        Each row is (agent, agent). If the file has a time column, each row is (time, agent, agent),
+        where the time is the second of the run from which the link exists.
         """
         edge_list = self.read_edges()
         return None if edge_list is None else edge_list.to_array()

@@ -71,14 +71,18 @@ class Answer:
 
     @property
     def stated(self) -> dict[int, Any]:
-        """The evidence that each agent stated, by agent, leaving out the agents that abstained."""
+        """Map each agent to the evidence that it reported, which for a liar may be false.
+
+        Agents that abstained are left out.
+        """
         return {agent: entry for agent, entry in self.evidence.items() if entry is not None}
 
     @property
     def error(self) -> float | None:
-        """The root mean square, over the honest agents, of the result's distance from the truth.
+        """The distance of the swarm's result from the truth, in `self.unit`.
 
-        It is None if no distance can be measured, as when the truth is unknown.
+        Honest agents may read the result in their own frames, so this is the root mean square of
+        their distances. It is None if no distance can be measured, as when the truth is unknown.
         """
         return float(np.sqrt(np.mean(self.errors**2))) if len(self.errors) else None
 
@@ -86,7 +90,7 @@ class Answer:
         return f"Answer(kind={self.question.kind!r}, error={self.error}, right={self.right})"
 
     def to_dict(self) -> dict[str, Any]:
-        """Return the answer as a dict for JSON: value, flags, errors and certificate."""
+        """Return a dict for JSON: the value, its flags, distance from the truth and certificate."""
         certificate, fused = self.certificate, self.fused
         return {
             "kind": self.question.kind,
@@ -129,7 +133,10 @@ class Air:
 
 @dataclasses.dataclass(frozen=True, repr=False)
 class SectionResult:
-    """The result of a simulated run of *sections*: the swarm's answers, liars and costs."""
+    """The result of a simulated run of the *sections* protocol.
+
+    It holds the swarm's answers, its Byzantine agents, and the time, traffic and computation used.
+    """
 
     device: str
     seed: int
@@ -199,9 +206,11 @@ class SectionResult:
 
     @property
     def quorum_connected(self) -> bool:
-        """Whether a quorum stays connected without the Byzantine agents that send nothing.
+        """Whether a quorum of agents can reach each other although silent liars relay nothing.
 
-        This is not checked for moving agents, and is then always True.
+        The check removes the silent Byzantine agents from the mesh, and compares the largest
+        connected component with the quorum. It ignores temporary partitions. The result is always
+        True if the agents move, or if none is silent.
         """
         return not self.parts or self.parts[0] >= self.genesis.deciders[""].quorum
 
@@ -217,7 +226,7 @@ class SectionResult:
 
     @property
     def disagreements(self) -> int:
-        """How often an honest agent's final value differs from the swarm's, over all questions."""
+        """The number of (honest agent, question) pairs whose final value is not the swarm's."""
         return sum(answer.disagreements for answer in self.answers)
 
     def trace_entropy(self, answer: Answer) -> tuple[tuple[int, float], ...]:
@@ -247,7 +256,11 @@ class SectionResult:
         return f"SectionResult(decided={self.decided}, answers={self.answers})"
 
     def to_dict(self) -> dict[str, Any]:
-        """Return the result as a dict for JSON: answers, Byzantine agents, costs and history."""
+        """Return the result as a dict for JSON.
+
+        It holds the answers, the Byzantine agents, and the time, traffic and computation used. The
+        key `history` has the honest agents' progress over time.
+        """
         figures = ("decided", "disagreements", "connected", "seconds", "messages", "bytes")
         work = ("signed", "checked", "collapses", "sections", "operations", "cycles")
         return {
@@ -268,5 +281,5 @@ class SectionResult:
         }
 
     def to_json(self) -> str:
-        """Return `to_dict` as JSON."""
+        """Return the run's answers, Byzantine agents and statistics as JSON, as in `to_dict`."""
         return json.dumps(self.to_dict(), indent=2)

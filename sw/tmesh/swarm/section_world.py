@@ -1,4 +1,4 @@
-"""Building and running the simulated swarm of a scenario with a `[question]`."""
+"""Simulates the swarm of a scenario whose TOML file has a `[question]` table."""
 
 import random
 from collections import defaultdict
@@ -179,7 +179,10 @@ class SectionWorld:
             self.simulation.act(agent, machine.open(slot, evidence))
 
     def _get_frames(self, agent: int, number: int) -> Value | None:
-        """Return the last agreed frames that an agent holds before question `number`, or None."""
+        """Return the most recent frames for which `agent` holds a certificate, or None.
+
+        Only the questions with an index below `number` count.
+        """
         certificates = self.simulation.agents[agent].certificates
         values = [certificates[s.id].verdict for s in self.slots[:number] if s.id in certificates]
         return next((value for value in reversed(values) if value.kind == "frames"), None)

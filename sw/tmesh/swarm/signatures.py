@@ -21,11 +21,12 @@ class CountingKeys(KeySet):
         self._subjects: dict[bytes, object] = {}
 
     def recall_check(self, author: int, signature: bytes, subject: object) -> bool:
-        """Tell whether a simulated agent already verified `signature` for the content `subject`.
+        """Tell whether any simulated agent has already verified `signature` for `subject`.
 
-        If so, the agent that is now acting may skip the verification, to speed up the simulation.
-        The statistics still count a check for it, since a real agent would make one. The answer is
-        always False if the acting agent is the signature's `author`.
+        `subject` is the signed content. If the answer is True, the acting agent (`reader`) may skip
+        its own verification, which speeds up the simulation. The skipped verification is still
+        counted, since a real agent would make it. The answer is always False if the acting agent is
+        the signature's `author`.
         """
         if author == self.reader or self._subjects.get(signature) != subject:
             return False

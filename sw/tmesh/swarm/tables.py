@@ -20,7 +20,10 @@ def is_npz(path: Path) -> bool:
 
 
 def load_beliefs(path: Path, agents: int, outcomes: int) -> Beliefs:
-    """Read each agent's probabilities from a file. Do not modify the result: it may be cached."""
+    """Read from a file the probability that each agent gives to each outcome of a decision.
+
+    Do not modify the result: it may be cached.
+    """
     if is_npz(path):
         return read_belief_array(path, agents, outcomes)
     return _parse_beliefs_once(path, read_text(path, SCENARIO_LIMITS), agents, outcomes)

@@ -71,14 +71,15 @@ class Trial(abc.ABC):
     def measure_errors(self, value: Value, frames: Value | None) -> FloatArray:
         """Return each honest agent's error: the distance of the swarm's `value` from the truth.
 
-        If the swarm has agreed on `frames`, each agent reads a direction or attitude in its own
-        frame. Agents that have no frame are then left out.
+        If the swarm has agreed on `frames`, a direction or attitude is first rotated into each
+        agent's own frame, and compared there. Agents that have no frame are then left out.
         """
 
     def accepts(self, errors: FloatArray) -> bool:
         """Return whether every honest agent's result is close enough to the truth to be correct.
 
-        `errors` holds their distances from the truth. The result is False if one is missing.
+        `errors` holds their distances from the truth. Returns False if it has fewer entries than
+        there are honest agents.
         """
         return len(errors) == len(self._scene.honest) and bool(errors.max() <= self._tolerance)
 
@@ -153,7 +154,7 @@ class ChoiceTrial(Trial):
         return {**evidence, favourite: evidence[rival], rival: evidence[favourite]}
 
     def _rank_labels(self) -> list[str]:
-        """Order the labels by the number of honest agents that favour them."""
+        """List the labels by the number of honest agents that favour them, highest first."""
         stated = [self.measured[agent] for agent in self._scene.honest if self.measured[agent]]
         counts = Counter({label: 0 for weights in stated for label in get_weights(weights)})
         counts.update(map(find_favourite, stated))
@@ -191,7 +192,8 @@ class PointTrial(Trial):
 class _FramedTrial(Trial):
     """Simulated measurements that depend on the robot's orientation: directions and attitudes.
 
-    Once the swarm has agreed on frames, each agent measures and reads the result in its own frame.
+    Once the swarm has agreed on frames, each agent states its measurement in its own frame. The
+    swarm's result is rotated back into that frame, to be compared with the truth.
     """
 
     def state_evidence(self, agent: int, frames: Value | None, *, false: bool) -> Evidence | None:
@@ -294,7 +296,11 @@ _TRIALS: dict[str, type[Trial]] = {
 
 
 def draw_trial(question: Question, scene: Scene, rng: np.random.Generator) -> Trial:
-    """Generate or read the evidence for a question. Raises `InvalidInput`."""
+    """Return all agents' evidence for a question: from its file if it names one, else simulated.
+
+    Raises `InvalidInput` if the simulator does not support the question's kind, or if the file does
+    not fit the scenario.
+    """
     if question.kind not in _TRIALS:
         raise InvalidInput(f"question: the simulator has no sensor for the kind {question.kind}")
     return _TRIALS[question.kind](question, scene, rng)

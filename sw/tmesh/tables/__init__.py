@@ -1,7 +1,7 @@
 """Readers for users' tables. Column names in the header determine how each column is read.
 
-The lower modules only parse. `text` decodes a file, and `delimited`, `optional_header` or `g2o`
-parses it into a `table`. `numbers`, `ids` and `times` read single cells.
+A file is first parsed: `text` decodes it, and `delimited`, `optional_header` or `g2o` turns the
+text into a `table`. `numbers`, `ids` and `times` read single cells.
 
 Three modules interpret a parsed table:
 

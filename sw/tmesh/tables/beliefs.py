@@ -32,8 +32,9 @@ class Beliefs(NamedTuple):
 def parse_beliefs(path: Path, text: str, agents: int, outcomes: int) -> Beliefs:
     """Parse a table with a row of probabilities for each agent, and a column for each outcome.
 
-    The outcomes are numbered in the order of their columns. Raises `InvalidInput` with the line,
-    the cause and the fix.
+    The outcomes are numbered in the order of their columns. Raises `InvalidInput` if the table does
+    not fit the numbers of `agents` and `outcomes`, repeats an id, or has invalid probabilities. The
+    error names the line, the cause and the fix.
     """
     grid = parse_grid(path, text, frozenset(AGENT_KEYS))
     # The header 0,1 of pandas is a distribution too. Only the number of rows tells it from data.
@@ -63,9 +64,9 @@ def _has_numbers(row: Row) -> bool:
 def _find_agent_column(table: Table, outcomes: int) -> Column | None:
     """Find the column that holds the agents' ids in a table of probabilities, or return None.
 
-    A column with a known title, such as ``agent``, is preferred. Otherwise the first column is used
-    if its cells are distinct and are not probabilities. An untitled first column of ascending
-    integers is ignored, because it only repeats the order of the rows.
+    A column with a known title, such as ``agent``, is preferred. The only other candidate is the
+    first column. It qualifies if its cells are distinct, and are neither probabilities nor mere row
+    numbers. Ascending integers without a title count as row numbers.
     """
     if len(table.columns) > outcomes and (agent := table.find_column(AGENT_KEYS)):
         return agent

@@ -24,13 +24,14 @@ _MAX_SLACK = 0.1
 def read_choices(
     table: Table, groups: Sequence[Table], layout: Layout, *, columns_chosen: bool
 ) -> list[Choices]:
-    """Read the agents' evidence for each choice question in a table. Raises `InvalidInput`.
+    """Read the agents' evidence for each choice question in a table.
 
     Each of `groups` holds the rows of `table` for one question, and `layout` gives the columns'
-    roles.
+    roles. Raises `InvalidInput` for a bad or repeated entry, such as a negative weight.
 
-    Some tables have one column per agent. There, a column whose title does not look like an agent's
-    is refused, unless the user named the columns (`columns_chosen`).
+    Some tables have one column per agent. If most titles are numbered alike (``o0``, ``o1``), a
+    different title (``truth``) also raises `InvalidInput`. That check is skipped if the user named
+    the columns (`columns_chosen`).
     """
     if layout.form is Form.LABEL:
         check_decimal_marks(table, layout.values[1:])
@@ -100,10 +101,10 @@ def _drop_text_columns(table: Table, layout: Layout) -> Layout:
 
 
 def _check_agent_columns(table: Table, columns: Sequence[Column]) -> None:
-    """Raise `InvalidInput` if a table with a column per agent seems to have another column too.
+    """Raise `InvalidInput` if one of `columns`, each meant to be an agent, seems not to be one.
 
-    The agents' columns usually have one title with different numbers. A title that breaks that
-    pattern, such as ``truth`` beside ``o0``, ``o1`` and ``o2``, is probably not an agent.
+    Agents' titles usually differ only in a final number, such as ``o0``, ``o1`` and ``o2``. If most
+    titles follow one such pattern, any other title, such as ``truth``, causes the error.
     """
     stems = {column: column.title.rstrip("0123456789") for column in columns}
     [(stem, uses)] = Counter(stems.values()).most_common(1)

@@ -47,10 +47,13 @@ _TOTALS = {"total", "totals", "grand total", "sum", "average"}
 
 
 def parse_delimited(path: Path, text: str, known_keys: Set[str]) -> Table:
-    """Parse a table with a header and at least one row. Raises `InvalidInput`.
+    """Parse the text of a CSV or similar file into a table.
 
     `known_keys` are the normalised column names that the caller can use; they help to find the
     header. Titles above the table, empty rows and row-index columns are left out.
+
+    Raises `InvalidInput` for bad quoting, or if the table exceeds a size limit. Also raises it if
+    there are no data rows, or if they do not fit the header.
     """
     separator, rows = split_table(path, text, known_keys, MEASUREMENT_LIMITS)
     start = rows.index(find_header(rows, known_keys))
@@ -63,7 +66,11 @@ def parse_delimited(path: Path, text: str, known_keys: Set[str]) -> Table:
 def split_table(
     path: Path, text: str, known_keys: Set[str], limits: Limits
 ) -> tuple[str, list[Row]]:
-    """Return a file's separator and its rows, at least one. Raises `InvalidInput`."""
+    """Detect the column separator of a file's `text`; return it with the non-empty rows.
+
+    `known_keys` are the expected column names, which help to detect the separator. Raises
+    `InvalidInput` if the text has no rows, has bad quoting, or exceeds a size limit.
+    """
     text = _WRAPPING.sub("", text)
     if ",\t" in text:  # after a number and a comma, a tab only aligns
         text = re.sub(r"(?<=\d) *,\t+", ", ", text)

@@ -1,4 +1,4 @@
-"""Reads measured link quality from an edge list: the share of frames delivered each way."""
+"""Reads measured link quality from an edge list: the share of radio packets delivered each way."""
 
 import functools
 from collections import Counter, defaultdict
@@ -19,9 +19,10 @@ DELIVERY_KEYS = (*_FORWARD_KEYS, *_BACKWARD_KEYS)
 
 
 def find_delivery_columns(table: Table) -> list[Column]:
-    """Return an edge list's columns for the share of frames that each link delivers.
+    """Find the columns of an edge list that say what share of radio packets each link delivers.
 
-    The result has no column, one for the forward direction, or one each for forward and backward.
+    Returns ``[forward, backward]``, with a column for each direction, or only ``[forward]``. The
+    list is empty if the table has no column for the forward direction.
     """
     forward, backward = table.find_column(_FORWARD_KEYS), table.find_column(_BACKWARD_KEYS)
     return [column for column in (forward, backward) if column] if forward else []
@@ -39,15 +40,17 @@ def find_survey_channel(table: Table) -> Column | None:
 
 
 def measure_delivery(table: Table, pairs: Sequence[tuple[int, int]]) -> Delivery:
-    """Return the mean delivery ratio of each directed link. Raises `InvalidInput`.
+    """Return the share of radio packets that each directed link delivers, averaged over its rows.
 
-    `pairs` gives, for each row of the table, the agent numbers of its source and target.
+    `pairs` gives, for each row of the table, the agent numbers of its source and target. Raises
+    `InvalidInput` if a share in the table is not a number from 0 to 1, or from 0 % to 100 %.
     """
     shares = defaultdict[tuple[int, int], list[float]](list)
     for column, is_forward in zip(find_delivery_columns(table), (True, False), strict=False):
         for (source, target), share in zip(pairs, _read_shares(table, column), strict=True):
             shares[(source, target) if is_forward else (target, source)].append(share)
     if channel := find_survey_channel(table):
+        # A survey has no row for a lost burst, so average over the bursts sent.
         bursts = _count_bursts(table, channel, pairs)
         return {link: sum(heard) / bursts[link[0]] for link, heard in shares.items()}
     delivery = {link: sum(heard) / len(heard) for link, heard in shares.items()}

@@ -52,8 +52,9 @@ class EdgeColumns(NamedTuple):
 def choose_edge_columns(table: Table, agents: int | None, *, is_named: bool) -> EdgeColumns:
     """Choose an edge list's source, target and time columns. Raises `InvalidInput` if unclear.
 
-    `agents` is the expected number of agents, if known. `is_named` is True if the user or the file
-    format supplied the titles. Then no role is guessed from a column's cells.
+    `agents` is the expected number of agents, if known. `is_named` is True if the titles come from
+    the user or from a format such as Matrix Market, rather than from a header row. If so, the
+    function never guesses a column's role from its cells.
     """
     time = table.find_column(TIME_KEYS)
     if time and not any(row.cells[time.position] for row in table.rows):  # as Gephi exports it
@@ -86,11 +87,11 @@ def _find_named_ends(table: Table) -> tuple[Column, Column] | None:
 
 
 def _guess_leading_time(table: Table, ends: Sequence[Column]) -> Column | None:
-    """Return the first column of an edge list if it seems to hold times, as in `step,i,j`, or None.
+    """Return an edge list's first column if it seems to hold times, as in `step,i,j`, or None.
 
-    The table must have three columns, of which `ends` are the source and the target. The first
-    column must be the remaining one, and its first cell a time. Its title must not suggest an id or
-    a measurement.
+    `ends` are the source and target columns. The result is None unless the table has exactly one
+    other column, which comes first and starts with a time. It is also None if that column's title
+    suggests an id or a measurement.
     """
     first = table.columns[0]
     if len(table.columns) != 3 or first in ends or first.key in _NAME_KEYS | _MEASURE_KEYS:

@@ -1,4 +1,7 @@
-"""Converts Matrix Market, KONECT and networkx edge lists to plain tables, keeping line numbers."""
+"""Converts Matrix Market, KONECT and networkx edge lists to tables with one link per line.
+
+Each link stays on its original line, so that error messages can point into the user's file.
+"""
 
 import re
 from pathlib import Path
@@ -17,7 +20,10 @@ _LIST_THE_LINKS = "list the links as rows source,target"
 
 
 class PlainEdges(NamedTuple):
-    """An edge list as the text of a plain table, with any column titles that its format defines."""
+    """An edge list converted to a table: `text` has one link per line, and `titles` names columns.
+
+    `titles` is empty unless the original file's format defines the columns.
+    """
 
     text: str
     titles: tuple[str, ...] = ()
@@ -26,7 +32,10 @@ class PlainEdges(NamedTuple):
 def simplify_format(path: Path, text: str) -> PlainEdges:
     """Reduce a Matrix Market, KONECT or networkx file to a plain table of links.
 
-    Other text is returned unchanged. Raises `InvalidInput`.
+    `text` is the content of the file at `path`. Text in any other format is returned unchanged.
+
+    Raises `InvalidInput` for a bipartite KONECT graph. It does so too for a Matrix Market matrix
+    that is dense, is not square, or misstates its size.
     """
     if banner := _MATRIX_MARKET.match(text):
         if "coordinate" not in banner[1].lower():

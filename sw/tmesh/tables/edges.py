@@ -78,7 +78,10 @@ def read_edges(path: Path, options: EdgeOptions | None = None) -> EdgeList:
 
 
 def parse_edges(path: Path, text: str, options: EdgeOptions) -> EdgeList:
-    """Parse the text of a table of links, as `read_edges` does."""
+    """Parse `text`, the content of the file `path`, into the links of a mesh.
+
+    Raises `InvalidInput` if the table of links is malformed or ambiguous.
+    """
     plain = simplify_format(path, text)
     titles = options.header or plain.titles
     table = _build_table(parse_grid(path, plain.text, EDGE_KEYS), titles, options.agents)
@@ -112,8 +115,10 @@ def _build_table(grid: Grid, titles: Sequence[str], agents: int | None) -> Table
     """Build the `Table` of an edge list, deciding whether a first row ``0,1`` is a header.
 
     pandas writes that header for unnamed columns, but the row could also link agents 0 and 1. It
-    counts as a header only if the other rows already have as many ids as there are `agents`. Those
-    ids must also be names rather than numbers, or be the numbers 1 to `agents`.
+    is read as a header only if the swarm's size, `agents`, is given and both of these hold:
+
+    - The other rows have exactly `agents` distinct ids.
+    - Those ids are all non-numeric, or are the numbers 1 to `agents`.
     """
     if grid.header or grid.separator != "," or tuple(grid.rows[0].cells) != ("0", "1"):
         return grid.to_table(2, titles)

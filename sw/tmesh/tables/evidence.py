@@ -80,7 +80,23 @@ def read_evidence(
     ignore: Sequence[str] = (),
     angles: str | None = None,
 ) -> EvidenceTable:
-    """Read a single question from a CSV or g2o file. `ReadOptions` describes the arguments.
+    """Read the agents' evidence for one decision from a CSV or g2o file.
+
+    Parameters
+    ----------
+    kind
+        The kind of evidence, such as ``direction``. By default, it is inferred from the header.
+    tolerance_degrees
+        The angle by which honest measurements may differ; larger deviations are pruned.
+    one_sided
+        If True, a link of frames counts even when only one of its two agents reports it. This is
+        always so for a g2o file.
+    where
+        Maps column titles to values. Only rows with these values are read.
+    ignore
+        The columns to leave out, as titles or patterns such as ``o*``.
+    angles
+        The unit of roll, pitch and yaw: ``degrees`` or ``radians``. By default, it is inferred.
 
     Raises
     ------

@@ -1,4 +1,4 @@
-"""Pose graphs in the g2o format, as a table of links with quaternions.
+"""Reads a pose graph in the g2o format into a table of links with quaternions.
 
 An edge from i to j holds the pose of j in the frame of i. Its rotation turns vectors of j's
 frame into i's. Translations, information matrices and the vertices' first guesses are left out.

@@ -1,4 +1,7 @@
-"""Reads and sorts agents' ids and labels. An id is a name or a whole number."""
+"""Reads agents' ids and the names of a choice's outcomes from tables, and sorts the ids.
+
+An id is a name or a whole number.
+"""
 
 import itertools
 import re
@@ -45,11 +48,11 @@ def sort_ids(ids: Iterable[str]) -> list[str]:
 
 
 def check_same_ids(ids_by_file: Mapping[str, Sequence[str]]) -> None:
-    """Check that a scenario's input files use the same agent ids, or raise `InvalidInput`.
+    """Raise `InvalidInput` if an input file has an agent id that the file before it lacks.
 
-    Agents are numbered by sorting their ids, so files with different ids would disagree on the
-    numbers. Each file in `ids_by_file` may use only ids that the file before it has. Files without
-    ids, or with just the ids 0 to n − 1, are skipped.
+    Agents are numbered by sorting their ids, so all files of a scenario need the same ids. The
+    caller must check that the files have equally many. Files without ids, or with just the ids 0 to
+    n − 1, are skipped.
     """
     named = [(f, ids) for f, ids in ids_by_file.items() if [*ids] != [*map(str, range(len(ids)))]]
     for (first, expected), (file, ids) in itertools.pairwise(named):
@@ -82,7 +85,11 @@ def assign_rows(table: Table, agent: Column | None) -> dict[str, Row]:
 
 
 def note_similar_names(table: Table, plural: str, names: Iterable[str]) -> None:
-    """Warn of names that differ only in spelling, such as ``East`` and ``east``, or 1 and 01."""
+    """Add a warning to `table` if some `names` look alike, as ``East`` and ``east`` do.
+
+    The comparison ignores case, Unicode form, spaces, leading zeros and an ending such as ``.0``.
+    `plural` is the warning's word for the names, such as "ids".
+    """
     spellings: dict[str, list[str]] = {}
     for name in sorted(set(names)):
         plain = unicodedata.normalize("NFKC", name).casefold()
@@ -95,8 +102,9 @@ def note_similar_names(table: Table, plural: str, names: Iterable[str]) -> None:
 def read_ids(cells: Set[str]) -> dict[str, str | None]:
     """Map each source or target cell of an edge list to an agent id, or to None if invalid.
 
-    If most cells are numbers, a numeric id must be a whole number, and ``7``, ``07`` and ``7.0``
-    are the same id.
+    A missing value or a spreadsheet error is invalid. If most cells are numbers, ``7``, ``07`` and
+    ``7.0`` are the same id, and a negative or fractional number is invalid. Any other cell is an id
+    as written.
     """
     numbers = {cell: parse_number(cell) for cell in cells}
     are_numbers = 2 * sum(number is not None for number in numbers.values()) > len(cells)
@@ -108,6 +116,6 @@ def read_ids(cells: Set[str]) -> dict[str, str | None]:
             ids[cell] = cell
         elif cell.isdecimal():  # a float would merge long serial numbers
             ids[cell] = str(int(cell))
-        else:
+        else:  # from 1e15 on, a float may have lost digits
             ids[cell] = str(int(number)) if number.is_integer() and 0 <= number < 1e15 else None
     return ids

@@ -37,7 +37,7 @@ _SYNONYMS = {
 
 
 class Form(Enum):
-    """The way in which a table's columns hold the evidence."""
+    """The notation of a table's evidence, such as a quaternion or angles for a rotation."""
 
     LABEL = auto()  # a label, and perhaps its weight
     WIDE = auto()  # a column for each label, or one for each agent
@@ -179,14 +179,16 @@ def _refuse_lone_link_end(table: Table) -> None:
 def _use_all_columns(table: Table, kind: str | None, agent: Column | None) -> Layout:
     """Return a `Layout` that treats all columns as evidence, for a table with unfamiliar titles.
 
-    If `kind` is "point", each column is a coordinate. Otherwise the table holds a choice, and each
-    column stands for one label or one agent. Raises `InvalidInput` if the table fits neither.
+    If `kind` is "point", each column is a coordinate. Two or more columns are read as a choice if
+    `kind` is "choice", or if it is None and no title is familiar. Any other case raises
+    `InvalidInput`. `agent` is the separate column of agent ids, if there is one.
     """
     _check_own_titles(table)
     if kind == "point" and table.columns:
         return Layout("point", Form.VECTOR, table.columns, agent)
     known = any(column.key in KNOWN_KEYS for column in table.columns)
     if len(table.columns) > 1 and (kind == "choice" or (kind is None and not known)):
+        # `read_choices` decides later whether each column is one option or one agent.
         return Layout("choice", Form.WIDE, table.columns, agent)
     cause = f"no {kind or 'evidence'} in {list_titles(table.columns) or 'any column'}"
     needed = _NEEDED_COLUMNS[kind] if kind else "names like label or lat,lon or qw,qx,qy,qz"

@@ -1,4 +1,4 @@
-"""Evidence for frames: a row for each rotation that an agent measured to a neighbour."""
+"""Reads evidence for a common frame from a table of rotations measured between neighbours."""
 
 import math
 
@@ -21,8 +21,11 @@ def read_links(
     """Read from a table the rotations that each agent measured to its neighbours.
 
     Returns each agent's evidence, a `Frames`, by the agent's id in the table. `Frames` identifies
-    neighbours by number, so the agents are numbered from 0 in the sorted order of their ids. Raises
-    `InvalidInput`.
+    neighbours by number, so the agents are numbered from 0 in the sorted order of their ids.
+
+    Raises `InvalidInput` for a malformed row, a link from an agent to itself, or an agent with over
+    32 neighbours. It also raises if a repeated measurement differs from the first by more than
+    `tolerance_degrees`. Unless `one_sided` is set, it raises if no link is measured from both ends.
     """
     first_rows, sightings = _collect_sightings(table, layout)
     if not one_sided and not any((target, source) in sightings for source, target in sightings):

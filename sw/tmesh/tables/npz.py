@@ -41,9 +41,11 @@ def read_belief_array(path: Path, agents: int, outcomes: int) -> Beliefs:
 
 
 def read_edge_array(path: Path, options: EdgeOptions) -> EdgeList:
-    """Read the links of a mesh from the array `edges` of an NPZ file. Raises `InvalidInput`.
+    """Read the links of a mesh from the array `edges` of an NPZ file.
 
-    Each row holds the numbers of two linked agents, optionally preceded by a time.
+    Each row must hold the numbers of two different agents of the swarm, optionally preceded by a
+    time of 0 or more. Raises `InvalidInput` for any other row, or if the array is missing or
+    unreadable.
     """
     rows, agents, notes = _read_matrix(path, "edges", {2, 3}), options.agents, list[str]()
     assert agents is not None

@@ -46,9 +46,10 @@ def read_number(table: Table, row: Row, column: Column) -> float:
 
 
 def read_numbers(table: Table, row: Row, columns: Sequence[Column]) -> list[float] | None:
-    """Return the numbers in the given `columns` of a row, or None if all these cells lack a value.
+    """Return the numbers in the given `columns` of a row.
 
-    Otherwise, raises `InvalidInput` if any of these cells is not a number.
+    Returns None if every one of these cells is empty or marks a missing value, such as ``NA``.
+    In any other row, a cell that is not a number raises `InvalidInput`.
     """
     if all(row.cells[column.position] in MISSING for column in columns):
         return None
@@ -80,11 +81,11 @@ def remove_digit_groups(table: Table, columns: Sequence[Column]) -> Table:
 
 
 def check_decimal_marks(table: Table, columns: Sequence[Column]) -> None:
-    """Raise `InvalidInput` if a point or comma in these columns might separate thousands.
+    """Raise `InvalidInput` if the numbers in `columns` have mixed or ambiguous decimal marks.
 
-    All numbers must use the same decimal mark. A comma is expected in files separated by
-    semicolons, and a point in all others. The other mark is accepted only if some number, such as
-    0,25, shows that it cannot separate thousands.
+    The usual mark is a comma in files separated by semicolons, and a point in all others. It is
+    always read as decimal. The other mark is ambiguous if every number with it could also be a
+    count of thousands, like 1,250. One number such as 0,25 removes the doubt.
     """
     usual_mark = "," if table.separator == ";" else "."
     first_uses: dict[str, tuple[Row, str]] = {}

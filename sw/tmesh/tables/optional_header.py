@@ -50,11 +50,13 @@ class Grid:
         return type(self)(self.path, self.separator, self.rows[0], self.rows[1:], self.title_lines)
 
     def to_table(self, min_columns: int, titles: Sequence[str] = ()) -> Table:
-        """Convert these rows to a `Table` with named columns. Raises `InvalidInput`.
+        """Convert these rows to a `Table` with named columns.
 
         The column names are `titles` if given, else the file's header, else #1, #2 and so on. A
-        column that looks like a row index is normally dropped. It stays if the file has just the
-        `min_columns` columns that the caller needs.
+        column that looks like a row index is dropped, unless the file has exactly `min_columns`
+        columns in all. The caller needs that many, so none can be spared.
+
+        Raises `InvalidInput` if there are no data rows, or if a row does not fit the column names.
         """
         header = self.header
         if titles:
@@ -76,7 +78,10 @@ def parse_grid(path: Path, text: str, known_keys: Set[str]) -> Grid:
     """Split a table's text into its data rows and its header, if it has one.
 
     Comments and title lines above the table are skipped. `known_keys` are column names that help to
-    recognise the header. Raises `InvalidInput`.
+    recognise the header.
+
+    Raises `InvalidInput` if the text is empty, too large or badly quoted. It also does if a line
+    above the table starts with a number, since that suggests an incomplete data row.
     """
     bare = _COMMENT_LINE.sub("", text)
     if "#" in bare:
@@ -129,7 +134,9 @@ def _find_data(rows: Sequence[Row], start: int, known_keys: Set[str]) -> int:
 def _fits_rows(header: Row, body: Sequence[Row], known_keys: Set[str]) -> bool:
     """Tell whether `header` names the columns of `body`, rather than being a title line.
 
-    It does if it has two known column names, or if its width fits the first data row.
+    It does if it contains two of the column names `known_keys`, or if `body` is empty. It also does
+    if it has a name for each cell of the first data row, and no more. Row numbers and trailing
+    empty cells need no name.
     """
     if not body or count_known(header.cells, known_keys) >= 2 or has_row_names(header, body):
         return True

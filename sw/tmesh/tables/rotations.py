@@ -85,9 +85,13 @@ def _is_majority(layout: Layout, part: Sequence[Row], whole: Sequence[Row]) -> b
 
 
 def read_rotation(table: Table, row: Row, layout: Layout) -> Rotation | None:
-    """Read a rotation, or None if all its cells are missing. Raises `InvalidInput`.
+    """Read a rotation from a table's row, or return None if the rotation's cells have no value.
 
-    Angles mean Rz(yaw) Ry(pitch) Rx(roll), as in ROS. An angle without a column is 0.
+    Roll, pitch and yaw stand for the rotation Rz(yaw) Ry(pitch) Rx(roll), as in ROS. If the table
+    has no column for one of these angles, that angle is 0.
+
+    Raises `InvalidInput` if only some of the cells have a value, or if one is not a finite number.
+    A quaternion whose length differs from 1 by more than `LENGTH_SLACK` raises it too.
     """
     numbers = read_numbers(table, row, layout.values)
     if numbers is None:

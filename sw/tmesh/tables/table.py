@@ -93,7 +93,11 @@ class Table:
         return None
 
     def match_columns(self, pattern: str) -> list[Column]:
-        """Find the columns that a user means by a title, a key, or a pattern such as ``o*``."""
+        """Return the columns that match a user's `pattern`. Raises `InvalidInput` if none does.
+
+        An exact title wins. Otherwise the match ignores case, units, spaces, underscores and ``#``,
+        and allows wildcards: ``yaw`` and ``y*`` both match the title ``Yaw (deg)``.
+        """
         title = clean_cell(pattern)
         key = Column.from_title(0, title).key
         matches = [column for column in self.columns if column.title == title] or [
@@ -124,7 +128,10 @@ class Table:
         return replace(self, columns=columns)
 
     def drop_columns(self, columns: Iterable[Column]) -> Self:
-        """Return the table without these columns in its header. The rows keep all their cells."""
+        """Return a table that hides `columns`.
+
+        Their cells stay in the rows, so the other columns keep their positions.
+        """
         dropped = set(columns)
         return replace(self, columns=[column for column in self.columns if column not in dropped])
 

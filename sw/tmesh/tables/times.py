@@ -97,9 +97,10 @@ def _parse_day(text: str, slash_format: str) -> datetime | None:
 
 
 def read_times(table: Table, column: Column, run_seconds: float) -> FloatArray:
-    """Read a column of times as seconds since the start of a simulated run.
+    """Read a column of times as seconds since the start of a run that lasts `run_seconds`.
 
-    `run_seconds` is the length of that run. Raises `InvalidInput`.
+    Raises `InvalidInput` if a cell is negative or not a time. It also does so for an ambiguous
+    column: unclear decimal marks, unclear order of day and month, or times that may pass midnight.
     """
     table = remove_digit_groups(table, [column])
     slash_format = _choose_slash_format(table, column)

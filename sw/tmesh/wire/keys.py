@@ -59,7 +59,7 @@ class Signer:
         return cls(author, hashlib.sha256(f"tmesh simulated key {seed} {author}".encode()).digest())
 
     def within(self, swarm: bytes) -> "Signer":
-        """Return a signer with the same key for the swarm with this id."""
+        """Return a copy of this signer that signs messages for the swarm with id `swarm`."""
         return Signer(self.author, self.secret, swarm)
 
     @property
@@ -98,8 +98,7 @@ class KeySet:
     def of(cls, signers: Sequence[Signer]) -> Self:
         """Collect the public keys of `signers`, which are agents 0 to n − 1 of one swarm.
 
-        Keys derived from secrets need no curve check. Raises `InvalidInput` for duplicate keys, a
-        wrong order, or different swarms.
+        Raises `InvalidInput` for duplicate keys, a wrong order, or different swarms.
         """
         key_set = cls((), signers[0].swarm if signers else NO_SWARM)
         for agent, signer in enumerate(signers):
@@ -107,6 +106,7 @@ class KeySet:
                 raise InvalidInput(f"signers: number {agent} is of agent {signer.author}")
             if signer.swarm != key_set.swarm:
                 raise InvalidInput(f"signers: agent {agent} is of another swarm")
+        # These keys come from private keys, so the slow check for weak curve points is skipped.
         key_set._keys = _check_distinct([signer.public for signer in signers])
         return key_set
 
@@ -127,7 +127,7 @@ class KeySet:
         return cls.of(signers), signers
 
     def within(self, swarm: bytes) -> Self:
-        """Return a key set with the same keys for the swarm with this id."""
+        """Return a copy of these keys that verifies signatures made for the swarm id `swarm`."""
         key_set = type(self)((), swarm)
         key_set._keys = self._keys
         return key_set
@@ -157,10 +157,10 @@ class KeySet:
         return valid
 
     def recall_check(self, author: int, signature: bytes, subject: object) -> bool:
-        """Return whether this signature of `subject` is cached as verified by `record_check`.
+        """Return whether `signature` by `author` is already known to be valid for `subject`.
 
-        This class has no cache and always returns False. A simulation's key set overrides it,
-        because its many agents verify the same items.
+        `subject` identifies the signed content. The base class always returns False. Simulated
+        agents all verify the same items, so their subclass caches the calls of `record_check`.
         """
         return False
 

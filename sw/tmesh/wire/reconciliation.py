@@ -34,8 +34,8 @@ _FINGERPRINT_BYTES = 16
 class _Range(NamedTuple):
     """A part of a reconciliation message, about the sender's ids with `low` ≤ id < `high`.
 
-    It has either their `fingerprint`, a hash, or their full list `ids`. `final` marks a list that
-    answers the peer's list, and so needs no further answer.
+    It either lists them in `ids`, or holds only their hash in `fingerprint`. `final` marks a list
+    that answers the peer's list, and so needs no further answer.
     """
 
     low: bytes
@@ -51,10 +51,10 @@ class Reconciler:
     The parties compare fingerprints of ranges of their ids. A fingerprint is the SHA-256 of the
     number of ids and their sum modulo 2²⁵⁶, cut to 16 bytes.
 
-    Fingerprints can be made to collide. An attacker that creates tens of thousands of ledger events
-    can find two sets whose ids have equal sums (Wagner 2002). If it gives one set to each party,
-    they miss that difference as long as all their other ids agree. `Ledger.missing` still reports a
-    missed event once another event cites it.
+    Fingerprints can be made to collide. An attacker that creates tens of thousands of ids can find
+    two sets with equal sums (Wagner 2002). If it gives one set to each party, they miss that
+    difference as long as all their other ids agree. If the ids name the events of a `Ledger`,
+    `Ledger.missing` still reports a missed event once another event cites it.
     """
 
     def __init__(self, ids: Iterable[bytes]) -> None:

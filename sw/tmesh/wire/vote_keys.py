@@ -58,7 +58,7 @@ class VoteSigner:
         return VoteKey(self.public, self._scheme.sign(self._secret, self.public, POSSESSION))
 
     def sign(self, message: bytes) -> bytes:
-        """Return this member's BLS signature of `message`, with the swarm's id prepended."""
+        """Prepend the swarm id to `message`, and return this member's BLS signature of the two."""
         return self._scheme.sign(self._secret, self._swarm + message)
 
 

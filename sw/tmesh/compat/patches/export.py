@@ -1,6 +1,7 @@
 """Keeps the old call `tmesh_hw.export.verilog(component, platform)` working, with a warning.
 
-Today, that function's second argument is the name of the Verilog module.
+New code writes `verilog(component, platform=platform)`, because the second positional argument is
+now the name of the Verilog module.
 """
 
 import sys

@@ -1,4 +1,4 @@
-"""Restores the old attributes and methods of `Scenario`, computed from today's keys."""
+"""Restores the old attributes and methods of `Scenario`, computed from its current fields."""
 
 from collections.abc import Mapping
 from typing import Any
@@ -47,7 +47,7 @@ def _copy(
 
 @add_method(Scenario, "call Scenario itself", of_class=True)
 def checked(cls: type[Scenario], **values: Any) -> Scenario:
-    """Create a validated `Scenario` from keyword arguments. Raises `InvalidInput`."""
+    """Create a `Scenario` from keyword arguments. Raises `InvalidInput` if they fail validation."""
     return cls(**values)
 
 

@@ -31,7 +31,10 @@ def add_attribute(owner: type, name: str, advice: str, compute: Function) -> Non
 
 
 def add_method(owner: type, advice: str, *, of_class: bool = False) -> Callable[[Function], None]:
-    """Return a decorator that adds its function to the class `owner` as a deprecated method."""
+    """Return a decorator that adds its function to the class `owner` as a deprecated method.
+
+    Each call warns, with `advice` on what to use instead. `of_class` makes it a classmethod.
+    """
 
     def add(function: Function) -> None:
         @functools.wraps(function)

@@ -27,7 +27,7 @@ Watch = Callable[[PlaceRules, Averaging], None]
 
 @dataclasses.dataclass(frozen=True)
 class Ending:
-    """The summary of one decision in the round model, the fast simulation without messages.
+    """The summary of a two-outcome decision in the round model, a fast simulation without messages.
 
     - rounds, epochs, generations: how many of each the decision took in total.
     - decided: whether a quorum of agents settled on one outcome.
@@ -35,7 +35,7 @@ class Ending:
     - split: whether honest agents settled on different outcomes.
     - preferred: the outcome that most honest agents prefer at the start.
     - stated: the outcome favoured by the mean initial opinion of all agents that are not excluded.
-    - margin: the magnitude of that mean, divided by the strongest initial opinion allowed.
+    - margin: the magnitude of that mean, divided by the setting `cap` that limits initial opinions.
     - settled: the share of the honest agents that settled on an outcome.
     - joined: whether the mesh connects the honest agents without the Byzantine ones.
     """
@@ -57,8 +57,8 @@ class Ending:
 class Course:
     """The final state of a decision in the round model, the fast simulation without messages.
 
-    - place: the last epoch and generation.
-    - last: the opinions and events of that generation, by round.
+    - place: the decision's id, and its last epoch and generation.
+    - last: the record of that generation, such as each agent's opinions and when it settled.
     - rounds, generations: the totals over all epochs.
     - legal: the mask of agents without a fraud proof against them.
     - decided: whether a quorum of these agents settled on one outcome.
@@ -85,11 +85,11 @@ def course(
     most: int,
     watch: Watch | None = None,
 ) -> Course:
-    """Simulate a decision until a quorum settles on one outcome, for at most `most` rounds.
+    """Simulate a decision until a quorum settles on one outcome, or `most` rounds have passed.
 
-    A detected lie starts a new generation without the liar. A new epoch starts if no outcome has a
-    quorum when all agents have settled or reached the round limit. The callback `watch` gets each
-    finished generation.
+    A detected lie starts a new generation without the liar. An epoch ends when all agents have
+    settled, or after its own maximum of rounds. If no outcome has a quorum then, a new epoch
+    starts. The callback `watch` gets each finished generation.
     """
     place, total, generations = Place(decision.id, 1, 0), 0, 0
     while True:
@@ -135,10 +135,13 @@ def check_round_model(scenario: Scenario) -> None:
 def decide(
     scenario: Scenario, seed: int = 0, most: int = 100, f: int = 16, watch: Watch | None = None
 ) -> Ending:
-    """Simulate a scenario's only decision in the round model, for at most `most` rounds.
+    """Simulate a scenario in the round model for at most `most` rounds, and summarise the result.
 
-    Opinions have `f` fraction bits. Agents that are caught lying do not count towards the quorum.
-    Raises `InvalidInput` for a scenario that `check_round_model` refuses.
+    Opinions have `f` fraction bits. If agents are caught lying, the others must still fill the same
+    quorum. The callback `watch` gets each finished generation.
+
+    Raises `InvalidInput` unless the scenario has exactly one decision, of all agents, between two
+    outcomes. The settings `question`, `partitions` and `kills`, and a moving mesh, are refused too.
     """
     seed = checks.seed("seed", seed)
     check_round_model(scenario)

@@ -35,7 +35,10 @@ NEVER = -1
 
 @dataclasses.dataclass(frozen=True)
 class Averaging:
-    """The record of one generation in the round model: opinions and events by round."""
+    """The record of one simulated generation: each agent's opinion in each round.
+
+    It also tells when each agent began to amplify, settled or fell silent, and which agents lied.
+    """
 
     #: The opinions in each round, (rounds + 1, agents).
     z: IntArray
@@ -70,7 +73,7 @@ def withheld(coin: Coin) -> int:
 class Adversary:
     """The attack that the round model simulates.
 
-    - kinds: the class of each Byzantine agent, by the agent's number.
+    - kinds: maps each Byzantine agent's number to the subclass of `Byzantine` that it behaves like.
     - wanted: the outcome that these agents try to force.
     - fall: a callback that returns the result of a tie-breaking coin, 1 or −1. It returns 0 if the
       agent that signs the coin withholds it.
@@ -153,10 +156,10 @@ class _Generation:
 
     @property
     def over(self) -> bool:
-        """Whether the simulation of this generation should stop.
+        """Whether the simulation should stop, because a lie was detected or all members settled.
 
-        It stops when a lie is detected, or when all members have settled on an outcome. Silent
-        members, hidden liars and their accomplices need not settle.
+        It does not wait for silent members. Nor does it wait for liars that show their statements
+        only to accomplices, or for these accomplices.
         """
         watched = (
             self.members
@@ -220,7 +223,11 @@ class _Generation:
         return seen
 
     def _apply_unchecked_lies(self, results: IntArray) -> None:
-        """Replace this round's new opinions, `results`, where a Byzantine agent lies undetected."""
+        """Overwrite each undetected liar's entry in `results` with the opinion that it claims.
+
+        `results` has each agent's new opinion in this round. A lie is undetected if audits are off,
+        or if the liar shows its statements only to accomplices.
+        """
         for agent, liar in self.kinds.items():
             amplified = bool(self.amplified[agent] >= 0)
             lies = liar.lies(self.count, amplified, self.ranks[agent], self.gone)
@@ -228,7 +235,7 @@ class _Generation:
                 results[agent] = liar.claims(int(results[agent]), self.claim)
 
     def ending(self) -> Averaging:
-        """Return the opinions and events of this generation's rounds so far, as an `Averaging`."""
+        """Return the record of the rounds simulated so far, with each agent's opinion in each."""
         z, lists = np.array(self.z), tuple(self.lists)
         return Averaging(
             z, self.amplified, self.settled, self.lied, self.diameter, lists, self.silent
@@ -253,9 +260,10 @@ class _Generation:
         return begun & (known[:, leader] >= self.coin.stated) & ~seen & tied
 
     def _apply_coin(self, r: IntArray) -> IntArray:
-        """Return a copy of the opinions `r`, with their signs set by the tie-breaking coin.
+        """Return a copy of the Bloch vectors `r` (..., 3), in which every z has the coin's sign.
 
-        `r` holds Bloch vectors (..., 3), whose z components are the opinions.
+        The z components are opinions, and the coin breaks a tie among them. Each keeps its
+        magnitude, except that zero becomes ±1 LSB.
         """
         tossed = r.copy()
         tossed[..., 2] = self.side * np.maximum(np.abs(r[..., 2]), 1)
@@ -267,8 +275,9 @@ class _Generation:
         Only the agents in the mask `open_`, which have not settled yet, are tested. `known[i, j]`
         is the latest round of agent j that has reached agent i.
 
-        An agent that has used up its rounds for averaging may start although the signs disagree.
-        The result is a mask of those agents. At the audit level `sampled`, it is all False.
+        From round `self.limit` on, an agent may start even if the opinions differ in sign. Returns
+        the mask of agents that start now only because of this deadline. At the audit level
+        `sampled`, the mask is always all False.
         """
         untested = np.zeros_like(open_)
         if self._sight is not None:
@@ -311,7 +320,9 @@ class _Generation:
     def _shrink_lists(self) -> None:
         """Update which neighbours each agent still listens to.
 
-        An agent drops a neighbour that is silent, that has dropped it, or that a spot check caught.
+        An agent drops a neighbour that is silent, or that no longer listens to this agent. At the
+        audit level `sampled`, an honest agent also drops liars that withhold their statements from
+        it. It drops a liar's accomplice once its own spot check finds a withheld statement.
         """
         before = self.near
         near = before.copy()
@@ -434,7 +445,11 @@ def _join_neighbours(join: np.ufunc, values: Any, places: IntArray, there: BoolA
 
 
 def _pad_neighbours(near: BoolArray) -> tuple[IntArray, BoolArray]:
-    """Return each agent's neighbours as a padded array (agents, max degree), and its valid mask."""
+    """Convert the adjacency matrix `near` into a table whose row i lists agent i's neighbours.
+
+    Short rows are padded. Returns the table (agents, max degree), and a mask of the same shape that
+    is False at the padding.
+    """
     degree = near.sum(axis=1)
     max_degree = int(degree.max(initial=0))
     places = np.argsort(~near, axis=1, kind="stable")[:, :max_degree]

@@ -74,9 +74,10 @@ class Traffic:
 
 
 def _find_senders(ended: Averaging) -> BoolArray:
-    """Return a mask (rounds + 1, agents) of the agents that sent a statement in each round.
+    """Return a mask whose entry [r, a] tells whether agent a sent a statement in round r.
 
-    `ended` is the round model's record of a finished series of rounds, which begins at round 0.
+    `ended` is the record of the simulated rounds. The mask has a row for each round from 0 to
+    `ended.rounds`, inclusive.
     """
     count = np.arange(ended.rounds + 1)[:, None]
     unsettled = (ended.settled == NEVER) | (count <= ended.settled)
@@ -85,7 +86,7 @@ def _find_senders(ended: Averaging) -> BoolArray:
 
 
 def _estimate_statement_bytes(rules: PlaceRules, count: int) -> int:
-    """Return the bytes of a typical signed statement in the round `count`."""
+    """Return the size in bytes of a typical signed statement whose round number is `count`."""
     z, author = (rules.rules.most,), len(rules.genesis.keys) // 2
     levels = min(count, rules.rules.horizon) if rules.sampled else 0
     sight = (Level(z, z, rules.draw.members),) * levels

@@ -1,1 +1,4 @@
-"""Campaign files: many variants of a scenario, measured by `tmesh.campaigns`."""
+"""Reads and runs campaign files, each of which describes many variants of one scenario.
+
+`tmesh.campaigns` runs each variant with many seeds.
+"""

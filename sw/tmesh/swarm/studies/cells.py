@@ -1,4 +1,7 @@
-"""Encoding scenarios as the cells (parameter sets) of a campaign, with digests of their files."""
+"""Encoding scenarios as the cells (parameter sets) of a campaign.
+
+A cell includes hashes of the data files and plug-ins that its scenario reads.
+"""
 
 import contextlib
 import hashlib
@@ -16,10 +19,10 @@ from tmesh.swarm.paths import map_paths
 
 
 class _Cell(dict[str, Any]):
-    """One parameter set of a campaign, with the folders in which workers look for its files.
+    """A dict that encodes one scenario of a campaign, and knows where to find its input files.
 
-    Results are stored under a key made from this dict's entries. The folders are an attribute
-    instead of an entry, so that moving the files does not change that key.
+    The campaign stores results under a key made from the dict's entries. The `folders` to search
+    are an attribute instead of an entry, so that moving the files does not change that key.
     """
 
     folders: tuple[Path, ...] = ()
@@ -35,9 +38,9 @@ def encode_cell(
 ) -> dict[str, Any]:
     """Encode a scenario as JSON values for a campaign, with hashes of its files and plug-ins.
 
-    The result is called a *cell*. A campaign stores its results under a key made from the cell, so
-    changing a file or plug-in makes it run again. Paths are stored relative to `folder`, so moving
-    that folder keeps the stored results valid.
+    The result is called a *cell*. A campaign stores results under a key made from the cell. If a
+    file or plug-in changes, the campaign therefore simulates the scenario again. Paths within
+    `folder` are stored relative to it, so moving that folder keeps the stored results valid.
 
     `digests` caches the hashes of data files between calls. Raises `InvalidInput` if a data file is
     missing.
@@ -64,7 +67,8 @@ def encode_cell(
 def decode_cell(cell: Mapping[str, Any]) -> Scenario:
     """Rebuild the scenario that `encode_cell` encoded for a campaign.
 
-    Raises `SimulationError` if this machine's copies of its files or plug-ins differ.
+    Raises `SimulationError` if a data file or plug-in on this machine does not match the hash
+    recorded in `cell`.
     """
     folders = cell.folders if isinstance(cell, _Cell) else (Path(),)
 
@@ -79,7 +83,7 @@ def decode_cell(cell: Mapping[str, Any]) -> Scenario:
 
 @contextlib.contextmanager
 def open_cell(cell: Mapping[str, Any]) -> Iterator[Scenario]:
-    """Decode a campaign's parameter set into its scenario, as a context manager around one run.
+    """Yield the scenario that a campaign encoded as `cell`, for one run inside a `with` block.
 
     Raises `SimulationError` if a plug-in fails, or if an input file has changed since the campaign
     started. Files are checked before and after the run.

@@ -185,7 +185,7 @@ def _name_values(chosen: Mapping[str, Any]) -> str:
 
 
 class Runs:
-    """All runs of a campaign: each combination of values with each seed.
+    """All runs of a campaign: each combination of the varied settings, with each seed.
 
     Runs that already have a result in `store` are not repeated.
     """
@@ -268,7 +268,7 @@ class Runs:
                 yield {**varied, "seed": seed, **{key: figures.get(key) for key in columns}}
 
     def table(self) -> Iterator[str]:
-        """Yield the lines of a Markdown summary, with one row for each combination of values.
+        """Yield the lines of a Markdown table, with a row for each combination of varied settings.
 
         A row has the percentages of decided and of correct runs, and the medians of other metrics.
         """

@@ -93,10 +93,13 @@ def _list_entries(table: dict[str, Any], prefix: str) -> Iterator[tuple[str, Any
 
 
 def vary_scenario(base: Scenario, chosen: Mapping[str, Any], sources: list[Path]) -> Scenario:
-    """Return a copy of the scenario `base`, with the values in `chosen` set by dotted key.
+    """Return a copy of the scenario `base`, with some settings changed.
 
-    It is validated once, after all changes. Relative paths of data files and plug-ins are looked up
-    in the folders of the files `sources`, in order.
+    `chosen` maps dotted keys, such as `topology.radius`, to their new values. The copy is validated
+    once, after all changes.
+
+    A new value may be the relative path of a data file or plug-in. Such a path is looked up next to
+    each file in `sources`, in order. These are the campaign file and its scenario file.
     """
     values = {name: getattr(base, name) for name in base.model_fields_set}
     # A whole table goes first, or it would undo the change of one of its keys.
