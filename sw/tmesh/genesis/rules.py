@@ -25,46 +25,55 @@ class SwarmRules(Settings):
     """
 
     k: Annotated[int, Field(ge=1, le=255)] = 8
-    """Mean number of neighbours that an agent draws; one agent has from k/2 to 2k."""
+    """Mean number of neighbours with which an agent averages its opinion. They are drawn at random,
+    and each agent gets about k/2 to 2k, if the mesh has enough."""
     amplify: Literal["purify", "interfere"] = "purify"
-    """Amplification of agreement. `purify` takes the power κ of the mean opinion. `interfere`
-    combines the agent's opinion a with the mean b: 2 (a + b) / (3 + a·b)."""
+    """Method that pushes an averaged opinion towards ±1. `purify` raises the mean density matrix to
+    the power `kappa`, and normalises it. `interfere` combines the agent's opinion a with the mean
+    b: 2 (a + b) / (3 + a·b)."""
     kappa: Kappa = 4
     """Power κ of `purify`: 1, 2, 4 or 8."""
     epsilon: Annotated[float, Field(gt=0, lt=0.7, allow_inf_nan=False)] = 0.1
     """Entropy in nats below which an opinion is certain."""
     beta: Annotated[int, Field(ge=1, le=1 << 31)] = 3
-    """Amplified updates in a row that must leave an opinion certain before it settles."""
+    """Number of amplified updates in a row that must leave an opinion certain. The opinion then
+    settles, and no longer changes."""
     f: Annotated[int, Field(ge=8, le=16)] = 16
     """Fraction bits of an opinion. The device sets them, not a scenario file."""
     cap: Annotated[float, Field(gt=0, lt=1, allow_inf_nan=False)] = 0.5
-    """Largest belief in an opening statement. False evidence uses all of it, so the best cap is
-    below the usual evidence."""
+    """Largest magnitude of an agent's initial opinion, between 0 and 1. With two outcomes, 0.5
+    clips a probability of 0.99 to 0.75. Liars can always claim the maximum, so set it below the
+    magnitude of a typical honest opinion."""
     averaging: Annotated[int, Field(ge=1, le=1 << 16)] = 120
-    """Rounds in the first epoch after which an agent amplifies without the frontier test; epoch e
-    has e times as many, at most 16 times. After twice as many rounds, an agent enters the next
-    epoch."""
+    """Number of rounds after which an agent amplifies its opinion even if the frontier test has not
+    passed. Epoch e multiplies this number by e, or by 16 at most. After twice as many rounds, the
+    agent enters the next epoch."""
     level: Literal["closure", "sampled", "off"] = "closure"
     """Statements that an agent recomputes before it uses them: all (`closure`), none (`off`), or
     those of drawn neighbours (`sampled`)."""
     spot: Annotated[int, Field(ge=0, le=255)] = 4
-    """Random walks back from each statement at level `sampled`. Every step is recomputed."""
+    """Number of spot checks for each new statement, at level `sampled`. A spot check follows random
+    citations back to earlier statements, and recomputes each of them."""
     horizon: Annotated[int, Field(ge=2, le=10)] = 5
-    """Citations back that a statement sums up at level `sampled`. The draw keeps any two agents
-    closer than this."""
+    """Number of earlier rounds that each statement summarises for the frontier test, at level
+    `sampled`. Links are redrawn, in up to 16 attempts, until any two agents are fewer than
+    `horizon` hops apart."""
     beat: Annotated[float, Field(gt=0, le=1e6, allow_inf_nan=False)] = 0.1
     """Seconds between an agent's checks for missing statements. In a scenario file, the default is
     four mean delays of the channel."""
     grace: Annotated[int, Field(ge=0, le=1 << 16)] = 3
-    """Beats in each round that an agent waits for all its neighbours."""
+    """Number of beats by which a neighbour's statement may be late in each round. Any further delay
+    counts against `patience`."""
     patience: Annotated[int, Field(ge=1, le=1 << 16)] = 18
-    """Beats in each epoch that an agent waits for one neighbour beyond `grace`."""
+    """Total number of beats, beyond `grace`, that an agent waits for one neighbour in an epoch. The
+    agent then continues without that neighbour."""
     epoch_beats: Annotated[int, Field(ge=1, le=1 << 24)] = 600
-    """Beats of the first epoch; epoch e is e times as long."""
+    """Timeout of the first epoch, in beats. The timeout of epoch e is e times as long."""
 
     early: bool = False
-    """In a swarm whose members all hear each other: attest the outcome of all openings at once, and
-    run the rounds only if no certificate follows within a beat."""
+    """Shortcut for a swarm whose members all hear each other. Each agent at once attests the
+    outcome that the mean of all initial opinions favours. Further rounds run only if no certificate
+    follows within a beat."""
 
     @cached_property
     def one(self) -> int:

@@ -47,9 +47,10 @@ class Team(Settings):
     ]
     """The team decides every resource whose name begins with this text."""
     agents: Annotated[tuple[Member, ...], Field(min_length=1, strict=False)]
-    """Its agents, by number. The mesh must connect them without the others."""
+    """Numbers of the team's agents. The mesh must connect them without the other agents."""
     faults: Annotated[int | None, Field(ge=0)] = None
-    """Byzantine agents that it tolerates; by default the largest number below a third."""
+    """Number of Byzantine agents that the team tolerates; by default the largest number below a
+    third of the team."""
 
     @model_validator(mode="after")
     def _check_agents(self) -> Self:
@@ -71,23 +72,27 @@ class SectionRules(Settings):
     window: Annotated[float, Field(ge=0, le=1e6, allow_inf_nan=False)] = 2.0
     """Seconds that an agent waits for its own evidence before it abstains."""
     witnesses: Annotated[int, Field(ge=1)] = 1
-    """Authors with evidence that start the window. With no more than the tolerated Byzantine
-    agents, these can use up a slot before honest agents have evidence."""
+    """Number of agents that must report evidence before the `window` starts. At most all agents but
+    `faults` are required. Set it above `faults`, or Byzantine agents alone can use up a slot before
+    honest agents have evidence."""
     delta: Duration = 0.25
-    """Δ, the bound in seconds for a message across the whole mesh. A scenario derives it from the
-    mesh's diameter and the beat."""
+    """Δ, the longest time in seconds that a message is assumed to need across the whole mesh. In a
+    scenario, the default is 2 × (the mesh's diameter in hops + 1) × `beat`."""
     beat: Duration = 0.05
     """Seconds between an agent's checks for lost messages. In a scenario, the default is four mean
     delays of the channel."""
     teams: Annotated[tuple[Team, ...], Field(strict=False)] = ()
-    """Teams, which decide the resources with their prefix."""
+    """Groups of agents that decide some resources alone. A team decides every resource whose name
+    begins with its `prefix`."""
     aggregate: bool = False
     """Sign attestations and commits with BLS12-381, and add them up along trees. That pays in large
     swarms, and needs the extra `bls`."""
     f: Annotated[int, Field(ge=8, le=16)] = 16
-    """Fraction bits of the core. The device sets them, not a scenario file."""
+    """Number of fraction bits in the core's fixed-point format. The device sets it, not a scenario
+    file."""
     arithmetic: Annotated[int, Field(ge=1)] = 1
-    """Version of the arithmetic of collapse, 1 or 2. Version 2 has the faster eigensolver."""
+    """Version of the arithmetic that fuses the evidence, 1 or 2. Version 2 has the faster
+    eigensolver."""
 
     @model_serializer(mode="wrap")
     def _omit_unused(self, serialise: SerializerFunctionWrapHandler) -> dict[str, Any]:

@@ -110,7 +110,8 @@ class GilbertElliott(Channel):
     spread: Seconds = 0.001
     """Mean of the delay beyond `minimum`, in seconds."""
     sigma: Annotated[float, Field(ge=0, le=3, allow_inf_nan=False)] = 0.5
-    """Shape of the lognormal distribution."""
+    """For a `lognormal` delay: the standard deviation of the natural logarithm of the delay beyond
+    `minimum`. It does not change the mean."""
     loss: Probability = 0.0
     """Probability that a message is lost in the good state."""
     burst_loss: Probability = 0.0
@@ -120,7 +121,7 @@ class GilbertElliott(Channel):
     recover: Probability = 1.0
     """Probability that a message changes a bad link to good."""
     duplicates: Probability = 0.0
-    """Probability of a second copy, with an independent delay."""
+    """Probability that a message is duplicated. The copy has an independent delay."""
 
     @model_validator(mode="after")
     def _check_loss(self) -> Self:

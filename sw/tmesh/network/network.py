@@ -22,11 +22,11 @@ class Partition(Settings):
     """A period in which messages pass only between agents of the same group."""
 
     start: Seconds
-    """Its beginning, in seconds."""
+    """Simulated time at which the partition begins, in seconds."""
     end: Seconds
-    """Its end, in seconds."""
+    """Simulated time at which the partition ends, in seconds."""
     groups: Annotated[tuple[Agents, ...], Field(strict=False)]
-    """Lists of agents. All agents that no group names form one more group."""
+    """The groups, each a list of agent numbers. All unlisted agents form one more group."""
 
     @model_validator(mode="after")
     def _check_times_and_groups(self) -> Self:

@@ -27,10 +27,11 @@ class Topology(Settings):
     """Pattern of the links. A `geometric` mesh connects near agents at random places. A `torus` or
     `grid` is as square as the number of agents allows. `edges` come from a file."""
     radius: Annotated[float, Field(gt=0, allow_inf_nan=False)] = 0.3
-    """Range of an agent on a geometric mesh, whose agents are on a square with side 1."""
+    """Greatest distance at which two agents of a geometric mesh hear each other. The agents lie in
+    a square with side 1."""
     hops: Annotated[int, Field(ge=1, le=1 << 16)] = 1
-    """Links across which agents hear each other on a ring, torus or grid. A ring with 4 hops gives
-    each agent 8 neighbours."""
+    """Range of an agent on a ring, torus or grid, in steps between adjacent agents. On a ring,
+    `hops = 4` gives each agent 8 neighbours, 4 on each side."""
     speed: Annotated[float, Field(ge=0, le=1e6, allow_inf_nan=False)] = 0.0
     """Speed of agents on a geometric mesh, in sides of the square per second. Each agent moves to
     random places. A moving mesh may lose its connection."""

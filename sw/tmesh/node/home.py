@@ -51,28 +51,31 @@ class NodeSettings(Settings):
     """The settings in the file node.toml of a node's folder."""
 
     listen: Annotated[str, AfterValidator(checked_address)]
-    """`HOST:PORT` that the node listens at; host 0.0.0.0 stands for all of the machine's."""
+    """`HOST:PORT` at which the node listens. The host 0.0.0.0 means all network interfaces of the
+    machine."""
     device: Annotated[str, AfterValidator(device_name)] = "model"
     """Device that does the arithmetic: `model`, `verilator`, `serial:PATH` or `udp:HOST`."""
     config: Annotated[str, AfterValidator(lambda name: core_config(name) and name)] = "default"
     """Configuration of the device."""
     zenoh: dict[str, Any] | None = None
     """Carry datagrams over Zenoh instead of UDP, with these entries of Zenoh's configuration, such
-    as `"connect/endpoints" = ["tcp/192.168.1.11:7447"]`. Without entries it finds the others in the
-    local network."""
+    as `"connect/endpoints" = ["tcp/192.168.1.11:7447"]`. With an empty table, Zenoh discovers the
+    other nodes in the local network."""
     multicast: Annotated[str, Field(pattern=r"^[^\x00/]{0,64}$")] = ""
     """Network interface, such as `wlan0`, on which the node broadcasts to all neighbours at once.
-    All nodes of a swarm must set it, or none. It takes effect on *sections*."""
+    All nodes of a swarm must set it, or none. Only the protocol *sections* uses it."""
     metrics: Annotated[str, AfterValidator(lambda text: text and checked_address(text))] = ""
-    """`HOST:PORT` at which Prometheus gets the node's figures; by default nowhere."""
+    """`HOST:PORT` at which the node serves its metrics to Prometheus. By default it serves none."""
     channel: SerializeAsAny[Channel] | None = None
-    """For experiments: a channel that delays and loses what leaves, as in a scenario file."""
+    """For experiments: a simulated channel that delays and drops the node's outgoing messages. It
+    is written like `channel` in a scenario file."""
     byzantine: str = ""
     """For experiments: the kind of Byzantine agent that this node is, such as `stubborn`."""
     addresses: dict[str, Annotated[str, AfterValidator(checked_address)]] = Field(
         default_factory=dict
     )
-    """New addresses of members that have moved, by those in the swarm file."""
+    """New addresses of members that have moved. Each entry maps a `HOST:PORT` in the swarm file to
+    the new one, such as `"10.0.0.2:7000" = "10.0.0.9:7000"`."""
 
     @model_validator(mode="before")
     @classmethod

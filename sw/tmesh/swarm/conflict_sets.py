@@ -19,11 +19,12 @@ class Subset(Settings):
     name: Annotated[str, Field(min_length=1)]
     """Name of the subset in results."""
     agents: Agents
-    """Its agents, by number."""
+    """Numbers of the subset's agents."""
     decisions: Annotated[int, Field(ge=1, le=MOST_DECISIONS)] = 1
-    """Decisions that they take."""
+    """Number of decisions that the subset takes."""
     faults: Annotated[int | None, Field(ge=0)] = None
-    """Byzantine agents that their quorum tolerates; by default the largest number below a third."""
+    """Number of Byzantine agents that the subset's quorum tolerates; by default the largest number
+    below a third of the subset."""
 
     @property
     def declared(self) -> int:

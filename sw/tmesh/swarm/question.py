@@ -28,19 +28,25 @@ class Question(Settings):
     kind: Annotated[str, AfterValidator(partial(checks.choice, "it", options=list(KINDS)))]
     """`choice`, `point`, `direction`, `attitude` or `frames`."""
     noise: Magnitude = 2.0
-    """Root mean square error of a generated measurement: degrees, or the units of a point."""
+    """Root mean square error of a generated measurement, in degrees. For a point, it has the unit
+    of the coordinates."""
     tolerance_degrees: Annotated[float, Field(ge=0.01, le=180)] = 8.0
-    """Angle by which honest reports may differ."""
+    """Largest angle in degrees between two measurements that count as agreeing. It applies to
+    directions, attitudes and frames. Set it to about four times the root mean square error of a
+    measurement."""
     lie: Magnitude = 60.0
-    """Distance of false evidence from the truth: degrees, or the units of a point."""
+    """Size of a lie: the angle in degrees by which a Byzantine agent turns its measurement about
+    the z axis. For a point, it is a distance in the unit of the coordinates."""
     one_sided: bool = False
-    """Whether a link of frames counts if only one end states it."""
+    """For `frames`: accept a link that only one of its two agents reports. A single Byzantine agent
+    can then invent a link."""
     file: str | None = None
     """File with the evidence of all agents, in any format of `tmesh fuse`."""
     where: dict[str, str | int | float] = Field(default={})
-    """Cells that the rows of the file must have, such as `{ location = 698 }`."""
+    """Filter for the file: read only the rows with these values in these columns, such as
+    `{ location = 698 }`."""
     rename: dict[str, str] = Field(default={})
-    """New titles of the file's columns, by old title."""
+    """New names for columns of the file, as `{ old = "new" }`."""
     columns: Annotated[tuple[str, ...], Field(strict=False)] = ()
     """Columns of the file that hold the evidence, as names or patterns such as `o*`."""
     ignore: Annotated[tuple[str, ...], Field(strict=False)] = ()
@@ -48,8 +54,8 @@ class Question(Settings):
     angles: Literal["degrees", "radians"] | None = None
     """Unit of the angles in the file, `degrees` or `radians`, if its header does not say."""
     provisional: Annotated[tuple[Seconds, ...], Field(strict=False)] = ()
-    """Simulated times at which each honest agent without a certificate asks for its provisional
-    value."""
+    """Simulated times, in seconds, at which each honest agent without a certificate asks for its
+    provisional value. That value is fused without a quorum."""
     then: "Question | None" = None
     """The table `[question.then]`: the next question. An agent opens it once it holds this one's
     certificate. After `frames`, each agent measures directions and attitudes in its own frame."""

@@ -56,9 +56,10 @@ class Scenario(Settings):
     """
 
     agents: Annotated[int, Field(ge=2, le=1 << 31)] = 64
-    """Agents of the swarm."""
+    """Number of agents in the swarm, including the Byzantine ones."""
     faults: Annotated[int | None, Field(ge=0)] = None
-    """Byzantine agents that the quorum tolerates; by default the largest number below a third."""
+    """Number of Byzantine agents that the quorum tolerates; by default the largest number below a
+    third of `agents`."""
     question: Question | None = None
     """The measurement that the swarm fuses, by the protocol *sections*. A scenario without this
     table chooses an outcome by *rounds*."""
@@ -66,11 +67,12 @@ class Scenario(Settings):
     """Rules of the swarm's protocol, without `f`, which the device sets. `beat` is four mean delays
     of the channel by default; on a shared radio, it grows with the number of neighbours."""
     outcomes: Annotated[int, Field(ge=2, le=1024)] = 2
-    """Outcomes of each decision."""
+    """Number of possible outcomes of each decision."""
     decisions: Annotated[int, Field(ge=0, le=MOST_DECISIONS)] = 1
-    """Decisions that all agents take."""
+    """Number of decisions that the whole swarm takes."""
     successive: bool = False
-    """Agents open a decision when they hold the certificate of the one before, not all at once."""
+    """If true, an agent opens each decision only once it holds the previous one's certificate.
+    Otherwise it opens all decisions at once."""
     subsets: Annotated[tuple[Subset, ...], Field(strict=False)] = ()
     """Further decisions among some agents. The mesh must connect these agents without the
     others."""
@@ -80,13 +82,15 @@ class Scenario(Settings):
     """Share of an agent's belief that goes to its preferred outcome alone. The rest is spread
     evenly over all outcomes, including that one."""
     noise: Annotated[float, Field(ge=0, le=100, allow_inf_nan=False)] = 0.2
-    """Noise of the beliefs: the standard deviation of their logarithm."""
+    """Random variation of the agents' beliefs: the standard deviation of the Gaussian noise added
+    to the natural logarithm of each probability."""
     evidence: str | None = None
     """File with the probabilities that the agents give to the outcomes: a table with one row for
     each agent, or an NPZ with an array `evidence`."""
     byzantine: Annotated[dict[str, Count | Agents], Field(strict=False)] = Field(default={})
-    """Kinds of Byzantine agents, each with their number or a list of agents. A kind is a name of
-    `tmesh.adversaries`, or `module:Class` with a module beside the scenario."""
+    """Kinds of Byzantine agents, each with a count or a list of agent numbers, such as
+    `{ stubborn = 3 }`. A kind is a name from `tmesh.adversaries`, or `module:Class` with a module
+    beside the scenario."""
     topology: Topology = Topology()
     """The mesh."""
     edges: str | None = None
@@ -96,24 +100,25 @@ class Scenario(Settings):
     """Names for the columns of `edges`, in place of its own header, such as `["source", "target",
     "time"]`."""
     edges_where: dict[str, str | int | float] = Field(default={})
-    """Cells that the rows of `edges` must have, such as `{ channel = 26 }`."""
+    """Filter for the file `edges`: read only the rows with these values in these columns, such as
+    `{ channel = 26 }`."""
     channel: SerializeAsAny[Channel] = PROFILES["ideal"]
     """Name of a profile (`ideal`, `lan`, `wifi`, `uav-mesh` or `lora`) or of a shared radio
     (`802.11` or `802.15.4`), or the table `[channel]`. By default it is `ideal`."""
     partitions: Annotated[tuple[Partition, ...], Field(strict=False)] = ()
-    """Times in which the swarm is split."""
+    """Periods during which the mesh is split, as tables `[[partitions]]`."""
     kills: Count = 0
-    """Times that an honest agent is killed in the first three seconds. It restarts from its
-    journal."""
+    """Number of crashes in the first three simulated seconds. Each crash hits a random honest
+    agent, which restarts from its journal."""
     seconds: Annotated[float, Field(gt=0, le=1e9, allow_inf_nan=False)] = 600.0
-    """Simulated time after which the run ends at the latest."""
+    """Time limit of the run, in simulated seconds."""
     stand_in: bool = False
     """With the rule `aggregate`, replace BLS12-381 by a fast scheme of the same sizes. The run is
     the same, but its certificates prove nothing."""
     device: str = "verilator"
     """Device that does the agents' arithmetic."""
     config: str = "default"
-    """Configuration of its core."""
+    """Name of the configuration of the device's core."""
 
     @model_validator(mode="before")
     @classmethod

@@ -55,11 +55,13 @@ class Study(Settings):
     """A campaign file: a scenario, the values to vary in it, and the number of seeds."""
 
     scenario: str = ""
-    """Scenario file that is varied, or a shipped one: `frames`, or `default` if omitted."""
+    """Scenario to vary: a file, or the shipped scenario `frames` or `default`. Without this key,
+    the campaign varies `default`."""
     model: Literal["rounds", "messages"] = "messages"
-    """Whether runs are simulated message by message, or in synchronous rounds, which is faster."""
+    """Simulation of each run: `messages` simulates every message, and the faster `rounds` only
+    synchronous rounds."""
     seeds: Annotated[int, Field(ge=1)] = 10
-    """Runs of each combination."""
+    """Number of runs for each combination of the varied values, each with a different seed."""
     vary: Annotated[dict[str, Values], BeforeValidator(flatten_keys), Field(min_length=1)]
     """Keys of the scenario, such as `byzantine.stubborn` or `question.then.noise`, with the values
     of each: a list, or equal steps as `{ first = 0, last = 12, step = 3 }`. Paths are
