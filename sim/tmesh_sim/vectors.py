@@ -258,7 +258,10 @@ def states(rng: np.random.Generator, n: int, f: int) -> IntArray:
 
 
 def operators(rng: np.random.Generator, n: int, f: int) -> IntArray:
-    """Draw operators (n, 4, 4, 2) in Q(2, f): unitaries, permutations with phases, projectors."""
+    """Draw n complex 4×4 operators, each at random a unitary, a phased permutation or a projector.
+
+    The result is (n, 4, 4, 2) in Q(2, f). Its last axis holds the real and imaginary parts.
+    """
     g = rng.normal(size=(n, 4, 4)) + 1j * rng.normal(size=(n, 4, 4))
     unitary = np.linalg.qr(g)[0]
     permutation = np.eye(4)[rng.permuted(np.tile(np.arange(4), (n, 1)), axis=1)]

@@ -63,7 +63,7 @@ def power_of_two(name: str, value: object) -> int:
 
 
 def seed(name: str, value: object) -> int:
-    """Return `value` as the seed of a random generator, from 0 to 2⁶⁴ − 1."""
+    """Return `value` as a random seed. Anything but an integer from 0 to 2⁶⁴ − 1 is refused."""
     return integer(name, value, least=0, most=(1 << 64) - 1)
 
 

@@ -1,8 +1,8 @@
-"""The interface between an agent of either protocol and its host, a node or the simulator.
+"""The interface between an agent and its host, the program that runs it.
 
-An agent has no clock, socket, disk or device. Each of its methods instead returns *effects*:
-requests such as to send bytes, which the host carries out in order. This module has the effects
-that both protocols use.
+The host is a network node or the simulator. An agent has no clock, socket, disk or device. Each of
+its methods instead returns *effects*: requests such as to send bytes, which the host carries out in
+order. This module has the effects that the two consensus protocols, *sections* and *rounds*, share.
 """
 
 import dataclasses

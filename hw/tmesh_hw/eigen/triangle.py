@@ -13,9 +13,10 @@ from tmesh_hw.eigen.solver import HermitianJacobi
 
 
 class TriangleJacobi(wiring.Component):
-    """A `HermitianJacobi`, with the same parameters, whose ``i.x`` is only the upper triangle.
+    """An eigensolver for Hermitian n×n matrices that takes only each matrix's upper triangle.
 
-    That is n² real numbers, row by row: one for a diagonal entry, and two for each other entry.
+    The input ``i.x`` lists the triangle row by row, as n² real numbers: one for a diagonal entry,
+    and two for each other entry. The parameters are those of `HermitianJacobi`.
     """
 
     def __init__(

@@ -1,4 +1,4 @@
-"""The engine's memory for the coefficients of two-body operators."""
+"""The engine's memory for operators that act on a pair of qubits, stored as coefficients."""
 
 from typing import Any
 

@@ -286,7 +286,7 @@ class History:
         return doubtful
 
     def beyond(self, heights: Sequence[int], authors: int) -> Iterator[Statement]:
-        """Yield the checked statements that a peer lacks, the earliest rounds first.
+        """Yield the statements that this agent has verified and a peer lacks, in order of round.
 
         `heights` says how many statements of each author the peer already has. `authors` is a
         bitmask of the authors to include.
@@ -358,7 +358,7 @@ class History:
         return sides
 
     def past(self, author: int, count: int, heard: Sequence[int]) -> list[Entry]:
-        """Return the checked statements that `author` cites in round `count`.
+        """Return the statements that `author` cites in round `count` and this agent has verified.
 
         These are the previous round's statements of the author and of the neighbours in `heard`.
         Each comes as an `Entry`, which adds a summary of all that it cites in turn.

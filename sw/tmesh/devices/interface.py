@@ -263,8 +263,9 @@ class Device(abc.ABC):
     def _run_sweeps(self, states: IntArray, links: ColouredLinks, couplings: IntArray) -> IntArray:
         """Mix the qubits of neighbouring agents along all `links`, and return the new states.
 
-        This default implementation of `run_sweeps` uses the core's command EVOLVE. The links come
-        in groups (colours) whose links share no agent, so each group runs as one batch.
+        Each row (cos η, sin η) of `couplings` gives one pass, which applies a partial swap of angle
+        η on every link. This default implementation uses the core's command EVOLVE. Links of one
+        colour share no agent, so they run as one batch.
         """
         states, f = states.copy(), self.config.f
         exchanges = build_exchanges(links.rotations, f)

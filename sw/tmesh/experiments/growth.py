@@ -1,6 +1,7 @@
 """`tmesh measure growth`: how the core's gossip scales with agents, events and lanes.
 
-It also measures how busy the lanes are, and the cycles that each command takes.
+An event combines the states of two agents, and a lane is a hardware pipeline that executes events.
+The experiment also measures how busy the lanes are, and the cycles that each command takes.
 """
 
 import dataclasses

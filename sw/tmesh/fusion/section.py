@@ -80,15 +80,15 @@ def collapse(
         The device that computes. All bit-exact devices give the same value, if they have the same
         fraction bits and version of the arithmetic.
     trace
-        Whether to record in `Fused.trace` how the entropy changes during the fusion. This is
-        computed in software, and changes no other field.
+        Whether to record in `Fused.trace` the reports' disagreement, as an entropy, during the
+        fusion. This is computed in software, and changes no other field.
 
     Raises
     ------
     NotSupported
         If the device lacks a block that this kind of evidence needs; see `check_device`.
     InvalidInput
-        If `agents` or `faults` is out of range. No report causes an error.
+        If `agents` or `faults` is out of range. A malformed report never raises an exception.
     """
     agents, faults = _check_swarm(agents, faults)
     core = CountingCore(device)

@@ -27,7 +27,10 @@ def pack_records(numbers: IntArray, config: CoreConfig) -> Records:
 
 
 def unpack_records(records: Records, count: int, config: CoreConfig) -> IntArray:
-    """Unpack `count` signed numbers of f + 2 bits from each row of `records`, into (m, count)."""
+    """Unpack `count` signed numbers from each row of `records`, reversing `pack_records`.
+
+    Each number takes ``config.f + 2`` bits. The result has the shape (len(records), count).
+    """
     width = config.f + 2
     bits = np.unpackbits(records.view(np.uint8), axis=1, bitorder="little")
     weights = np.append(1 << np.arange(width - 1), -1 << (width - 1))

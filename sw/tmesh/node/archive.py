@@ -29,9 +29,10 @@ class Archive(Mapping[bytes, Certificate]):
     A new certificate reaches the disk only with the next `write`. A crash before then cannot change
     the decided value, because the agent's votes are already on disk in its journal.
 
-    If `swarm` is given, each certificate is verified when it is read, and a damaged one raises
-    `InvalidCertificate`. Its key stays in the mapping, so that the agent never votes in that slot
-    again. An intact copy from another node can replace it later.
+    The optional argument `swarm` supplies the members' public keys. With it, each certificate is
+    verified when it is read, and a damaged one raises `InvalidCertificate`. That certificate's key
+    stays in the mapping, so that the agent never votes in that slot again. An intact copy from
+    another node can replace it later.
     """
 
     def __init__(self, path: Path, swarm: Swarm | None = None) -> None:

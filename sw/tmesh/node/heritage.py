@@ -224,8 +224,8 @@ class Heritage:
     def _find_source(self, estate: Estate) -> Estate | None:
         """Return the predecessor of `estate` in the previous genesis, or None if there is none.
 
-        An estate is one team's slots in one genesis. Its predecessor is the same team's estate. If
-        the team is new, it is the estate of the whole swarm, which decided these slots before.
+        An estate is one team's slots in one genesis. Its predecessor is the same team's estate. A
+        new team instead inherits from the whole swarm's estate, which held these slots before.
         """
         generation, prefix = estate
         if generation - 1 not in self._generations:

@@ -198,7 +198,7 @@ class Home:
 
     @property
     def proposal(self) -> Swarm | None:
-        """The proposed next swarm file that this node's user approved, or None if there is none."""
+        """The swarm that this node's user approved to replace the present one, or None."""
         path = self.folder / NEXT
         proposal = Swarm.load(path) if path.exists() else None
         return proposal if proposal and proposal.genesis.previous == self.swarm.genesis.id else None

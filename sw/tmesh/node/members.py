@@ -302,7 +302,11 @@ class Swarm(_Charter):
         return self.in_order(seated, faults, rules, (*self.earlier, present))
 
     def certified(self, certificate: Certificate) -> Self:
-        """Return a copy of this proposed swarm, with the old members' certificate that chose it."""
+        """Return a copy of this proposed swarm that includes `certificate`.
+
+        The certificate proves that the previous members voted for the proposal. Raises
+        `InvalidInput` if the copy fails verification.
+        """
         *earlier, last = self.earlier
         last = last.model_copy(update={"certificate": certificate.encoded.hex()})
         swarm = self.model_copy(update={"earlier": (*earlier, last)})

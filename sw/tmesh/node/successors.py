@@ -164,8 +164,8 @@ class Successors:
         """Verify and store a proposal of new members that a quorum has approved.
 
         `proof` holds the proposed swarm as JSON, and the quorum's signatures. Raises `InvalidInput`
-        if `proof` is malformed, or its signatures are forged or too few. It also does so unless the
-        proposed swarm is a valid, direct successor of the present one.
+        if `proof` is malformed, or its signatures are forged or too few. A proposed swarm that is
+        not a valid, direct successor of the present one raises the same error.
         """
         text, pairs = array("candidate", loaded(proof, LARGEST), 2)
         proposal = self._swarm.parse_later(

@@ -18,9 +18,9 @@ K, ROW, FIRST, BETA = 11, 10, 0.666, 0.3
 class Fpc(Protocol):
     """Fast probabilistic consensus, in which agents choose one of two outcomes by repeated polls.
 
-    Before the run, one outcome is picked at random, and all polls count the answers for it. In each
-    round, an agent polls `K` neighbours. It adopts the counted outcome if that outcome's share of
-    the answers exceeds a threshold, and otherwise the other outcome.
+    Before the run, one outcome is picked at random; call it A, and the other B. In each round, an
+    agent polls `K` neighbours. It adopts A if the share of answers for A exceeds a threshold, and
+    otherwise B.
 
     All agents use the same threshold. It is fixed in the first round, and random in later ones.
     """

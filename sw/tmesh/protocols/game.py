@@ -28,7 +28,8 @@ NONE = -1
 class Game:
     """The setup of one run of a baseline protocol, in which agents choose outcome 0 or 1.
 
-    - evidence: each agent's initial opinion, from −1 to 1. A negative one favours outcome 1.
+    - evidence: each agent's initial opinion, from −1 to 1. Values below 0 favour outcome 1, and all
+      others outcome 0.
     - near: a symmetric boolean matrix that marks the pairs of agents in range of each other.
     - byzantine: whether each agent is Byzantine.
     - adversary: the attack that all Byzantine agents run, a key of `KINDS`.

@@ -17,8 +17,8 @@ class _Views(Certifying):
     An agent locks the outcome that a quorum accepted. It then accepts another outcome only from a
     leader whose lock is at least as recent.
 
-    A proposal is encoded as the number outcome + 2 · view. The outcome is 0 or 1. The view, counted
-    from 1, is the one in which that outcome was locked, or 0 without a lock.
+    A proposal holds an outcome, 0 or 1, and the view v in which that outcome was locked. Views
+    count from 1, and v is 0 without a lock. The proposal is encoded as the number outcome + 2 · v.
     """
 
     complete = True
@@ -59,7 +59,8 @@ class _Views(Certifying):
     def lock(self, agents: IntArray, outcomes: IntArray, step: int) -> None:
         """Lock each of `agents` on its entry in `outcomes`, and record when that happened.
 
-        The time is recorded as the number of the view, or leader's term, that contains `step`.
+        `step` is the current protocol step. The lock records the number of the current view, which
+        is one leader's turn.
         """
         self._outcome[agents], self._locked[agents] = outcomes, step // self.steps + 1
 

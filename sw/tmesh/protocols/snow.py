@@ -13,7 +13,7 @@ K, ALPHA, BETA = 20, 15, 20
 class Snowflake(Protocol):
     """The Snowflake protocol, in which each agent repeatedly polls `K` random neighbours.
 
-    An agent decides an outcome that gets at least `ALPHA` answers in `BETA` consecutive polls.
+    An agent decides an outcome that gets at least `ALPHA` answers in each of `BETA` polls in a row.
     """
 
     name, source = "snowflake", "Team Rocket et al., arXiv 1906.08936"

@@ -1,4 +1,7 @@
-"""Computes the arrows for a run's maps: each agent's evidence, and then the certified value."""
+"""Computes the arrows that a simulation's report draws on maps of the agents' positions.
+
+One map shows each agent's own evidence, and another the value that the swarm agreed on.
+"""
 
 import dataclasses
 from collections import Counter

@@ -44,7 +44,10 @@ def format_run(result: SectionResult) -> str:
 
 
 def state_outcome(result: SectionResult) -> str:
-    """Return sentences that say which values the honest agents certified, and which not."""
+    """Describe in sentences which values were certified, and by how many honest agents.
+
+    The text ends at the first undecided question. If honest agents disagree, it says only that.
+    """
     honest = len(result.honest)
     if result.disagreements:
         return "The honest agents certified conflicting values."

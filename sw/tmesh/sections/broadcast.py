@@ -78,8 +78,8 @@ class BroadcastRelay(BaseRelay):
     def hear(self, source: int, gossip: Gossip) -> None:
         """Record which items the neighbour `source` holds and requests, from its radio message.
 
-        Raises `InvalidInput` if the message asks to compare openings, and that request is
-        malformed.
+        The neighbour may also ask this agent to compare their two sets of openings (signed reports
+        or abstentions). Raises `InvalidInput` if that request is malformed.
         """
         neighbour = self._neighbours.get(source) or self._neighbours.setdefault(source, Neighbour())
         if gossip.span:

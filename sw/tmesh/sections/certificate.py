@@ -59,7 +59,7 @@ class SlotCertificate:
 
     @classmethod
     def from_labelled(cls, labelled: ValueCertificate) -> Self:
-        """Convert a node's `ValueCertificate` back to a `SlotCertificate`; see `to_labelled`."""
+        """Convert a certificate from the form that nodes give users to the form that agents use."""
         topic = Topic(Form(labelled.vote.act), labelled.vote.epoch)
         return cls(labelled.slot, topic, labelled.verdict, labelled.signers, labelled.signatures)
 

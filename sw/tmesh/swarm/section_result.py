@@ -81,8 +81,9 @@ class Answer:
     def error(self) -> float | None:
         """The distance of the swarm's result from the truth, in `self.unit`.
 
-        Honest agents may read the result in their own frames, so this is the root mean square of
-        their distances. It is None if no distance can be measured, as when the truth is unknown.
+        An honest agent may convert the result to its own frame, so the error can differ by agent.
+        This is the root mean square of those errors. It is None if none can be measured, as when
+        the truth is unknown.
         """
         return float(np.sqrt(np.mean(self.errors**2))) if len(self.errors) else None
 
@@ -226,7 +227,11 @@ class SectionResult:
 
     @property
     def disagreements(self) -> int:
-        """The number of (honest agent, question) pairs whose final value is not the swarm's."""
+        """The number of conflicting final values among honest agents, summed over all questions.
+
+        An agent's value counts if it differs from that of the lowest-numbered honest agent that has
+        a certificate.
+        """
         return sum(answer.disagreements for answer in self.answers)
 
     def trace_entropy(self, answer: Answer) -> tuple[tuple[int, float], ...]:

@@ -21,7 +21,7 @@ class Computation(NamedTuple):
 class SectionSimulation(EventLoop[SectionAgent]):
     """Simulates agents of the protocol *sections* on a network, with one shared compute device.
 
-    Each real agent has its own core, on which it fuses the evidence that it has collected. Equal
+    In a deployed swarm, each agent would fuse its collected evidence on its own device. Equal
     evidence gives identical results, so the simulator fuses each distinct set only once.
 
     - computations: the fusions that were computed, keyed by hashes of their slot and evidence.
