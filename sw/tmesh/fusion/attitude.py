@@ -24,7 +24,7 @@ class Attitude:
     rotation
         A single SciPy rotation. It turns vectors of the object's frame into the observer's.
     tolerance_degrees
-        The angle by which honest reports may differ, from 0.01 to 180.
+        The largest angle between two reports that count as agreeing, from 0.01 to 180.
     frames
         The `Value` of an earlier decision of the kind frames. Pass it if the observer measures in
         its own frame, and not in the swarm's common frame.

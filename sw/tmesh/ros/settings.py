@@ -31,7 +31,7 @@ class BridgeSettings:
     world_frame: str = "map"
     #: The frame of each robot, with {} for its agent number.
     agent_frame: str = "robot{}/odom"
-    #: The angle by which honest reports may differ.
+    #: The largest angle, in degrees, between two reports that count as agreeing.
     tolerance_degrees: float = DEFAULT_TOLERANCE_DEGREES
     #: Seconds for which evidence counts after its arrival.
     max_age: float = 2.0
