@@ -164,7 +164,7 @@ def test_commands_arrive_once_and_in_order(monkeypatch: pytest.MonkeyPatch) -> N
     assert not proven(Commands(monkeypatch))
 
 
-@pytest.mark.slow
+@pytest.mark.long
 def test_a_datagram_has_the_words_of_its_header(monkeypatch: pytest.MonkeyPatch) -> None:
     assert proven(Replies(monkeypatch))
     # The proof would notice a datagram that starts before its words are counted.

@@ -261,8 +261,8 @@ def test_no_conflict_is_overlooked(lanes: int, span: int) -> None:
     assert not proven(Looking(lanes, span, forgets=True))
 
 
-@pytest.mark.slow_cases(lanes=[1, 2])
-@pytest.mark.long_cases(lanes=[3])
+@pytest.mark.long_cases(lanes=[1, 3])
+@pytest.mark.slow_cases(lanes=[2])
 @pytest.mark.parametrize(("lanes", "distance"), [(1, 8), (2, 4), (3, 6)])
 def test_no_read_passes_a_write(lanes: int, distance: int) -> None:
     assert proven(Issuing(lanes, distance, distance))

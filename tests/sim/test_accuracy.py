@@ -19,9 +19,15 @@ BARS = {
 }
 
 
-@pytest.mark.long_cases(f=[12])
-@pytest.mark.slow_cases(f=[16])
-@pytest.mark.parametrize(("f", "samples"), [(16, 20_000), (14, 200), (12, 20_000)])
+@pytest.mark.parametrize(
+    ("f", "samples"),
+    [
+        (14, 200),
+        pytest.param(16, 20_000, marks=pytest.mark.slow),
+        pytest.param(14, 20_000, marks=pytest.mark.long),
+        pytest.param(12, 20_000, marks=pytest.mark.long),
+    ],
+)
 def test_errors_stay_within_bounds_and_bars(f: int, samples: int) -> None:
     """A rounding in the wrong place, or a bound that is wrong, would fail here."""
     measured = measure(samples, seed=f, f=f)

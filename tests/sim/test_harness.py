@@ -64,7 +64,7 @@ def test_broken_verilog_is_reported() -> None:
         build(TEXT, *PORTS, Path("core.wav"))
 
 
-@pytest.mark.slow
+@pytest.mark.long
 def test_no_body_of_the_engine_can_be_told_from_another() -> None:
     """Verilator has gated parts, memories and single registers where ECP5 has macros and copies:
     the same replies in as many cycles, between operators, meetings and rounds of all kinds."""

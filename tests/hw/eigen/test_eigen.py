@@ -50,9 +50,9 @@ def test_no_unit_does_two_things_at_once(units: int, occupancy: int, wanted: boo
     ("make", "cycles"),
     [
         (lambda: HermitianJacobi(f=16, n=4, cordics=1, carry=5), 110),
-        (lambda: build("jacobi_4", 16, 16), 15),
+        pytest.param(lambda: build("jacobi_4", 16, 16), 15, marks=pytest.mark.long),
         (lambda: HermitianJacobi(f=16, n=2, cordics=2, carry=5), 1),
-        (lambda: build("jacobi_2", 16, 16), 1),
+        pytest.param(lambda: build("jacobi_2", 16, 16), 1, marks=pytest.mark.long),
     ],
     ids=["1 unit", "8 units", "2x2, 2 units", "2x2, 8 units with vectors"],
 )

@@ -249,8 +249,7 @@ def test_bad_parameters_are_named(make: Callable[[], Any], reason: str) -> None:
         make()
 
 
-@pytest.mark.long_cases(name=["ecp5"])
-@pytest.mark.slow
+@pytest.mark.long
 @pytest.mark.parametrize("name", VENDORS)
 def test_the_synthesised_link_loses_and_repeats_nothing(name: str) -> None:
     """Its queues are the vendor's block memories, and their ports follow special rules."""

@@ -5,6 +5,7 @@ from tmesh_hw.catalogue import block
 from tmesh_hw.synthesis.families import FAMILIES, cells
 
 
+@pytest.mark.long_cases(family=["Xilinx 7", "Intel Cyclone V"])
 @pytest.mark.slow
 @pytest.mark.parametrize("family", FAMILIES)
 def test_a_solver_maps_to_each_family_without_multipliers(family: str) -> None:

@@ -155,7 +155,7 @@ def test_the_linear_baseline_and_doctor() -> None:
 def test_arena_prints_shares_and_writes_rows(tmp_path: Path) -> None:
     """The keys are those that others build on."""
     path = tmp_path / "arena.json"
-    arguments = "arena --agents 30 --topology complete --seeds 2 --adversary mute"
+    arguments = "arena --agents 20 --topology complete --seeds 2 --adversary mute"
     options = ["--adversary", "stubborn", "--events", "ideal", "--json", str(path)]
     shown = CliRunner().invoke(app, [*arguments.split(), *options])
     assert shown.exit_code == 0, shown.output
@@ -168,14 +168,14 @@ def test_arena_prints_shares_and_writes_rows(tmp_path: Path) -> None:
     names = [(row["adversary"], row["faulty"], row["channel"]) for row in rows]
     assert names == [
         (adversary, faulty, channel)
-        for adversary, faulty in (("none", 0), ("mute", 3), ("stubborn", 3))
+        for adversary, faulty in (("none", 0), ("mute", 2), ("stubborn", 2))
         for channel in (None, "ideal")
     ]
     assert all(row["decided"] == row["followed"] == 1 for row in rows)
     assert all(row["split"] == row["excluded"] == 0 for row in rows)
     generations = [row["generations"] for row in rows]
     assert generations[:5] == [1, 1, 1, 1, 2]
-    assert 2 <= generations[5] <= 4  # one for each proof, unless two come together
+    assert 2 <= generations[5] <= 3  # one for each proof, unless two come together
     assert (rows[0]["frames"], rows[0]["bytes"]) == (None, None)
     assert rows[1]["bytes"] > 100 * rows[1]["frames"]
 

@@ -105,7 +105,8 @@ def test_results_are_written_whatever_becomes_of_the_output(
     output: str, tmp_path: Path, environment: dict[str, str]
 ) -> None:
     path = tmp_path / "rows.json"
-    command = [TMESH, *ARENA, "--adversary", "mute", "--json", str(path)]
+    arena = "arena --agents 10 --topology complete --seeds 1 --adversary mute"
+    command = [TMESH, *arena.split(), "--json", str(path)]
     if output == "latin-1":
         environment["PYTHONIOENCODING"] = output
     target = {"closed": " >&-", "full": " >/dev/full"}.get(output, "")

@@ -282,7 +282,7 @@ def test_model_and_core_give_the_same_bits(name: str) -> None:
         assert core.info.arithmetic == model.info.arithmetic == "pauli"
 
 
-@pytest.mark.slow
+@pytest.mark.long
 def test_a_changed_constant_is_caught() -> None:
     """A lane whose length is compared with another one renormalises what it should not."""
     config = CONFIGS["sim-gossip"]
@@ -316,7 +316,7 @@ def test_model_and_netlist_give_the_same_bits(name: str, request: pytest.Fixture
         assert cells.info.device == "netlist"
 
 
-@pytest.mark.slow
+@pytest.mark.long
 def test_a_miscompilation_is_caught() -> None:
     """A bit of a product that is constant, and not known, is what Yosys 0.70 silently makes of two
     registers behind a multiplier of iCE40; no model of a cell has to do with it."""

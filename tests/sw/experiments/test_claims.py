@@ -13,7 +13,7 @@ def test_purification_decides_only_an_opinion_without_coherence() -> None:
     assert rows["without coherence"] == pytest.approx((entropy, 0.6, 1), abs=1e-3)
 
 
-@pytest.mark.slow
+@pytest.mark.long
 def test_early_collapse_splits_opinions_but_no_certificates() -> None:
     (runs, split, agreed), patient = claims.collapse(range(2, 6)).rows.values()
     assert 0 < split <= agreed == runs

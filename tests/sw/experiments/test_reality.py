@@ -5,7 +5,7 @@ import pytest
 from tmesh.experiments.reality import report
 
 
-@pytest.mark.slow
+@pytest.mark.long
 def test_real_processes_are_like_simulated_ones() -> None:
     """docs/node-figures.md states these bands."""
     rows = report(20)

@@ -60,6 +60,7 @@ def test_a_version_of_the_arithmetic_keeps_its_bits_in_any_order(kind: str, vers
         assert {Value.decode(verdict.encoded)} == {verdict}
 
 
+@pytest.mark.long_cases(config=["narrow"])
 @pytest.mark.slow
 @pytest.mark.parametrize("config", ["default", "narrow"])
 def test_the_verilated_core_gives_the_bits_of_the_model(config: str) -> None:

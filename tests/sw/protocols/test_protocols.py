@@ -44,8 +44,7 @@ def test_every_protocol_has_a_known_figure() -> None:
     assert {one.protocol for one in ORACLES} == set(PROTOCOLS)
 
 
-@pytest.mark.slow_cases(name=["snowball"])
-@pytest.mark.long_cases(name=["snowflake"])
+@pytest.mark.long_cases(name=["snowball", "snowflake"])
 @pytest.mark.parametrize("name", PROTOCOLS)
 def test_agents_that_agree_stay_with_it(name: str) -> None:
     assert wins(play(name, 3, agents=50, share=1.0)) == 1

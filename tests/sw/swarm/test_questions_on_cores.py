@@ -92,7 +92,7 @@ def test_the_ethernet_board_gives_the_certificates_of_the_model(expected: Sectio
         assert list_certificates(tmesh.run(SWARM, device)) == list_certificates(expected)
 
 
-@pytest.mark.slow
+@pytest.mark.long
 def test_the_shipped_drones_get_the_same_certificates_on_both_devices() -> None:
     scenario = Scenario.shipped("frames").varied(config="ecpix5")
     core, model = (tmesh.run(scenario.varied(device=name)) for name in ("verilator", "model"))

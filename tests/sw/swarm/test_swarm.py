@@ -175,6 +175,7 @@ def test_agents_of_one_process_hear_what_the_bytes_say() -> None:
     assert all(decode(data) == message for data, message in left.items())
 
 
+@pytest.mark.slow
 def test_a_partition_decides_nothing_without_a_quorum_and_the_healed_swarm_decides() -> None:
     half = Partition(start=0.0, end=0.2, groups=(tuple(range(8)),))
     result = run(1, partitions=(half,), majority=0.9, channel="lan", rules={"patience": 4})

@@ -6,7 +6,8 @@ from tmesh.swarm.round_model.course import decide
 from tmesh.swarm.round_model.traffic import Traffic
 
 
-@pytest.mark.slow_cases(byzantine=[{"stubborn": 6}, {"mute": 6}], level=["sampled"])
+@pytest.mark.slow_cases(level=["sampled"])
+@pytest.mark.long_cases(byzantine=[{"stubborn": 6}, {"mute": 6}])
 @pytest.mark.parametrize("level", ["closure", "sampled"])
 @pytest.mark.parametrize("byzantine", [{}, {"stubborn": 6}, {"mute": 6}], ids=str)
 def test_messages_take_a_bounded_multiple_of_the_estimate(

@@ -81,7 +81,8 @@ def test_the_seed_of_a_line_repeats_its_run(file: Path) -> None:
 @pytest.mark.slow
 def test_tmesh_run_repeats_a_line_with_messages(file: Path) -> None:
     base, again = file.with_name("base.toml"), file.with_name("again.json")
-    base.write_text("agents = 5\ndevice = 'model'\nchannel = 'wifi'\ntopology.kind = 'complete'\n")
+    swarm = "agents = 5\nmajority = 1\ntopology.kind = 'complete'\n"
+    base.write_text(swarm + "device = 'model'\nchannel = 'wifi'\n")
     file.write_text("scenario = 'base.toml'\nseeds = 2\n[vary]\nagents = [5]\n")
     assert main(["campaign", str(file), "--workers", "1"]) == 0
     runs = load_runs(file.with_suffix(".csv"))
