@@ -19,7 +19,7 @@ libyosys.run_pass(f"script {sys.argv[1]}", libyosys.Design())
 
 
 def run(rtlil: str, *commands: str) -> str:
-    """Run commands on RTLIL text; ``{out}`` in a command names the file to return.
+    """Run Yosys `commands` on RTLIL text, and return the file that they write to ``{out}``.
 
     Raises ``RuntimeError`` with Yosys's last lines when it fails.
     """
@@ -30,7 +30,7 @@ def run(rtlil: str, *commands: str) -> str:
         script.write_text(
             "\n".join([f"read_rtlil {source}", *(c.format(out=out) for c in commands)])
         )
-        # Yosys prints, and a fault in it must not end ours.
+        # A separate process, because Yosys prints, and its crash must not end this one.
         command = [sys.executable, "-c", _RUN, str(script)]
         done = subprocess.run(command, capture_output=True, text=True)
         if done.returncode != 0:
@@ -40,7 +40,7 @@ def run(rtlil: str, *commands: str) -> str:
 
 
 def find_pyosys() -> Path:
-    """The folder of Yosys's wheel, without loading it."""
+    """Return the folder of Yosys's wheel, without loading it. Raises `NotSupported` if absent."""
     package = importlib.util.find_spec("pyosys")
     if package is None or package.origin is None:
         raise NotSupported(f"Yosys is missing: {suggest_install('hw')}")
@@ -48,8 +48,11 @@ def find_pyosys() -> Path:
 
 
 def abc(command: str, seconds: int) -> str:
-    """The output of ABC, which comes with Yosys. seconds: of a processor, so a busy machine changes
-    nothing. Raises ``subprocess.TimeoutExpired`` after them."""
+    """Run `command` in ABC, which comes with Yosys, and return its output.
+
+    Raises ``subprocess.TimeoutExpired`` after `seconds` of processor time, so a busy machine
+    changes nothing.
+    """
     program = str(Path(find_pyosys(), "yosys-abc"))
     limited = ["sh", "-c", f'ulimit -S -t {seconds}; exec "$0" -c "$1"', program, command]
     done = subprocess.run(limited, capture_output=True, text=True)
@@ -59,7 +62,7 @@ def abc(command: str, seconds: int) -> str:
 
 
 def main() -> None:
-    """The command of Amaranth's build plans: a script, and a log of it."""
+    """Run a Yosys script and log it, as Amaranth's build plans expect of the yosys command."""
     from pyosys import libyosys
 
     parser = argparse.ArgumentParser(description=main.__doc__)
