@@ -7,7 +7,6 @@ import itertools
 import os
 import socket
 import termios
-import time
 import tty
 import zlib
 from collections.abc import Callable, Container
@@ -306,11 +305,17 @@ def test_a_serial_port_is_read_at_once_and_by_one_process(monkeypatch: pytest.Mo
     board, port = os.openpty()
     tty.setraw(port)
     transport = SerialTransport(os.ttyname(port), 1)
-    started = time.monotonic()
+    read_port = transport._port.read
+
+    def read_without_waiting(size):
+        received = read_port(size)
+        assert len(received) == size, "the port waited for more bytes until its timeout"
+        return received
+
+    monkeypatch.setattr(transport._port, "read", read_without_waiting)
     for data in (b"a", b"abc"):
         os.write(board, data)
         assert transport.read() == data
-    assert time.monotonic() - started < 5
     with pytest.raises(OSError, match="exclusively lock"):
         SerialTransport(os.ttyname(port), 1)
     transport.close()
