@@ -1,8 +1,9 @@
 """Two promises to the users of a release: their programs keep working, and their data open whole.
 
-Each folder of ../shared/released records one release. surface.json lists its public interface,
+Each folder of tests/released records one release. surface.json lists its public interface,
 expected.json the right results, and the release itself read or wrote the other files. Additions to
-the interface fail no test here. tests/compat checks the release e2e02b9.
+the interface fail no test. This file checks 28025b9, test_released_c4705b8.py the release after it,
+and tests/compat the one before it.
 """
 
 import asyncio
@@ -38,7 +39,6 @@ from typer.main import get_command
 from typer.testing import CliRunner
 
 ROOT = Path(__file__).parents[1]
-RELEASES = ["28025b9"]
 
 pytestmark = pytest.mark.filterwarnings("ignore::tmesh.compat.deprecation.Deprecated")
 
@@ -53,15 +53,14 @@ SETTINGS = {
 }
 
 
-@pytest.fixture(params=RELEASES)
-def release(
-    request: pytest.FixtureRequest, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    """Work in a writable copy of a release's files. Relative paths keep socket names short."""
-    original = ROOT.parent / "shared" / "released" / request.param
-    if not original.is_dir():
-        pytest.skip(f"../shared/released/{request.param} is not beside the repository")
-    copy = shutil.copytree(original, tmp_path / "release")
+@pytest.fixture
+def release(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    enter_release("28025b9", tmp_path, monkeypatch)
+
+
+def enter_release(name: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    """Work in a private copy of a release's files. Relative paths keep socket names short."""
+    copy = shutil.copytree(ROOT / "tests" / "released" / name, tmp_path / "release")
     for path in (copy, *copy.rglob("*")):
         path.chmod(0o700 if path.is_dir() else 0o600)
     monkeypatch.chdir(copy)
@@ -79,6 +78,10 @@ def expected(release: None) -> Any:
 
 @pytest.fixture
 def folders(release: None) -> list[Path]:
+    return move_to_free_ports()
+
+
+def move_to_free_ports() -> list[Path]:
     """Move the released nodes to free ports, so that tests can run side by side."""
     folders, moved = sorted(Path("testnet").iterdir()), {}
     with contextlib.ExitStack() as stack:
