@@ -8,8 +8,9 @@ from tmesh import checks
 from tmesh.errors import InvalidInput, NotSupported
 from tmesh.numeric import MULTIPLIER_WIDTH, Q
 
-#: The versions of the arithmetic. They differ in the last bits of eigenvalues and eigenvectors.
-ARITHMETICS = (1, 2)
+#: The versions of the arithmetic. Version 2 changes the last bits of eigenvalues and eigenvectors.
+#: Version 3 keeps those, gossips in the Pauli basis, and adds the commands ALIGN and COMPOSE.
+ARITHMETICS = (1, 2, 3)
 
 #: The check and conversion of a field of each type.
 _CHECKS: dict[Any, Callable[[str, object], object]] = {
@@ -42,8 +43,8 @@ class CoreConfig:
     build measures it.
     links: how many mesh links the core stores, or 0 for a core without sweeps; a sweep gossips
     along all links, with three qubits for each agent.
-    arithmetic: version of the eigensolver's algorithm, 1 or 2; version 2 takes half the cycles, and
-    its results differ in the last bits.
+    arithmetic: version of the arithmetic, 1, 2 or 3; from version 2 on the eigensolver takes half
+    the cycles, and in version 3 a core with links sweeps in the Pauli basis and registers points.
     """
 
     f: int = 16
@@ -121,7 +122,7 @@ class CoreConfig:
             )
 
     def with_arithmetic(self, version: int) -> Self:
-        """Return a copy that uses the given `version` of the eigensolver's arithmetic.
+        """Return a copy that uses the given `version` of the arithmetic.
 
         Returns `self` if the core has no eigensolver. Raises `NotSupported` if this release does
         not know the version.
@@ -172,6 +173,9 @@ CONFIGS = {
         iterative=False,
         clock_hz=60e6,
         arithmetic=2,
+    ),
+    "ecpix5-map": CoreConfig(
+        lanes=1, agents=1024, links=8192, rounds=0, iterative=False, clock_hz=60e6, arithmetic=3
     ),
     "ulx3s-25f": CoreConfig(
         f=14,

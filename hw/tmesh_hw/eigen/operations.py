@@ -93,6 +93,11 @@ class Recording:
         operation = UnitOperation("adder", {"a": a, "b": b}, {"halve": halve})
         return self._append(operation, ("sum", "difference"))
 
+    def route(self, a: Operand, b: Operand) -> tuple[Operand, Operand]:
+        """Append an operation of the adder that gives (a, 0), or (0, a) if b is negative."""
+        operation = UnitOperation("adder", {"a": a, "b": b}, {"route": True})
+        return self._append(operation, ("sum", "difference"))
+
     def _append(self, operation: UnitOperation, banks: Sequence[str]) -> tuple[Operand, Operand]:
         number = len(self.operations)
         self.operations.append(operation)

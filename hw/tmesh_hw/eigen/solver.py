@@ -80,7 +80,7 @@ class HermitianJacobi(wiring.Component):
             raise InvalidInput(f"an iterative solver has one cordic, not {cordics!r}")
         self.arithmetic = jacobi.check_arithmetic(arithmetic, self.n)
         self._lanes: Sequence[_Lane | RealLane]
-        if self.arithmetic == 2:
+        if self.arithmetic >= 2:
             self._lanes = [
                 RealLane(f=f, n=n, iterative=iterative, vectors=vectors, carry=carry)
                 for _ in range(cordics)

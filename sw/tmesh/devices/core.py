@@ -5,7 +5,7 @@ import abc
 import numpy as np
 
 from tmesh.config import CoreConfig
-from tmesh.devices import operands
+from tmesh.devices import integer_operands, operands
 from tmesh.devices.interface import (
     Device,
     DeviceInfo,
@@ -13,9 +13,11 @@ from tmesh.devices.interface import (
     check_weight,
 )
 from tmesh.errors import NotSupported
-from tmesh.golden import fixed, fractions
+from tmesh.golden import align, compose, fixed, fractions, pauli_sweeps
+from tmesh.golden.align import AlignReply
+from tmesh.golden.sweeps import ColouredLinks
 from tmesh.isa.opcodes import SPECTRAL, Opcode
-from tmesh.numeric import ComplexArray, FloatArray, IntArray
+from tmesh.numeric import BoolArray, ComplexArray, FloatArray, IntArray
 
 
 def device_info(device: str, config: CoreConfig, clock_hz: float | None, digest: str) -> DeviceInfo:
@@ -53,6 +55,46 @@ class CoreDevice(Device):
         reply = self._execute(opcode, u, x)
         self.saturations += int(np.count_nonzero(reply.saturated))
         return reply
+
+    def run_pauli_sweeps(
+        self, axes: IntArray, links: ColouredLinks, couplings: IntArray
+    ) -> IntArray:
+        axes = integer_operands.check_array("axes", axes, self._q, 3, 3)
+        links = integer_operands.check_links(links, len(axes), self._q)
+        couplings = integer_operands.check_array("couplings", couplings, self._q, 2)
+        axes, clipped = self._run_pauli_sweeps(axes, links, couplings)
+        self.saturations += clipped
+        return axes
+
+    def run_compose(self, a: IntArray, b: IntArray) -> IntArray:
+        products, clipped = self._run_compose(*integer_operands.check_pairs(a, b, self._q, 4))
+        self.saturations += int(np.count_nonzero(clipped))
+        return products
+
+    def run_align(
+        self, a: IntArray, b: IntArray, weights: IntArray, starts: IntArray
+    ) -> AlignReply:
+        a, b = integer_operands.check_pairs(a, b, self._q, 3)
+        weights, starts = integer_operands.check_sets(weights, starts, len(a), self._q)
+        reply = self._run_align(a, b, weights, starts)
+        self.saturations += int(np.count_nonzero(reply.saturated))
+        return reply
+
+    # A device overrides these three with faster code or with gateware. Their operands are checked,
+    # and are contiguous int64 arrays.
+
+    def _run_pauli_sweeps(
+        self, axes: IntArray, links: ColouredLinks, couplings: IntArray
+    ) -> tuple[IntArray, int]:
+        return pauli_sweeps.run_sweeps(axes, links, couplings, self.config.f)
+
+    def _run_compose(self, a: IntArray, b: IntArray) -> tuple[IntArray, BoolArray]:
+        return compose.compose(a, b, self.config.f)
+
+    def _run_align(
+        self, a: IntArray, b: IntArray, weights: IntArray, starts: IntArray
+    ) -> AlignReply:
+        return align.align(a, b, weights, starts, self.config.f)
 
     def _name_missing_block(self, opcode: Opcode) -> str:
         if opcode not in SPECTRAL:

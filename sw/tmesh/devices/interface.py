@@ -12,6 +12,7 @@ from tmesh.config import CoreConfig, core_config
 from tmesh.devices import norms, operands, results
 from tmesh.errors import InvalidInput, NotSupported
 from tmesh.golden import fixed, pauli
+from tmesh.golden.align import AlignReply
 from tmesh.golden.reference import SYMMETRIC
 from tmesh.golden.sweeps import ColouredLinks, build_exchanges, build_operators
 from tmesh.isa.opcodes import Opcode
@@ -279,6 +280,40 @@ class Device(abc.ABC):
                 y = self.run_command(Opcode.EVOLVE, u, x.reshape(u.shape)).y.reshape(x.shape)
                 states[first], states[second] = y[:, :, :2, :2], y[:, :, 2:, 2:]
         return states
+
+    def run_pauli_sweeps(
+        self, axes: IntArray, links: ColouredLinks, couplings: IntArray
+    ) -> IntArray:
+        """Run the sweeps of `run_sweeps` in the Pauli basis, and return the new `axes`.
+
+        `axes` (agents, 3, 3) holds three vectors for each agent, as rows. Each is twice a qubit's
+        Bloch vector, and normally of length 1. `couplings` (sweeps, 2) holds cos η and sin η. All
+        numbers are in Q(2, f), and `tmesh.golden.pauli_sweeps` defines the bits.
+
+        Raises `InvalidInput` for a wrong shape, a number beyond the format, an unknown agent, or
+        links of one colour that share an agent. The float64 device raises `NotSupported`.
+        """
+        raise NotSupported(f"the {self.name} device has no integer commands")
+
+    def run_compose(self, a: IntArray, b: IntArray) -> IntArray:
+        """Return the products a b of quaternions (w, x, y, z), each (m, 4) in Q(2, f).
+
+        The product turns by b first. The float64 device raises `NotSupported`.
+        """
+        raise NotSupported(f"the {self.name} device has no integer commands")
+
+    def run_align(
+        self, a: IntArray, b: IntArray, weights: IntArray, starts: IntArray
+    ) -> AlignReply:
+        """Find, for each set of pairs of points, the rotation that takes `b` closest to `a`.
+
+        `a` and `b` (pairs, 3) are in Q(2, f), and should lie in the unit ball. Set k has the pairs
+        from ``starts[k]`` up to ``starts[k + 1]``, at least 1 and at most 1,024. Its `weights`
+        (pairs,) are not negative, and sum to exactly 2^f. `tmesh.golden.align` defines the bits.
+
+        Raises `InvalidInput` for other operands. The float64 device raises `NotSupported`.
+        """
+        raise NotSupported(f"the {self.name} device has no integer commands")
 
     def load(self, r: npt.ArrayLike) -> None:
         """Make Bloch vectors (n, 3), `|r| ≤ 1`, the resident states of agents 0 to n − 1."""

@@ -14,7 +14,7 @@ To negate a number x, the solver takes its bitwise complement ~x, which needs no
 hardware. That errs by only 1/64 LSB of Q(2, f), because the solver keeps six extra fraction bits.
 
 This method is version 1 of the solver, and `tmesh.golden.real_jacobi` has version 2. The caller of
-`eigh` chooses one of them.
+`eigh` chooses one of them. Arithmetic 3 keeps the solver of version 2.
 """
 
 import dataclasses
@@ -109,7 +109,7 @@ def eigh(
     n = x.shape[-2] if x.ndim >= 3 else 0
     if n not in STEPS or x.shape[-3:] != (n, n, 2):
         raise InvalidInput(f"x must be integers (..., n, n, 2), n 2, 4 or 8, not {x.shape}")
-    is_real = check_arithmetic(arithmetic, n) == 2
+    is_real = check_arithmetic(arithmetic, n) >= 2
     if steps is None:
         steps = get_steps(n, arithmetic)[vectors]
     steps = checks.integer("steps", steps, least=1 if is_real else 0)
@@ -131,8 +131,8 @@ def check_arithmetic(arithmetic: int, n: int) -> int:
     Raises `InvalidInput` if the version is unknown or cannot solve that size.
     """
     arithmetic = checks.choice("arithmetic", checks.integer("arithmetic", arithmetic), ARITHMETICS)
-    if arithmetic == 2 and n not in real_jacobi.STEPS:
-        raise InvalidInput(f"n must be 2 or 4 with arithmetic 2, not {n}")
+    if arithmetic >= 2 and n not in real_jacobi.STEPS:
+        raise InvalidInput(f"n must be 2 or 4 with arithmetic {arithmetic}, not {n}")
     return arithmetic
 
 
@@ -142,7 +142,7 @@ def get_steps(n: int, arithmetic: int) -> tuple[int, int]:
     The first suffices for the eigenvalues alone, and the second for the eigenvectors too.
     `arithmetic` is the eigensolver's version.
     """
-    return (real_jacobi.STEPS if check_arithmetic(arithmetic, n) == 2 else STEPS)[n]
+    return (real_jacobi.STEPS if check_arithmetic(arithmetic, n) >= 2 else STEPS)[n]
 
 
 def _solve_real(

@@ -1,11 +1,11 @@
 """An eigensolver that first makes a Hermitian matrix real, and then diagonalises it.
 
-The core uses it if `CoreConfig.arithmetic` is 2. Phase shifts and real plane rotations reduce a
+The core uses it if `CoreConfig.arithmetic` is 2 or 3. Phase shifts and real plane rotations reduce a
 Hermitian 4×4 matrix to a real tridiagonal one (Givens 1954). That takes 20 CORDIC operations, but
 each Jacobi step then takes only 4, against 11 for a complex matrix. The eigenvectors of the real
 matrix are finally converted to those of the original one, in 48 operations.
 
-The algorithm is written once, against the three operations of the interface `Units`. `IntegerUnits`
+The algorithm is written once, against the operations of the interface `Units`. `IntegerUnits`
 carries them out on integers, and `tmesh_hw.eigen.operations` records them as a program for the
 gateware. Numbers are negated by the bitwise complement ~x, which is cheaper in hardware.
 """
@@ -34,7 +34,7 @@ W = TypeVar("W", bound=_Invertible)
 
 
 class Units(Protocol[W]):
-    """The eigensolver's three arithmetic operations: `vector`, `rotate` and `butterfly`.
+    """The eigensolver's arithmetic operations: `vector`, `rotate`, `butterfly` and `route`.
 
     The operands have the generic type `W`, so one algorithm serves two implementations. The
     software model computes on integers. The gateware generator passes placeholders instead, and
@@ -55,6 +55,9 @@ class Units(Protocol[W]):
 
     def butterfly(self, a: W, b: W, *, halve: bool = False) -> tuple[W, W]:
         """Return a + b and a − b; with `halve`, return half of each."""
+
+    def route(self, a: W, b: W) -> tuple[W, W]:
+        """Return (a, 0), or (0, a) if b is negative."""
 
 
 class IntegerUnits:
@@ -101,6 +104,11 @@ class IntegerUnits:
         self.check_range(a, b)
         return (a + b) >> int(halve), (a - b) >> int(halve)
 
+    def route(self, a: IntArray, b: IntArray) -> tuple[IntArray, IntArray]:
+        """Return (a, 0), or (0, a) where b is negative."""
+        self.check_range(a, b)
+        return a * (b >= 0), a * (b < 0)
+
 
 @dataclasses.dataclass(frozen=True)
 class _Turn(Generic[W]):
@@ -146,25 +154,59 @@ def solve(
     return values, [_undo_reduction(units, real, turns) for real in _accumulate(units, angles, n)]
 
 
+def solve_dominant(units: Units[W], matrix: dict[tuple[int, int], W]) -> tuple[list[W], list[W]]:
+    """Return a real symmetric 4×4 matrix's unsorted eigenvalues, and the greatest's eigenvector.
+
+    `matrix` maps (row, column) to the upper triangle. This takes 75 CORDIC operations, against 194
+    for all eigenvectors of a complex matrix.
+    """
+    diagonal, beside, turns = _reduce(units, {(*at, 0): x for at, x in matrix.items()}, 4)
+    values, angles = _diagonalise(units, diagonal, beside, STEPS[4][True])
+    # One vector, turned by all rotations in reverse order, is one column of their product.
+    v = _mark_greatest(units, values)
+    for step, (first, second) in reversed(list(enumerate(angles))):
+        v = [*units.rotate(*v[:2], first, halve=True), *units.rotate(*v[2:], second, halve=True)]
+        if step:
+            v = [v[j] for j in (0, 2, 3, 1)]
+    for turn in reversed(turns):
+        p, q = turn.indices
+        v[p], v[q] = units.rotate(v[p], v[q], turn.angle)
+    return values, v
+
+
+def _mark_greatest(units: Units[W], values: list[W]) -> list[W]:
+    """Return the unit vector that has its 1 at the greatest of four `values`."""
+    maxima, half_gaps = [], []
+    for k in (0, 2):
+        mean, half_gap = units.butterfly(values[k], values[k + 1], halve=True)
+        _, magnitude = units.butterfly(*units.route(half_gap, half_gap))
+        maxima.append(units.butterfly(mean, magnitude)[0])
+        half_gaps.append(half_gap)
+    first, second = units.route(units.one, units.butterfly(*maxima, halve=True)[1])
+    return [*units.route(first, half_gaps[0]), *units.route(second, half_gaps[1])]
+
+
 def _reduce(
     units: Units[W], x: dict[tuple[int, int, int], W], n: int
 ) -> tuple[list[W], list[W], list[_Turn[W]]]:
     """Make the Hermitian matrix `x` real and tridiagonal, by phases and plane rotations.
 
-    Returns the diagonal, the superdiagonal, and the phases and rotations in the order applied.
+    A real `x` may omit its imaginary parts, and then needs no phases. Returns the diagonal, the
+    superdiagonal, and the phases and rotations in the order applied.
     """
     turns: list[_Turn[W]] = []
+    is_complex = (0, 1, 1) in x
     for row in range(n - 1):
         rest, phases = range(row + 1, n), {}
-        for j in rest:
+        for j in rest if is_complex else ():
             x[row, j, 0], phases[j] = units.vector(x[row, j, 0], x[row, j, 1])
             turns.append(_Turn((j,), phases[j]))
-        for i, j in itertools.combinations(rest, 2):
+        for i, j in itertools.combinations(phases, 2):
             x[i, j, 0], x[i, j, 1] = units.rotate(x[i, j, 0], x[i, j, 1], phases[i], ~phases[j])
         for p, q in reversed(list(itertools.pairwise(rest))):
             x[row, p, 0], angle = units.vector(x[row, p, 0], x[row, q, 0])
             turns.append(_Turn((p, q), angle))
-            for k, part in itertools.product(rest, (0, 1)):
+            for k, part in itertools.product(rest, range(1 + is_complex)):
                 if k not in (p, q):
                     u, v = ((min(k, i), max(k, i), part) for i in (p, q))
                     x[u], x[v] = units.rotate(x[u], x[v], ~angle)

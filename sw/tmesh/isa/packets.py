@@ -58,6 +58,9 @@ AXES = 3
 #: The number of couplings (cos η, sin η) that the sweep unit stores, one for each sweep.
 COUPLINGS = 256
 
+#: The most pairs of points in one set of ALIGN.
+MAX_PAIRS = 1024
+
 #: A weight below 2^-WEIGHT_BITS is too small to divide by: the reply is VANISHED.
 WEIGHT_BITS = 8
 
