@@ -12,7 +12,19 @@ if TYPE_CHECKING:
     from tmesh.config import CoreConfig
     from tmesh.devices import Device, DeviceInfo, open_device
     from tmesh.errors import InvalidInput, LinkError, NotSupported, TMeshError
-    from tmesh.fusion import Attitude, Choice, Direction, Evidence, Frames, Fused, Point, fuse
+    from tmesh.fusion import (
+        Attitude,
+        Choice,
+        Direction,
+        Evidence,
+        Frames,
+        Fused,
+        Map,
+        Point,
+        Sensor,
+        Sightings,
+        fuse,
+    )
     from tmesh.node.client import Client
     from tmesh.node.node import Node
     from tmesh.numeric.states import bloch, density
@@ -32,11 +44,14 @@ __all__ = [
     "Fused",
     "InvalidInput",
     "LinkError",
+    "Map",
     "Node",
     "NotSupported",
     "Point",
     "Result",
     "Scenario",
+    "Sensor",
+    "Sightings",
     "TMeshError",
     "bloch",
     "density",

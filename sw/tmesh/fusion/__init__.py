@@ -17,6 +17,8 @@ from tmesh.fusion.choice import Choice
 from tmesh.fusion.direction import Direction
 from tmesh.fusion.frames import Frames
 from tmesh.fusion.kinds import KINDS, Evidence, check_device
+from tmesh.fusion.maps.atlas import Map
+from tmesh.fusion.maps.sightings import Sensor, Sightings
 from tmesh.fusion.offline import fuse
 from tmesh.fusion.point import Point
 from tmesh.fusion.reports import MAX_REPORT_BYTES, check_report, encode_evidence
@@ -33,7 +35,10 @@ __all__ = [
     "Evidence",
     "Frames",
     "Fused",
+    "Map",
     "Point",
+    "Sensor",
+    "Sightings",
     "Value",
     "check_device",
     "check_report",

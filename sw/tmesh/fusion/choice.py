@@ -7,18 +7,16 @@ density matrix. Fusing such evidence only takes sums, so a choice does not use t
 import dataclasses
 import math
 import reprlib
-import unicodedata
 from collections import Counter
 from collections.abc import Iterable, Mapping
 
 from tmesh import checks
 from tmesh.errors import InvalidInput
 from tmesh.fusion.core import CountingCore
-from tmesh.fusion.encoding import Reader, encode_varint
+from tmesh.fusion.encoding import Reader, encode_label, encode_varint, normalise_label, read_label
 from tmesh.fusion.kind import Diagnostics, Kind, Report, Testimony
 
 MAX_LABELS = 1024
-MAX_LABEL_BYTES = 64
 
 #: A report scales its greatest weight to this number. Rounding to a fixed sum instead would have
 #: to break ties: three equal weights cannot add up to a power of two.
@@ -54,7 +52,7 @@ class Choice:
         checks.integer("the number of labels", len(weights), 1, MAX_LABELS)
         checked: dict[str, float] = {}
         for text, weight in weights.items():
-            label = _normalise_label(text)
+            label = normalise_label(text)
             if label in checked:
                 raise InvalidInput(f"the label {label!r} appears twice, in two Unicode forms")
             checked[label] = checks.real(f"the weight of {label!r}", weight, least=0)
@@ -95,14 +93,14 @@ class ChoiceKind(Kind[Choice, Preference, str]):
             # A close second must not round up to a tie with the favourite.
             ceiling = FULL_WEIGHT if weight == greatest else FULL_WEIGHT - 1
             if rounded := min(round(weight / greatest * FULL_WEIGHT), ceiling):
-                entries.append(_encode_label(label) + rounded.to_bytes(2))
+                entries.append(encode_label(label) + rounded.to_bytes(2))
         return encode_varint(len(entries)) + b"".join(entries)
 
     def read_report(self, reader: Reader) -> Report[Preference]:
         weights: dict[str, int] = {}
         previous = ""
         for _ in range(reader.read_varint("the number of labels", 1, MAX_LABELS)):
-            label = _read_label(reader)
+            label = read_label(reader)
             if label <= previous:
                 raise InvalidInput(f"labels must ascend, but {label!r} follows {previous!r}")
             weights[label] = reader.read_unsigned("a weight", 2, 1, FULL_WEIGHT)
@@ -133,10 +131,10 @@ class ChoiceKind(Kind[Choice, Preference, str]):
         return count_favourites(testimony.readings.values())[answer] > testimony.faults
 
     def encode_answer(self, answer: str) -> bytes:
-        return _encode_label(answer)
+        return encode_label(answer)
 
     def read_answer(self, reader: Reader) -> str:
-        return _read_label(reader)
+        return read_label(reader)
 
     def to_result(self, answer: str) -> str:
         return answer
@@ -149,33 +147,3 @@ def _measure_entropy(sums: Counter[str]) -> float:
     """
     total = sums.total()
     return sum(weight / total * math.log(total / weight) for weight in sums.values())
-
-
-def _normalise_label(text: object) -> str:
-    if not isinstance(text, str):
-        raise InvalidInput(f"a label must be text, not {reprlib.repr(text)}")
-    try:
-        encoded = unicodedata.normalize("NFC", text).encode()
-    except UnicodeEncodeError:
-        raise InvalidInput(f"the label {reprlib.repr(text)} has no UTF-8 form") from None
-    if not 1 <= len(encoded) <= MAX_LABEL_BYTES:
-        raise InvalidInput(
-            f"the label {reprlib.repr(text)} must take 1 to {MAX_LABEL_BYTES} bytes, "
-            f"not {len(encoded)}"
-        )
-    return encoded.decode()
-
-
-def _encode_label(label: str) -> bytes:
-    encoded = label.encode()
-    return encode_varint(len(encoded)) + encoded
-
-
-def _read_label(reader: Reader) -> str:
-    size = reader.read_varint("the length of a label", 1, MAX_LABEL_BYTES)
-    encoded = reader.read_bytes("a label", size)
-    # NFC is not checked: receivers with different Unicode tables would disagree about a report.
-    try:
-        return encoded.decode()
-    except UnicodeDecodeError:
-        raise InvalidInput(f"the label {reprlib.repr(encoded)} is not UTF-8") from None

@@ -3,6 +3,7 @@
 Operands and results are batches of fixed-point integers.
 """
 
+import dataclasses
 from typing import TYPE_CHECKING
 
 import numpy as np
@@ -11,7 +12,8 @@ from tmesh.fusion import states
 from tmesh.golden import fixed, quaternions
 from tmesh.golden.sweeps import ColouredLinks
 from tmesh.isa.opcodes import Opcode
-from tmesh.numeric import IntArray, round_shift
+from tmesh.numeric import FloatArray, IntArray, round_shift
+from tmesh.sheaf import motions
 
 if TYPE_CHECKING:
     from tmesh.devices import Device
@@ -29,17 +31,28 @@ _PATHS = {
 }
 
 
+@dataclasses.dataclass(frozen=True)
+class Registration:
+    """For each of m sets of pairs of points, the motion that takes the second points to the first."""
+
+    rotations: FloatArray  #: (4, m)
+    centroids: FloatArray  #: (2, 3, m): of the first points, and of the second
+    #: (m,): between the two greatest eigenvalues. It is twice the points' least moment of inertia.
+    gaps: FloatArray
+
+
 class CountingCore:
     """Runs the matrix operations of one fusion on a device, and counts them.
 
     `operations` holds how often each hardware block was used, such as the Kronecker product or the
     eigensolver. Matrices and entropies are integers in Q(2, f). Rotations are integer quaternions,
-    in the format of `tmesh.golden.quaternions`.
+    in the format of `tmesh.golden.quaternions`. Only `compose` and `align` take and return the
+    float64 batches of `tmesh.sheaf.motions`.
     """
 
     def __init__(self, device: "Device") -> None:
         self._device = device
-        self.f = device.config.f
+        self.f, self.arithmetic = device.config.f, device.config.arithmetic
         self.operations = dict.fromkeys(BLOCKS, 0)
 
     def open_model(self) -> "CountingCore":
@@ -88,6 +101,41 @@ class CountingCore:
         self._count_commands(Opcode.EVOLVE, len(couplings) * len(links.pairs) * qubits.shape[1])
         return self._device.run_sweeps(qubits, links, couplings)
 
+    def quantise(self, batch: FloatArray) -> IntArray:
+        """Round a batch of numbers from −1 to 1 to Q(2, f), and move its first axis to the end."""
+        return np.moveaxis(np.rint(batch * 2**self.f), 0, -1).astype(np.int64, order="C")
+
+    def run_pauli_sweeps(
+        self, axes: IntArray, links: ColouredLinks, couplings: IntArray
+    ) -> IntArray:
+        """Run the sweeps of arithmetic 3, as `tmesh.Device.run_pauli_sweeps` does."""
+        self._count_commands(Opcode.EVOLVE, len(couplings) * len(links.pairs) * axes.shape[1])
+        return self._device.run_pauli_sweeps(axes, links, couplings)
+
+    def compose(self, a: FloatArray, b: FloatArray) -> FloatArray:
+        """Return the products a b of rotations (4, m), computed on the MAC."""
+        self.operations["mac"] += a.shape[1]
+        return _to_rotations(self._device.run_compose(self.quantise(a), self.quantise(b)))
+
+    def align(
+        self, a: FloatArray, b: FloatArray, weights: FloatArray, sets: IntArray
+    ) -> Registration:
+        """Register pairs of points `a` and `b` (3, p) in the unit ball, with positive `weights`.
+
+        `sets` (p,) numbers each pair's set; it ascends from 0 without a gap.
+        """
+        one, count = 2**self.f, int(sets[-1]) + 1
+        starts = np.searchsorted(sets, np.arange(count + 1))
+        # Rounding the running sum of the shares makes those of each set add up exactly.
+        running = np.add.accumulate(weights / np.bincount(sets, weights)[sets])
+        shares = np.diff(np.rint(running * one).astype(np.int64), prepend=0)
+        reply = self._device.run_align(self.quantise(a), self.quantise(b), shares, starts)
+        for block in ("kronecker", "partial_trace", "jacobi"):
+            self.operations[block] += len(sets) if block == "kronecker" else count
+        centroids = np.array([reply.centroid_a.T, reply.centroid_b.T]) / one
+        gaps = (reply.values[:, 3] - reply.values[:, 2]) / one
+        return Registration(_to_rotations(reply.rotation), centroids, gaps)
+
     def find_dominant(self, mixtures: IntArray) -> tuple[IntArray, IntArray]:
         """Return the dominant eigenvector and the entropy of each of m density matrices.
 
@@ -115,3 +163,10 @@ class CountingCore:
     def _count_commands(self, opcode: Opcode, count: int) -> None:
         for block in _PATHS[opcode]:
             self.operations[block] += count
+
+
+def _to_rotations(quaternions: IntArray) -> FloatArray:
+    """Normalise the core's quaternions (m, 4) into a batch (4, m). Zeros become the identity."""
+    batch = quaternions.T.astype(np.float64, order="C")
+    batch[0] += motions.overlap(batch, batch) == 0
+    return np.array(motions.normalise(batch))

@@ -3,6 +3,9 @@
 Each value of a field has exactly one valid encoding, and the reader refuses any other.
 """
 
+import reprlib
+import unicodedata
+
 from tmesh.errors import InvalidInput
 
 #: Agents are numbered below this.
@@ -10,6 +13,8 @@ MAX_AGENTS = 1 << 16
 
 #: Bytes of a SHA-256 digest.
 DIGEST_BYTES = 32
+
+MAX_LABEL_BYTES = 64
 
 _VARINT_BYTES = 4
 
@@ -62,10 +67,48 @@ class Reader:
                 return _check_range(name, number, least, most)
         raise InvalidInput(f"{name} is longer than {_VARINT_BYTES} bytes")
 
+    @property
+    def at_end(self) -> bool:
+        """Whether all bytes have been read."""
+        return self._position == len(self._data)
+
     def check_end(self) -> None:
         """Refuse bytes after the last field."""
         if surplus := len(self._data) - self._position:
             raise InvalidInput(f"{surplus} bytes follow the last field")
+
+
+def normalise_label(text: object) -> str:
+    """Return `text` in Unicode's form NFC, or raise `InvalidInput` if it cannot be a label."""
+    if not isinstance(text, str):
+        raise InvalidInput(f"a label must be text, not {reprlib.repr(text)}")
+    try:
+        encoded = unicodedata.normalize("NFC", text).encode()
+    except UnicodeEncodeError:
+        raise InvalidInput(f"the label {reprlib.repr(text)} has no UTF-8 form") from None
+    if not 1 <= len(encoded) <= MAX_LABEL_BYTES:
+        raise InvalidInput(
+            f"the label {reprlib.repr(text)} must take 1 to {MAX_LABEL_BYTES} bytes, "
+            f"not {len(encoded)}"
+        )
+    return encoded.decode()
+
+
+def encode_label(label: str) -> bytes:
+    """Encode a label as its length and its UTF-8."""
+    encoded = label.encode()
+    return encode_varint(len(encoded)) + encoded
+
+
+def read_label(reader: Reader) -> str:
+    """Read the output of `encode_label`."""
+    size = reader.read_varint("the length of a label", 1, MAX_LABEL_BYTES)
+    encoded = reader.read_bytes("a label", size)
+    # NFC is not checked: receivers with different Unicode tables would disagree about a report.
+    try:
+        return encoded.decode()
+    except UnicodeDecodeError:
+        raise InvalidInput(f"the label {reprlib.repr(encoded)} is not UTF-8") from None
 
 
 def _check_range(name: str, number: int, least: int, most: int) -> int:

@@ -9,15 +9,12 @@ import numpy as np
 
 from tmesh.fusion import states
 from tmesh.fusion.core import CountingCore
-from tmesh.fusion.schedule import plan_couplings
+from tmesh.fusion.schedule import SWEEPS_PER_PROJECTION, plan_couplings
 from tmesh.golden import quaternions
 from tmesh.golden.sweeps import ColouredLinks
 from tmesh.isa.packets import AXES
 from tmesh.numeric import IntArray, round_shift
 from tmesh.sheaf.cocycle import Cocycle
-
-#: Averaging shortens the axes. A projection after this many sweeps restores their length.
-SWEEPS_PER_PROJECTION = 32
 
 _UNIT_AXES = np.eye(AXES, dtype=np.int64) * quaternions.ONE
 

@@ -63,11 +63,13 @@ class Testimony(Generic[ReadingT]):
 class Diagnostics:
     """Details that explain a fused value, such as pruned reports. Agents do not vote on them."""
 
-    pruned: tuple[Any, ...] = ()  #: the pruned authors, or for frames the pruned links (i, j)
-    entropy: float = 0.0  #: of the final mixture, in nat; for frames, the mean over the agents
-    links: tuple[Link, ...] = ()  #: the kept links of frames
+    #: The pruned authors; for frames the links (i, j), and for a map the sightings (author, key).
+    pruned: tuple[Any, ...] = ()
+    entropy: float = 0.0  #: of the final mixture, in nat; for frames and maps, the agents' mean
+    links: tuple[Link, ...] = ()  #: the kept links of frames or of a map
     unmatched: tuple[Link, ...] = ()  #: stated links that the other end omits or contradicts
     trace: tuple[tuple[int, float], ...] = ()  #: the entropy in nat by sweep, or by pruned reports
+    spoofed: tuple[int, ...] = ()  #: the authors whose `position` contradicts an anchored map
 
 
 class Kind(abc.ABC, Generic[EvidenceT, ReadingT, AnswerT]):
@@ -80,6 +82,8 @@ class Kind(abc.ABC, Generic[EvidenceT, ReadingT, AnswerT]):
     code: ClassVar[int]  #: the first byte of reports and values, from 1 on
     evidence_type: ClassVar[type]
     opcodes: ClassVar[tuple[Opcode, ...]] = ()  #: the commands that `collapse` needs of a device
+    #: A configuration whose format and arithmetic this kind always uses; None for the device's.
+    config: ClassVar[str | None] = None
 
     @abc.abstractmethod
     def encode_report(self, evidence: EvidenceT, author: int) -> bytes:
@@ -117,8 +121,12 @@ class Kind(abc.ABC, Generic[EvidenceT, ReadingT, AnswerT]):
     def is_contested(self, answer: AnswerT) -> bool:
         """Return whether fusion had to discard mesh links whose measurements contradict the others.
 
-        That happens only when fusing frames, so the default is False.
+        That happens only for maps and frames, so the default is False.
         """
+        return False
+
+    def is_ambiguous(self, answer: AnswerT) -> bool:
+        """Return whether a grossly different answer explains the evidence nearly as well."""
         return False
 
     @abc.abstractmethod

@@ -1,9 +1,10 @@
-"""The registry of the kinds of question: choice, point, direction, attitude and frames."""
+"""The registry of the kinds of question: map, choice, point, direction, attitude and frames."""
 
 from collections.abc import Mapping
 from typing import TYPE_CHECKING, Any, TypeAlias
 
 from tmesh import checks
+from tmesh.config import core_config
 from tmesh.errors import InvalidInput, NotSupported
 from tmesh.fusion.attitude import Attitude, AttitudeKind
 from tmesh.fusion.choice import Choice, ChoiceKind
@@ -11,20 +12,31 @@ from tmesh.fusion.direction import Direction, DirectionKind
 from tmesh.fusion.encoding import Reader
 from tmesh.fusion.frames import Frames, FramesKind
 from tmesh.fusion.kind import Kind
+from tmesh.fusion.maps.kind import MapKind
+from tmesh.fusion.maps.sightings import Sightings
 from tmesh.fusion.point import Point, PointKind
 
 if TYPE_CHECKING:
     from tmesh.devices import Device
 
 #: One agent's measurement. A plain mapping or label is a `Choice`.
-Evidence: TypeAlias = Choice | Point | Direction | Attitude | Frames | Mapping[str, float] | str
+Evidence: TypeAlias = (
+    Sightings | Choice | Point | Direction | Attitude | Frames | Mapping[str, float] | str
+)
 
 AnyKind: TypeAlias = Kind[Any, Any, Any]
 
 #: The kinds by name.
 KINDS: dict[str, AnyKind] = {
     kind.name: kind
-    for kind in (ChoiceKind(), PointKind(), DirectionKind(), AttitudeKind(), FramesKind())
+    for kind in (
+        ChoiceKind(),
+        PointKind(),
+        DirectionKind(),
+        AttitudeKind(),
+        FramesKind(),
+        MapKind(),
+    )
 }
 
 
@@ -40,18 +52,32 @@ def read_kind(reader: Reader) -> AnyKind:
     raise InvalidInput(f"no kind has the code {code} in this version of T-MESH")
 
 
+def has_arithmetic(kind: AnyKind, device: "Device") -> bool:
+    """Tell whether `device` has the format and the arithmetic that `kind` insists on, if any."""
+    if kind.config is None:
+        return True
+    wanted, given = core_config(kind.config), device.config
+    is_exact = all(map(device.has_command, kind.opcodes))
+    return is_exact and (given.f, given.arithmetic) == (wanted.f, wanted.arithmetic)
+
+
 def check_device(kind: str, device: "Device") -> None:
     """Check that `device` can run the collapse of the kind named `kind`.
 
     Raises
     ------
     NotSupported
-        If the device lacks a block that the kind needs. Also if the kind needs bit-exact results,
-        and the device is the floating-point `reference`.
+        If the device lacks a block or the arithmetic that the kind needs. Also if the kind needs
+        bit-exact results, and the device is the floating-point `reference`.
     InvalidInput
         If no kind has this name.
     """
     opcodes = KINDS[checks.choice("kind", kind, list(KINDS))].opcodes
+    if not has_arithmetic(KINDS[kind], device):
+        raise NotSupported(
+            f"the kind {kind} needs an exact core with the arithmetic of {KINDS[kind].config}, "
+            f"which this {device.name} device lacks"
+        )
     if missing := [opcode.name for opcode in opcodes if not device.has_command(opcode)]:
         raise NotSupported(
             f"the kind {kind} needs an exact core with matrices and eigenvectors, such as the "

@@ -1,12 +1,15 @@
 """`tmesh.fuse`: the result that a swarm would certify, without keys or a network."""
 
+import contextlib
 from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
 from tmesh import checks
-from tmesh.config import CoreConfig
-from tmesh.errors import InvalidInput
-from tmesh.fusion.kinds import Evidence
+from tmesh.config import ARITHMETICS, CoreConfig, core_config
+from tmesh.errors import InvalidInput, NotSupported
+from tmesh.fusion.kinds import Evidence, check_device
+from tmesh.fusion.maps.kind import MapKind
+from tmesh.fusion.maps.sightings import Sightings
 from tmesh.fusion.reports import check_report, encode_evidence
 from tmesh.fusion.section import Fused, collapse
 
@@ -21,6 +24,7 @@ def fuse(
     *,
     config: str | CoreConfig | None = None,
     trace: bool = False,
+    arithmetic: int | None = None,
 ) -> Fused:
     """Fuse the measurements of n agents, of which some may lie.
 
@@ -39,13 +43,17 @@ def fuse(
     trace
         Whether to record in `Fused.trace` how the entropy, a measure of disagreement, changes
         during the fusion.
+    arithmetic
+        The version of the arithmetic, in place of the configuration's. Version 3 gives frames a
+        better and faster search. Maps always use it, by default in the configuration
+        ``ecpix5-map``.
 
     Raises
     ------
     InvalidInput
         For a bad argument. For bad evidence, the message names the agent and the value.
     NotSupported
-        If the device lacks a block that the kind needs.
+        If the device lacks a block or the arithmetic that the kind needs.
 
     Examples
     --------
@@ -58,12 +66,26 @@ def fuse(
     agents = len(reports)
     if faults is None:
         faults = (agents - 1) // 3
-    if isinstance(device, Device):
-        if config is not None:
+    has_sightings = any(isinstance(entry, Sightings) for entry in evidence)
+    if arithmetic is not None:
+        arithmetic = checks.choice("arithmetic", arithmetic, ARITHMETICS)
+    if has_sightings and arithmetic not in (None, 3):
+        raise InvalidInput(f"arithmetic must be 3 for a map, not {arithmetic}")
+    with contextlib.ExitStack() as stack:
+        if not isinstance(device, Device):
+            is_map = all(isinstance(entry, Sightings | None) for entry in evidence)
+            if config is None and (arithmetic == 3 or (has_sightings and is_map)):
+                config = MapKind.config
+            elif arithmetic is not None:
+                config = core_config(config or "default").with_arithmetic(arithmetic)
+            device = stack.enter_context(open_device("model" if device is None else device, config))
+        elif config is not None:
             raise InvalidInput("config: an open device has its own configuration")
+        if arithmetic not in (None, device.config.arithmetic):
+            raise NotSupported(f"this {device.name} device lacks arithmetic {arithmetic}")
+        if has_sightings and device.name != "model":  # `collapse` would bypass it in silence
+            check_device(MapKind.name, device)
         return collapse(reports, agents, faults, device, trace=trace)
-    with open_device("model" if device is None else device, config) as opened:
-        return collapse(reports, agents, faults, opened, trace=trace)
 
 
 def _encode_entries(evidence: Sequence[Evidence | None]) -> dict[int, bytes]:

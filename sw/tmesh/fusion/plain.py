@@ -1,6 +1,5 @@
 """Evidence and results as the plain types of JSON. A rotation is its quaternion [w, x, y, z]."""
 
-import math
 from collections.abc import Mapping
 from typing import Any
 
@@ -13,40 +12,42 @@ from tmesh.fusion.choice import Choice
 from tmesh.fusion.direction import Direction
 from tmesh.fusion.frames import Frames
 from tmesh.fusion.kinds import KINDS, Evidence
+from tmesh.fusion.maps.atlas import Map
+from tmesh.fusion.maps.plain import describe_map, describe_sightings, parse_sightings
+from tmesh.fusion.maps.sightings import Sightings
 from tmesh.fusion.point import Point
-from tmesh.fusion.rays import DEFAULT_TOLERANCE_DEGREES
+from tmesh.fusion.rays import DEFAULT_TOLERANCE_DEGREES, describe_rotation, parse_rotation
 from tmesh.fusion.value import Value
-
-#: Two decimals change a quaternion's length by up to 0.01. Much more points to other numbers, such
-#: as an axis and an angle.
-LENGTH_SLACK = 0.02
 
 
 def to_plain(result: Any) -> Any:
-    """Convert a result (label, array, rotation, or rotations by agent) to JSON types."""
+    """Convert a result (map, label, array, rotation, or rotations by agent) to JSON types."""
+    if isinstance(result, Map):
+        return describe_map(result)
     if isinstance(result, Mapping):
         return {str(agent): to_plain(frame) for agent, frame in result.items()}
     if hasattr(result, "as_quat"):
-        return result.as_quat(canonical=True, scalar_first=True).tolist()
+        return describe_rotation(result)
     return result.tolist() if isinstance(result, np.ndarray) else result
 
 
 def describe_value(value: Value) -> dict[str, Any]:
-    """Describe a value as a JSON object with `kind`, `value`, `backed` and `contested`."""
-    flags = {"backed": value.backed, "contested": value.contested}
+    """Describe a value as a JSON object with `kind`, `value`, and its three flags."""
+    flags = {"backed": value.backed, "contested": value.contested, "ambiguous": value.ambiguous}
     return {"kind": value.kind, "value": to_plain(value.result), **flags}
 
 
 def describe_evidence(evidence: Evidence | None) -> dict[str, Any]:
     """Convert evidence to a JSON object, from which `parse_evidence` can rebuild it.
 
-    The key `evidence` holds the measurement, and other keys hold its kind and options. Anything but
-    None, a point, a direction, an attitude or frames counts as a choice. Raises `InvalidInput` if
-    that choice is invalid.
+    The key `evidence` holds the measurement, and other keys hold its kind and options. Evidence of no
+    other kind counts as a choice. Raises `InvalidInput` if that choice is invalid.
     """
     match evidence:
         case None:
             return {"evidence": None}
+        case Sightings():
+            return {"kind": "map", "evidence": describe_sightings(evidence)}
         case Point():
             return {"kind": "point", "evidence": list(evidence.coordinates)}
         case Frames():
@@ -97,6 +98,8 @@ def parse_evidence(fields: Mapping[str, Any]) -> Evidence | None:
         return None
     if kind == "choice":
         return read_weights(data)
+    if kind == "map":
+        return parse_sightings(data)
     if kind == "point":
         return Point(data)
     if kind == "direction":
@@ -114,19 +117,3 @@ def _parse_frames(digits: Any) -> Value:
         return Value.decode(bytes.fromhex(digits))
     except (TypeError, ValueError):
         raise InvalidInput("frames: it is not the `verdict` of a decision of frames") from None
-
-
-def parse_rotation(data: object) -> Any:
-    """Convert a unit quaternion [w, x, y, z] to a SciPy rotation.
-
-    Raises `InvalidInput` unless `data` is four finite numbers, whose Euclidean norm is within
-    `LENGTH_SLACK` of 1.
-    """
-    from scipy.spatial.transform import Rotation
-
-    quaternion = checks.reals("evidence", data)
-    if quaternion.shape != (4,):
-        raise InvalidInput(f"evidence: {quaternion.tolist()} is no quaternion w, x, y, z")
-    if not abs((length := math.hypot(*quaternion)) - 1) <= LENGTH_SLACK:
-        raise InvalidInput(f"evidence: the quaternion has length {length:.4g}, not 1")
-    return Rotation.from_quat(quaternion, scalar_first=True)

@@ -8,6 +8,7 @@ A direction has three components. A rotation is a quaternion with four, whose si
 its first component of magnitude 32767 is positive.
 """
 
+import math
 import struct
 from collections.abc import Sequence
 from typing import TYPE_CHECKING
@@ -19,7 +20,7 @@ from tmesh.errors import InvalidInput
 from tmesh.fusion.encoding import Reader
 from tmesh.golden import quaternions
 from tmesh.golden.series import DEGREE, HALF_TURN
-from tmesh.numeric import IntArray
+from tmesh.numeric import FloatArray, IntArray
 
 if TYPE_CHECKING:
     from scipy.spatial.transform import Rotation
@@ -29,6 +30,10 @@ Ray = tuple[int, ...]
 FULL_SCALE = 0x7FFF
 
 DEFAULT_TOLERANCE_DEGREES = 8.0
+
+#: Two decimals change a quaternion's length by up to 0.01. Much more points to other numbers, such
+#: as an axis and an angle.
+LENGTH_SLACK = 0.02
 
 
 def quantise_vector(vector: Sequence[float]) -> Ray:
@@ -41,6 +46,13 @@ def quantise_rotation(rotation: "Rotation") -> Ray:
     """Quantise one SciPy rotation for the wire, as a quaternion (w, x, y, z) of 16-bit integers."""
     x, y, z, w = rotation.as_quat().tolist()
     return quantise_vector((w, x, y, z))
+
+
+def quantise_rows(quaternions: FloatArray) -> IntArray:
+    """Quantise quaternions (m, 4) at once, to the rays that `quantise_vector` gives."""
+    largest = np.abs(quaternions).max(axis=1, keepdims=True)
+    rows = np.rint(quaternions / largest * FULL_SCALE).astype(np.int64)
+    return rows * np.sign(rows[np.arange(len(rows)), np.argmax(np.abs(rows), axis=1), None])
 
 
 def to_rays(units: IntArray) -> list[Ray]:
@@ -91,6 +103,27 @@ def check_rotation(name: str, rotation: "Rotation") -> "Rotation":
     if not abs(quaternion @ quaternion - 1) < 1e-3:
         raise InvalidInput(f"{name} must have a unit quaternion, not {quaternion.tolist()}")
     return rotation
+
+
+def parse_rotation(data: object, name: str = "evidence") -> "Rotation":
+    """Convert a unit quaternion [w, x, y, z] to a SciPy rotation.
+
+    Raises `InvalidInput` unless `data` is four finite numbers, whose Euclidean norm is within
+    `LENGTH_SLACK` of 1.
+    """
+    from scipy.spatial.transform import Rotation
+
+    quaternion = checks.reals(name, data)
+    if quaternion.shape != (4,):
+        raise InvalidInput(f"{name}: {quaternion.tolist()} is no quaternion w, x, y, z")
+    if not abs((length := math.hypot(*quaternion)) - 1) <= LENGTH_SLACK:
+        raise InvalidInput(f"{name}: the quaternion has length {length:.4g}, not 1")
+    return Rotation.from_quat(quaternion, scalar_first=True)
+
+
+def describe_rotation(rotation: "Rotation") -> list[float]:
+    """Convert a SciPy rotation to its quaternion [w, x, y, z], with w ≥ 0."""
+    return rotation.as_quat(canonical=True, scalar_first=True).tolist()
 
 
 def check_tolerance(degrees: float) -> float:

@@ -18,6 +18,9 @@ SWEEPS_PER_HOP = 32
 
 MIN_SWEEPS = 12
 
+#: Averaging shortens the axes. A projection after this many sweeps restores their length.
+SWEEPS_PER_PROJECTION = 32
+
 #: The most gossip steps of a pass, unless `MIN_SWEEPS` alone take more.
 MAX_STEPS = 1 << 23
 

@@ -10,10 +10,10 @@ from typing import TYPE_CHECKING, Any
 from tmesh import checks
 from tmesh.errors import InvalidInput
 from tmesh.fusion.choice import count_favourites
-from tmesh.fusion.core import CountingCore
+from tmesh.fusion.core import BLOCKS, CountingCore
 from tmesh.fusion.encoding import MAX_AGENTS
 from tmesh.fusion.kind import Diagnostics, Report, Testimony
-from tmesh.fusion.kinds import KINDS, check_device
+from tmesh.fusion.kinds import KINDS, check_device, has_arithmetic
 from tmesh.fusion.reports import decode_report
 from tmesh.fusion.value import NO_WITNESSES, Value
 
@@ -41,7 +41,7 @@ class Fused(Diagnostics):
         """The fused result, or None if the evidence is inconclusive.
 
         A choice gives a label, a point or direction an array, and an attitude a SciPy `Rotation`.
-        Frames give a dict with a `Rotation` for each agent.
+        Frames give a dict with a `Rotation` for each agent, and sightings a `Map`.
         """
         return self.verdict.result
 
@@ -57,8 +57,13 @@ class Fused(Diagnostics):
 
     @property
     def contested(self) -> bool:
-        """Whether the result is a set of frames for which a contradictory link was pruned."""
+        """Whether a contradictory link was pruned from a map or frames, or a map has a suspect."""
         return self.verdict.contested
+
+    @property
+    def ambiguous(self) -> bool:
+        """Whether a grossly different map or set of frames explains the evidence nearly as well."""
+        return self.verdict.ambiguous
 
 
 def collapse(
@@ -78,7 +83,8 @@ def collapse(
         The size of the swarm, and the number of Byzantine agents that it tolerates.
     device
         The device that computes. All bit-exact devices give the same value, if they have the same
-        fraction bits and version of the arithmetic.
+        fraction bits and version of the arithmetic. Maps have one format and version, and `model`
+        computes them in place of a device with others.
     trace
         Whether to record in `Fused.trace` the reports' disagreement, as an entropy, during the
         fusion. This is computed in software, and changes no other field.
@@ -90,16 +96,20 @@ def collapse(
     InvalidInput
         If `agents` or `faults` is out of range. A malformed report never raises an exception.
     """
+    from tmesh.devices import open_device
+
     agents, faults = _check_swarm(agents, faults)
-    core = CountingCore(device)
     questions = _group_by_question(reports, agents)
     if not questions:
-        return Fused(Value.decode(NO_WITNESSES), 0, core.operations)
+        return Fused(Value.decode(NO_WITNESSES), 0, dict.fromkeys(BLOCKS, 0))
 
     # Of several questions with equally many witnesses, `max` takes the first in sorted order.
     name, options = max(sorted(questions), key=lambda question: len(questions[question]))
-    check_device(name, device)
     kind, witnesses = KINDS[name], questions[name, options]
+    if not has_arithmetic(kind, device):
+        device = open_device("model", kind.config)
+    check_device(name, device)
+    core = CountingCore(device)
     testimony = Testimony(
         readings={author: report.reading for author, report in witnesses.items()},
         options=options,

@@ -8,8 +8,9 @@ import functools
 
 import numpy as np
 
-from tmesh.golden import fixed, quaternions, series
-from tmesh.numeric import IntArray, round_shift
+from tmesh.golden import entropy, fixed, quaternions, series
+from tmesh.golden.cordic import CordicFormat
+from tmesh.numeric import FloatArray, IntArray, round_shift
 
 #: The least entropy limit in steps of 2⁻ᶠ, which is 0.001 nat at f = 16. Rounding alone gives a
 #: pure state up to a third of this entropy.
@@ -75,5 +76,16 @@ def compute_entropy_limit(tolerance: int, size: int, f: int) -> int:
     # among the other eigenvectors.
     outside = (series.ONE - series.cos(series.to_radians(tolerance) // 2)) // 2
     inside = series.ONE - outside
-    entropy = -inside * series.log(inside) - outside * series.log(outside // (size - 1))
-    return max(entropy >> (2 * series.BITS - f), ENTROPY_FLOOR)
+    limit = -inside * series.log(inside) - outside * series.log(outside // (size - 1))
+    return max(limit >> (2 * series.BITS - f), ENTROPY_FLOOR)
+
+
+def compute_scatter_entropies(squares: FloatArray, f: int) -> IntArray:
+    """Return the entropies in Q(2, f) of rotations that scatter evenly, with mean `squares` in rad².
+
+    Each is at least `ENTROPY_FLOOR`.
+    """
+    one = 1 << CordicFormat(f).fraction
+    outside = (np.minimum(squares / 12, 0.25) * one).astype(np.int64)
+    spectra = np.stack([one - 3 * outside, outside, outside, outside], axis=-1)
+    return np.maximum(entropy.entropy(spectra, f), ENTROPY_FLOOR)

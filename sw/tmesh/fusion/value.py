@@ -31,7 +31,7 @@ class Value:
     encoded: bytes = dataclasses.field(repr=False)  #: the canonical bytes
     kind: str  #: the name of the kind; empty without witnesses
     backed: bool  #: whether the result has enough witnesses for the promise of its kind
-    contested: bool  #: whether a link of frames was pruned
+    contested: bool  #: whether a link was pruned, or a map has a suspect
     answer: Any = dataclasses.field(compare=False)  #: the exact form of `result`, by kind
 
     @classmethod
@@ -56,6 +56,11 @@ class Value:
         encoded = bytes([kind.code, backed]) + kind.encode_answer(answer)
         return cls(encoded, kind.name, backed, kind.is_contested(answer), answer)
 
+    @property
+    def ambiguous(self) -> bool:
+        """Whether a grossly different map or set of frames explains the evidence nearly as well."""
+        return bool(self.kind) and KINDS[self.kind].is_ambiguous(self.answer)
+
     @functools.cached_property
     def digest(self) -> bytes:
         """The 32 bytes by which votes name this value."""
@@ -66,7 +71,7 @@ class Value:
         """The fused result as a user's object, or None if the evidence was inconclusive.
 
         A choice gives a label, a point or direction an array, and an attitude a `Rotation`. Frames
-        give a dict from agent to `Rotation`.
+        give a dict from agent to `Rotation`, and sightings a `Map`.
         """
         return KINDS[self.kind].to_result(self.answer) if self.kind else None
 

@@ -9,7 +9,8 @@ import numpy as np
 from tmesh.finality import Certificate, ValueCertificate
 from tmesh.finality.slot import Slot
 from tmesh.fusion import Value
-from tmesh.fusion.plain import describe_value, parse_rotation, to_plain
+from tmesh.fusion.plain import describe_value, to_plain
+from tmesh.fusion.rays import parse_rotation
 from tmesh.sections import Provisional
 
 

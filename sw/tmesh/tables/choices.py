@@ -4,7 +4,7 @@ from collections import Counter
 from collections.abc import Sequence
 from dataclasses import replace
 
-from tmesh.fusion.choice import MAX_LABEL_BYTES
+from tmesh.fusion.encoding import MAX_LABEL_BYTES
 from tmesh.tables.ids import SPLIT_THE_ROWS, assign_rows, note_similar_names, read_name
 from tmesh.tables.layouts import Form, Layout
 from tmesh.tables.messages import blame_line, quote_cell

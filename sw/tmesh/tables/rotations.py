@@ -6,7 +6,7 @@ from dataclasses import replace
 
 from scipy.spatial.transform import Rotation
 
-from tmesh.fusion.plain import LENGTH_SLACK
+from tmesh.fusion.rays import LENGTH_SLACK
 from tmesh.tables.layouts import Form, Layout
 from tmesh.tables.messages import quote_cell
 from tmesh.tables.numbers import parse_number, read_numbers

@@ -1,0 +1,83 @@
+"""The gossip and the collapse of arithmetic 3, which maps and frames share.
+
+Each agent holds the common frame's three axes as Bloch vectors, and neighbours average them. That
+spreads the error of each cycle evenly over its links. Rotations are batches (4, n) in float64, from
+the agents' frames into the common one.
+"""
+
+import numpy as np
+
+from tmesh.fusion import states
+from tmesh.fusion.core import CountingCore
+from tmesh.fusion.schedule import SWEEPS_PER_PROJECTION, plan_couplings
+from tmesh.golden.sweeps import ColouredLinks
+from tmesh.isa.packets import AXES
+from tmesh.numeric import FloatArray, IntArray
+from tmesh.sheaf import motions
+from tmesh.sheaf.graph import Graph
+from tmesh.sheaf.links import Links
+
+#: The mean entropy in nat after each projection, by the number of sweeps.
+Trace = list[tuple[int, float]]
+
+_SIGNED_UNITS = np.concatenate([np.eye(AXES), -np.eye(AXES)], axis=1)
+
+
+def average_rotations(
+    links: Links, rotations: FloatArray, core: CountingCore, trace: Trace | None
+) -> FloatArray:
+    """Refine `rotations` by gossip along `links`. With a `trace`, append the entropy's course."""
+    if not len(links):
+        return rotations
+    graph = Graph(links.agents, links.ends.T)
+    colours = graph.colour_links()
+    order = np.argsort(colours, kind="stable")
+    turns = core.quantise(links.rotations.take(order, axis=1))
+    coloured = ColouredLinks(links.ends.T[order], turns, colours[order])
+    couplings = plan_couplings(graph, core.f)
+    for start in range(0, len(couplings), SWEEPS_PER_PROJECTION):
+        batch = couplings[start : start + SWEEPS_PER_PROJECTION]
+        axes = motions.rotate(motions.invert(rotations[:, :, None]), np.eye(AXES)[:, None])
+        axes = core.quantise(np.array(axes))
+        if trace is not None:
+            _trace_sweeps(links, axes, coloured, batch, core.open_model(), trace)
+        rotations = _project_axes(core.run_pauli_sweeps(axes, coloured, batch), core)
+    return rotations
+
+
+def measure_entropies(links: Links, rotations: FloatArray, core: CountingCore) -> IntArray:
+    """Mix the rotations that each agent's neighbours predict for it. Return the entropies (n,)."""
+    agents, others = links.ends.ravel(), links.ends[::-1].ravel()
+    turns = np.concatenate([motions.invert(links.rotations), links.rotations], axis=1)
+    predictions = core.compose(rotations.take(others, axis=1), turns)
+    rows, columns = np.triu_indices(4)
+    sums = motions.sum_groups(agents, predictions[rows] * predictions[columns], links.agents)
+    means = core.quantise(sums / np.maximum(np.bincount(agents, minlength=links.agents), 1))
+    mixtures = np.zeros((links.agents, 4, 4), np.int64)
+    mixtures[:, rows, columns] = mixtures[:, columns, rows] = means
+    return core.measure_entropies(states.to_complex(mixtures))
+
+
+def _project_axes(axes: IntArray, core: CountingCore) -> FloatArray:
+    """Fit a rotation to each agent's `axes` (n, 3, 3), by registering them with the unit axes."""
+    seen = np.concatenate([axes, -axes], axis=1).reshape(-1, 3).T / 2**core.f
+    sets = np.repeat(np.arange(len(axes)), 2 * AXES)
+    return core.align(np.tile(_SIGNED_UNITS, len(axes)), seen, np.ones(len(sets)), sets).rotations
+
+
+def _trace_sweeps(
+    links: Links,
+    axes: IntArray,
+    coloured: ColouredLinks,
+    couplings: IntArray,
+    observer: CountingCore,
+    trace: Trace,
+) -> None:
+    """Repeat sweeps on the software core `observer`, and append their entropies to `trace`."""
+    done = trace[-1][0] if trace else 0
+    # A point costs more than its sweep, so long runs get one for each projection.
+    stride = 1 if done < 2 * SWEEPS_PER_PROJECTION else len(couplings)
+    for end in range(stride if trace else 0, len(couplings) + 1, stride):
+        axes = observer.run_pauli_sweeps(axes, coloured, couplings[max(end - stride, 0) : end])
+        entropies = measure_entropies(links, _project_axes(axes, observer), observer)
+        trace.append((done + end, float(entropies[np.unique(links.ends)].mean()) / 2**observer.f))

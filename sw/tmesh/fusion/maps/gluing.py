@@ -1,0 +1,223 @@
+"""Gluing: moves poses and landmarks until they fit the sightings, and prunes those that do not."""
+
+import dataclasses
+
+import numpy as np
+
+from tmesh.fusion.core import CountingCore
+from tmesh.fusion.maps.registration import Matches, register_sets
+from tmesh.fusion.maps.survey import SIGHTING_LIMIT, Survey
+from tmesh.numeric import BoolArray, FloatArray, IntArray
+from tmesh.sheaf import motions
+from tmesh.sheaf.laplacian import Plumbs, Springs, divide_cells, relax_poses
+from tmesh.sheaf.links import LINK_LIMIT, Links, Poses
+from tmesh.sheaf.motions import dot
+
+#: The most Gauss–Newton steps with soft weights, and with pruning.
+SOFT_STEPS, HARD_STEPS = 8, 8
+
+#: A sighting is compared with at most this many sightings of the same node.
+MAX_PEERS = 32
+
+#: The stiffness that keeps a node from turning, relative to the stiffest link.
+_RIGID = 1e12
+
+
+class Layout:
+    """An estimate of every node's pose, which the methods improve.
+
+    Only the sightings of `placed` authors count. Each other node lies where most of these see it.
+    """
+
+    def __init__(self, survey: Survey, placed: BoolArray) -> None:
+        nodes = len(survey.keys)
+        self.survey = survey
+        self.placed = np.pad(placed, (0, nodes - len(placed)))
+        self.poses = Poses(motions.make_identities(nodes), np.zeros((3, nodes)))
+        self.vertical = np.zeros(3)  #: the direction of `up` in the map, or zero
+        self.kept = np.zeros(survey.ends.shape[1], np.bool_)  #: the sightings that the map explains
+        self._peers = self._pair_loose_sightings()
+
+    @property
+    def active(self) -> BoolArray:
+        """The sightings of the placed authors."""
+        return self.placed[self.survey.ends[0]]
+
+    def set_placed(self, authors: IntArray | BoolArray, placed: bool) -> None:
+        """Start or stop counting the sightings of `authors`."""
+        self.placed[: self.survey.authors][authors] = placed
+        self._peers = self._pair_loose_sightings()
+        self.kept &= self.active
+
+    def set_authors(self, poses: Poses) -> FloatArray:
+        """Give the authors these poses, and locate the other nodes.
+
+        Returns the points (3, s) of all sightings in the map.
+        """
+        count = self.survey.authors
+        self.poses.rotations[:, :count] = poses.rotations[:, :count]
+        self.poses.positions[:, :count] = poses.positions[:, :count]
+        points = poses.to_common(self.survey.ends[0], self.survey.points)
+        first, second = self._peers
+        if len(first):
+            targets, peaks = self.survey.ends[1], self.survey.peaks
+            gaps = points.take(first, axis=1) - points.take(second, axis=1)
+            agree = dot(gaps, gaps) <= SIGHTING_LIMIT * (peaks[first] + peaks[second])
+            # Of the sightings with most agreement, the last one of each node wins.
+            ranks, best = np.bincount(first, agree, len(peaks)), np.zeros(len(self.placed))
+            ranks = ranks * len(peaks) + np.arange(len(peaks))
+            np.maximum.at(best, targets, ranks)
+            rows = second[agree & (ranks == best[targets])[first]]
+            sums = motions.sum_groups(
+                targets[rows], (*(points[:, rows] / peaks[rows]), 1 / peaks[rows]), len(best)
+            )
+            np.divide(sums[:3], sums[3], out=self.poses.positions, where=sums[3] > 0)
+        return points
+
+    def count_faults(self, poses: Poses, explained: BoolArray) -> FloatArray:
+        """Count each author's sightings that rough `poses` contradict grossly."""
+        survey = self.survey
+        gaps = self.set_authors(poses) - self.poses.positions.take(survey.ends[1], axis=1)
+        wrong = dot(gaps, gaps) > LINK_LIMIT * survey.peaks
+        if survey.oriented.any():
+            turns, stiffness = self._measure_turns()
+            wrong |= dot(turns, turns) * stiffness > LINK_LIMIT
+        return np.bincount(survey.ends[0], wrong & self.active, survey.authors)
+
+    def solve_positions(self, links: Links, poses: Poses) -> None:
+        """Keep the rotations of `poses`, and fit the authors' positions to `links`."""
+        if len(links):
+            first, second = map(poses.to_common, links.ends, links.anchors)
+            stiffness, zeros = 1 / links.shift_variances, np.zeros_like(first)
+            springs = Springs(
+                links.ends, first - second, zeros, stiffness, stiffness, zeros, zeros[0]
+            )
+            rigid = np.full(links.agents, _RIGID * stiffness.max())
+            plumbs = Plumbs(np.zeros_like(poses.positions), rigid, np.zeros(3))
+            poses, _ = relax_poses(poses, divide_cells(poses.positions), springs, plumbs)
+        self.set_authors(poses)
+        upright = np.flatnonzero(self.survey.ups.any(axis=0) & self.placed[: links.agents])
+        if 2 * len(upright) > np.count_nonzero(self.placed):
+            ups = motions.rotate(poses.rotations[:, upright], self.survey.ups[:, upright])
+            median = np.sort(ups)[:, (len(upright) - 1) // 2]
+            if dot(median, median) > 0.5:
+                self.vertical = median / np.sqrt(dot(median, median))
+
+    def settle(self, *, soft: bool) -> None:
+        """Take Gauss–Newton steps until little changes, and update `kept`.
+
+        `soft` steps only weaken a sighting that fits badly, so that a rough map can still reach it.
+        """
+        cells, fall = divide_cells(self.poses.positions), np.inf
+        enough = np.count_nonzero(self.active) / (4 if soft else 256)
+        for remaining in reversed(range(1 + (SOFT_STEPS if soft else HARD_STEPS))):
+            springs, misfits = self._linearise_sightings()
+            before, self.kept = self.kept, (misfits <= SIGHTING_LIMIT) & self.active
+            if not remaining or (fall <= enough and (soft or np.array_equal(before, self.kept))):
+                break
+            weights = _weigh_misfits(misfits, soft) * self.active
+            springs = dataclasses.replace(
+                springs,
+                along=springs.along * weights,
+                across=springs.across * weights,
+                turning=springs.turning * weights,
+            )
+            self.poses, fall = relax_poses(self.poses, cells, springs, self._linearise_ups(soft))
+
+    def place_authors(self, candidates: BoolArray, core: CountingCore) -> tuple[IntArray, IntArray]:
+        """Register each of the unplaced `candidates` (n,) against the whole map.
+
+        Returns the authors that are placed now, and the sightings that no motion could explain.
+        """
+        survey, (authors, targets) = self.survey, self.survey.ends
+        self.set_authors(self.poses)
+        # A node is known as well as its most precise sighting, at least.
+        known = np.full(len(self.placed), np.inf)
+        np.minimum.at(known, targets[self.active], survey.peaks[self.active])
+        np.minimum.at(known, authors[self.active], survey.peaks[self.active])
+        rows = np.flatnonzero(candidates[authors] & (known[targets] < np.inf))
+        seen = np.flatnonzero(candidates & (known[: survey.authors] < np.inf))
+        sets, nodes = np.append(authors[rows], seen), np.append(targets[rows], seen)
+        own = np.pad(survey.points[:, rows], ((0, 0), (0, len(seen))))
+        means, peaks = (
+            np.pad(v[rows], (0, len(seen))) + known[nodes] for v in (survey.means, survey.peaks)
+        )
+        order = np.argsort(sets, kind="stable")
+        points = Matches(sets, np.array([self.poses.positions[:, nodes], own]), means, peaks)
+        upright = np.flatnonzero(candidates & survey.ups.any(axis=0) & self.vertical.any())
+        ups = np.array(np.broadcast_arrays(self.vertical[:, None], survey.ups[:, upright]))
+        variances = 2 * survey.up_noise[upright] * survey.up_noise[upright]
+        ends = np.tile(np.arange(survey.authors), (2, 1))
+        fits, valid, kept = register_sets(
+            survey.authors,
+            ends,
+            points.select(order),
+            Matches(upright, ups, variances, variances),
+            core,
+        )
+        fixed = np.flatnonzero(valid)
+        self.poses.rotations[:, fixed] = fits.rotations[:, fixed]
+        origins = fits.anchors[0] - motions.rotate(fits.rotations, fits.anchors[1])
+        self.poses.positions[:, fixed] = origins[:, fixed]
+        self.set_placed(fixed, True)
+        dropped = order[~kept]
+        return fixed, rows[dropped[dropped < len(rows)]]
+
+    def _pair_loose_sightings(self) -> IntArray:
+        """Pair each active sighting of an unplaced node with itself and its next peers, (2, p)."""
+        targets = self.survey.ends[1]
+        rows = np.flatnonzero(self.active & ~self.placed[targets])
+        rows = rows[np.argsort(targets[rows], kind="stable")]
+        starts = np.searchsorted(targets[rows], targets[rows])
+        sizes = np.bincount(targets[rows])[targets[rows]]
+        first, offsets = np.nonzero(np.arange(MAX_PEERS) < sizes[:, None])
+        second = starts[first] + (first - starts[first] + offsets) % sizes[first]
+        return rows[np.array([first, second])]
+
+    def _linearise_sightings(self) -> tuple[Springs, FloatArray]:
+        """Return a spring for each sighting, and its χ²."""
+        survey, positions = self.survey, self.poses.positions
+        authors, targets = survey.ends
+        fitted = positions.take(targets, axis=1) - positions.take(authors, axis=1)
+        gaps = motions.rotate(self.poses.rotations.take(authors, axis=1), survey.points) - fitted
+        distances = np.sqrt(dot(fitted, fitted))
+        rays = fitted / np.maximum(distances, 1e-9)
+        # Weights by the measured distance would favour the ranges that came out short.
+        along, across = 1 / survey.compute_variances(distances)
+        stretch = survey.ranges - distances
+        misfits = stretch * stretch * (along - across) + dot(gaps, gaps) * across
+        # A precise range with a vague bearing lies on a sphere, and not in a plane.
+        gaps += rays * (stretch - dot(gaps, rays)) * np.maximum(1 - across / along, 0)
+        turns, turning = np.zeros_like(gaps), np.zeros_like(along)
+        if survey.oriented.any():
+            turns, turning = self._measure_turns()
+            misfits = np.maximum(misfits, dot(turns, turns) * turning)
+        return Springs(survey.ends, gaps, rays, along, across, turns, turning), misfits
+
+    def _measure_turns(self) -> tuple[FloatArray, FloatArray]:
+        """Return the rotation vector from each placed target to its sighting, and its stiffness."""
+        survey = self.survey
+        own, other = (self.poses.rotations.take(end, axis=1) for end in survey.ends)
+        w, *axis = motions.multiply(
+            motions.multiply(own, survey.orientations), motions.invert(other)
+        )
+        noise = survey.orientation_noise[survey.ends[0]]
+        stiffness = (survey.oriented & self.placed[survey.ends[1]]) / (noise * noise)
+        return np.where(w < 0, -2.0, 2.0) * axis, stiffness
+
+    def _linearise_ups(self, soft: bool) -> Plumbs:
+        survey, count = self.survey, self.survey.authors
+        turns, stiffness = np.zeros_like(self.poses.positions), np.zeros(len(self.placed))
+        if self.vertical.any():
+            ups = np.array(motions.rotate(self.poses.rotations[:, :count], survey.ups))
+            turns[:, :count], gaps = motions.cross(ups, self.vertical), ups - self.vertical[:, None]
+            weights = (survey.ups.any(axis=0) & self.placed[:count]) / np.square(survey.up_noise)
+            stiffness[:count] = weights * _weigh_misfits(dot(gaps, gaps) * weights, soft)
+        return Plumbs(turns, stiffness, self.vertical)
+
+
+def _weigh_misfits(misfits: FloatArray, soft: bool) -> FloatArray:
+    """Weigh measurements by their χ²: as Geman and McClure do if `soft`, and else by 1 or 0."""
+    if soft:
+        return np.square(LINK_LIMIT / (LINK_LIMIT + misfits))
+    return 1.0 * (misfits <= SIGHTING_LIMIT)

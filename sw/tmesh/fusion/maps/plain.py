@@ -1,0 +1,93 @@
+"""Sightings and maps as the plain types of JSON.
+
+An agent and a landmark may share a name, so each table has the parts `agents` and `landmarks`. A
+point is [x, y, z], and a pose [x, y, z, qw, qx, qy, qz].
+"""
+
+import dataclasses
+import reprlib
+from collections.abc import Callable, Collection, Mapping
+from typing import Any
+
+import numpy as np
+
+from tmesh import checks
+from tmesh.errors import InvalidInput
+from tmesh.fusion import rays
+from tmesh.fusion.maps.atlas import Map
+from tmesh.fusion.maps.sightings import SENSOR_LIMITS, Key, Sensor, Sightings, name_key
+
+_PARTS = ("agents", "landmarks")
+
+
+def describe_map(fused: Map) -> dict[str, Any]:
+    """Convert a map to a JSON object."""
+    places: dict[Key, Any] = {**fused.positions, **fused.poses, **fused.landmarks}  # type: ignore[dict-item]
+    return {
+        **_split_table(places, _describe_place),
+        "support": _split_table(fused.support, int),
+        "suspects": list(fused.suspects),
+        "anchored": fused.anchored,
+    }
+
+
+def describe_sightings(evidence: Sightings) -> dict[str, Any]:
+    """Convert sightings to a JSON object, from which `parse_sightings` can rebuild them."""
+    vectors = {"up": evidence.up, "position": evidence.position}
+    return {
+        **_split_table(evidence.seen, _describe_place),
+        "sensor": dataclasses.asdict(evidence.sensor),
+        **{name: vector.tolist() for name, vector in vectors.items() if vector is not None},
+        "extra_metres": _split_table(evidence.extra_metres, float),
+    }
+
+
+def parse_sightings(data: object) -> Sightings:
+    """Build sightings from a JSON object, in which each key is optional."""
+    fields = _check_object("evidence", data, (*_PARTS, "sensor", "up", "position", "extra_metres"))
+    sensor = Sensor(**_check_object("sensor", fields.get("sensor", {}), SENSOR_LIMITS))
+    extra = _join_table(_check_object("extra_metres", fields.get("extra_metres", {}), _PARTS))
+    seen = {key: _parse_place(key, place) for key, place in _join_table(fields).items()}
+    return Sightings(seen, sensor, fields.get("up"), fields.get("position"), extra)
+
+
+def _split_table(table: Mapping[Key, Any], describe: Callable[[Any], Any]) -> dict[str, Any]:
+    return {
+        part: {str(key): describe(entry) for key, entry in table.items() if isinstance(key, type_)}
+        for part, type_ in zip(_PARTS, (int, str), strict=True)
+    }
+
+
+def _join_table(fields: dict[str, Any]) -> dict[Key, Any]:
+    agents, landmarks = (_check_object(part, fields.get(part, {})) for part in _PARTS)
+    table: dict[Key, Any] = {}
+    for key, entry in agents.items():
+        if not (isinstance(key, str) and key.isdecimal() and len(key) < 9) or int(key) in table:
+            raise InvalidInput(f"agents: {reprlib.repr(key)} is not the number of a further agent")
+        table[int(key)] = entry
+    return table | landmarks
+
+
+def _describe_place(place: Any) -> list[float]:
+    if isinstance(place, np.ndarray):
+        return place.tolist()
+    return place.translation.tolist() + rays.describe_rotation(place.rotation)
+
+
+def _parse_place(key: Key, data: object) -> Any:
+    from scipy.spatial.transform import RigidTransform
+
+    name = f"the sighting of {name_key(key)}"
+    numbers = checks.reals(name, data)
+    if numbers.shape != (7,):
+        return numbers
+    return RigidTransform.from_components(numbers[:3], rays.parse_rotation(numbers[3:], name))
+
+
+def _check_object(name: str, data: object, keys: Collection[str] | None = None) -> dict[str, Any]:
+    if not isinstance(data, dict):
+        raise InvalidInput(f"{name} must be a JSON object, not {reprlib.repr(data)}")
+    for key in data:
+        if keys is not None and key not in keys:
+            raise InvalidInput(f"{name} takes the keys {', '.join(keys)}, not {reprlib.repr(key)}")
+    return data

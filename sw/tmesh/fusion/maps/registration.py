@@ -1,0 +1,149 @@
+"""Finds the rigid motion between two frames from matched points, of which some are false."""
+
+import dataclasses
+from typing import Self
+
+import numpy as np
+
+from tmesh.compiled import compiled
+from tmesh.fusion.core import CountingCore
+from tmesh.fusion.maps.survey import SIGHTING_LIMIT
+from tmesh.numeric import BoolArray, FloatArray, IntArray
+from tmesh.sheaf import motions
+from tmesh.sheaf.links import Links
+from tmesh.sheaf.motions import dot, get_vector, subtract
+
+#: A motion is of no use if its rotation has a greater variance, in rad². It is that of 15°.
+MAX_TURN_VARIANCE = 0.0685
+
+#: The registrations of one set. After each but the last, the worst unexplained match is dropped.
+MAX_FITS = 3
+
+#: The core's rounding, as a variance for a set of radius 1.
+_CORE_VARIANCE = 2.0**-30
+
+
+@dataclasses.dataclass(frozen=True)
+class Matches:
+    """Sets of things that two frames both have: points, or else directions."""
+
+    sets: IntArray  #: (p,): the set of each match, ascending
+    vectors: FloatArray  #: (2, 3, p): in the first frame, and in the second
+    variances: FloatArray  #: (p,): of their difference, along an average axis
+    peaks: FloatArray  #: (p,): the same along the worst axis
+
+    def select(self, indices: IntArray) -> Self:
+        """Return the matches with these indices."""
+        return type(self)(*(array.take(indices, axis=-1) for array in vars(self).values()))
+
+
+def register_sets(
+    agents: int, ends: IntArray, points: Matches, directions: Matches, core: CountingCore
+) -> tuple[Links, BoolArray, BoolArray]:
+    """Make a link between the `ends` (2, m) of each set, from the matches that one motion explains.
+
+    Returns all m links, a mask of those that are well defined, and a mask of the kept `points`.
+    """
+    count = ends.shape[1]
+    kept = np.ones(len(points.sets), np.bool_)
+    starts = np.searchsorted(points.sets, np.arange(count + 1))
+    _drop_stretched(starts, *points.vectors, points.peaks, kept, np.zeros(len(kept), np.int64))
+    fields = motions.make_identities(count), np.zeros((2, 3, count)), *np.ones((2, count))
+    valid, pending = np.zeros(count, np.bool_), np.diff(starts) > 0
+    for _ in range(MAX_FITS):
+        if not pending.any():
+            break
+        # Number the pending sets from 0.
+        numbers, rows = np.cumsum(pending) - 1, np.flatnonzero(kept & pending[points.sets])
+        subset = points.select(rows), directions.select(np.flatnonzero(pending[directions.sets]))
+        subset = tuple(dataclasses.replace(part, sets=numbers[part.sets]) for part in subset)
+        fitted = _fit_motions(*subset, core)
+        for field, values in zip(fields, fitted, strict=True):
+            field[..., pending] = values
+        valid[pending], worst = _judge_fits(*subset, *fitted[:2])
+        kept[rows[worst]] = False
+        pending &= ~valid & (np.bincount(points.sets[kept], minlength=count) > 0)
+    links = Links(agents, ends, *fields)
+    return links, valid & (links.turn_variances <= MAX_TURN_VARIANCE), kept
+
+
+def _fit_motions(
+    points: Matches, directions: Matches, core: CountingCore
+) -> tuple[FloatArray, ...]:
+    """Register each set on the core. Return its rotation, anchors, and both variances."""
+    count = int(points.sets[-1]) + 1
+    starts = np.searchsorted(points.sets, np.arange(count))
+    weights = 1 / points.variances
+    totals = np.bincount(points.sets, weights)
+    sums = motions.sum_groups(points.sets, (points.vectors * weights).reshape(6, -1), count)
+    centres = (sums / totals).reshape(2, 3, count)
+    arms = points.vectors - centres.take(points.sets, axis=2)
+    # Each set fills the unit ball, or the core would lose bits. A direction becomes two opposite
+    # points on its surface; a greater radius keeps their weight in proportion to that of the points.
+    squares = np.maximum.reduceat(np.maximum(dot(arms[0], arms[0]), dot(arms[1], arms[1])), starts)
+    turning = np.bincount(directions.sets, 1 / directions.variances, count)
+    squares = np.maximum(squares, np.maximum(turning, 1) / totals)
+    radii = np.sqrt(squares)
+    vectors = arms / radii[points.sets]
+    sets = points.sets
+    if len(directions.sets):
+        sets = np.concatenate([sets, directions.sets, directions.sets])
+        halves = 0.5 / (directions.variances * squares[directions.sets])
+        order = np.argsort(sets, kind="stable")
+        vectors = np.concatenate([vectors, directions.vectors, -directions.vectors], axis=2)
+        sets, vectors = sets[order], vectors.take(order, axis=2)
+        weights = np.concatenate([weights, halves, halves])[order]
+    fit = core.align(vectors[0], vectors[1], weights, sets)
+    gaps = np.maximum(fit.gaps, _CORE_VARIANCE)
+    turn_variances = 2 / (gaps * (totals * squares + turning)) + 16 * _CORE_VARIANCE / (gaps * gaps)
+    shift_variances = 1 / totals + _CORE_VARIANCE * squares
+    return fit.rotations, centres + fit.centroids * radii, turn_variances, shift_variances
+
+
+def _judge_fits(
+    points: Matches, directions: Matches, rotations: FloatArray, anchors: FloatArray
+) -> tuple[BoolArray, IntArray]:
+    """Mark the sets whose motion explains all matches, and list the worst point of each other."""
+    arms = points.vectors - anchors.take(points.sets, axis=2)
+    gaps = arms[0] - motions.rotate(rotations.take(points.sets, axis=1), arms[1])
+    misfits = dot(gaps, gaps) / (points.peaks + 256 * _CORE_VARIANCE * dot(arms[0], arms[0]))
+    worst = np.maximum.reduceat(misfits, np.searchsorted(points.sets, np.arange(anchors.shape[2])))
+    valid = worst <= SIGHTING_LIMIT
+    if len(directions.sets):
+        first, second = directions.vectors
+        gaps = first - motions.rotate(rotations.take(directions.sets, axis=1), second)
+        valid[directions.sets[dot(gaps, gaps) > SIGHTING_LIMIT * directions.peaks]] = False
+    return valid, np.flatnonzero((misfits == worst[points.sets]) & ~valid[points.sets])
+
+
+@compiled
+def _drop_stretched(
+    starts: IntArray,
+    first: FloatArray,
+    second: FloatArray,
+    peaks: FloatArray,
+    kept: BoolArray,
+    conflicts: IntArray,
+) -> None:
+    """Drop the point with most conflicts, until all distances of a set agree in both frames."""
+    for index in range(len(starts) - 1):
+        start, stop = starts[index], starts[index + 1]
+        low, high, change = start, stop, 1
+        while True:
+            # Count the conflicts of all points at first, and then take back those of the dropped one.
+            for p in range(low, high):
+                for q in range(start, p if change > 0 else stop):
+                    here = subtract(get_vector(first, p), get_vector(first, q))
+                    there = subtract(get_vector(second, p), get_vector(second, q))
+                    stretch = np.sqrt(dot(here, here)) - np.sqrt(dot(there, there))
+                    if stretch * stretch > SIGHTING_LIMIT * (peaks[p] + peaks[q]):
+                        conflicts[p] += change
+                        conflicts[q] += change
+            worst, most = start, 0
+            for p in range(start, stop):
+                if kept[p] and conflicts[p] > most:
+                    worst, most = p, conflicts[p]
+            if most == 0:
+                break
+            kept[worst] = False
+            low, high, change = worst, worst + 1, -1

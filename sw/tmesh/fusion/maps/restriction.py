@@ -1,0 +1,150 @@
+"""Restriction: two authors whose views overlap get a link, with the motion between their frames."""
+
+import numpy as np
+
+from tmesh.compiled import compiled
+from tmesh.fusion.core import CountingCore
+from tmesh.fusion.maps.registration import Matches, register_sets
+from tmesh.fusion.maps.sightings import MAX_SIGHTINGS
+from tmesh.fusion.maps.survey import Survey
+from tmesh.numeric import BoolArray, FloatArray, IntArray
+from tmesh.sheaf import motions
+from tmesh.sheaf.links import Links
+
+#: An author picks every author that it sees, and fills up to this number by common points.
+PARTNERS = 12
+
+#: Of each point's observers, an author considers this many.
+MAX_OBSERVERS = 64
+
+
+def find_links(survey: Survey, core: CountingCore) -> tuple[Links, FloatArray]:
+    """Register the views of pairs of authors. Return the links, and the trust in each."""
+    count, sightings = survey.authors, survey.ends.shape[1]
+    # Each author also has its own origin, without noise. These rows follow those of the sightings.
+    authors, targets = np.concatenate([survey.ends, np.tile(np.arange(count), (2, 1))], axis=1)
+    oriented = np.append(survey.oriented, np.zeros(count, np.bool_))
+    ends, sets, rows = _match_rows(authors, targets, oriented, count, len(survey.keys))
+
+    *vectors, means, peaks = np.hstack(
+        [[*survey.points, survey.means, survey.peaks], np.zeros((5, count))]
+    )
+    points = Matches(
+        sets,
+        np.array([np.take(vectors, side, axis=1) for side in rows]),
+        means[rows[0]] + means[rows[1]],
+        peaks[rows[0]] + peaks[rows[1]],
+    )
+    posed = np.flatnonzero(oriented[rows].any(axis=0))
+    directions = _match_directions(survey, ends, sets[posed], rows[:, posed])
+    links, valid, kept = register_sets(count, ends, points, directions, core)
+
+    # Liars can claim any points, but they cannot make an honest robot see them.
+    is_origin = (rows >= sightings).any(axis=0)
+    glances, explained, common = motions.sum_groups(
+        sets, (kept & is_origin, kept, np.ones(len(sets))), len(links)
+    )
+    share = explained / np.maximum(common, 1)
+    trust = np.array([1 / 64, 1 / 8, 1])[glances.astype(np.int64)] * share * share
+    trust /= 1 + links.turn_variances / 0.003
+    return links.select(valid), trust[valid]
+
+
+def _match_rows(
+    authors: IntArray, targets: IntArray, oriented: BoolArray, count: int, nodes: int
+) -> tuple[IntArray, IntArray, IntArray]:
+    """Choose pairs of authors (2, m). Also return the set and both rows of each common point.
+
+    A seen pose makes a link by itself, so it takes part in no other link.
+    """
+    by_author = np.lexsort((targets, authors))
+    author_starts = np.searchsorted(authors[by_author], np.arange(count + 1))
+    by_target = np.lexsort((authors, targets, oriented))[: np.count_nonzero(~oriented)]
+    target_starts = np.searchsorted(targets[by_target], np.arange(nodes + 1))
+    partners = np.full((count, MAX_SIGHTINGS), -1)
+    table = author_starts, targets[by_author], oriented[by_author]
+    _pick_partners(
+        *table, target_starts, authors[by_target], np.zeros((2, count), np.int64), partners
+    )
+    first, column = np.nonzero(partners >= 0)
+    second = partners[first, column]
+    pairs = np.unique(np.minimum(first, second) * count + np.maximum(first, second))
+    ends = np.array(np.divmod(pairs, count))
+    matches = np.empty((3, np.diff(author_starts)[ends].min(axis=0).sum()), np.int64)
+    found = _intersect_views(*table, ends, matches)
+    return ends, matches[0, :found], by_author[matches[1:, :found]]
+
+
+def _match_directions(survey: Survey, ends: IntArray, sets: IntArray, rows: IntArray) -> Matches:
+    """Match the three axes of the poses in `rows` (2, p), and the `up` of each link's `ends`."""
+    sighting = rows.min(axis=0)  # the other row is the seen author's origin
+    units = np.broadcast_to(np.eye(3)[:, None], (3, len(sets), 3))
+    axes = np.array(motions.rotate(survey.orientations[:, sighting, None], units))
+    axes = np.where((sighting == rows[0])[:, None], [axes, units], [units, axes]).reshape(2, 3, -1)
+    noise = np.repeat(survey.orientation_noise[survey.ends[0, sighting]], 3)
+    upright = np.flatnonzero(survey.ups.any(axis=0)[ends].all(axis=0))
+    first, second = survey.up_noise[ends[:, upright]]
+    variances = np.append(
+        2 * noise * noise, first * first + second * second
+    )  # two axes show a turn
+    vectors = np.concatenate([axes, survey.ups[:, ends[:, upright]].swapaxes(0, 1)], axis=2)
+    sets = np.append(np.repeat(sets, 3), upright)
+    return Matches(sets, vectors, variances, variances).select(np.argsort(sets, kind="stable"))
+
+
+@compiled
+def _pick_partners(
+    starts: IntArray,
+    targets: IntArray,
+    oriented: BoolArray,
+    observer_starts: IntArray,
+    observers: IntArray,
+    scratch: IntArray,
+    partners: IntArray,
+) -> None:
+    common, candidates = scratch[0], scratch[1]
+    for author in range(len(partners)):
+        picked = found = 0
+        for row in range(starts[author], starts[author + 1]):
+            first, count = observer_starts[targets[row]], 0
+            if not oriented[row]:
+                count = observer_starts[targets[row] + 1] - first
+            for offset in range(min(count, MAX_OBSERVERS)):
+                other = observers[first + (author + offset) % count]
+                if common[other] == 0:
+                    candidates[found] = other
+                    found += 1
+                common[other] += 1
+        for row in range(starts[author], starts[author + 1]):
+            if targets[row] < len(partners):
+                common[targets[row]] = 0
+                if targets[row] != author:
+                    partners[author, picked] = targets[row]
+                    picked += 1
+        for place in range(picked, PARTNERS):
+            most = 1
+            for index in range(found):
+                if common[candidates[index]] > most:
+                    partners[author, place], most = candidates[index], common[candidates[index]]
+            if most > 1:
+                common[partners[author, place]] = 0
+        for index in range(found):
+            common[candidates[index]] = 0
+
+
+@compiled
+def _intersect_views(
+    starts: IntArray, targets: IntArray, oriented: BoolArray, ends: IntArray, matches: IntArray
+) -> int:
+    found = 0
+    for link in range(ends.shape[1]):
+        i, j = ends[0, link], ends[1, link]
+        p, q = starts[i], starts[j]
+        while p < starts[i + 1] and q < starts[j + 1]:
+            here, there = targets[p], targets[q]
+            if here == there and (here == i or here == j or not (oriented[p] or oriented[q])):
+                matches[0, found], matches[1, found], matches[2, found] = link, p, q
+                found += 1
+            p += here <= there
+            q += there <= here
+    return found

@@ -1,0 +1,142 @@
+"""All witnesses' sightings in one table, with the noise that the swarm grants each of them."""
+
+import dataclasses
+import functools
+import itertools
+import math
+from collections import Counter
+from collections.abc import Mapping
+from typing import Self
+
+import numpy as np
+
+from tmesh.fusion.maps.atlas import MAX_LANDMARKS
+from tmesh.fusion.maps.sightings import Key
+from tmesh.fusion.maps.view import UNITS_PER_METRE, View
+from tmesh.numeric import BoolArray, FloatArray, IntArray
+from tmesh.sheaf import motions
+
+#: A sighting is pruned beyond this χ², about four standard deviations.
+SIGHTING_LIMIT = 18.0
+
+#: No author counts as more precise than this share of the median noise.
+LEAST_NOISE_SHARE = 0.5
+
+#: A sighting with more than this many times the median noise gives no support or backing.
+VAGUE_RATIO = 10
+
+_RADIANS_PER_DEGREE = math.pi / 180
+
+#: The least noise, which rounding in a report causes.
+_LEAST_METRES, _LEAST_RADIANS = 1 / UNITS_PER_METRE, 1e-4
+
+
+@dataclasses.dataclass(frozen=True)
+class Survey:
+    """The sightings of n authors. *Nodes* are the authors, the agents only seen, and the landmarks.
+
+    Noise is a standard deviation, in metres or radians.
+    """
+
+    keys: list[Key]  #: of each node
+    ends: IntArray  #: (2, s): the author and the node that it sees, ascending by author
+    points: FloatArray  #: (3, s): in the author's frame
+    ranges: FloatArray  #: (s,): their lengths
+    #: (2, 4, s): for the author's sensor and the median one, the noise along the ray at the distance
+    #: 0 and for each metre, and likewise across the ray.
+    profiles: FloatArray
+    extra_noise: FloatArray  #: (s,)
+    oriented: BoolArray  #: (s,): the sightings of another author's whole pose
+    orientations: FloatArray  #: (4, s)
+    orientation_noise: FloatArray  #: (n,)
+    ups: FloatArray  #: (3, n): unit vectors, or zero
+    up_noise: FloatArray  #: (n,)
+    located: BoolArray  #: (n,): the authors that state a position
+    positions: FloatArray  #: (3, n)
+    position_noise: FloatArray  #: (n,)
+
+    @classmethod
+    def from_views(cls, views: Mapping[int, View]) -> Self:
+        """Tabulate `views`, but for sightings beyond the median range or the bound of landmarks."""
+        seen = {agent for view in views.values() for agent in view.agents}
+        keys: list[Key] = [*views, *sorted(seen - views.keys()), *_choose_landmarks(views)]
+        nodes = {key: node for node, key in enumerate(keys)}
+        rows = [view.agents + view.landmarks for view in views.values()]
+        counts = [len(row) for row in rows]
+        authors = np.repeat(np.arange(len(views)), counts)
+        targets = np.array([nodes.get(key, -1) for row in rows for key in row], np.int64)
+        points = np.frombuffer(b"".join([view.points for view in views.values()]), ">i4")
+        points = np.ascontiguousarray(points.reshape(-1, 3).T) / UNITS_PER_METRE
+
+        orientations, extra_noise = motions.make_identities(len(authors)), np.zeros(len(authors))
+        oriented = np.zeros(len(authors), np.bool_)
+        for start, view in zip(itertools.accumulate([0, *counts]), views.values(), strict=False):
+            for index, ray in view.orientations.items():
+                orientations[:, start + index], oriented[start + index] = ray, True
+            for index, units in view.extra_noise.items():
+                extra_noise[start + index] = units / UNITS_PER_METRE
+
+        sensors = np.array([view.sensor for view in views.values()]).T
+        sensors[[3, 5, 6]] *= _RADIANS_PER_DEGREE
+        median = np.sort(sensors)[:, (len(views) - 1) // 2, None]
+        angles = np.maximum(sensors[5:], LEAST_NOISE_SHARE * median[5:])
+        ranges = np.sqrt(motions.dot(points, points))
+        reach = median[4] + math.sqrt(SIGHTING_LIMIT) * (median[0] + median[1] * median[4])
+        used = np.flatnonzero((targets >= 0) & (ranges <= reach))
+        ups = np.array([view.up or (0, 0, 0) for view in views.values()], np.float64).T
+        positions = np.array([view.position or (0, 0, 0) for view in views.values()]).T
+        return cls(
+            keys=keys,
+            ends=np.array([authors[used], targets[used]]),
+            points=points.take(used, axis=1),
+            ranges=ranges[used],
+            profiles=np.array([sensors[:4, authors[used]], median[:4].repeat(len(used), axis=1)]),
+            extra_noise=extra_noise[used],
+            oriented=(oriented & (targets < len(views)))[used],
+            orientations=np.array(motions.normalise(orientations.take(used, axis=1))),
+            orientation_noise=np.maximum(angles[0], _LEAST_RADIANS),
+            ups=ups / np.maximum(np.sqrt(motions.dot(ups, ups)), 1),
+            up_noise=np.maximum(angles[1], _LEAST_RADIANS),
+            located=np.array([view.position is not None for view in views.values()]),
+            positions=positions / UNITS_PER_METRE,
+            position_noise=np.maximum(angles[2], _LEAST_METRES),
+        )
+
+    @property
+    def authors(self) -> int:
+        """The number of authors, which are the first nodes."""
+        return len(self.located)
+
+    @functools.cached_property
+    def means(self) -> FloatArray:
+        """The variance (s,) of each sighting along an average axis, at its measured range."""
+        along, across = self.compute_variances(self.ranges)
+        return (along + 2 * across) / 3
+
+    @functools.cached_property
+    def peaks(self) -> FloatArray:
+        """The variance (s,) of each sighting along its worst axis, at its measured range."""
+        return self.compute_variances(self.ranges).max(axis=0)
+
+    @functools.cached_property
+    def precise(self) -> BoolArray:
+        """The sightings (s,) that can give support."""
+        median = self.profiles[1, 0::2] + self.profiles[1, 1::2] * self.ranges
+        limits = VAGUE_RATIO * np.maximum(median.max(axis=0), _LEAST_METRES)
+        return self.peaks <= limits * limits
+
+    def compute_variances(self, distances: FloatArray) -> FloatArray:
+        """Return the variance (2, s) of each sighting along and across its ray, at `distances`."""
+        own, median = self.profiles[:, 0::2] + self.profiles[:, 1::2] * distances
+        noise = np.maximum(np.maximum(own, LEAST_NOISE_SHARE * median), _LEAST_METRES)
+        return noise * noise + self.extra_noise * self.extra_noise
+
+
+def _choose_landmarks(views: Mapping[int, View]) -> list[str]:
+    """List the landmarks. If they are too many, the authors take turns to name their most seen."""
+    counts = Counter(name for view in views.values() for name in view.landmarks)
+    if len(counts) <= MAX_LANDMARKS:
+        return sorted(counts)
+    wishes = (sorted(view.landmarks, key=lambda name: -counts[name]) for view in views.values())
+    in_turn = filter(None, itertools.chain.from_iterable(itertools.zip_longest(*wishes)))
+    return sorted(list(dict.fromkeys(in_turn))[:MAX_LANDMARKS])
