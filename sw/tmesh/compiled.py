@@ -1,8 +1,12 @@
 """Lazy compilation by Numba, with a cache on disk. Importing a compiled function writes nothing."""
 
 import functools
+import hashlib
+import inspect
 import threading
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
+from pathlib import Path
+from types import CodeType
 from typing import Any, ParamSpec, TypeVar
 
 from tmesh.errors import FileError
@@ -11,7 +15,19 @@ from tmesh.files import cache_folder
 P = ParamSpec("P")
 R = TypeVar("R")
 
+#: With NumPy's error model, a division by zero gives infinity or 0 and needs no branch.
+_OPTIONS = {"error_model": "numpy", "no_cfunc_wrapper": True}
+
 _lock = threading.Lock()
+
+#: The functions that `inlined` has marked, until Numba knows them.
+_new_helpers: list[Callable[..., Any]] = []
+
+
+def inlined(function: Callable[P, R]) -> Callable[P, R]:
+    """Let `compiled` functions call `function`. For Python callers, it stays as it is."""
+    _new_helpers.append(function)
+    return function
 
 
 def compiled(function: Callable[P, R]) -> Callable[P, R]:
@@ -30,10 +46,13 @@ def compiled(function: Callable[P, R]) -> Callable[P, R]:
         # Numba reads the folder of its cache from a global setting, which other packages use too.
         settings: Any = numba.config
         with _lock:
+            while _new_helpers:
+                numba.extending.register_jitable(forceinline=True, **_OPTIONS)(_new_helpers.pop())
             before = settings.CACHE_DIR
             try:
-                settings.CACHE_DIR = before or str(cache_folder() / "numba")
-                return numba.njit(cache=True)(function)
+                folder = Path(before or cache_folder() / "numba")
+                settings.CACHE_DIR = str(folder / _hash_dependencies(function))
+                return numba.njit(cache=True, **_OPTIONS)(function)
             except (FileError, RuntimeError):
                 return plain()
             finally:
@@ -43,7 +62,7 @@ def compiled(function: Callable[P, R]) -> Callable[P, R]:
     def plain() -> Callable[..., R]:
         import numba
 
-        return numba.njit()(function)
+        return numba.njit(**_OPTIONS)(function)
 
     @functools.wraps(function)
     def call(*arguments: P.args, **named: P.kwargs) -> R:
@@ -53,3 +72,41 @@ def compiled(function: Callable[P, R]) -> Callable[P, R]:
             return plain()(*arguments, **named)
 
     return call
+
+
+def _hash_dependencies(function: Callable[..., Any]) -> str:
+    """Hash the constants that `function` and its helpers read, and the helpers' source files.
+
+    Numba builds all of these into the machine code, but notices a change only in the file of
+    `function` itself. After an update, it would run stale code and might give other bits.
+    """
+    import numpy as np
+
+    digest, functions = hashlib.sha256(), [function]
+    for caller in functions:
+        for value in _list_globals(caller):
+            if isinstance(value, np.ndarray | np.generic):
+                digest.update(value.tobytes())
+            elif isinstance(value, int | float | tuple):
+                digest.update(f"{value!r},".encode())
+            elif inspect.isfunction(value) and value not in functions:
+                functions.append(value)
+    files = dict.fromkeys(helper.__code__.co_filename for helper in functions)
+    for file in list(files)[1:]:
+        digest.update(Path(file).read_bytes())
+    return digest.hexdigest()[:16]
+
+
+def _list_globals(function: Callable[..., Any]) -> Iterator[object]:
+    """Yield the globals that `function` names, and those of its own package's modules."""
+    names, package = list(_list_names(function.__code__)), function.__module__.partition(".")[0]
+    for value in map(function.__globals__.get, names):
+        if inspect.ismodule(value) and value.__name__.partition(".")[0] == package:
+            yield from map(vars(value).get, names)
+        yield value
+
+
+def _list_names(code: CodeType) -> Iterator[str]:
+    yield from code.co_names
+    for inner in filter(inspect.iscode, code.co_consts):
+        yield from _list_names(inner)
