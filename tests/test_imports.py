@@ -52,7 +52,7 @@ def test_no_module_imports_itself_through_others(graph) -> None:
 
 #: The rooms, from the bottom up. Any other module is a helper at the bottom.
 LAYERS = (
-    "numeric isa golden link devices tmesh_hw tmesh_sim monogamy",
+    "numeric isa golden tuned link devices tmesh_hw tmesh_sim monogamy",
     "sheaf fusion tables",
     "wire storage ledger",
     "genesis finality",

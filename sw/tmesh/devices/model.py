@@ -1,20 +1,22 @@
-"""A device that runs the integer model in software, and gives the same bits as the core."""
+"""The devices that compute in software, and give the same bits as the core."""
 
 from collections.abc import Iterator
 
 import numpy as np
+import numpy.typing as npt
 
 from tmesh.config import CoreConfig
 from tmesh.devices.core import CoreDevice, device_info
 from tmesh.devices.interface import KAPPAS, DeviceInfo, Observation
 from tmesh.golden import fixed, fractions, pauli, sweeps
+from tmesh.golden.align import AlignReply
 from tmesh.golden.levels import in_levels
-from tmesh.isa.opcodes import Opcode
-from tmesh.numeric import BoolArray, FloatArray, IntArray
+from tmesh.isa.opcodes import SPECTRAL, Opcode
+from tmesh.numeric import BoolArray, ComplexArray, FloatArray, IntArray
 
 
-class ModelDevice(CoreDevice):
-    """A device that computes with integers in NumPy, and gives the same bits as the core."""
+class GoldenDevice(CoreDevice):
+    """A device that runs the plain integer models of `tmesh.golden`, block by block."""
 
     name = "model"
 
@@ -115,3 +117,70 @@ class ModelDevice(CoreDevice):
         r, saturated = fractions.settle(fraction, squarings, self.config.f)
         self.saturations += int(np.count_nonzero(saturated & counted))
         return r
+
+
+class ModelDevice(GoldenDevice):
+    """The device ``model``: it gives the golden models' bits, by the kernels of `tmesh.tuned`.
+
+    Each method imports its kernel, because importing Numba takes a second.
+    """
+
+    def eigvalsh(self, x: npt.ArrayLike) -> FloatArray:
+        solved = self._solve_if_valid(x, vectors=False)
+        return super().eigvalsh(x) if solved is None else solved[0]
+
+    def eigh(self, x: npt.ArrayLike) -> tuple[FloatArray, ComplexArray]:
+        return self._solve_if_valid(x, vectors=True) or super().eigh(x)
+
+    def _solve_if_valid(
+        self, x: npt.ArrayLike, *, vectors: bool
+    ) -> tuple[FloatArray, ComplexArray] | None:
+        """Return eigenvalues and perhaps eigenvectors, or None if `x` needs the exact checks."""
+        from tmesh.tuned.hermitian import solve_if_valid
+
+        if (
+            type(x) is np.ndarray
+            and x.dtype in (complex, float)
+            and x.shape[-2:] in ((2, 2), (4, 4))
+            and self.has_command(Opcode.EIGENVECTORS_4 if vectors else Opcode.EIGENVALUES_4)
+        ):
+            return solve_if_valid(x, self.config, vectors=vectors)
+        return None
+
+    def _execute(self, opcode: Opcode, u: IntArray, x: IntArray) -> fixed.Reply:
+        if opcode not in SPECTRAL or not (self._is_batch(u) and self._is_batch(x)):
+            return super()._execute(opcode, u, x)
+        from tmesh.tuned import spectra
+
+        n = 2 if opcode in (Opcode.EIGENVALUES_2, Opcode.EIGENVECTORS_2) else 4
+        vectors = opcode in (Opcode.EIGENVECTORS_2, Opcode.EIGENVECTORS_4)
+        return spectra.solve(x, n, self.config.f, self.config.arithmetic, vectors=vectors)
+
+    def _run_pauli_sweeps(
+        self, axes: IntArray, links: sweeps.ColouredLinks, couplings: IntArray
+    ) -> tuple[IntArray, int]:
+        from tmesh.tuned.pauli_sweeps import run_sweeps
+
+        return run_sweeps(axes, links, couplings, self.config.f)
+
+    def _run_compose(self, a: IntArray, b: IntArray) -> tuple[IntArray, BoolArray]:
+        from tmesh.tuned.compose import compose
+
+        return compose(a, b, self.config.f)
+
+    def _run_align(
+        self, a: IntArray, b: IntArray, weights: IntArray, starts: IntArray
+    ) -> AlignReply:
+        from tmesh.tuned.align import align
+
+        return align(a, b, weights, starts, self.config.f)
+
+    def _is_batch(self, x: IntArray) -> bool:
+        """Tell whether `x` holds valid operands (m, 4, 4, 2). The golden model handles all else."""
+        return (
+            type(x) is np.ndarray
+            and x.dtype == np.int64
+            and x.shape[1:] == (4, 4, 2)
+            and self._q.min <= x.min(initial=0)
+            and x.max(initial=0) <= self._q.max
+        )

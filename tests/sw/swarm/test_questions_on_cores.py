@@ -9,7 +9,7 @@ import numpy as np
 import pytest
 import tmesh
 from tmesh.devices import Device
-from tmesh.devices.model import ModelDevice
+from tmesh.devices.model import GoldenDevice, ModelDevice
 from tmesh.devices.sweeps import SweepClient
 from tmesh.golden import entropy, fixed, jacobi
 from tmesh.golden.sweep_unit import SweepUnitModel
@@ -27,7 +27,7 @@ SWARM = Scenario(
 )
 
 
-class BlockwiseModel(ModelDevice):
+class BlockwiseModel(GoldenDevice):
     """Sends the sweeps through the model of each block, instead of one compiled loop."""
 
     _run_sweeps = Device._run_sweeps

@@ -1,0 +1,153 @@
+"""Short vectors of numbers for compiled code, which the processor keeps in its SIMD registers.
+
+LLVM vectorises a loop only if it can prove that safe, and takes long to try. With `Lanes`, a kernel
+states its vectors itself. LLVM still chooses the instructions, so the code runs on any processor.
+
+In plain Python, `Lanes` is a row of a NumPy array. The second half of this module teaches Numba the
+same operations. A number beside a vector is converted to the vector's type.
+
+A processor may fuse a product of floats with a sum. A kernel must therefore keep every product
+exact, or its bits would depend on the processor.
+"""
+
+import operator
+from collections.abc import Callable
+from functools import partial
+from typing import Any
+
+import numpy as np
+import numpy.typing as npt
+from llvmlite import ir
+from numba import extending, types
+from numba.core import cgutils
+
+Lanes = npt.NDArray[Any]
+
+#: The lanes in a vector of int32, and in one of float64.
+INTEGERS, FLOATS = 32, 4
+
+
+def copy_aligned(rows: npt.NDArray[Any]) -> npt.NDArray[Any]:
+    """Copy `rows` to an address at which no vector straddles two lines of the processor's cache."""
+    memory = np.empty(rows.nbytes + 64, dtype=np.uint8)
+    copy = np.ndarray(rows.shape, rows.dtype, memory, -memory.ctypes.data % 64)
+    copy[...] = rows
+    return copy
+
+
+def load(rows: npt.NDArray[Any], row: int) -> Lanes:
+    """Read a row of a C-contiguous array: (n, `INTEGERS`) of int32, or (n, `FLOATS`) of float64."""
+    return rows[row].copy()
+
+
+def store(rows: npt.NDArray[Any], row: int, lanes: Lanes) -> None:
+    """Write a row of an array that `load` can read."""
+    rows[row] = lanes
+
+
+def rint(lanes: Lanes) -> Lanes:
+    """Round floats to whole numbers, ties to even."""
+    return np.rint(lanes)
+
+
+def exceeds(lanes: Lanes, limit: float) -> bool:
+    """Tell whether any of the floats is greater than `limit`."""
+    return bool(np.any(lanes > limit))
+
+
+class _Vector(types.Type):
+    """The type that Numba gives to `Lanes`."""
+
+    def __init__(self, dtype: Any) -> None:
+        super().__init__(f"Lanes({dtype})")
+        self.dtype = dtype
+
+    @property
+    def llvm(self) -> Any:
+        if self.dtype == types.int32:
+            return ir.VectorType(ir.IntType(32), INTEGERS)
+        return ir.VectorType(ir.DoubleType(), FLOATS)
+
+
+extending.register_model(_Vector)(
+    lambda manager, vector: extending.models.PrimitiveModel(manager, vector, vector.llvm)
+)
+extending.type_callable(load)(lambda _: lambda rows, row: _Vector(rows.dtype))
+extending.type_callable(store)(lambda _: lambda rows, row, lanes: types.none)
+extending.type_callable(rint)(lambda _: lambda lanes: lanes)
+extending.type_callable(exceeds)(lambda _: lambda lanes, limit: types.boolean)
+
+
+@extending.lower_builtin(load, types.Array, types.Integer)
+def _emit_load(context: Any, builder: Any, signature: Any, arguments: Any) -> Any:
+    return builder.load(_emit_address(context, builder, signature, arguments), align=4)
+
+
+@extending.lower_builtin(store, types.Array, types.Integer, _Vector)
+def _emit_store(context: Any, builder: Any, signature: Any, arguments: Any) -> Any:
+    builder.store(arguments[2], _emit_address(context, builder, signature, arguments), align=4)
+    return context.get_dummy_value()
+
+
+@extending.lower_builtin(rint, _Vector)
+def _emit_rint(context: Any, builder: Any, signature: Any, arguments: Any) -> Any:
+    kind = ir.FunctionType(arguments[0].type, [arguments[0].type])
+    function = cgutils.get_or_insert_function(builder.module, kind, f"llvm.rint.v{FLOATS}f64")
+    return builder.call(function, arguments)
+
+
+@extending.lower_builtin(exceeds, _Vector, types.Number)
+def _emit_exceeds(context: Any, builder: Any, signature: Any, arguments: Any) -> Any:
+    above = builder.fcmp_ordered(">", *_emit_vectors(context, builder, signature, arguments))
+    bits = builder.bitcast(above, ir.IntType(FLOATS))
+    return builder.icmp_unsigned("!=", bits, bits.type(0))
+
+
+def _emit_address(context: Any, builder: Any, signature: Any, arguments: Any) -> Any:
+    """Emit the address of the row that `load` or `store` names."""
+    rows, row = signature.args[:2]
+    data = context.make_array(rows)(context, builder, arguments[0]).data
+    first = builder.bitcast(data, _Vector(rows.dtype).llvm.as_pointer())
+    return builder.gep(first, [context.cast(builder, arguments[1], row, types.intp)])
+
+
+def _emit_vectors(context: Any, builder: Any, signature: Any, arguments: Any) -> list[Any]:
+    """Return both arguments as vectors. A number is copied into all lanes."""
+    vector, operands = _find_vector(*signature.args), []
+    for value, kind in zip(arguments, signature.args, strict=True):
+        if kind != vector:
+            number = context.cast(builder, value, kind, vector.dtype)
+            first = builder.insert_element(vector.llvm(None), number, ir.IntType(32)(0))
+            zeros = ir.VectorType(ir.IntType(32), vector.llvm.count)(None)
+            value = builder.shuffle_vector(first, first, zeros)
+        operands.append(value)
+    return operands
+
+
+def _find_vector(a: Any, b: Any) -> Any:
+    return next((operand for operand in (a, b) if isinstance(operand, _Vector)), None)
+
+
+def _emit_operator(name: str, context: Any, builder: Any, signature: Any, arguments: Any) -> Any:
+    operands = _emit_vectors(context, builder, signature, arguments)
+    if signature.return_type.dtype == types.int32:
+        return getattr(builder, name)(*operands)
+    return getattr(builder, f"f{name}")(*operands, flags=["contract"])
+
+
+#: LLVM's instruction for each operator on integers. For floats, its name starts with an f.
+_INSTRUCTIONS: dict[Callable[..., Any], str] = {
+    operator.add: "add",
+    operator.sub: "sub",
+    operator.mul: "mul",
+    operator.and_: "and_",
+    operator.or_: "or_",
+    operator.xor: "xor",
+    operator.lshift: "shl",
+    operator.rshift: "ashr",
+}
+
+for _operator, _name in _INSTRUCTIONS.items():
+    extending.type_callable(_operator)(lambda _: _find_vector)
+    for _operands in ((_Vector, _Vector), (_Vector, types.Number), (types.Number, _Vector)):
+        extending.lower_builtin(_operator, *_operands)(partial(_emit_operator, _name))
