@@ -8,6 +8,7 @@ from typing import ClassVar
 
 from tmesh import plugins
 from tmesh.adversaries.false_links import LINK_LIES
+from tmesh.adversaries.false_worlds import MAP_LIES
 from tmesh.adversaries.tampering import TamperingStation
 from tmesh.finality.encoding import bitmap, bits
 from tmesh.fusion import Evidence, Value, encode_evidence
@@ -45,6 +46,8 @@ class Colluder(SectionAgent):
     lies: ClassVar[bool] = False
     #: Its joint lie about the links of frames: a key of `tmesh.adversaries.false_links.LINK_LIES`.
     link_lie: ClassVar[str] = ""
+    #: Its joint lie about a map: a key of `tmesh.adversaries.false_worlds.MAP_LIES`.
+    map_lie: ClassVar[str] = ""
 
     def __init__(self, genesis: Genesis, me: int, collusion: Collusion) -> None:
         super().__init__(genesis, collusion.signers[me])
@@ -276,19 +279,23 @@ class LockHider(LateOpener):
             self._locks[slot, lock.epoch] = lock.encoded
 
 
-def _make_link_liar(lie: str) -> type[Colluder]:
-    """Build an attacker class that falsifies the measured rotations between agents.
+def _make_joint_liar(lie: str) -> type[Colluder]:
+    """Build an attacker class that tells `lie`, a key of `LINK_LIES`, `MAP_LIES` or both.
 
-    `lie` names the method, a key of `LINK_LIES`. When the swarm decides anything other than a
-    common frame, the attacker simply states false evidence.
+    In a question to which the lie does not apply, the attacker simply states false evidence.
     """
-    return type("LinkLiar", (FalseWitness,), {"link_lie": lie, "__module__": __name__})
+    members = {
+        "link_lie": lie if lie in LINK_LIES else "",
+        "map_lie": lie if lie in MAP_LIES else "",
+        "__module__": __name__,
+    }
+    return type("JointLiar", (FalseWitness,), members)
 
 
 #: The kinds by their names in a scenario.
 COLLUDERS: dict[str, type[Colluder]] = {
     "evidence": FalseWitness,
-    **{lie: _make_link_liar(lie) for lie in LINK_LIES},
+    **{lie: _make_joint_liar(lie) for lie in (*LINK_LIES, *MAP_LIES)},
     "mute": MuteColluder,
     "black-hole": BlackHole,
     "garbage": BitFlipper,

@@ -34,7 +34,7 @@ def run(
     scenario: Annotated[
         Path | None,
         typer.Argument(
-            help="Scenario file, or a shipped one: frames, thousand, or default (if omitted)."
+            help="Scenario file, or a shipped one: map, frames, thousand, or default (if omitted)."
         ),
     ] = None,
     device: Annotated[

@@ -11,6 +11,7 @@ from scipy.spatial.transform import Rotation
 from tmesh.campaigns import Campaign, Store
 from tmesh.errors import InvalidInput
 from tmesh.experiments.solvers import average_ends, solve_least_squares
+from tmesh.report.map_outcome import measure_errors
 from tmesh.swarm import Answer, Scenario, SectionResult
 from tmesh.swarm.sensors import frame_errors
 from tmesh.swarm.studies.cells import encode_cell
@@ -19,7 +20,11 @@ from tmesh.swarm.trials import get_weights
 
 SECTIONS = "T-MESH, sections"
 
-_UNCHECKED = {"frames": "unchecked least squares", "choice": "unchecked sum"}
+_UNCHECKED = {
+    "map": "unchecked least squares",
+    "frames": "unchecked least squares",
+    "choice": "unchecked sum",
+}
 
 
 def plan_comparison(scenario: Scenario, seeds: int, store: Store) -> Campaign:
@@ -61,6 +66,9 @@ def _measure_unchecked(answer: Answer, result: SectionResult) -> float | None:
         stated = {agent: stated[agent] for agent in stated if answer.reports.get(agent)}
     if not stated:
         return None
+    if kind == "map":
+        errors = measure_errors(answer.least_squares, result, answer)
+        return float(np.sqrt(np.mean(errors**2))) if len(errors) else None
     if kind == "frames":
         return _measure_least_squares(stated, result)
     if kind == "choice":

@@ -15,6 +15,7 @@ from matplotlib.figure import Figure
 
 from tmesh.files import write_text
 from tmesh.report import section_picture, section_summary
+from tmesh.report.symbols import Panel, list_symbols
 from tmesh.settings import as_toml
 from tmesh.swarm import Answer, Scenario, SectionResult
 from tmesh.text import escape_controls
@@ -29,6 +30,13 @@ _SYMBOL_CAPTIONS = {
     "certified point": "The black star is the certified point.",
     "agent to its point": "A dotted line joins each agent to its point.",
     "link": "Pale lines are links.",
+    "sighting": "Each ray is a sighting, in the frame of the agent at its start.",
+    "pruned sighting": "The collapse pruned the sightings in red.",
+    "true place": "Grey rings are the true places.",
+    "error": "A dark line leads from a true place to its estimate.",
+    "landmark": "Green triangles are landmarks.",
+    "landing pad": "The green star is the landing pad.",
+    "suspect": "The map names the agents with a red ring as suspects.",
 }
 
 
@@ -50,7 +58,7 @@ def save_page(result: SectionResult, scenario: Scenario, path: Path) -> None:
 
 
 def _render_answer(result: SectionResult, answer: Answer) -> str:
-    kind, rows = answer.question.kind, section_summary.list_answer_rows(answer)
+    kind, rows = answer.question.kind, section_summary.list_answer_rows(result, answer)
     if certificate := answer.certificate:
         epoch = f"s of simulated time, in epoch {certificate.epoch}"
         digest = f"bytes, for the value with digest {certificate.verdict.digest.hex()[:16]}…"
@@ -65,7 +73,7 @@ def _render_answer(result: SectionResult, answer: Answer) -> str:
 
 
 def _explain_symbols(figures: Iterable[Figure]) -> str:
-    symbols = (name for figure in figures for name in section_picture.list_symbols(figure))
+    symbols = (name for figure in figures for name in list_symbols(figure))
     return f"<p>{' '.join(_SYMBOL_CAPTIONS[name] for name in dict.fromkeys(symbols))}</p>"
 
 
@@ -75,6 +83,11 @@ def _render_pruned(answer: Answer) -> str:
     names, pruned = answer.table.names, answer.fused.pruned
     if answer.question.kind == "frames":
         text = "Pruned links: " + ", ".join(f"{names[i]}–{names[j]}" for i, j in pruned)
+    elif answer.question.kind == "map":
+        text = "Pruned sightings: " + ", ".join(
+            f"{names[author]} → {key if isinstance(key, str) else names[key]}"
+            for author, key in pruned
+        )
     else:
         text = "Agents with a pruned report: " + ", ".join(names[agent] for agent in pruned)
     reason = "Pruning excludes no agent, because a bad sensor looks like a lie."
@@ -98,7 +111,7 @@ def _render_table(rows: Iterable[Sequence[str]]) -> str:
     return f"<table>{''.join(f'<tr>{line}</tr>' for line in lines)}</table>"
 
 
-def _draw_figure(draw_panel: section_picture.Panel) -> Figure:
+def _draw_figure(draw_panel: Panel) -> Figure:
     inches = section_picture.PANEL_INCHES
     with section_picture.apply_style():
         figure = Figure((inches, inches), layout="constrained")

@@ -1,9 +1,10 @@
 """Draws a run of *sections*: for each question, maps before and after it, and an entropy plot."""
 
 import contextlib
+import math
 import textwrap
 import warnings
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Iterator, Sequence
 from functools import partial
 from pathlib import Path
 from typing import Any
@@ -12,35 +13,31 @@ import numpy as np
 from matplotlib import rc_context
 from matplotlib.axes import Axes
 from matplotlib.figure import Figure
+from matplotlib.layout_engine import ConstrainedLayoutEngine
 from matplotlib.lines import Line2D
 from matplotlib.ticker import FixedLocator, MaxNLocator, PercentFormatter
 
 from tmesh.figures import write
 from tmesh.numeric import FloatArray
+from tmesh.report.map_panels import list_map_panels
 from tmesh.report.section_arrows import Arrows, aim_arrows
 from tmesh.report.section_summary import state_outcome
+from tmesh.report.symbols import (
+    BLUE,
+    GREY,
+    ORANGE,
+    SYMBOLS,
+    Panel,
+    draw_lines,
+    draw_links,
+    draw_symbols,
+    list_symbols,
+)
 from tmesh.swarm.section_result import Answer, SectionResult
-
-#: A function that draws one panel on the given axes.
-Panel = Callable[[Axes], None]
 
 PANEL_INCHES = 3.7
 
-# These colours stay distinct for colour-blind readers.
-_BLUE, _ORANGE, _RED, _GREY = "#0072b2", "#e69f00", "#c1272d", "#555555"
-
-#: The symbols of a map, by their names in the legend.
-_SYMBOLS: dict[str, dict[str, Any]] = {
-    "honest agent": {"color": _BLUE, "marker": "o", "markersize": 3.5, "linestyle": ""},
-    "Byzantine agent": {"color": _ORANGE, "marker": "s", "markersize": 5, "linestyle": ""},
-    "excluded by proof": {"color": "black", "marker": "x", "markersize": 7, "linestyle": ""},
-    "pruned report": {"color": _RED, "marker": "o", "markersize": 11, "mfc": "none", "ls": ""},
-    "pruned link": {"color": _RED, "linewidth": 1.1, "linestyle": "--", "zorder": 1.5},
-    "reported point": {"color": _GREY, "marker": "*", "markersize": 9, "mfc": "white", "ls": ""},
-    "certified point": {"color": "black", "marker": "*", "markersize": 11, "linestyle": ""},
-    "agent to its point": {"color": _GREY, "linewidth": 0.8, "linestyle": ":", "zorder": 1.5},
-    "link": {"color": "#d9dde1", "linewidth": 0.6, "zorder": 1},
-}
+_LEGEND_COLUMNS = 7
 
 _ARROW: dict[str, Any] = {"scale": 1, "scale_units": "xy", "width": 0.005, "headwidth": 4}
 
@@ -57,27 +54,25 @@ _STYLE: Any = {
 
 def save_picture(result: SectionResult, path: Path) -> None:
     """Write the picture of a run. The suffix chooses the format, such as .svg or .png."""
-    rows = len(result.answers)
+    rows = [list_panels(result, answer) for answer in result.answers]
+    columns = max(3, *map(len, rows))
+    size = 3 * PANEL_INCHES, len(rows) * 3 * PANEL_INCHES / columns + 1.3
     with apply_style():
-        figure = Figure((3 * PANEL_INCHES, rows * PANEL_INCHES + 0.9), layout="constrained")
-        for answer, row in zip(
-            result.answers, figure.subplots(rows, 3, squeeze=False), strict=True
-        ):
+        figure = Figure(size, layout=ConstrainedLayoutEngine(h_pad=0.08, w_pad=0.08))
+        grid = figure.add_gridspec(len(rows), columns)
+        for row, panels in enumerate(rows):
             # A choice or a point has no entropy, which leaves room for the progress.
-            panels: list[Panel] = [*list_panels(result, answer), partial(draw_progress, result)]
-            for draw_panel, axes in zip(panels, row, strict=False):
-                draw_panel(axes)
+            panels.append(partial(draw_progress, result))
+            for column, draw_panel in enumerate(panels[:columns]):
+                draw_panel(figure.add_subplot(grid[row, column]))
         title = textwrap.fill(state_outcome(result), 85, max_lines=3)
         figure.suptitle(title, fontsize=13, fontweight="bold")
-        legend = [Line2D([], [], label=name, **_SYMBOLS[name]) for name in list_symbols(figure)]
-        figure.legend(handles=legend, loc="outside lower center", ncols=min(len(legend), 7))
+        legend = [Line2D([], [], label=name, **SYMBOLS[name]) for name in list_symbols(figure)]
+        lines = math.ceil(len(legend) / _LEGEND_COLUMNS)
+        figure.legend(
+            handles=legend, loc="outside lower center", ncols=math.ceil(len(legend) / lines)
+        )
         write(figure, path)
-
-
-def list_symbols(figure: Figure) -> list[str]:
-    """Return the legend labels, such as "pruned link", of the map symbols drawn in `figure`."""
-    used = {line.get_label() for axes in figure.axes for line in axes.lines}
-    return [name for name in _SYMBOLS if name in used]
 
 
 @contextlib.contextmanager
@@ -92,8 +87,10 @@ def list_panels(result: SectionResult, answer: Answer) -> list[Panel]:
     """Return one drawing function for each plot of a question.
 
     The plots are maps of the swarm before and after the decision and, where available, the entropy
-    during fusion.
+    during fusion. The kind *map* has the panels of `list_map_panels` instead.
     """
+    if answer.question.kind == "map":
+        return list_map_panels(result, answer)
     before, after = aim_arrows(result, answer)
     panels: list[Panel] = [
         partial(_draw_before, result, answer, before),
@@ -111,7 +108,7 @@ def draw_progress(result: SectionResult, axes: Axes) -> None:
     certificates. Partitions of the mesh are shaded.
     """
     times = [row["time"] for row in result.history]
-    for key, label, colour in (("openings", "openings", _GREY), ("decided", "certificates", _BLUE)):
+    for key, label, colour in (("openings", "openings", GREY), ("decided", "certificates", BLUE)):
         axes.plot(times, [row[key] for row in result.history], color=colour, label=label)
     spans = [(start, min(end, times[-1])) for start, end in result.partitions if start < times[-1]]
     for number, span in enumerate(spans):
@@ -127,7 +124,7 @@ def draw_progress(result: SectionResult, axes: Axes) -> None:
 
 def _draw_before(result: SectionResult, answer: Answer, arrows: Arrows, axes: Axes) -> None:
     axes.set_title(f"{answer.question.kind.capitalize()}, before:\n{arrows.caption}")
-    _draw_links(axes, result.positions, result.links, "link")
+    draw_links(axes, result.positions, result.links, "link")
     _draw_agents(axes, result, arrows)
     _draw_points(axes, result.positions, arrows, "reported point")
 
@@ -138,26 +135,26 @@ def _draw_after(result: SectionResult, answer: Answer, arrows: Arrows, axes: Axe
     axes.set_title(f"{kind.capitalize()}, after:{error}\n{arrows.caption}")
     _draw_agents(axes, result, arrows)
     _draw_points(axes, places, arrows, "certified point")
-    _draw_symbols(axes, places[result.excluded], "excluded by proof")
+    draw_symbols(axes, places[result.excluded], "excluded by proof")
     if fused and kind == "frames":
-        _draw_links(axes, places, fused.links, "link")
-        _draw_links(axes, places, fused.pruned, "pruned link")
+        draw_links(axes, places, fused.links, "link")
+        draw_links(axes, places, fused.pruned, "pruned link")
     else:
-        _draw_links(axes, places, result.links, "link")
-        _draw_symbols(axes, places[list(fused.pruned if fused else ())], "pruned report")
+        draw_links(axes, places, result.links, "link")
+        draw_symbols(axes, places[list(fused.pruned if fused else ())], "pruned report")
 
 
 def _draw_agents(axes: Axes, result: SectionResult, arrows: Arrows) -> None:
     places, agents = result.positions, list(arrows.vectors)
     length = min(0.16, 0.7 / np.sqrt(len(places)))
-    _draw_symbols(axes, places[~result.byzantine], "honest agent")
-    _draw_symbols(axes, places[result.byzantine], "Byzantine agent")
+    draw_symbols(axes, places[~result.byzantine], "honest agent")
+    draw_symbols(axes, places[result.byzantine], "Byzantine agent")
     if agents:
         vectors = length * np.array(list(arrows.vectors.values()))
-        colours = [_ORANGE if result.byzantine[agent] else _BLUE for agent in agents]
+        colours = [ORANGE if result.byzantine[agent] else BLUE for agent in agents]
         axes.quiver(*places[agents].T, *vectors.T, color=colours, zorder=3, **_ARROW)
     for name, (x, y) in arrows.targets:
-        axes.text(x, y, name, ha="center", va="center", bbox={"fc": "white", "ec": _GREY})
+        axes.text(x, y, name, ha="center", va="center", bbox={"fc": "white", "ec": GREY})
     margin = 0.25 if arrows.targets else length
     axes.set(xlim=(-margin, 1 + margin), ylim=(-margin, 1 + margin), aspect="equal")
     axes.set_axis_off()
@@ -169,20 +166,9 @@ def _draw_points(axes: Axes, places: FloatArray, arrows: Arrows, symbol: str) ->
     A line joins each location in `arrows.points` to its agent's position in `places`. `symbol`
     names the marker: "reported point" before the decision, and "certified point" after it.
     """
-    ties = [(places[agent], point, (np.nan, np.nan)) for agent, point in arrows.points.items()]
-    _draw_symbols(axes, np.array([end for tie in ties for end in tie]), "agent to its point")
-    _draw_symbols(axes, np.array(list(arrows.points.values())), symbol)
-
-
-def _draw_links(axes: Axes, places: FloatArray, links: Sequence[Any], symbol: str) -> None:
-    # A single line with gaps keeps the file small.
-    points = [point for i, j in links for point in (places[i], places[j], (np.nan, np.nan))]
-    _draw_symbols(axes, np.array(points), symbol)
-
-
-def _draw_symbols(axes: Axes, points: FloatArray, symbol: str) -> None:
-    if len(points):
-        axes.plot(*points.T, label=symbol, **_SYMBOLS[symbol])
+    ties = [(places[agent], point) for agent, point in arrows.points.items()]
+    draw_lines(axes, ties, "agent to its point")
+    draw_symbols(axes, np.array(list(arrows.points.values())), symbol)
 
 
 def _draw_entropy(
@@ -190,13 +176,13 @@ def _draw_entropy(
 ) -> None:
     steps, entropies = zip(*trace, strict=True)
     if is_frames := answer.question.kind == "frames":
-        axes.plot(steps, entropies, "o-", color=_BLUE, markersize=3)
+        axes.plot(steps, entropies, "o-", color=BLUE, markersize=3)
         axes.xaxis.set_major_locator(MaxNLocator(6, integer=True))
     else:  # the first step prunes several reports at once, so a line would invent values
-        axes.bar(steps, entropies, color=_BLUE)
+        axes.bar(steps, entropies, color=BLUE)
         axes.xaxis.set_major_locator(FixedLocator(steps, nbins=6))
         axes.set_xlim(-0.9, max(steps[-1], 3) + 0.9)
-    axes.axhline(limit, color=_GREY, linestyle=":", label=f"limit for a result, {limit:.4f} nat")
+    axes.axhline(limit, color=GREY, linestyle=":", label=f"limit for a result, {limit:.4f} nat")
     subject = "the neighbours' opinions, mean" if is_frames else "the mixed reports"
     axes.set(
         title=f"Entropy: {entropies[0]:.4f} → {entropies[-1]:.4f} nat\nof {subject}",

@@ -9,6 +9,7 @@ from collections.abc import Iterator
 from tmesh.fusion import Value
 from tmesh.report.fused_records import convert_value, name_components
 from tmesh.report.fused_summary import describe_value
+from tmesh.report.map_outcome import list_map_rows
 from tmesh.report.plurals import format_count, inflect_noun
 from tmesh.swarm.section_result import Answer, SectionResult
 from tmesh.text import escape_controls
@@ -31,8 +32,9 @@ _BLOCK_NAMES = {
 
 
 def format_run(result: SectionResult) -> str:
-    """Return the text that `tmesh run` prints: at most 15 rows, in 80 columns."""
-    rows = [row for answer in result.answers[-_MAX_QUESTIONS:] for row in list_answer_rows(answer)]
+    """Return the text that `tmesh run` prints: a short table, in 80 columns."""
+    shown = result.answers[-_MAX_QUESTIONS:]
+    rows = [row for answer in shown for row in list_answer_rows(result, answer)]
     rows += list_swarm_rows(result)
     left, right = (max(len(row[column]) for row in rows) for column in (0, 1))
     table = "\n".join(f"{name:{left}}  {value:>{right}}  {unit}" for name, value, unit in rows)
@@ -66,7 +68,7 @@ def state_outcome(result: SectionResult) -> str:
     return escape_controls(f"{text.removeprefix('. ')}.")
 
 
-def list_answer_rows(answer: Answer) -> list[Row]:
+def list_answer_rows(result: SectionResult, answer: Answer) -> list[Row]:
     """Return the rows of a run's summary table for the swarm's answer to one question.
 
     One row gives the answer's error, if known. If there was evidence, another row has a count:
@@ -75,8 +77,12 @@ def list_answer_rows(answer: Answer) -> list[Row]:
       end omits or contradicts.
     - a direction or attitude: the pruned reports.
     - a choice or point: the witnesses.
+
+    A map has the rows of `list_map_rows` instead.
     """
     kind, fused, rows = answer.question.kind, answer.fused, list[Row]()
+    if kind == "map":
+        return list_map_rows(result, answer)
     if answer.error is not None and kind == "choice":
         truth = f"most honest agents favour '{answer.truth}'"
         rows.append((kind, "right" if answer.right else "wrong", truth))
@@ -176,12 +182,17 @@ def _explain_answer(answer: Answer, result: SectionResult) -> Iterator[str]:
             yield f"Agents with evidence for the {kind}: {stated}. The rules require {needed}."
     elif not answer.certificate.verdict.kind:
         yield f"No agent had evidence for the {kind}."
+    elif answer.value is None and kind == "map":
+        yield "Too few sightings agree for a map."
     elif answer.value is None:
         cause = "Too few links agree" if kind == "frames" else "No majority of the reports agrees"
         yield f"{cause} on the {kind} within the tolerance of {question.tolerance_degrees:g}°."
+    elif answer.certificate.verdict.ambiguous:
+        yield f"The result for the {kind} is ambiguous: a very different one fits nearly as well."
     elif not answer.certificate.verdict.backed:
         faults = result.genesis.faults
-        needs = f"{faults + 1} supporters" if kind == "choice" else f"{2 * faults + 1} witnesses"
+        witnesses = "placed agents that are no suspects" if kind == "map" else "witnesses"
+        needs = f"{faults + 1} supporters" if kind == "choice" else f"{2 * faults + 1} {witnesses}"
         yield (
             f"The result for the {kind} is not backed: with fewer than {needs}, "
             "Byzantine agents could have set it."
@@ -207,6 +218,9 @@ def _name_value(answer: Answer, value: Value) -> str:
     kind, table = answer.question.kind, answer.table
     if value.result is None:
         return f"that the {kind} {'are' if kind == 'frames' else 'is'} inconclusive"
+    if kind == "map":
+        landmarks = format_count(len(value.result.landmarks), "landmark")
+        return f"a map of {format_count(len(value.result.poses), 'agent')} and {landmarks}"
     if kind == "frames":
         return (
             f"a common frame for {len(value.result):,} of {format_count(len(table.names), 'agent')}"

@@ -10,12 +10,14 @@ from tmesh.errors import InvalidInput
 from tmesh.fusion import KINDS
 from tmesh.network.channel import Seconds
 from tmesh.settings import Settings
+from tmesh.swarm.site import SENSORS, Extra
 
 Magnitude = Annotated[float, Field(ge=0, le=1e6, allow_inf_nan=False)]
+SensorName = Annotated[str, AfterValidator(partial(checks.choice, "it", options=list(SENSORS)))]
 
 
 class Question(Settings):
-    """A quantity that a simulated swarm measures and fuses, such as a direction.
+    """A quantity that a simulated swarm measures and fuses, such as a map.
 
     The agents' evidence is read from `file`, if that key is set. Otherwise the simulator picks a
     random true value, adds noise for each agent, and reports the result's distance from the truth.
@@ -26,7 +28,14 @@ class Question(Settings):
     """
 
     kind: Annotated[str, AfterValidator(partial(checks.choice, "it", options=list(KINDS)))]
-    """`choice`, `point`, `direction`, `attitude` or `frames`."""
+    """`map`, `frames`, `direction`, `attitude`, `point` or `choice`."""
+    sensor: SensorName = "round"
+    """For `map`: the sensor that sights agents and landmarks, `round`, `camera` or `radio`."""
+    measures: Annotated[tuple[Extra, ...], Field(strict=False)] = ()
+    """For `map`: any further measurements of each agent. They are `up` from an accelerometer,
+    `position` from a GPS receiver, and the `orientations` of the sighted agents."""
+    wrong_identities: Annotated[float, Field(ge=0, le=1, allow_inf_nan=False)] = 0.0
+    """For `map`: the share of honest sightings that name the wrong agent or landmark."""
     noise: Magnitude = 2.0
     """Root mean square error of a generated measurement, in degrees. For a point, it has the unit
     of the coordinates."""

@@ -16,6 +16,7 @@ from tmesh.config import core_config
 from tmesh.devices import device_name
 from tmesh.errors import InvalidInput
 from tmesh.finality import quorum, tolerated
+from tmesh.fusion import ARITHMETIC, KINDS
 from tmesh.genesis import SectionRules, SwarmRules
 from tmesh.network import PROFILES, Channel, Partition, RadioChannel, Topology
 from tmesh.network.network import Agents
@@ -41,7 +42,7 @@ BEAT = 4
 BEATS_PER_HOP = 2
 
 #: Names of the scenarios that come with the package.
-SHIPPED = ("default", "frames", "thousand")
+SHIPPED = ("default", "frames", "map", "thousand")
 
 
 def is_shipped(name: str | Path, folder: Path = Path()) -> bool:
@@ -65,7 +66,8 @@ class Scenario(Settings):
     table chooses an outcome by *rounds*."""
     rules: Annotated[dict[str, Any], Field(strict=False)] = Field(default={})
     """Rules of the swarm's protocol, without `f`, which the device sets. `beat` is four mean delays
-    of the channel by default; on a shared radio, it grows with the number of neighbours."""
+    of the channel by default; on a shared radio, it grows with the number of neighbours. With a
+    map, `arithmetic` is 3 by default."""
     outcomes: Annotated[int, Field(ge=2, le=1024)] = 2
     """Number of possible outcomes of each decision."""
     decisions: Annotated[int, Field(ge=0, le=MOST_DECISIONS)] = 1
@@ -231,6 +233,13 @@ class Scenario(Settings):
         """The version of the core's fixed-point arithmetic that this scenario's rules require."""
         return 1 if self.question is None else self.section_rules(16, diameter=1).arithmetic
 
+    @property
+    def _default_arithmetic(self) -> int:
+        """The least version of the arithmetic that the kinds of all questions accept."""
+        chain = self.question.chain if self.question else []
+        configs = [KINDS[question.kind].config for question in chain]
+        return max((core_config(name).arithmetic for name in configs if name), default=ARITHMETIC)
+
     def section_rules(self, f: int, diameter: int, degree: float = 1) -> SectionRules:
         """Return the rules of *sections*, for `f` fraction bits and a mesh of `diameter` hops.
 
@@ -244,7 +253,7 @@ class Scenario(Settings):
             else BEAT * channel.mean
         )
         try:
-            given = {"beat": beat, **self.rules, "f": f}
+            given = {"beat": beat, "arithmetic": self._default_arithmetic, **self.rules, "f": f}
             delta = BEATS_PER_HOP * (diameter + 1) * SectionRules.model_validate(given).beat
             rules = SectionRules.model_validate({"delta": delta, **given})
             rules.check_members(self.agents)
@@ -291,7 +300,7 @@ class Scenario(Settings):
 
     @classmethod
     def shipped(cls, name: str) -> Self:
-        """Load a scenario that comes with the package: `default`, `frames` or `thousand`."""
+        """Load a scenario that comes with the package: `map`, `frames`, `thousand` or `default`."""
         known = checks.choice("scenario", name, SHIPPED)
         return cls.load(str(files("tmesh.scenarios") / f"{known}.toml"))
 

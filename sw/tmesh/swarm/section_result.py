@@ -3,6 +3,7 @@
 import dataclasses
 import json
 from collections.abc import Mapping
+from functools import cached_property
 from typing import Any
 
 import numpy as np
@@ -15,9 +16,14 @@ from tmesh.fusion.plain import to_plain
 from tmesh.genesis import Genesis, SectionRules
 from tmesh.numeric import BoolArray, FloatArray
 from tmesh.sections import SlotCertificate
+from tmesh.swarm.least_squares import fit_least_squares
 from tmesh.swarm.question import Question
 from tmesh.swarm.result import Suspect
+from tmesh.swarm.site import Site
 from tmesh.tables import EvidenceTable
+
+#: The most reports that the baseline of a map fits. More would take it minutes.
+MAX_BASELINE_REPORTS = 256
 
 
 @dataclasses.dataclass(frozen=True)
@@ -63,7 +69,7 @@ class Answer:
 
     @property
     def value(self) -> Any:
-        """The swarm's result: a label, an array, a rotation or a set of frames, by kind.
+        """The swarm's result: a label, an array, a rotation, a set of frames or a map, by kind.
 
         It is None if the question is undecided or its result is inconclusive.
         """
@@ -87,6 +93,17 @@ class Answer:
         """
         return float(np.sqrt(np.mean(self.errors**2))) if len(self.errors) else None
 
+    @cached_property
+    def least_squares(self) -> dict[int | str, FloatArray]:
+        """The positions that plain least squares finds from the reports behind a generated map.
+
+        The dict is empty for other questions, and for more than 256 reports.
+        """
+        if not isinstance(self.truth, Site) or len(self.reports) > MAX_BASELINE_REPORTS:
+            return {}
+        reports = {author: seen for author, seen in self.stated.items() if author in self.reports}
+        return fit_least_squares(reports, self.truth)
+
     def __repr__(self) -> str:
         return f"Answer(kind={self.question.kind!r}, error={self.error}, right={self.right})"
 
@@ -99,6 +116,7 @@ class Answer:
             "value": to_plain(self.value),
             "backed": certificate and certificate.verdict.backed,
             "contested": certificate and certificate.verdict.contested,
+            "ambiguous": certificate and certificate.verdict.ambiguous,
             "error": self.error,
             "worst_error": float(self.errors.max()) if len(self.errors) else None,
             "right": self.right,

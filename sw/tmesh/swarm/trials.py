@@ -9,17 +9,19 @@ from pathlib import Path
 from typing import Any
 
 import numpy as np
-from scipy.spatial.transform import Rotation
+from scipy.spatial.transform import RigidTransform, Rotation
 
 from tmesh.adversaries.colluders import Colluder
 from tmesh.adversaries.false_links import LINK_LIES
+from tmesh.adversaries.false_worlds import MAP_LIES
 from tmesh.errors import InvalidInput
-from tmesh.fusion import Attitude, Choice, Direction, Evidence, Frames, Point, Value
+from tmesh.fusion import Attitude, Choice, Direction, Evidence, Frames, Point, Sightings, Value
 from tmesh.network import Mesh
 from tmesh.numeric import FloatArray
 from tmesh.swarm.question import Question
 from tmesh.swarm.scenario import Scenario
 from tmesh.swarm.sensors import draw_noise, frame_errors, measure_links
+from tmesh.swarm.site import SENSORS, Site, Surveyor, get_point, select_placed
 from tmesh.tables import EvidenceTable, ReadOptions, read_questions
 
 
@@ -286,12 +288,61 @@ class FramesTrial(Trial):
         return Frames(links, evidence.tolerance_degrees, evidence.one_sided)
 
 
+class MapTrial(Trial):
+    """Simulated evidence for a map: each agent sights the agents and landmarks around it.
+
+    The ground truth is a `Site`.
+    """
+
+    unit = "m"
+
+    #: A map is wrong if it places an honest agent farther than this from the truth.
+    TOLERANCE_METRES = 2.0
+
+    #: A liar without a joint lie multiplies its distances by this factor.
+    SHRINK = 0.7
+
+    def measure_errors(self, value: Value, frames: Value | None) -> FloatArray:
+        site: Site = self.truth
+        return site.measure_errors(select_placed(value.result, self._scene.honest))
+
+    def accepts(self, errors: FloatArray) -> bool:
+        # An agent at the swarm's edge may see too little to be placed, which is no error.
+        places_most = 2 * len(errors) > len(self._scene.honest)
+        return places_most and bool(errors.max() <= self.TOLERANCE_METRES)
+
+    def _generate(self) -> list[Any]:
+        scene, question, rng = self._scene, self.question, self._rng
+        self.truth = Site.draw(scene.positions, scene.bodies.inv(), rng)
+        sensor, confusion = SENSORS[question.sensor], question.wrong_identities
+        surveyor = Surveyor(
+            self.truth, sensor, wrong_identities=confusion, measures=question.measures
+        )
+        reports = [surveyor.sight(agent, rng) for agent in range(scene.scenario.agents)]
+        for name, lie in MAP_LIES.items():
+            liars = [agent for agent, kind in scene.colluders.items() if kind.map_lie == name]
+            for liar in liars:
+                reports[liar] = surveyor.sight_falsely(liar, lie, liars, rng)
+        return reports
+
+    def _falsify(self, evidence: Sightings, agent: int) -> Evidence:
+        if self.truth is not None and self._scene.colluders[agent].map_lie:
+            return evidence  # it holds the colluders' joint lie already
+        seen: dict[Any, Any] = {}
+        for key, sighting in evidence.seen.items():
+            seen[key] = self.SHRINK * get_point(sighting)
+            if isinstance(sighting, RigidTransform):
+                seen[key] = RigidTransform.from_components(seen[key], sighting.rotation)
+        return dataclasses.replace(evidence, seen=seen)
+
+
 _TRIALS: dict[str, type[Trial]] = {
     "choice": ChoiceTrial,
     "point": PointTrial,
     "direction": DirectionTrial,
     "attitude": AttitudeTrial,
     "frames": FramesTrial,
+    "map": MapTrial,
 }
 
 

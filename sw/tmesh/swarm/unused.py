@@ -114,7 +114,12 @@ def _check_protocol(scenario: Scenario) -> Iterator[_Finding]:
         return
     for depth, question in enumerate(scenario.question.chain):
         table, kind = "question" + ".then" * depth, question.kind
-        if question.file:
+        if question.file or kind != "map":
+            keys = f"{table}.sensor {table}.measures {table}.wrong_identities"
+            yield keys, "it belongs to maps with generated evidence"
+        if kind == "map":
+            yield f"{table}.noise {table}.tolerance_degrees", "the sensor sets it for a map"
+        elif question.file:
             yield f"{table}.noise", "the question's file replaces it"
         elif kind == "choice":
             yield f"{table}.noise", "a choice takes the scenario's noise"
@@ -124,6 +129,8 @@ def _check_protocol(scenario: Scenario) -> Iterator[_Finding]:
             yield f"{table}.one_sided", "only frames have links"
         if kind == "choice":
             yield f"{table}.lie", "the lie in a choice is another label"
+        elif kind == "map":
+            yield f"{table}.lie", "the lies about a map have fixed sizes"
         elif not scenario.faulty:
             yield f"{table}.lie", "no agent is Byzantine"
         if min(question.provisional, default=0) > scenario.seconds:

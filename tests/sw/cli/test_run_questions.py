@@ -1,6 +1,7 @@
 """`tmesh run`, `campaign`, `protocols` and `arena` on scenarios with a `[question]`."""
 
 import html
+import itertools
 import re
 import sys
 from collections.abc import Callable
@@ -74,6 +75,14 @@ OUTCOMES = {
         "frames are inconclusive.*No agent had evidence for the direction",
     ),
     "contested": ([CHAIN, "byzantine.deceive = 2"], "the frames are contested"),
+    "no map": (
+        ['question.kind = "map"', SPLIT],
+        "No honest agent has a certificate for the map.*during a partition",
+    ),
+    "wrong map": (
+        ['question = {kind = "map", wrong_identities = 1, then = {kind = "point"}}'],
+        "certified .* map.*, then the point",
+    ),
     "unbacked": (
         ['question.kind = "choice"', "outcomes = 7", "majority = 0.15"],
         "not backed: with fewer than 3 supporters",
@@ -87,6 +96,33 @@ def test_a_poor_outcome_is_explained(lines: list[str], pattern: str, run_command
     output = run_command("run swarm.toml --json run.json --picture run.svg")
     assert re.search(pattern, " ".join(output.split())), output
     assert max(map(len, output.splitlines())) <= 80
+
+
+def test_a_map_leads_with_its_error_beside_least_squares(run_command: Command) -> None:
+    write_swarm('question.kind = "map"', "byzantine.landmarks = 2")
+    sentence, table, *_ = run_command("run swarm.toml --report run.html").split("\n\n")
+    rows = dict(re.findall(r"^(\w.*?)  +([\d.]+)  ", table, re.M)[:5])
+    assert sentence == "All 5 honest agents certified a map of 7 agents and 2 landmarks."
+    assert list(rows) == ["placed", "error", "landing pad", "plain least squares", "suspects"]
+    assert float(rows["error"]) < float(rows["plain least squares"])
+    assert float(rows["landing pad"]) < 0.5
+    page = Path("run.html").read_text(encoding="utf-8")
+    assert page.count("<img") == 5  # four views of the map, and the progress
+    assert "→ pad" in page
+
+
+def test_a_map_from_a_file_has_no_truth_but_a_picture(run_command: Command) -> None:
+    places = {name: np.array([3 * n, n * n, n % 2]) for n, name in enumerate("abcdefg$")}
+    rows = [
+        f"{author},{target},{','.join(map(str, places[target] - places[author]))}"
+        for author, target in itertools.permutations(places, 2)
+        if author != "$"
+    ]
+    Path("seen.csv").write_text("\n".join(["observer,target,x,y,z", *rows]))
+    write_swarm('question = {kind = "map", file = "seen.csv"}', "byzantine.turn = [6]")
+    output = run_command("run swarm.toml --picture run.svg --report run.html")
+    assert re.search(r"placed +6  of 6 honest agents\nsuspects +1 .* 1 Byzantine", output)
+    assert "so the error is unknown" in output
 
 
 def test_disconnected_honest_agents_are_pointed_out(run_command: Command) -> None:
@@ -190,6 +226,17 @@ def test_a_campaign_varies_a_nested_key_and_reports_errors(run_command: Command)
     assert runs["then.error"][0] < 0.001 < 1 < runs["then.error"][1]
 
 
+@pytest.mark.slow
+def test_a_campaign_varies_the_sensor_of_a_map(run_command: Command) -> None:
+    write_swarm('question.kind = "map"')
+    study = 'scenario = "swarm.toml"\nseeds = 1\nvary."question.sensor" = ["camera", "radio"]'
+    Path("study.toml").write_text(study)
+    run_command("campaign study.toml --workers 1")
+    runs = pd.read_csv("study.csv")
+    assert 0 < runs["error"][0] != runs["error"][1] < 1
+    assert runs["ambiguous"].tolist() == [False, False]
+
+
 def test_a_campaign_in_another_folder_finds_a_shipped_scenario(tmp_path: Path) -> None:
     (tmp_path / "study.toml").write_text('scenario = "frames"\nvary."question.noise" = [3]')
     [(_, scenario)] = Study.load(tmp_path / "study.toml").combinations()
@@ -226,6 +273,12 @@ def test_a_liar_among_seven_moves_the_unchecked_mean_by_a_seventh(kind: str) -> 
     question = f'question = {{kind = "{kind}", noise = 0, lie = 14}}'
     swarm, mean = compare_errors(encode_cell(write_swarm(question, "byzantine.evidence = 1")), 0)
     assert (swarm["error"], mean["error"]) == pytest.approx((0, 2), abs=0.03)
+
+
+def test_a_false_pad_bends_the_unchecked_map_more_than_the_certified_one() -> None:
+    scenario = write_swarm('question.kind = "map"', "byzantine.landmarks = 2")
+    swarm, unchecked = compare_errors(encode_cell(scenario), 0)
+    assert swarm["error"] < 0.3 < unchecked["error"]
 
 
 def test_sections_and_the_flooded_sum_get_the_same_evidence_from_a_seed() -> None:

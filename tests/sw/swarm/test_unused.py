@@ -32,6 +32,9 @@ OTHER_VALUES = {
     "question.tolerance_degrees": 0.01,
     "question.one_sided": True,
     "question.lie": 1.0,
+    "question.sensor": "radio",
+    "question.measures": ["position"],
+    "question.wrong_identities": 0.5,
 }
 
 SCENARIOS = {
@@ -39,7 +42,11 @@ SCENARIOS = {
     "no preference": ({"confidence": 0.0, "channel": "lan"}, "majority channel.sigma"),
     "interference": ({"rules": {"amplify": "interfere"}}, "rules.kappa rules.spot"),
     "choice": ({"question": {"kind": "choice"}, "byzantine": {"stubborn": 1}}, "question.lie"),
-    "point": ({"question": {"kind": "point"}}, "noise question.tolerance_degrees"),
+    "point": ({"question": {"kind": "point"}}, "noise question.tolerance_degrees question.sensor"),
+    "map": (
+        {"question": {"kind": "map"}, "byzantine": {"evidence": 1}},
+        "question.noise question.lie",
+    ),
 }
 
 

@@ -18,9 +18,10 @@ EPOCHS = 2
 QUESTION_METRICS = {
     "error": "distance from the truth, as the root mean square over the honest agents",
     "worst_error": "largest distance from the truth of any honest agent",
-    "pruned": "pruned links of frames, or pruned reports",
+    "pruned": "pruned sightings of a map, links of frames, or reports",
     "backed": "the value has enough witnesses for the promise of its kind",
-    "contested": "a link of frames was pruned",
+    "contested": "a link was pruned, or an author of a map is a suspect",
+    "ambiguous": "a very different value explains the reports nearly as well",
 }
 
 

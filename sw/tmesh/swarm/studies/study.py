@@ -55,8 +55,8 @@ class Study(Settings):
     """A campaign file: a scenario, the values to vary in it, and the number of seeds."""
 
     scenario: str = ""
-    """Scenario to vary: a file, or the shipped scenario `frames` or `default`. Without this key,
-    the campaign varies `default`."""
+    """Scenario to vary: a file, or a shipped scenario such as `map`. Without this key, the
+    campaign varies `default`."""
     model: Literal["rounds", "messages"] = "messages"
     """Simulation of each run: `messages` simulates every message, and the faster `rounds` only
     synchronous rounds."""

@@ -1,0 +1,59 @@
+"""The colours and symbols in the pictures of a run of *sections*."""
+
+from collections.abc import Callable, Iterable
+from typing import Any
+
+import numpy as np
+import numpy.typing as npt
+from matplotlib.axes import Axes
+from matplotlib.figure import Figure
+
+#: A function that draws one panel on the given axes.
+Panel = Callable[[Axes], None]
+
+# These colours stay distinct for colour-blind readers.
+BLUE, ORANGE, RED, GREEN, GREY = "#0072b2", "#e69f00", "#c1272d", "#009e73", "#555555"
+
+#: The symbols of a map, by their names in the legend.
+SYMBOLS: dict[str, dict[str, Any]] = {
+    "honest agent": {"color": BLUE, "marker": "o", "markersize": 3.5, "linestyle": ""},
+    "Byzantine agent": {"color": ORANGE, "marker": "s", "markersize": 5, "linestyle": ""},
+    "excluded by proof": {"color": "black", "marker": "x", "markersize": 7, "linestyle": ""},
+    "pruned report": {"color": RED, "marker": "o", "markersize": 11, "mfc": "none", "ls": ""},
+    "pruned link": {"color": RED, "linewidth": 1.1, "linestyle": "--", "zorder": 1.5},
+    "reported point": {"color": GREY, "marker": "*", "markersize": 9, "mfc": "white", "ls": ""},
+    "certified point": {"color": "black", "marker": "*", "markersize": 11, "linestyle": ""},
+    "agent to its point": {"color": GREY, "linewidth": 0.8, "linestyle": ":", "zorder": 1.5},
+    "link": {"color": "#d9dde1", "linewidth": 0.6, "zorder": 1},
+    "sighting": {"color": "#7fb2d3", "linewidth": 0.5, "zorder": 1},
+    "pruned sighting": {"color": RED, "linewidth": 0.5, "alpha": 0.55, "zorder": 1.5},
+    "true place": {"color": "#8a8f94", "marker": "o", "ms": 7, "mew": 0.7, "mfc": "none", "ls": ""},
+    "error": {"color": GREY, "linewidth": 0.9, "zorder": 1.5},
+    "landmark": {"color": GREEN, "marker": "^", "markersize": 4, "linestyle": ""},
+    "landing pad": {"color": GREEN, "marker": "*", "markersize": 14, "mec": "white", "ls": ""},
+    "suspect": {"color": RED, "marker": "o", "markersize": 12, "mew": 1.3, "mfc": "none", "ls": ""},
+}
+
+
+def list_symbols(figure: Figure) -> list[str]:
+    """Return the legend labels, such as "pruned link", of the map symbols drawn in `figure`."""
+    used = {line.get_label() for axes in figure.axes for line in axes.lines}
+    return [name for name in SYMBOLS if name in used]
+
+
+def draw_symbols(axes: Axes, points: npt.ArrayLike, symbol: str) -> None:
+    """Draw one of `SYMBOLS` at each of `points`, as seen from above."""
+    if len(rows := np.asarray(points)):
+        axes.plot(rows[:, 0], rows[:, 1], label=symbol, **SYMBOLS[symbol])
+
+
+def draw_lines(axes: Axes, ends: Iterable[tuple[Any, Any]], symbol: str) -> None:
+    """Draw a line between each pair of points in `ends`, as seen from above."""
+    # A single line with gaps keeps the file small.
+    gap = np.nan, np.nan
+    draw_symbols(axes, [point[:2] for pair in ends for point in (*pair, gap)], symbol)
+
+
+def draw_links(axes: Axes, places: Any, links: Iterable[Any], symbol: str) -> None:
+    """Draw a line for each pair in `links`, whose members index `places`."""
+    draw_lines(axes, ((places[first], places[second]) for first, second in links), symbol)
