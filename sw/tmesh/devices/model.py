@@ -8,11 +8,15 @@ import numpy.typing as npt
 from tmesh.config import CoreConfig
 from tmesh.devices.core import CoreDevice, device_info
 from tmesh.devices.interface import KAPPAS, DeviceInfo, Observation
-from tmesh.golden import fixed, fractions, pauli, sweeps
+from tmesh.golden import fixed, fractions, pauli
 from tmesh.golden.align import AlignReply
 from tmesh.golden.levels import in_levels
+from tmesh.golden.sweeps import ColouredLinks
 from tmesh.isa.opcodes import SPECTRAL, Opcode
 from tmesh.numeric import BoolArray, ComplexArray, FloatArray, IntArray
+
+#: So few 2×2 matrices, as for a direction, stay with the golden model, which compiles faster.
+FEW_QUBITS = 16
 
 
 class GoldenDevice(CoreDevice):
@@ -30,13 +34,6 @@ class GoldenDevice(CoreDevice):
 
     def _execute(self, opcode: Opcode, u: IntArray, x: IntArray) -> fixed.Reply:
         return fixed.execute(opcode, u, x, self.config.f, self.config.arithmetic)
-
-    def _run_sweeps(
-        self, states: IntArray, links: sweeps.ColouredLinks, couplings: IntArray
-    ) -> IntArray:
-        states, saturations = sweeps.run_sweeps(states, links, couplings, self.config.f)
-        self.saturations += saturations
-        return states
 
     def _load(self, r: FloatArray) -> None:
         self._states = self.config.q.quantise(r)
@@ -148,16 +145,24 @@ class ModelDevice(GoldenDevice):
         return None
 
     def _execute(self, opcode: Opcode, u: IntArray, x: IntArray) -> fixed.Reply:
-        if opcode not in SPECTRAL or not (self._is_batch(u) and self._is_batch(x)):
+        n = 2 if opcode in (Opcode.EIGENVALUES_2, Opcode.EIGENVECTORS_2) else 4
+        is_tuned = opcode in SPECTRAL and self._is_batch(u) and self._is_batch(x)
+        if not is_tuned or (n == 2 and len(x) <= FEW_QUBITS):
             return super()._execute(opcode, u, x)
         from tmesh.tuned import spectra
 
-        n = 2 if opcode in (Opcode.EIGENVALUES_2, Opcode.EIGENVECTORS_2) else 4
         vectors = opcode in (Opcode.EIGENVECTORS_2, Opcode.EIGENVECTORS_4)
         return spectra.solve(x, n, self.config.f, self.config.arithmetic, vectors=vectors)
 
+    def _run_sweeps(self, states: IntArray, links: ColouredLinks, couplings: IntArray) -> IntArray:
+        from tmesh.tuned.sweeps import run_sweeps
+
+        states, saturations = run_sweeps(states, links, couplings, self.config.f)
+        self.saturations += saturations
+        return states
+
     def _run_pauli_sweeps(
-        self, axes: IntArray, links: sweeps.ColouredLinks, couplings: IntArray
+        self, axes: IntArray, links: ColouredLinks, couplings: IntArray
     ) -> tuple[IntArray, int]:
         from tmesh.tuned.pauli_sweeps import run_sweeps
 

@@ -50,6 +50,21 @@ def rint(lanes: Lanes) -> Lanes:
     return np.rint(lanes)
 
 
+def floor(lanes: Lanes) -> Lanes:
+    """Round floats down to whole numbers."""
+    return np.floor(lanes)
+
+
+def minimum(a: Lanes, b: Lanes | float) -> Lanes:
+    """Return the lesser float of each lane."""
+    return np.minimum(a, b)
+
+
+def maximum(a: Lanes, b: Lanes | float) -> Lanes:
+    """Return the greater float of each lane."""
+    return np.maximum(a, b)
+
+
 def exceeds(lanes: Lanes, limit: float) -> bool:
     """Tell whether any of the floats is greater than `limit`."""
     return bool(np.any(lanes > limit))
@@ -74,7 +89,6 @@ extending.register_model(_Vector)(
 )
 extending.type_callable(load)(lambda _: lambda rows, row: _Vector(rows.dtype))
 extending.type_callable(store)(lambda _: lambda rows, row, lanes: types.none)
-extending.type_callable(rint)(lambda _: lambda lanes: lanes)
 extending.type_callable(exceeds)(lambda _: lambda lanes, limit: types.boolean)
 
 
@@ -89,13 +103,6 @@ def _emit_store(context: Any, builder: Any, signature: Any, arguments: Any) -> A
     return context.get_dummy_value()
 
 
-@extending.lower_builtin(rint, _Vector)
-def _emit_rint(context: Any, builder: Any, signature: Any, arguments: Any) -> Any:
-    kind = ir.FunctionType(arguments[0].type, [arguments[0].type])
-    function = cgutils.get_or_insert_function(builder.module, kind, f"llvm.rint.v{FLOATS}f64")
-    return builder.call(function, arguments)
-
-
 @extending.lower_builtin(exceeds, _Vector, types.Number)
 def _emit_exceeds(context: Any, builder: Any, signature: Any, arguments: Any) -> Any:
     above = builder.fcmp_ordered(">", *_emit_vectors(context, builder, signature, arguments))
@@ -106,6 +113,8 @@ def _emit_exceeds(context: Any, builder: Any, signature: Any, arguments: Any) ->
 def _emit_address(context: Any, builder: Any, signature: Any, arguments: Any) -> Any:
     """Emit the address of the row that `load` or `store` names."""
     rows, row = signature.args[:2]
+    if (rows.ndim, rows.layout) != (2, "C") or rows.dtype not in (types.int32, types.float64):
+        raise TypeError(f"rows of lanes must be a C-contiguous table of int32 or float64: {rows}")
     data = context.make_array(rows)(context, builder, arguments[0]).data
     first = builder.bitcast(data, _Vector(rows.dtype).llvm.as_pointer())
     return builder.gep(first, [context.cast(builder, arguments[1], row, types.intp)])
@@ -128,26 +137,44 @@ def _find_vector(a: Any, b: Any) -> Any:
     return next((operand for operand in (a, b) if isinstance(operand, _Vector)), None)
 
 
+def _emit_rounding(name: str, context: Any, builder: Any, signature: Any, arguments: Any) -> Any:
+    kind = ir.FunctionType(arguments[0].type, [arguments[0].type])
+    function = cgutils.get_or_insert_function(builder.module, kind, f"llvm.{name}.v{FLOATS}f64")
+    return builder.call(function, arguments)
+
+
+def _emit_choice(order: str, context: Any, builder: Any, signature: Any, arguments: Any) -> Any:
+    a, b = _emit_vectors(context, builder, signature, arguments)
+    return builder.select(builder.fcmp_ordered(order, a, b), a, b)
+
+
 def _emit_operator(name: str, context: Any, builder: Any, signature: Any, arguments: Any) -> Any:
+    """Emit the instruction `name` of LLVM. For floats, its name starts with an f."""
     operands = _emit_vectors(context, builder, signature, arguments)
     if signature.return_type.dtype == types.int32:
         return getattr(builder, name)(*operands)
     return getattr(builder, f"f{name}")(*operands, flags=["contract"])
 
 
-#: LLVM's instruction for each operator on integers. For floats, its name starts with an f.
-_INSTRUCTIONS: dict[Callable[..., Any], str] = {
-    operator.add: "add",
-    operator.sub: "sub",
-    operator.mul: "mul",
-    operator.and_: "and_",
-    operator.or_: "or_",
-    operator.xor: "xor",
-    operator.lshift: "shl",
-    operator.rshift: "ashr",
+_BINARY: dict[Callable[..., Any], Callable[..., Any]] = {
+    operator.add: partial(_emit_operator, "add"),
+    operator.sub: partial(_emit_operator, "sub"),
+    operator.mul: partial(_emit_operator, "mul"),
+    operator.truediv: partial(_emit_operator, "div"),
+    operator.and_: partial(_emit_operator, "and_"),
+    operator.or_: partial(_emit_operator, "or_"),
+    operator.xor: partial(_emit_operator, "xor"),
+    operator.lshift: partial(_emit_operator, "shl"),
+    operator.rshift: partial(_emit_operator, "ashr"),
+    minimum: partial(_emit_choice, "<"),
+    maximum: partial(_emit_choice, ">"),
 }
 
-for _operator, _name in _INSTRUCTIONS.items():
-    extending.type_callable(_operator)(lambda _: _find_vector)
+for _function, _emit in _BINARY.items():
+    extending.type_callable(_function)(lambda _: _find_vector)
     for _operands in ((_Vector, _Vector), (_Vector, types.Number), (types.Number, _Vector)):
-        extending.lower_builtin(_operator, *_operands)(partial(_emit_operator, _name))
+        extending.lower_builtin(_function, *_operands)(_emit)
+
+for _function in (rint, floor):
+    extending.type_callable(_function)(lambda _: lambda lanes: lanes)
+    extending.lower_builtin(_function, _Vector)(partial(_emit_rounding, _function.__name__))

@@ -191,7 +191,7 @@ def _run(
     """Run `code` on all rows of `operands`. Each lane of the registers `words` serves one row."""
     iterations = len(angles)
     for start in range(0, len(operands), INTEGERS):
-        count = min(INTEGERS, len(operands) - start)
+        stop = start + INTEGERS if start + INTEGERS < len(operands) else len(operands)
         for step in range(len(code)):
             operation, target, source = code[step, 0], code[step, 1], code[step, 3]
             x, y = load(words, source), load(words, code[step, 4])
@@ -249,7 +249,7 @@ def _run(
                 x = x >> y
             else:
                 number = code[step, 5]
-                for lane in range(count):
+                for lane in range(stop - start):
                     if operation == LOOK_UP:
                         words[target, lane] = tables[number + words[source, lane]]
                     elif operation == READ:

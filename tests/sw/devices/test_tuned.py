@@ -10,7 +10,7 @@ import pytest
 from tmesh.config import CoreConfig
 from tmesh.devices.model import GoldenDevice, ModelDevice
 from tmesh.errors import InvalidInput, NotSupported
-from tmesh.golden.sweeps import ColouredLinks
+from tmesh.golden.sweeps import ColouredLinks, unpack_qubits
 from tmesh.isa.opcodes import SPECTRAL, Opcode
 from tmesh.isa.packets import MAX_PAIRS
 from tmesh.tuned.hermitian import CHUNK
@@ -137,6 +137,17 @@ def test_a_configuration_without_eigenvectors_refuses_eigh():
         ModelDevice("sim-eigen").eigh(np.eye(4))
 
 
+@pytest.mark.parametrize(("f", "qubits"), [(8, 3), (14, 1), (16, 3), (16, 5)])
+@pytest.mark.parametrize("length", [0.5, 1, 1.3])
+def test_sweeps_of_density_matrices_give_the_golden_bits(length, f, qubits):
+    rng = np.random.default_rng(f)
+    links = draw_links(rng, 50, 3, lambda count: draw_units(rng, f, count, 4))
+    states = unpack_qubits((draw_units(rng, f - 1, 50, qubits, 3) * length).astype(int), f)
+    couplings = draw_units(rng, f, 4, 2)
+    saturations = compare(CoreConfig(f=f), lambda d: d.run_sweeps(states, links, couplings))
+    assert saturations or length <= 1
+
+
 @pytest.mark.parametrize("f", [8, 14, 16])
 def test_sweeps_of_unit_axes_give_the_golden_bits(f):
     rng = np.random.default_rng(f)
@@ -176,6 +187,8 @@ def test_align_gives_the_golden_bits(f):
 def test_empty_batches_give_empty_results():
     none, axes = np.zeros((0, 4), dtype=np.int64), np.ones((2, 3, 3), dtype=np.int64)
     links = ColouredLinks(none[:, :2], none, none[:, 0])
+    states = unpack_qubits(axes, 16)
+    compare("default", lambda device: device.run_sweeps(states, links, axes[0, :, :2]))
     compare("default", lambda device: device.run_compose(none, none))
     compare("default", lambda device: device.run_align(none[:, :3], none[:, :3], none[:, 0], [0]))
     compare("default", lambda device: device.run_pauli_sweeps(axes, links, axes[0, :, :2]))

@@ -5,6 +5,7 @@ import pytest
 from scipy.spatial.transform import Rotation
 from tmesh import InvalidInput, bloch, density, open_device
 from tmesh.golden import fixed, sweeps
+from tmesh.tuned.sweeps import run_sweeps
 
 
 def quantise(numbers: np.ndarray, f: int) -> np.ndarray:
@@ -29,7 +30,7 @@ def test_a_compiled_step_has_the_bits_and_flags_of_evolve(length: float, f: int)
     couplings = quantise(np.array([[0.8, 0.6]]), f)
     u = sweeps.build_operators(sweeps.build_exchanges(links.rotations, f), *couplings[0], f)
     expected = fixed.evolve(u, states[0::2], states[1::2], f)
-    evolved, saturations = sweeps.run_sweeps(states[:, None], links, couplings, f)
+    evolved, saturations = run_sweeps(states[:, None], links, couplings, f)
     assert np.array_equal(evolved.reshape(expected.states.shape), expected.states)
     assert saturations == np.count_nonzero(expected.saturated)
 
