@@ -61,9 +61,8 @@ def _measure_unchecked(answer: Answer, result: SectionResult) -> float | None:
 
     Returns None if there is no evidence to estimate from.
     """
-    kind, truth, stated = answer.question.kind, answer.truth, answer.stated
-    if answer.reports:
-        stated = {agent: stated[agent] for agent in stated if answer.reports.get(agent)}
+    kind, truth = answer.question.kind, answer.truth
+    stated = answer.witnessed if answer.reports else answer.stated
     if not stated:
         return None
     if kind == "map":

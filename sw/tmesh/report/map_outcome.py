@@ -6,6 +6,7 @@ from collections.abc import Mapping
 import numpy as np
 from scipy.spatial.transform import RigidTransform
 
+from tmesh.fusion import Map
 from tmesh.fusion.maps.sightings import Key
 from tmesh.numeric import FloatArray
 from tmesh.report.plurals import format_count
@@ -18,12 +19,12 @@ Places = Mapping[Key, FloatArray]
 
 def align_map(result: SectionResult, answer: Answer) -> RigidTransform:
     """Return the motion that lays the certified map over the truth, or the identity without one."""
-    return _align(answer.value.positions, result, answer)
+    return _align(_list_places(answer.value), result, answer)
 
 
 def locate_map(result: SectionResult, answer: Answer) -> Places:
     """Return the positions in the certified map, laid over the truth if that is known."""
-    return _move({**answer.value.positions, **answer.value.landmarks}, align_map(result, answer))
+    return _move(_list_places(answer.value), align_map(result, answer))
 
 
 def locate_baseline(result: SectionResult, answer: Answer) -> Places:
@@ -55,7 +56,7 @@ def list_map_rows(result: SectionResult, answer: Answer) -> list[tuple[str, str,
             rows.append(("plain least squares", *_describe_errors(errors)))
     liars = int(result.byzantine[list(certified.suspects)].sum())
     verdicts = f"{liars:,} Byzantine and {len(certified.suspects) - liars:,} honest"
-    sightings = sum(len(seen.seen) for a, seen in answer.stated.items() if a in answer.reports)
+    sightings = sum(len(report.seen) for report in answer.witnessed.values())
     contested = "; the map is contested" if fused.contested else ""
     return [
         *rows,
@@ -66,6 +67,10 @@ def list_map_rows(result: SectionResult, answer: Answer) -> list[tuple[str, str,
             f"of {format_count(sightings, 'sighting')}{contested}",
         ),
     ]
+
+
+def _list_places(certified: Map) -> Places:
+    return dict([*certified.positions.items(), *certified.landmarks.items()])
 
 
 def _describe_errors(errors: FloatArray) -> tuple[str, str]:
@@ -81,8 +86,11 @@ def _select_compared(
 
 
 def _align(places: Places, result: SectionResult, answer: Answer) -> RigidTransform:
+    site: Site | None = answer.truth
+    if site is None:
+        return RigidTransform.identity()
     compared = _select_compared(places, result, answer)
-    return answer.truth.align(compared) if answer.truth and compared else RigidTransform.identity()
+    return site.align(compared if len(compared) > 2 else places)  # two points fix no rotation
 
 
 def _move(places: Places, motion: RigidTransform) -> Places:

@@ -18,6 +18,9 @@ from tmesh.swarm.site import PAD, get_point
 #: The first panel shows the views of at most this many agents.
 _MAX_VIEWS = 64
 
+#: The longest ray of a view, as a share of the distance between two views.
+_REACH = 0.62
+
 #: The margin around a map, as a share of its side.
 _MARGIN = 0.06
 
@@ -41,10 +44,10 @@ def _draw_views(result: SectionResult, answer: Answer, axes: Axes) -> None:
         author: np.array([index % columns, -(index // columns), 0])
         for index, author in enumerate(views)
     }
-    rays = [(cells[a], cells[a] + 0.62 * point / reach) for a in views for point in views[a]]
+    rays = [(cells[a], cells[a] + _REACH * point / reach) for a in views for point in views[a]]
     draw_lines(axes, rays, "sighting")
     _draw_places(axes, result, cells)
-    _frame_square(axes, np.array([[0, 0], [columns - 1, 1 - columns]]), margin=0.55)
+    _frame_square(axes, np.array([[0, 0], [columns - 1, 1 - columns]]), margin=_REACH)
     _label_panel(axes, "Local views", "each in its agent's own frame")
 
 
@@ -99,8 +102,7 @@ def _draw_estimate(
 
 
 def _list_true_places(answer: Answer) -> Places:
-    site = answer.truth
-    return {} if site is None else dict(zip(site.keys, site.targets.translation, strict=True))
+    return {} if answer.truth is None else answer.truth.places
 
 
 def _describe_error(places: Places, result: SectionResult, answer: Answer) -> str:

@@ -68,13 +68,13 @@ def fit_least_squares(reports: Mapping[int, Sightings], site: Site) -> dict[int 
 
 def _collect_terms(reports: Mapping[int, Sightings], site: Site) -> list[_Terms]:
     indices = {key: index for index, key in enumerate(site.keys)}
-    places, frame = site.targets.translation, len(indices)
+    frame = len(indices)
     rows = defaultdict[_Residual, list[Any]](list)
     for author, report in reports.items():
         sensor = report.sensor
         for key, sighting in report.seen.items():
             pair, point = (author, indices[key]), get_point(sighting)
-            distance = math.dist(places[author], places[indices[key]])
+            distance = math.dist(site.places[author], site.places[key])
             along, across = compute_noise(sensor, distance)
             rows[_miss_range].append((*pair, [np.linalg.norm(point)], [along]))
             rows[_miss_bearing].append((*pair, _normalise(point), [across / distance]))

@@ -84,6 +84,11 @@ class Answer:
         return {agent: entry for agent, entry in self.evidence.items() if entry is not None}
 
     @property
+    def witnessed(self) -> dict[int, Any]:
+        """The part of `stated` whose authors have a report in the certified section."""
+        return {agent: entry for agent, entry in self.stated.items() if self.reports.get(agent)}
+
+    @property
     def error(self) -> float | None:
         """The distance of the swarm's result from the truth, in `self.unit`.
 
@@ -101,8 +106,7 @@ class Answer:
         """
         if not isinstance(self.truth, Site) or len(self.reports) > MAX_BASELINE_REPORTS:
             return {}
-        reports = {author: seen for author, seen in self.stated.items() if author in self.reports}
-        return fit_least_squares(reports, self.truth)
+        return fit_least_squares(self.witnessed, self.truth)
 
     def __repr__(self) -> str:
         return f"Answer(kind={self.question.kind!r}, error={self.error}, right={self.right})"

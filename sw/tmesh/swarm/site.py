@@ -71,11 +71,18 @@ class Site:
         marks = RigidTransform.from_translation(np.reshape([*self.landmarks.values()], (-1, 3)))
         return RigidTransform.concatenate([self.poses, marks])
 
-    def align(self, positions: Mapping[int, FloatArray]) -> RigidTransform:
-        """Return the motion that best lays the `positions` of some agents onto the true ones."""
-        true, given = self.poses.translation[list(positions)], np.array([*positions.values()])
+    @cached_property
+    def places(self) -> dict[int | str, FloatArray]:
+        """The position of each of the `keys`."""
+        return dict(zip(self.keys, self.targets.translation, strict=True))
+
+    def align(self, positions: Mapping[Any, FloatArray]) -> RigidTransform:
+        """Return the motion that best lays the `positions` of some `keys` onto the true ones."""
+        true, given = np.array([(self.places[key], positions[key]) for key in positions]).swapaxes(
+            0, 1
+        )
         true_centre, given_centre = true.mean(axis=0), given.mean(axis=0)
-        # SciPy's align_vectors refuses agents that stand in one line.
+        # SciPy's align_vectors warns of points in one line.
         left, _, right = np.linalg.svd((true - true_centre).T @ (given - given_centre))
         left[:, 2] *= np.sign(np.linalg.det(left @ right))
         rotation = Rotation.from_matrix(left @ right)

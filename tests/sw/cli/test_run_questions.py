@@ -111,6 +111,14 @@ def test_a_map_leads_with_its_error_beside_least_squares(run_command: Command) -
     assert "→ pad" in page
 
 
+def test_a_map_of_two_agents_is_aligned_by_its_landmarks_too(run_command: Command) -> None:
+    swarm = 'agents = 2\ndevice = "model"\ntopology.kind = "complete"\n'
+    Path("pair.toml").write_text(swarm + 'question = {kind = "map", measures = ["orientations"]}')
+    outputs = "".join(run_command(f"run pair.toml --seed {seed}") for seed in range(5))
+    errors = [float(error) for error in re.findall(r"landing pad +([\d.]+)", outputs)]
+    assert max(errors) < 1
+
+
 def test_a_map_from_a_file_has_no_truth_but_a_picture(run_command: Command) -> None:
     places = {name: np.array([3 * n, n * n, n % 2]) for n, name in enumerate("abcdefg$")}
     rows = [
