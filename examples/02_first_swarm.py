@@ -1,19 +1,21 @@
-"""Sixteen agents decide, although two of them lie."""
+"""Sixteen drones on a lossy mesh certify one map, although three report a false world."""
 
 import tmesh
 
 scenario = tmesh.Scenario(
     agents=16,
-    majority=0.75,  # of the agents prefer outcome 0
+    device="model",
     channel="wifi",
-    topology={"kind": "complete"},
-    byzantine={"stubborn": 1, "equivocate": 1},
+    topology={"radius": 0.6},
+    question={"kind": "map", "sensor": "camera", "measures": ["up"]},
+    byzantine={"turn": 3},
 )
-with tmesh.open_device("model") as device:
-    result = tmesh.run(scenario, device, seed=1)
+result = tmesh.run(scenario, seed=0)
+[answer] = result.answers
 
-print(f"outcome {result.outcome}, held by {result.decided:.0%} of the honest agents")
-print(f"{result.seconds:.2f} simulated seconds, {len(result.certificates)} certificate")
-for liar in result.suspects:
-    print(f"agent {liar.agent} ({liar.kind}): {liar.proven_by} agents hold a proof")
+print(f"{len(answer.value.poses)} drones placed, {answer.error:.2f} m from the truth")
+print(f"suspects: {answer.value.suspects}, liars: {[liar.agent for liar in result.suspects]}")
+for drone in result.honest[:3]:
+    print(f"drone {drone} flies to {answer.value.seen_from(drone).landmarks['pad'].round(1)}")
+assert answer.right
 assert result.disagreements == 0
