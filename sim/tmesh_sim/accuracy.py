@@ -1,8 +1,9 @@
 """`tmesh measure accuracy`: the integer model's errors against float64, beside their bounds.
 
 The hardware gives the same bits as the model, so this is its accuracy too. All operands are exactly
-representable in the fixed-point format. The eigensolver's bounds are empirical, because a
-worst-case analysis of its dozens of rotations would be too loose to be useful.
+representable in the fixed-point format, except the rotation and angle of a Pauli step. The
+eigensolver's bounds are empirical, because a worst-case analysis of its dozens of rotations would
+be too loose to be useful.
 """
 
 import dataclasses
@@ -16,6 +17,7 @@ from tmesh.golden.reference import SYMMETRIC
 from tmesh.numeric import ComplexArray, FloatArray, IntArray, Q
 
 from tmesh_sim.convergence import eigenvalue_errors, vector_errors
+from tmesh_sim.geometry_accuracy import measure_align, measure_compose, measure_step
 from tmesh_sim.vectors import operators, spectra, states
 
 #: Cases computed at a time.
@@ -259,18 +261,29 @@ def cordic_rows(rng: np.random.Generator, n: int, f: int) -> Iterator[Row]:
     yield Row("CORDIC length", f, n, float(error), bounds.CORDIC_LENGTH)
 
 
+def geometry_rows(rng: np.random.Generator, n: int, f: int) -> Iterator[Row]:
+    """Measure the errors of the operations of arithmetic 3."""
+    q, sets = Q(2, f), max(1, n // SPECTRAL_SHARE)
+    yield Row("Pauli step", f, n, measure_step(rng, n, q), bounds.PAULI_STEP)
+    yield Row("COMPOSE", f, n, measure_compose(rng, n, q), bounds.COMPOSE)
+    values, rotation = measure_align(rng, sets, q)
+    yield Row("ALIGN, eigenvalues", f, sets, values, bounds.ALIGN_VALUE)
+    yield Row("ALIGN, rotation: radians·gap", f, sets, rotation, bounds.ALIGN_ROTATION)
+
+
 def measure(cases: int, seed: int, f: int) -> list[Row]:
     """Measure every operation on `cases` random operands in Q(2, f); return a row for each."""
     merged: dict[str, Row] = {}
     for start in range(0, cases, CHUNK):
         n = min(CHUNK, cases - start)
         # Each kind of work has separate random numbers.
-        streams = [np.random.default_rng((seed, start, k)) for k in range(5)]
+        streams = [np.random.default_rng((seed, start, k)) for k in range(6)]
         for row in (
             *round_rows(streams[4], n, f),
             *evolve_rows(streams[0], n, f),
             *other_rows(streams[1], n, f),
             *cordic_rows(streams[2], n, f),
+            *geometry_rows(streams[5], n, f),
             *spectral_rows(streams[3], max(1, n // SPECTRAL_SHARE), f),
         ):
             old = merged.get(row.work, dataclasses.replace(row, cases=0, measured=0.0, bound=0.0))

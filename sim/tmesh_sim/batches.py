@@ -41,13 +41,21 @@ ENGINES = {
     (3, 128): (420_277, (26_512, 662, 7_018, 2_133, 190, 154, 5_580)),
 }
 
-#: Blocks that take commands; the latency depends on the command.
-COMMANDED = ("core", "engine", "microcoded_engine", "sweep_unit", "spectra_port")
+#: Blocks whose latency depends on their input.
+COMMANDED = (
+    "core",
+    "engine",
+    "microcoded_engine",
+    "sweep_unit",
+    "spectra_port",
+    "align",
+    "geometry",
+)
 
 
 def transactions(name: str) -> int:
     """Return the number of transactions that the block `name` simulates in about a second."""
-    return 400 if name.endswith("engine") else 1000 if name in LARGE else 4000
+    return 400 if name.endswith(("engine", "geometry")) else 1000 if name in LARGE else 4000
 
 
 def verilated(dut: Any) -> VerilatedCore:

@@ -12,7 +12,7 @@ from typing import Any
 import numpy as np
 from amaranth.lib import data
 from tmesh.config import CoreConfig
-from tmesh.golden import fixed, jacobi, pauli, reference
+from tmesh.golden import align, fixed, jacobi, pauli, reference
 from tmesh.isa.opcodes import SPECTRAL, Opcode
 from tmesh.numeric import ComplexArray, FloatArray, IntArray, Q
 from tmesh_hw.blocks import (
@@ -29,6 +29,7 @@ from tmesh_hw.blocks import (
 from tmesh_hw.eigen.entropy import Entropy
 from tmesh_hw.eigen.solver import HermitianJacobi
 from tmesh_hw.engine import Engine
+from tmesh_hw.geometry import Align, Compose
 from tmesh_hw.matrix import (
     Core,
     EntrywiseMac,
@@ -43,7 +44,7 @@ from tmesh_hw.resident import PatientLane
 from tmesh_hw.rounds.auditor import MOST, Auditor
 from tmesh_hw.sweeps import SweepUnit
 
-from tmesh_sim import spectra_packets
+from tmesh_sim import geometry_packets, spectra_packets
 from tmesh_sim.bench_adapters import EchoedSpectra, WholeTraces
 from tmesh_sim.engine_packets import DIGEST, engine_config, sections
 from tmesh_sim.payload_rows import rows
@@ -97,6 +98,9 @@ def build(name: str, f: int, lanes: int) -> Any:
         "pauli_lane": lambda: PatientLane(f=f),
         "sweep_unit": lambda: SweepUnit(config=sweep_config(f)),
         "spectra_port": lambda: EchoedSpectra(f=f),
+        "align": lambda: Align(f=f),
+        "compose": lambda: Compose(f=f),
+        "geometry": lambda: Engine(config=geometry_packets.geometry_config(f), digest=DIGEST),
         "engine": lambda: Engine(config=engine_config(f, lanes), digest=DIGEST),
         "microcoded_engine": lambda: MicrocodedEngine(
             config=dataclasses.replace(engine_config(f, lanes), microcoded=True), digest=DIGEST
@@ -137,6 +141,9 @@ BLOCKS = {
     "pauli_lane": False,
     "sweep_unit": False,
     "spectra_port": False,
+    "align": False,
+    "compose": False,
+    "geometry": False,
     "engine": True,
     "microcoded_engine": False,
 }
@@ -678,6 +685,23 @@ def _pauli_lane(dut: PatientLane, rng: np.random.Generator, n: int) -> Vectors:
     return np.concatenate(sent), np.concatenate(expected)
 
 
+def _align(dut: Align, rng: np.random.Generator, n: int) -> Vectors:
+    q, sizes = Q(2, dut.f), np.resize([1, 2, 3, 3, 4, 6, 13], max(7, n // 20))
+    scenes = [geometry_packets.draw_pairs(rng, q, scene, sizes) for scene in range(4)]
+    a, b, marked = np.split(np.concatenate(scenes), [3, 6], axis=1)
+    weights, starts = np.maximum(marked, ~marked)[:, 0], np.cumsum([0, *np.tile(sizes, 4)])
+    reply = align.align(a, b, weights, starts, dut.f)
+    return rows(a, b, marked), rows(
+        reply.rotation, reply.values, reply.centroid_a, reply.centroid_b
+    )
+
+
+def _compose(dut: Compose, rng: np.random.Generator, n: int) -> Vectors:
+    units = geometry_packets.draw_vectors(rng, Q(2, dut.f), 0, n, 2, 4)
+    factors = np.where(rng.random((n, 2, 1)) < 0.5, units, integers(rng, (n, 2, 4), dut.f + 2))
+    return rows(factors), rows(*dut.model(factors[:, 0], factors[:, 1]))
+
+
 def _engine(dut: Engine | MicrocodedEngine, rng: np.random.Generator, n: int) -> Vectors:
     return sections(dut.config, rng, n)
 
@@ -705,6 +729,9 @@ _VECTORS: dict[str, Callable[[Any, np.random.Generator, int], Vectors]] = {
     "pauli_lane": _pauli_lane,
     "sweep_unit": lambda dut, rng, n: draw_rows(dut.config, rng, n),
     "spectra_port": spectra_packets.draw_rows,
+    "align": _align,
+    "compose": _compose,
+    "geometry": lambda dut, rng, n: geometry_packets.draw_rows(dut.config, rng, n),
     "engine": _engine,
     "microcoded_engine": _engine,
 }

@@ -9,6 +9,7 @@ BARS = {
     "evolve, unitary": 4,
     "evolve, any other: error·p": 4,
     "interfere": 4,
+    "Pauli step": 2,
     "purify, κ = 2": 6,
     "purify, κ = 4": 6,
     "purify, κ = 8": 6,

@@ -20,7 +20,7 @@ SOME = [case for case in BENCHES if case[1:] == (14, 1) and case[0] not in LARGE
 QUICK = ("kronecker",)
 
 #: The benches that `make check` adds.
-CHECKED = ("ip", "spectra_port", "sweep_unit")
+CHECKED = ("geometry", "ip", "spectra_port", "sweep_unit")
 
 
 @pytest.mark.long_cases(name=[name for name, *_ in SOME if name not in QUICK + CHECKED])

@@ -29,6 +29,7 @@ class RealDatapath(wiring.Component):
     cordic: the CORDIC unit to use.
     layout: the layout of a control word.
     depths: the number of words in each memory bank, by name.
+    fine: whether `entry` has all fraction bits of the CORDIC, instead of f.
 
     Members
     -------
@@ -37,13 +38,18 @@ class RealDatapath(wiring.Component):
     rotation: an offset for all memory addresses. The microcode is a loop, and one new matrix can
        enter in each pass. The caller increments the offset once per pass, so that the matrices do
        not overwrite each other.
-    entry: the real or imaginary part of an input matrix's element, in Q(2, f), to be stored
+    entry: the real or imaginary part of an input matrix's element, to be stored
     stored: the value that is being read out as a result
     saturated: high if `stored` is out of range, or depends on a value that was
     """
 
     def __init__(
-        self, *, cordic: Cordic, layout: data.StructLayout, depths: dict[str, int]
+        self,
+        *,
+        cordic: Cordic,
+        layout: data.StructLayout,
+        depths: dict[str, int],
+        fine: bool = False,
     ) -> None:
         self._cordic, self._format = cordic, cordic.format
         self._fields, self._depths = layout.members, depths
@@ -52,7 +58,7 @@ class RealDatapath(wiring.Component):
                 "tick": In(1),
                 "row": In(layout),
                 "rotation": In(range(max(depths.values()))),
-                "entry": In(signed(cordic.format.f + 2)),
+                "entry": In(signed(2 + (cordic.format.fraction if fine else cordic.format.f))),
                 "stored": Out(signed(cordic.format.width)),
                 "saturated": Out(1),
             }
@@ -120,10 +126,13 @@ class RealDatapath(wiring.Component):
     def _add_adder(self, m: Module, a: Value, b: Value) -> dict[str, Value]:
         saturated = self._is_saturated(a) | self._is_saturated(b)
         a, b = a[:-1].as_signed(), b[:-1].as_signed()
-        return {
-            name: self._register(m, Cat(Mux(self.row.halve, v[1:], v[:-1]), saturated), name)
-            for name, v in (("sum", a + b), ("difference", a - b))
-        }
+        results = {}
+        for name, total, is_chosen in (("sum", a + b, ~b[-1]), ("difference", a - b, b[-1])):
+            value = Mux(self.row.halve, total[1:], total[:-1])
+            if "route" in self._fields:
+                value = Mux(self.row.route, Mux(is_chosen, a.as_unsigned(), 0), value)
+            results[name] = self._register(m, Cat(value, saturated), name)
+        return results
 
     def _add_address(self, m: Module, field: str, words: int) -> Value:
         address = (self.row[field] + self.rotation)[: (words - 1).bit_length()]
@@ -156,7 +165,7 @@ class RealDatapath(wiring.Component):
                 m.d.comb += [read.addr.eq(address), read.en.eq(self.tick)]
                 words[bank] = Value.cast(read.data)
         if "input" in words:
-            scaled = words["input"].as_signed() << (fmt.fraction - fmt.f)
+            scaled = words["input"].as_signed() << (fmt.fraction + 2 - len(self.entry))
             words["input"] = Cat(scaled[: fmt.fraction + 2], scaled[-1].replicate(2))
         chosen = onehot_mux([self._get_flag(f"{port}_from_{s}") for s in words], [*words.values()])
         with m.If(self.tick):

@@ -1,13 +1,14 @@
 """An eigensolver whose microcode runs on one CORDIC unit.
 
 It makes a Hermitian matrix real before it diagonalises it, which saves CORDIC operations. The core
-uses this solver if `CoreConfig.arithmetic` is 2.
+uses this solver if `CoreConfig.arithmetic` is 2 or 3.
 
 This module has the solver's program counter, and its input and output registers. The arithmetic is
 in `real_datapath`.
 """
 
 import itertools
+from collections.abc import Sequence
 from typing import Any
 
 from amaranth import Array, C, Cat, Module, Mux, Signal, Value
@@ -21,6 +22,20 @@ from tmesh_hw.eigen.ports import solver_ports
 from tmesh_hw.eigen.program import Program, schedule_program, size_banks
 from tmesh_hw.eigen.real_datapath import RealDatapath
 from tmesh_hw.numbers import round_shift
+
+
+def build_microcode(
+    programs: Sequence[Program], depths: dict[str, int]
+) -> tuple[data.StructLayout, Memory]:
+    """Return the layout of a control word, and a ROM that holds all `programs` in order."""
+    rows = [row for program in programs for row in program.assemble_rows(depths)]
+    widths: dict[str, int] = {}
+    for field, value in sorted(itertools.chain(*(row.items() for row in rows))):
+        if value or field.endswith("offset"):
+            widths[field] = max(1, value.bit_length())
+    layout = data.StructLayout(widths)
+    init = [{field: value for field, value in row.items() if value} for row in rows]
+    return layout, Memory(shape=layout, depth=len(rows), init=init)
 
 
 class RealLane(wiring.Component):
@@ -67,14 +82,8 @@ class RealLane(wiring.Component):
     def elaborate(self, platform: Any) -> Module:
         m = Module()
         depths = size_banks(self._programs)
-        rows = [row for program in self._programs for row in program.assemble_rows(depths)]
-        widths: dict[str, int] = {}
-        for field, value in sorted(itertools.chain(*(row.items() for row in rows))):
-            if value or field.endswith("offset"):
-                widths[field] = max(1, value.bit_length())
-        layout = data.StructLayout(widths)
-        init = [{field: value for field, value in row.items() if value} for row in rows]
-        m.submodules.programs = memory = Memory(shape=layout, depth=len(rows), init=init)
+        layout, memory = build_microcode(self._programs, depths)
+        m.submodules.programs = memory
         m.submodules.datapath = datapath = RealDatapath(
             cordic=self._cordic, layout=layout, depths=depths
         )

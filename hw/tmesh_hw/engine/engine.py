@@ -10,7 +10,7 @@ from amaranth.lib.wiring import In, Out
 from tmesh.config import CoreConfig
 from tmesh.errors import InvalidInput
 from tmesh.isa import packets
-from tmesh.isa.commands import ROUNDS, SWEEPS, Command, Unit
+from tmesh.isa.commands import GEOMETRY, ROUNDS, SWEEPS, Command, Unit
 from tmesh.isa.identity import identity
 from tmesh.isa.opcodes import Opcode
 from tmesh.isa.packets import INTEGER, Counter, Status
@@ -19,10 +19,12 @@ from tmesh.isa.spectra import TRIANGLE
 from tmesh_hw.engine.body import BodyReader
 from tmesh_hw.engine.counters import Counters
 from tmesh_hw.engine.decoder import Decoder
+from tmesh_hw.engine.geometry_port import GeometryPort
 from tmesh_hw.engine.matrix_port import MatrixPort
 from tmesh_hw.engine.operators import Operators
 from tmesh_hw.engine.packet_io import BundleReader, ReplyWriter
 from tmesh_hw.engine.spectra_port import SpectraPort
+from tmesh_hw.geometry import PauliSweeps
 from tmesh_hw.layouts import word_layout
 from tmesh_hw.numbers import onehot_mux
 from tmesh_hw.resident import Resident
@@ -68,6 +70,7 @@ class Parts:
     matrices: MatrixPort | None
     sweeps: SweepUnit | None
     spectra: SpectraPort | None
+    geometry: GeometryPort | None
     status: Any = dataclasses.field(default_factory=lambda: Signal(Status, name="status"))
     ended: Any = dataclasses.field(default_factory=lambda: Signal(name="ended"))
     streams: Any = dataclasses.field(default_factory=lambda: Signal(name="streams"))
@@ -93,6 +96,9 @@ class Engine(wiring.Component):
     SPECTRA command, which finds the eigenvalues of many matrices, has exclusive use of the
     eigensolver in `MatrixPort`.
 
+    In arithmetic 3, `GeometryPort` replaces the unit for SWEEP. It receives one packet while it
+    executes the one before, and other commands wait until it is idle.
+
     Parameters
     ----------
     config: the core configuration.
@@ -115,17 +121,21 @@ class Engine(wiring.Component):
         """The clock cycles that the engine needs for each gossip update, at full throughput.
 
         If the engine has gossip lanes, an update is one new state computed by a GOSSIP command.
-        Otherwise it is the processing of one mesh link by a SWEEP command.
+        Otherwise it is the processing of one mesh link by a sweep.
         """
         lanes = self.config.gossip_lanes
-        return 1 / lanes if lanes else SweepUnit.interval
+        if lanes:
+            return 1 / lanes
+        return (PauliSweeps if Unit.GEOMETRY.available(self.config) else SweepUnit).interval
 
     def elaborate(self, platform: Any) -> Module:
         m = Module()
         parts = self._add_parts(m, platform)
         header, words = parts.decoder.o.payload, parts.decoder.body
         wiring.connect(m, wiring.flipped(self.i), parts.decoder.i)
-        wiring.connect(m, (parts.spectra or parts.replies).o, wiring.flipped(self.o))
+        wiring.connect(
+            m, (parts.geometry or parts.spectra or parts.replies).o, wiring.flipped(self.o)
+        )
         m.d.comb += [
             parts.body.i.valid.eq(words.valid),
             parts.body.i.payload.eq(words.payload),
@@ -146,6 +156,8 @@ class Engine(wiring.Component):
             self._connect_sweeps(m, parts, parts.sweeps)
         if parts.spectra and parts.matrices:
             self._connect_spectra(m, parts, parts.spectra, parts.matrices)
+        if parts.geometry:
+            self._connect_geometry(m, parts, parts.geometry)
         return m
 
     def _add_parts(self, m: Module, platform: Any) -> Parts:
@@ -169,8 +181,9 @@ class Engine(wiring.Component):
             replies=ReplyWriter(link=config.link, results=config.f + 2 if config.lanes else 0),
             rounds=Rounds(config=config) if config.rounds else None,
             matrices=MatrixPort(config=config) if config.lanes else None,
-            sweeps=SweepUnit(config=config) if config.links else None,
+            sweeps=SweepUnit(config=config) if Unit.SWEEPS.available(config) else None,
             spectra=SpectraPort(config=config) if Unit.SPECTRA.available(config) else None,
+            geometry=GeometryPort(config=config) if Unit.GEOMETRY.available(config) else None,
         )
         for name, part in vars(parts).items():
             if isinstance(part, StateParts):
@@ -250,7 +263,11 @@ class Engine(wiring.Component):
         for the previous reply.
         """
         header, words, reply = parts.decoder.o, parts.decoder.body, parts.replies.i
-        units = {Unit.ROUNDS: parts.rounds, Unit.MATRICES: parts.matrices}
+        units = {
+            Unit.ROUNDS: parts.rounds,
+            Unit.MATRICES: parts.matrices,
+            Unit.GEOMETRY: parts.geometry,
+        }
         idle = {unit: part.idle for unit, part in units.items() if part}
         may_start, alone = Const(1), Const(1)
         for unit, is_idle in idle.items():
@@ -275,6 +292,8 @@ class Engine(wiring.Component):
                 self._await_sweeps(m, parts, parts.sweeps)
             if parts.spectra:
                 self._await_spectra(m, parts, parts.spectra)
+            if parts.geometry:
+                self._await_records(m, parts, parts.geometry)
             if parts.rounds:
                 with m.State("ROUND"):
                     m.d.comb += [
@@ -317,6 +336,10 @@ class Engine(wiring.Component):
             with m.Elif(command[Command.SPECTRA.name]):
                 m.d.comb += parts.spectra.start.valid.eq(1)
                 m.next = "SPECTRA"
+        if parts.geometry:
+            with m.Elif(_is_for(command, Unit.GEOMETRY)):
+                m.d.comb += parts.geometry.start.valid.eq(1)
+                m.next = "RECORDS"
         with m.Elif(header.payload.ended):
             if states:
                 m.d.sync += parts.reads.eq(command[Command.READ_STATE.name])
@@ -390,6 +413,14 @@ class Engine(wiring.Component):
                 m.d.sync += parts.status.eq(
                     Mux(verdict.payload.whole, Status.OK, Status.BAD_LENGTH)
                 )
+                m.next = "REPLY"
+
+    def _await_records(self, m: Module, parts: Parts, geometry: GeometryPort) -> None:
+        """Add the control FSM's state in which `geometry` reads a packet and checks its records."""
+        with m.State("RECORDS"):
+            m.d.comb += parts.decoder.body.ready.eq(geometry.i.ready)
+            with m.If(geometry.verdict.valid):
+                m.d.sync += parts.status.eq(geometry.verdict.payload)
                 m.next = "REPLY"
 
     def _execute(self, m: Module, parts: Parts) -> None:
@@ -567,6 +598,18 @@ class Engine(wiring.Component):
             for number, (row, column, part) in enumerate(TRIANGLE):
                 entry = command.x[row][column]["im" if part else "re"]
                 m.d.comb += entry.eq(spectra.o_matrices.payload[number])
+
+    def _connect_geometry(self, m: Module, parts: Parts, geometry: GeometryPort) -> None:
+        """Give the unit `geometry` its packets, and pass all of the engine's replies through it."""
+        header, words, replies = parts.decoder.o.payload, parts.decoder.body, parts.replies
+        wiring.connect(m, (parts.spectra or replies).o, geometry.i_replies)
+        m.d.comb += [
+            *(geometry.start.payload.kind[c.name].eq(header.command[c.name]) for c in GEOMETRY),
+            geometry.start.payload.last.eq(header.argument),
+            geometry.i.valid.eq(words.valid),
+            geometry.i.payload.eq(words.payload),
+            geometry.queued.eq(replies.i.valid & replies.i.ready),
+        ]
 
 
 def _is_for(command: data.View, unit: Unit) -> Value:

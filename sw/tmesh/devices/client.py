@@ -10,6 +10,7 @@ import numpy.typing as npt
 
 from tmesh.config import ARITHMETICS, CoreConfig
 from tmesh.devices import schedule
+from tmesh.devices.geometry import GeometryClient
 from tmesh.devices.requests import Replies, Request, Words
 from tmesh.devices.spectra import SpectraClient
 from tmesh.devices.sweeps import SweepClient
@@ -53,7 +54,9 @@ class EngineClient:
         self.flagged = 0
         #: The sweep unit, if `identify` found one. Bitstreams of one configuration differ in that.
         self.sweep_unit: SweepClient | None = None
-        #: The command SPECTRA, which comes with a sweep unit.
+        #: The geometry unit, which replaces the sweep unit in arithmetic 3.
+        self.geometry: GeometryClient | None = None
+        #: The command SPECTRA, which comes with either unit.
         self.spectra: SpectraClient | None = None
 
     def identify(self, digest: int | None = None, *, any_arithmetic: bool = False) -> int:
@@ -80,8 +83,11 @@ class EngineClient:
         if digest is not None and built != digest:
             raise EngineError(f"the engine is build {built:032x}, not {digest:032x}")
         agents, links = np.ravel(stated)[len(FIELDS) :].tolist()
-        f = self.config.f
-        self.sweep_unit = SweepClient(self.send_requests, f, agents, links) if links > 0 else None
+        self.sweep_unit = self.geometry = None
+        if links > 0 and self.config.arithmetic >= 3:
+            self.geometry = GeometryClient(self.send_requests, self.config, agents, links)
+        elif links > 0:
+            self.sweep_unit = SweepClient(self.send_requests, self.config.f, agents, links)
         has_spectra = links > 0 and self.config.cordics > 0
         self.spectra = SpectraClient(self.send_requests, self.config) if has_spectra else None
         return built

@@ -80,6 +80,16 @@ class CoreDevice(Device):
         self.saturations += int(np.count_nonzero(reply.saturated))
         return reply
 
+    def _solve_horn(
+        self, a: FloatArray, b: FloatArray, weights: FloatArray
+    ) -> tuple[FloatArray, FloatArray]:
+        q, (sets, points) = self._q, weights.shape
+        # Rounding the running sum keeps the total at exactly 1.
+        shares = np.diff(q.quantise(np.cumsum(weights, axis=1)), prepend=0).reshape(-1)
+        first, second = (q.quantise(each).reshape(-1, 3) for each in (a, b))
+        reply = self.run_align(first, second, shares, points * np.arange(sets + 1))
+        return q.value(reply.rotation), q.value(reply.values)
+
     # A device overrides these three with faster code or with gateware. Their operands are checked,
     # and are contiguous int64 arrays.
 

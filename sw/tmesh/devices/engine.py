@@ -9,9 +9,11 @@ import numpy.typing as npt
 from tmesh.config import CoreConfig
 from tmesh.devices.client import ABSENT, EngineClient
 from tmesh.devices.core import CoreDevice
+from tmesh.devices.geometry import GeometryClient
 from tmesh.devices.interface import KAPPAS, Observation
 from tmesh.devices.spectra import SpectraClient
 from tmesh.golden import fixed
+from tmesh.golden.align import AlignReply
 from tmesh.golden.spectra import Records
 from tmesh.golden.sweeps import ColouredLinks
 from tmesh.isa.opcodes import Opcode
@@ -81,6 +83,28 @@ class EngineDevice(CoreDevice):
         unit = self._client.sweep_unit if self.config.has_engine else None  # or a bare core
         swept = unit.run_sweeps(states, links, couplings) if unit else None
         return super()._run_sweeps(states, links, couplings) if swept is None else swept
+
+    def _get_geometry(self) -> GeometryClient | None:
+        return self._client.geometry if self.config.has_engine else None  # or a bare core
+
+    def _run_pauli_sweeps(
+        self, axes: IntArray, links: ColouredLinks, couplings: IntArray
+    ) -> tuple[IntArray, int]:
+        unit = self._get_geometry()
+        swept = unit.run_sweeps(axes, links, couplings) if unit else None
+        return super()._run_pauli_sweeps(axes, links, couplings) if swept is None else (swept, 0)
+
+    def _run_compose(self, a: IntArray, b: IntArray) -> tuple[IntArray, BoolArray]:
+        if len(a) and (unit := self._get_geometry()):
+            return unit.run_compose(a, b)
+        return super()._run_compose(a, b)
+
+    def _run_align(
+        self, a: IntArray, b: IntArray, weights: IntArray, starts: IntArray
+    ) -> AlignReply:
+        if len(a) and (unit := self._get_geometry()):
+            return unit.run_align(a, b, weights, starts)
+        return super()._run_align(a, b, weights, starts)
 
     def _load(self, r: FloatArray) -> None:
         self._write(np.arange(len(r)), r)

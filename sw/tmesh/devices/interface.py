@@ -9,7 +9,8 @@ import numpy.typing as npt
 
 from tmesh import checks
 from tmesh.config import CoreConfig, core_config
-from tmesh.devices import norms, operands, results
+from tmesh.devices import norms, operands, registration, results
+from tmesh.devices.registration import Registration
 from tmesh.errors import InvalidInput, NotSupported
 from tmesh.golden import fixed, pauli
 from tmesh.golden.align import AlignReply
@@ -218,6 +219,26 @@ class Device(abc.ABC):
             state = state * np.eye(state.shape[-1])
         (flat,), lead = _broadcast(state)
         return self._entropy(flat).reshape(lead)
+
+    def align_points(
+        self, a: npt.ArrayLike, b: npt.ArrayLike, weights: npt.ArrayLike | None = None
+    ) -> Registration:
+        """Find the rigid motions that take the points `b` closest to the points `a` (Horn 1987).
+
+        `a` and `b` are (..., points, 3) in any one unit, with 1 to 1,024 points in each set. The
+        motions minimise the sum of squared distances, each times its entry of `weights`
+        (..., points). A weight of 0 leaves a pair out, so sets of different sizes can be padded.
+
+        The host centres and scales each set, and the command ALIGN finds its rotation. An exact
+        device without that command computes the same bits on the host.
+        """
+        return registration.register(a, b, weights, self._solve_horn)
+
+    def _solve_horn(
+        self, a: FloatArray, b: FloatArray, weights: FloatArray
+    ) -> tuple[FloatArray, FloatArray]:
+        """Find the rotations of centred and scaled sets; see `registration.Solver`."""
+        return registration.solve_float(a, b, weights)
 
     def has_command(self, opcode: Opcode) -> bool:
         """Tell whether `run_command` can run `opcode`. The float64 device runs no commands."""

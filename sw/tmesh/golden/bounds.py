@@ -83,6 +83,25 @@ RESIDUAL = {2: 6.0, 4: 9.0, 8: 16.0}
 #: The largest entry of V†V − I for rounded eigenvectors V, by matrix size.
 ORTHOGONALITY = {2: 3.0, 4: 4.0, 8: 7.0}
 
+# The Pauli step, for unit axes, against the exact rotation and angle before they were rounded. In
+# LSB of an axis, R errs by 2 from the quaternion and 1.5 from its own rounding, and rounding a
+# vector adds 0.87. So b̃ errs by 4.37, which d inherits at most once. The weights add 2·1.5 and
+# 0.86 to d, the cross product 0.22, and its rounding 0.87. Rᵀ d adds 3.5·|d| ≤ 7, and 0.87.
+
+#: The error of a density matrix after a Pauli step. Its entries hold a quarter of an axis.
+PAULI_STEP = (4.37 + 3 + 0.86 + 0.22 + 0.87 + 7 + 0.87) / 4
+
+#: The error of a product of quaternions, which is rounded once.
+COMPOSE = 0.5
+
+#: The norm of the error of Horn's matrix, for points in the unit ball. Each rounded centroid adds
+#: √3/2, and the rounded covariance less than 0.05.
+HORN = 3**0.5 + 0.05
+
+#: The errors of ALIGN: of an eigenvalue; and of the rotation in radians, times the spectrum's gap.
+#: The eigenvector turns by at most its residual over the gap, and the rotation by twice as much.
+ALIGN_VALUE, ALIGN_ROTATION = HORN + EIGENVALUE[4], 2 * (HORN + RESIDUAL[4])
+
 
 def entropy(f: int) -> float:
     """Return the error bound, in nats, of the entropy that the core computes for a 4×4 matrix.

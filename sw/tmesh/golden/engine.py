@@ -10,10 +10,11 @@ import numpy.typing as npt
 from tmesh.config import CoreConfig
 from tmesh.errors import InvalidInput
 from tmesh.golden import fixed, fractions, pauli
+from tmesh.golden.geometry_unit import GeometryModel
 from tmesh.golden.spectra import pack_records, solve_triangles, unpack_records
 from tmesh.golden.sweep_unit import SweepUnitModel
 from tmesh.isa import packets, spectra
-from tmesh.isa.commands import SWEEPS, Argument, Command
+from tmesh.isa.commands import GEOMETRY, SWEEPS, Argument, Command
 from tmesh.isa.identity import identity
 from tmesh.isa.opcodes import Opcode
 from tmesh.isa.packets import Counter, Status
@@ -42,6 +43,7 @@ class EngineModel:
         shape = (config.operators, packets.OPERATOR_ROWS, packets.ROW_LENGTH)
         self.operators = np.zeros(shape, dtype=np.int64)
         self.sweep_unit = SweepUnitModel(config)
+        self.geometry = GeometryModel(config)
         self.counters = dict.fromkeys(Counter, 0)
         self._saturated, self._results = False, np.zeros(0, dtype=np.int64)
 
@@ -98,6 +100,8 @@ class EngineModel:
             return self._audit(packets.fields(packets.ROUND, argument), body, reply)
         if command == Command.SPECTRA:
             return self._solve_spectra(argument + 1, body)
+        if command in GEOMETRY:
+            return self._run_records(command, argument + 1, body)
         if spec.stream:
             return self._round(command, place, body, reply)
         if body.size != spec.integers:
@@ -151,6 +155,17 @@ class EngineModel:
         self._results = pack_records(results, config).reshape(-1).astype(np.int64)
         self._saturated = bool(results[:, -1].any())
         return Status.OK
+
+    def _run_records(self, command: Command, count: int, body: Words) -> Status:
+        """Execute a command of the geometry unit on the `count` records in `body`."""
+        config, numbers = self.config, command.spec.record_numbers
+        if body.size != count * spectra.count_integers(numbers, config):
+            return Status.BAD_LENGTH
+        records = unpack_records(body.reshape(count, -1), numbers, config)
+        status, results = self.geometry.execute(command, records)
+        if len(results):
+            self._results = pack_records(results, config).reshape(-1).astype(np.int64)
+        return status
 
     def _gossip(self, number: int, body: Words, reply: npt.NDArray[np.void]) -> Status:
         lanes, link = self.config.gossip_lanes, self.config.link

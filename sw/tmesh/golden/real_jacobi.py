@@ -1,6 +1,6 @@
 """An eigensolver that first makes a Hermitian matrix real, and then diagonalises it.
 
-The core uses it if `CoreConfig.arithmetic` is 2 or 3. Phase shifts and real plane rotations reduce a
+The core uses it from `CoreConfig.arithmetic` 2 on. Phase shifts and real plane rotations reduce a
 Hermitian 4×4 matrix to a real tridiagonal one (Givens 1954). That takes 20 CORDIC operations, but
 each Jacobi step then takes only 4, against 11 for a complex matrix. The eigenvectors of the real
 matrix are finally converted to those of the original one, in 48 operations.

@@ -36,6 +36,7 @@ class Argument(enum.Enum):
     LINK = "link"
     SWEEP = "sweep"
     LAST_MATRIX = "matrices − 1"
+    LAST_RECORD = "records − 1"
 
     @property
     def selects(self) -> bool:
@@ -65,6 +66,7 @@ class Argument(enum.Enum):
             Argument.LINK: config.links,
             Argument.SWEEP: packets.COUPLINGS,
             Argument.LAST_MATRIX: spectra.BATCH,
+            Argument.LAST_RECORD: spectra.BATCH,
         }[self]
 
     def exists(self, argument: Any, config: CoreConfig) -> Any:
@@ -97,13 +99,14 @@ class Stream(enum.Enum):
     ROUND = "round, addresses"
     OPINIONS = "own z, cited z, claimed z"
     TRIANGLES = "packed upper triangles"
+    RECORDS = "records"
 
 
 class Unit(enum.Enum):
     """The hardware units of an engine; each command is executed by one of them.
 
-    The units `ROUNDS` and `MATRICES` are pipelined, so consecutive commands for the same one
-    overlap. Any other command waits until earlier commands have finished.
+    The units `ROUNDS`, `MATRICES` and `GEOMETRY` are pipelined, so consecutive commands for the
+    same one overlap. Any other command waits until earlier commands have finished.
     """
 
     CONTROL = enum.auto()
@@ -112,6 +115,7 @@ class Unit(enum.Enum):
     STATES = enum.auto()
     SWEEPS = enum.auto()
     SPECTRA = enum.auto()
+    GEOMETRY = enum.auto()
 
     def available(self, config: CoreConfig) -> bool:
         """Tell whether an engine of this configuration has the unit."""
@@ -120,8 +124,9 @@ class Unit(enum.Enum):
             Unit.ROUNDS: config.rounds,
             Unit.MATRICES: config.lanes,
             Unit.STATES: config.gossip_lanes,
-            Unit.SWEEPS: config.links,
+            Unit.SWEEPS: config.links * (config.arithmetic < 3),
             Unit.SPECTRA: config.links * config.cordics,
+            Unit.GEOMETRY: config.links * (config.arithmetic >= 3),
         }
         return sizes[self] > 0
 
@@ -159,6 +164,8 @@ class CommandSpec:
     stream: the content of a variable-length body, if the command has one.
     reply: the NumPy dtype of the reply.
     unit: the hardware unit that executes it. An engine without that unit answers UNKNOWN_COMMAND.
+    record, result: the numbers of each record in the body, and of each that follows the reply.
+       They are packed as `tmesh.isa.spectra` describes.
     """
 
     code: int
@@ -168,6 +175,8 @@ class CommandSpec:
     stream: Stream | None = None
     reply: Layout = PLAIN_REPLY
     unit: Unit = Unit.CONTROL
+    record: Layout = NO_BODY
+    result: Layout = NO_BODY
 
     @property
     def integers(self) -> int:
@@ -178,6 +187,34 @@ class CommandSpec:
     def has_body(self) -> bool:
         """Whether the command's packet has any data after its header."""
         return self.integers > 0 or self.stream is not None
+
+    @property
+    def record_numbers(self) -> int:
+        """How many numbers a record of the body has."""
+        return self.record.itemsize // 4
+
+    @property
+    def result_numbers(self) -> int:
+        """How many numbers a record behind the reply has."""
+        return self.result.itemsize // 4
+
+    def list_limits(self, config: CoreConfig) -> list[int]:
+        """List the exclusive limits of the unsigned addresses with which a record starts."""
+        limits = {"link": [config.links], "agent": [config.agents], "agents": [config.agents] * 2}
+        return [limit for name in self.record.names or () for limit in limits.get(name, [])]
+
+
+def _batched(code: int, effect: str, record: Layout, result: Layout = NO_BODY) -> CommandSpec:
+    """Define a command of the geometry unit, whose body is a batch of records."""
+    return CommandSpec(
+        code,
+        effect,
+        Argument.LAST_RECORD,
+        stream=Stream.RECORDS,
+        unit=Unit.GEOMETRY,
+        record=record,
+        result=result,
+    )
 
 
 #: Shapes of a number, a Bloch vector, and a complex 4×4 matrix with its parts in the last axis.
@@ -327,6 +364,27 @@ class Command(enum.IntEnum):
         reply=_reply("skipped"),
         unit=Unit.SWEEPS,
     )
+    ALIGN = _batched(
+        0x50,
+        "register sets of pairs; a set's last pair has its weight complemented",
+        _body(a=_VECTOR, b=_VECTOR, weight=_NUMBER),
+        _body(rotation=(4,), values=(4,), centroid_a=_VECTOR, centroid_b=_VECTOR),
+    )
+    COMPOSE = _batched(
+        0x51,
+        "multiply quaternions",
+        _body(a=(4,), b=(4,)),
+        _body(product=(4,), saturated=_NUMBER),
+    )
+    READ_AXES = _batched(0x52, "read axes", _body(agent=_NUMBER), _body(axes=(3, 3)))
+    WRITE_AXES = _batched(0x53, "write axes", _body(agent=_NUMBER, axes=(3, 3)))
+    WRITE_LINKS = _batched(0x54, "write links", _body(link=_NUMBER, agents=(2,), rotation=(4,)))
+    PAULI_SWEEP = _batched(
+        0x55,
+        "for each record, sweep from link 0 to its link",
+        _body(link=_NUMBER, coupling=(2,)),
+        _body(skipped=_NUMBER),
+    )
 
     @classmethod
     def of(cls, config: CoreConfig) -> "list[Command]":
@@ -339,3 +397,6 @@ ROUNDS = tuple(command for command in Command if command.spec.unit == Unit.ROUND
 
 #: The commands of `Unit.SWEEPS`.
 SWEEPS = tuple(command for command in Command if command.spec.unit == Unit.SWEEPS)
+
+#: The commands of `Unit.GEOMETRY`.
+GEOMETRY = tuple(command for command in Command if command.spec.unit == Unit.GEOMETRY)

@@ -58,7 +58,7 @@ AXES = 3
 #: The number of couplings (cos η, sin η) that the sweep unit stores, one for each sweep.
 COUPLINGS = 256
 
-#: The most pairs of points in one set of ALIGN.
+#: The most pairs of points in one set of ALIGN, which must fit a packet.
 MAX_PAIRS = 1024
 
 #: A weight below 2^-WEIGHT_BITS is too small to divide by: the reply is VANISHED.
@@ -83,7 +83,7 @@ class Status(Described):
         4,
         "no such agent, operator, row, counter, operation, qubit, link, sweep or matrix",
     )
-    BAD_VALUE = 5, "a number beyond the format, or a round of the wrong size"
+    BAD_VALUE = 5, "a number beyond the format, a round of the wrong size, or weights not of sum 1"
     VANISHED = 6, "the weight is below 2⁻⁸"
 
 

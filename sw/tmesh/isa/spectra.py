@@ -3,12 +3,14 @@
 Each matrix and each result is a *record*. A record starts at a word boundary, and holds signed
 numbers of f + 2 bits without gaps, from the lowest bit up. The rest of its last word is padding.
 The engine ignores a matrix's padding, and sets a result's padding to zero.
+
+The commands of the geometry unit pack their records in the same way.
 """
 
 from tmesh.config import CoreConfig
 from tmesh.isa.packets import INTEGER
 
-#: The most matrices of a packet. The engine keeps their results until it has checked the length.
+#: The most records of a packet. The engine keeps them, or their results, until it has checked all.
 BATCH = 1024
 
 #: The numbers of a matrix: row, column and part (1 is imaginary) of the upper triangle, by rows.

@@ -57,11 +57,15 @@ def of_frames() -> Iterator[str]:
 
 
 def _describe_body(spec: CommandSpec) -> str:
+    if spec.record.names:
+        return f"records of {_join_names(spec.record.names, spec.record)}"
     return spec.stream.value if spec.stream else _join_names(spec.body.names or (), spec.body)
 
 
 def _describe_reply(spec: CommandSpec) -> str:
     """List the fields of a command's reply, without the fields that all replies share."""
+    if spec.result.names:
+        return f"records of {_join_names(spec.result.names, spec.result)}"
     common = {*(packets.REPLY.names or ()), "unused"}
     return _join_names([name for name in spec.reply.names or () if name not in common], spec.reply)
 

@@ -23,7 +23,10 @@ CASES = [
 
 @pytest.mark.slow_cases(
     f=[16],
-    name=["core", "engine", "gossip", "jacobi_4", "microcoded_engine", "real_jacobi", "sweep_unit"],
+    name=[
+        *("align", "core", "engine", "geometry", "gossip", "jacobi_4", "microcoded_engine"),
+        *("real_jacobi", "sweep_unit"),
+    ],
 )
 @pytest.mark.long_cases(lanes=[16])
 @pytest.mark.parametrize(("name", "f", "lanes"), CASES)

@@ -1,0 +1,120 @@
+"""The reader for packets whose body is a batch of packed records."""
+
+from typing import Any
+
+from amaranth import Cat, Module, Mux, Signal, Value
+from amaranth.lib import data, stream, wiring
+from amaranth.lib.wiring import In, Out
+from tmesh.config import CoreConfig
+from tmesh.isa.commands import GEOMETRY
+from tmesh.isa.packets import Status
+from tmesh.isa.spectra import BATCH, count_words
+
+from tmesh_hw.geometry.formats import kind_layout, numbers
+from tmesh_hw.layouts import word_layout
+from tmesh_hw.numbers import onehot_mux
+from tmesh_hw.sweeps.formats import pulses
+
+#: The announcement of a packet: its command, one-hot, and the number of its records minus one.
+ORDER = data.StructLayout({"kind": kind_layout(GEOMETRY), "last": range(BATCH)})
+
+
+class RecordReader(wiring.Component):
+    """Assembles the records of a packet of `tmesh.isa.commands.GEOMETRY`, and checks them.
+
+    It takes a word in each cycle, and reads the packet to its end, whatever its length.
+
+    Members
+    -------
+    start: announces a packet, see `ORDER`; only after the previous one is `done`
+    i: stream of the words of the packet's body
+    o: stream of records, at most as many as were announced; unused numbers are undefined
+    done: high once the packet has ended and all its records are taken, until the next `start`
+    order, status, results: the announcement; and, once `done`, the packet's status and the number
+       of result records that it asks for
+    """
+
+    def __init__(self, *, config: CoreConfig) -> None:
+        self.config = config
+        longest = max(command.spec.record_numbers for command in GEOMETRY)
+        super().__init__(
+            {
+                "start": In(pulses(ORDER)),
+                "i": In(stream.Signature(word_layout(config.link))),
+                "o": Out(stream.Signature(numbers(config.f, longest))),
+                "done": Out(1),
+                "order": Out(ORDER),
+                "status": Out(Status),
+                "results": Out(range(BATCH + 1)),
+            }
+        )
+
+    def elaborate(self, platform: Any) -> Module:
+        m, link, word = Module(), self.config.link, self.i.payload
+        words = [count_words(command.spec.record_numbers, self.config) for command in GEOMETRY]
+        record = Signal(max(words) * link, reset_less=True)
+        # One-hot: the word of the record that comes next, and the word that completes it.
+        turn, final = Signal(max(words)), Signal(max(words))
+        reading, whole, remaining = Signal(), Signal(), Signal.like(self.order.last)
+        m.d.comb += [
+            self.i.ready.eq(reading & (~self.o.valid | self.o.ready)),
+            self.o.payload.eq(record),
+            self.done.eq(~reading & ~self.o.valid),
+        ]
+        with m.If(self.o.ready):
+            m.d.sync += self.o.valid.eq(0)
+        with m.If(self.i.valid & self.i.ready):
+            m.d.sync += [turn.eq(turn << 1), reading.eq(~word.last)]
+            for place in range(len(turn)):
+                with m.If(turn[place]):
+                    m.d.sync += record.word_select(place, link).eq(word.data)
+            with m.If((turn & final).any()):
+                # After the last announced record, no word has a turn.
+                m.d.sync += [
+                    self.o.valid.eq(1),
+                    turn.eq(remaining != 0),
+                    remaining.eq(remaining - 1),
+                    whole.eq(word.last & (remaining == 0)),
+                ]
+        with m.If(self.start.valid):
+            order = self.start.payload
+            m.d.sync += [self.order.eq(order), remaining.eq(order.last), turn.eq(1)]
+            m.d.sync += final.eq(onehot_mux(order.kind.as_value(), [1 << n - 1 for n in words]))
+            m.d.sync += [reading.eq(1), whole.eq(0)]
+        bad_address, bad_weights = self._check_addresses(m), self._check_sets(m)
+        with m.If(~whole):
+            m.d.comb += self.status.eq(Status.BAD_LENGTH)
+        with m.Elif(bad_address):
+            m.d.comb += self.status.eq(Status.BAD_ADDRESS)
+        with m.Elif(bad_weights):
+            m.d.comb += self.status.eq(Status.BAD_VALUE)
+        return m
+
+    def _check_addresses(self, m: Module) -> Value:
+        """Return a bit that is high if a record has named an agent or a link that is missing."""
+        bad = Signal()
+        beyond = Cat(
+            self.order.kind[command.name] & (self.o.payload[n].as_unsigned() >= limit)
+            for command in GEOMETRY
+            for n, limit in enumerate(command.spec.list_limits(self.config))
+        )
+        with m.If(self.start.valid | (self.o.valid & beyond.any())):
+            m.d.sync += bad.eq(~self.start.valid)
+        return bad
+
+    def _check_sets(self, m: Module) -> Value:
+        """Count `results`; return a bit that is high unless ALIGN's sets all end with weight 1."""
+        kind, weight, one = self.order.kind, self.o.payload[6], 1 << self.config.f
+        total, bad, is_open = Signal(range(2 * one * BATCH)), Signal(), Signal()
+        ends, following = weight < 0, total + Mux(weight < 0, ~weight, weight).as_unsigned()
+        answered = Cat(kind[c.name] for c in GEOMETRY if c.spec.result_numbers).any()
+        with m.If(self.o.valid & self.o.ready):
+            m.d.sync += [
+                total.eq(Mux(ends, 0, following)),
+                bad.eq(bad | (ends & (following != one))),
+                is_open.eq(~ends),
+                self.results.eq(self.results + Mux(kind.ALIGN, ends, answered)),
+            ]
+        with m.If(self.start.valid):
+            m.d.sync += [total.eq(0), bad.eq(0), self.results.eq(0)]
+        return kind.ALIGN & (bad | is_open)

@@ -1,0 +1,13 @@
+"""The datapaths of arithmetic 3: gossip in the Pauli basis, registration, and quaternion products.
+
+PauliSweeps:  LinkScheduler ─▶ AxesMemory, RotationMatrix ─▶ PauliStep ─▶ AxesMemory
+PauliStep:    VectorMac ─▶ PauliKronecker ─▶ PauliPartialTrace ─▶ VectorMac ─▶ VectorMac
+Align:        Moments ─▶ Covariance ─▶ HornSolver
+Compose:      VectorMac
+"""
+
+from .align import Align
+from .compose import Compose
+from .pauli_sweeps import PauliSweeps
+
+__all__ = ["Align", "Compose", "PauliSweeps"]

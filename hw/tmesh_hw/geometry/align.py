@@ -1,0 +1,69 @@
+"""ALIGN: the registration of sets of pairs of points."""
+
+from typing import Any
+
+from amaranth import Cat, Module, Mux
+from amaranth.lib import data, stream, wiring
+from amaranth.lib.wiring import In, Out
+
+from tmesh_hw.blocks import Queue
+from tmesh_hw.geometry.covariance import Covariance
+from tmesh_hw.geometry.formats import numbers
+from tmesh_hw.geometry.horn_solver import HornSolver
+from tmesh_hw.geometry.moments import Moments
+
+#: More sets than the solver holds at full throughput.
+DEPTH = 32
+
+
+class Align(wiring.Component):
+    """Finds the rotation and the centroids of each set of pairs, like `tmesh.golden.align.align`.
+
+    It takes a pair in each cycle, and pauses for 19 cycles between sets. The solver limits it to a
+    set in `interval` cycles. It has 25 multipliers and one CORDIC.
+
+    Members
+    -------
+    i: stream of ``{a, b, weight}`` in Q(2, f). The last pair of a set has its weight complemented,
+       and the weights of a set must sum to 1.
+    o: stream of ``{rotation, values, centroid_a, centroid_b}``. The first two are zero if the set
+       saturated.
+    """
+
+    def __init__(self, *, f: int) -> None:
+        self.f = f
+        self._moments, self._covariance = Moments(f=f), Covariance(f=f)
+        self._solver = HornSolver(f=f)
+        self.interval = self._solver.interval
+        sizes = {"rotation": 4, "values": 4, "centroid_a": 3, "centroid_b": 3}
+        result = data.StructLayout({name: numbers(f, size) for name, size in sizes.items()})
+        pairs = stream.Signature(self._moments.i.payload.shape())
+        super().__init__({"i": In(pairs), "o": Out(stream.Signature(result))})
+
+    def elaborate(self, platform: Any) -> Module:
+        m = Module()
+        m.submodules.moments = moments = self._moments
+        m.submodules.covariance = covariance = self._covariance
+        m.submodules.solver = solver = self._solver
+        # A set enters the solver only with a place in `rests`, so `solved` always has room.
+        m.submodules.rests = rests = Queue(covariance.o.payload.rest.shape(), depth=DEPTH)
+        m.submodules.solved = solved = Queue(solver.o.payload.shape(), depth=DEPTH)
+        wiring.connect(m, wiring.flipped(self.i), moments.i)
+        wiring.connect(m, moments.o, covariance.i)
+        rest, solution = rests.o.payload, solved.o.payload
+        spectral = Cat(solution.rotation, solution["values"])
+        spectral = Mux(rest.saturated | solution.saturated, 0, spectral)
+        m.d.comb += [
+            solver.i.payload.eq(covariance.o.payload.entries),
+            solver.i.valid.eq(covariance.o.valid & rests.i.ready),
+            rests.i.payload.eq(covariance.o.payload.rest),
+            rests.i.valid.eq(covariance.o.valid & solver.i.ready),
+            covariance.o.ready.eq(solver.i.ready & rests.i.ready),
+            solved.i.payload.eq(solver.o.payload),
+            solved.i.valid.eq(solver.o.valid),
+            self.o.payload.eq(Cat(spectral, rest.centroid_a, rest.centroid_b)),
+            self.o.valid.eq(solved.o.valid),
+            solved.o.ready.eq(self.o.ready),
+            rests.o.ready.eq(self.o.valid & self.o.ready),
+        ]
+        return m

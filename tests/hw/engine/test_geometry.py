@@ -1,0 +1,163 @@
+"""Arithmetic 3 on the Verilated `ecpix5-map`: its bits, its cycles, and the fallbacks."""
+
+import dataclasses
+from collections.abc import Iterator
+
+import numpy as np
+import pytest
+from tmesh import CoreConfig, Device, open_device
+from tmesh.config import CONFIGS
+from tmesh.devices.client import EngineClient
+from tmesh.devices.core import CoreDevice
+from tmesh.devices.engine import EngineDevice
+from tmesh.golden.engine import EngineModel
+from tmesh.golden.spectra import pack_records
+from tmesh.golden.sweeps import ColouredLinks
+from tmesh.isa.commands import GEOMETRY, Command
+from tmesh.isa.packets import Status
+from tmesh.isa.spectra import BATCH
+from tmesh_sim.batches import STALLS
+from tmesh_sim.engine_packets import list_refused, packet
+from tmesh_sim.geometry_packets import draw_pairs, draw_requests, draw_vectors, geometry_config
+
+BOARD = CONFIGS["ecpix5-map"]
+Q = BOARD.q
+
+
+@pytest.fixture(scope="module")
+def core() -> Iterator[Device]:
+    with open_device("verilator", BOARD) as device:
+        yield device
+
+
+@pytest.fixture
+def no_fallback(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Remove the golden model, to which an engine's device falls back. `model` does not use it."""
+    for name in ("_run_pauli_sweeps", "_run_compose", "_run_align"):
+        monkeypatch.delattr(CoreDevice, name)
+
+
+def draw_mesh(agents: int, colours: int, sweeps: int, scene: int = 0) -> tuple:
+    """Return the arguments of `run_pauli_sweeps`, with a random matching for each colour."""
+    rng, half = np.random.default_rng(agents + scene), agents // 2
+    pairs = np.array([rng.permutation(agents)[: 2 * half] for _ in range(colours)]).reshape(-1, 2)
+    rotations = draw_vectors(rng, Q, scene, len(pairs), 4)
+    links = ColouredLinks(pairs, rotations, np.repeat(np.arange(colours), half))
+    # Opposite unit axes would be 2 apart, which the unit leaves to the host.
+    axes = draw_vectors(rng, Q, scene, agents, 3, 3) * 15 // 16
+    return axes, links, draw_vectors(rng, Q, scene, sweeps, 2)
+
+
+def draw_sets(sizes: list[int], scene: int = 0) -> tuple:
+    """Return the arguments of `run_align`."""
+    records = draw_pairs(np.random.default_rng(scene), Q, scene, np.array(sizes))
+    weights = np.maximum(records[:, 6], ~records[:, 6])
+    return records[:, :3], records[:, 3:6], weights, np.cumsum([0, *sizes])
+
+
+def compare(device: Device, method: str, *arguments) -> int:
+    """Assert that a call gives the results and saturations of `model`; return its cycles."""
+    model, cycles, saturations = open_device("model", BOARD), device.cycles, device.saturations
+    results = [getattr(each, method)(*arguments) for each in (device, model)]
+    np.testing.assert_equal(*(getattr(result, "__dict__", result) for result in results))
+    assert device.saturations - saturations == model.saturations
+    return device.cycles - cycles
+
+
+@pytest.mark.slow
+@pytest.mark.usefixtures("no_fallback")
+class TestTheUnit:
+    def test_a_full_unit_takes_about_a_cycle_for_each_link(self, core: Device) -> None:
+        axes, links, couplings = draw_mesh(BOARD.agents, 16, 3)
+        first, one, three = (
+            compare(core, "run_pauli_sweeps", axes, links, couplings[:n]) for n in (1, 1, 3)
+        )
+        assert 1 <= (three - one) / (2 * BOARD.links) < 1.1
+        assert first - one >= 2 * BOARD.links  # the links travel only once
+
+    @pytest.mark.parametrize(("agents", "colours", "sweeps"), [(2, 1, 1100), (9, 7, 5), (64, 9, 0)])
+    def test_small_meshes_have_the_bits_of_the_model(self, core, agents, colours, sweeps) -> None:
+        for scene in (0, 1):  # the second mesh must replace the resident one
+            compare(core, "run_pauli_sweeps", *draw_mesh(agents, colours, sweeps, scene))
+
+    @pytest.mark.parametrize("scene", range(4))
+    def test_sets_and_products_have_the_bits_of_the_model(self, core: Device, scene: int) -> None:
+        compare(core, "run_align", *draw_sets([1, 2, 3, 500, BATCH, 600, *[4] * 150], scene))
+        compare(core, "run_compose", *draw_vectors(np.random.default_rng(0), Q, scene, 2, 1100, 4))
+
+    def test_a_set_of_ten_takes_under_95_cycles_and_a_product_under_5(self, core: Device) -> None:
+        assert compare(core, "run_align", *draw_sets([10] * 700)) < 95 * 700
+        factors = draw_vectors(np.random.default_rng(0), Q, 0, 2, 5000, 4)
+        assert compare(core, "run_compose", *factors) < 5 * 5000
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("stalls", STALLS)
+def test_full_and_refused_packets_between_spectra_get_the_models_replies(core, stalls) -> None:
+    rng = np.random.default_rng(0)
+    full = pack_records(rng.integers(Q.min, Q.max, (BATCH + 1, 8)), BOARD)
+    spectra = (Command.SPECTRA, 39, rng.integers(1 << 32, size=400))
+    requests = [request for request in list_refused(BOARD) if request[0] in GEOMETRY]
+    for records in (BATCH, BATCH + 1, BATCH, BATCH, BATCH - 1):
+        requests += [(Command.COMPOSE, BATCH - 1, full[:records].reshape(-1))]
+        requests += [spectra] * (records != BATCH)
+    sent = [packet(BOARD, *request, tag=tag) for tag, request in enumerate(requests)]
+    inputs, expected = (
+        np.concatenate([np.column_stack([p, np.arange(len(p)) == len(p) - 1]) for p in packets])
+        for packets in (sent, map(EngineModel(BOARD).execute, sent))
+    )
+    np.testing.assert_array_equal(core._core.run(inputs, len(expected), stalls=stalls)[0], expected)
+    assert not core._core.wait(2000), "a reply too many"
+
+
+def test_the_packets_of_the_bench_reach_every_status_and_flag() -> None:
+    config, rng = geometry_config(16), np.random.default_rng(0)
+    model, statuses, skips = EngineModel(config), set(), set()
+    for scene in range(4):
+        for request in draw_requests(config, rng, scene):
+            before = model.geometry.axes.copy(), model.geometry.links.copy()
+            reply = model.execute(packet(config, *request))
+            statuses.add(status := reply[0, 0] & 0xFF)
+            if status != Status.OK:
+                np.testing.assert_equal((model.geometry.axes, model.geometry.links), before)
+            elif request[0] == Command.PAULI_SWEEP:
+                skips |= set(reply[3:, 0].tolist())
+    assert statuses == set(Status) - {Status.BAD_VERSION, Status.VANISHED}
+    assert skips == {0, 1}
+
+
+class ModelledEngine(EngineDevice):
+    """A device before the model of an engine, which lists the commands that it sends."""
+
+    name, info = "modelled engine", None
+
+    def __init__(self, config: CoreConfig) -> None:
+        super().__init__(config)
+        self.engine, self._client = EngineModel(config), EngineClient(config, 1, self._exchange)
+        self.commands = set()
+        self._client.identify()
+        self.commands.clear()
+
+    def _exchange(self, words, last, answers):
+        packets = np.split(words, np.flatnonzero(last) + 1)[:-1]
+        self.commands |= {Command(sent[0, 0] & 0xFF) for sent in packets}
+        return np.concatenate(list(map(self.engine.execute, packets)))
+
+
+@pytest.mark.parametrize(
+    ("changes", "scene", "is_sent"),
+    [({}, 0, True), ({}, 3, True), ({"links": 11}, 0, False), ({"agents": 7}, 0, False)],
+    ids=["fitting", "overflowing", "too many links", "too many agents"],
+)
+def test_sweeps_have_the_same_bits_on_the_unit_and_on_the_host(changes, scene, is_sent) -> None:
+    device = ModelledEngine(dataclasses.replace(BOARD, **{"agents": 8, "links": 12, **changes}))
+    compare(device, "run_pauli_sweeps", *draw_mesh(8, 3, 2, scene))
+    assert (Command.PAULI_SWEEP in device.commands) == is_sent
+
+
+@pytest.mark.parametrize("config", [BOARD, CONFIGS["ecpix5"], CONFIGS["board"].with_arithmetic(3)])
+def test_only_an_engine_with_the_unit_is_sent_its_commands(config: CoreConfig) -> None:
+    device = ModelledEngine(config)
+    compare(device, "run_align", *draw_sets([3, 4]))
+    compare(device, "run_compose", *draw_vectors(np.random.default_rng(0), Q, 0, 2, 3, 4))
+    assert device.commands == ({Command.ALIGN, Command.COMPOSE} if config == BOARD else set())
