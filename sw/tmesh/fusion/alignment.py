@@ -1,4 +1,4 @@
-"""Computes each agent's rotation against a common frame, from rotations between neighbours.
+"""The collapse of frames in arithmetic 1 and 2: a rotation for each agent, from those of links.
 
 1. Keep the links whose two agents report the same rotation.
 2. The rotations around a cycle of links must compose to the identity. Estimate rough frames, and
@@ -39,6 +39,7 @@ class Alignment:
 
     frames: RotationTable  #: from the common frame into each agent's; empty if inconclusive
     pruned: tuple[Link, ...] = ()  #: in ascending order
+    ambiguous: bool = False  #: only from arithmetic 3 on
 
 
 def align_frames(

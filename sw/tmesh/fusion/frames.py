@@ -1,12 +1,14 @@
 """The kind *frames*: each agent's rotation relative to one common coordinate frame.
 
 This module defines the evidence, and the byte encodings of reports and results. The fusion itself
-is in `tmesh.fusion.alignment`.
+is in `tmesh.fusion.synchronisation`, and for arithmetic 1 and 2 in `tmesh.fusion.alignment`.
 """
 
 import dataclasses
 from collections.abc import Mapping
 from typing import TYPE_CHECKING
+
+import numpy as np
 
 from tmesh import checks
 from tmesh.errors import InvalidInput
@@ -15,6 +17,7 @@ from tmesh.fusion.alignment import Alignment, RotationTable, align_frames
 from tmesh.fusion.core import CountingCore
 from tmesh.fusion.encoding import MAX_AGENTS, Reader, encode_varint
 from tmesh.fusion.kind import Diagnostics, Kind, Link, Report, Testimony
+from tmesh.fusion.synchronisation import synchronise_frames
 from tmesh.isa.opcodes import Opcode
 from tmesh.numeric import IntArray
 
@@ -85,7 +88,9 @@ class FramesKind(Kind[Frames, RotationTable, Alignment]):
 
     def encode_report(self, evidence: Frames, author: int) -> bytes:
         question = bytes([evidence.one_sided]) + rays.encode_tolerance(evidence.tolerance_degrees)
-        links = {agent: rays.quantise_rotation(link) for agent, link in evidence.links.items()}
+        quaternions = np.array([link.as_quat() for link in evidence.links.values()]).reshape(-1, 4)
+        stated = rays.quantise_rotations(quaternions[:, [3, 0, 1, 2]])
+        links = dict(zip(evidence.links, stated, strict=True))
         return question + _encode_table(links)
 
     def read_report(self, reader: Reader) -> Report[RotationTable]:
@@ -101,17 +106,27 @@ class FramesKind(Kind[Frames, RotationTable, Alignment]):
         self, testimony: Testimony[RotationTable], core: CountingCore
     ) -> tuple[Alignment, Diagnostics]:
         (one_sided,) = testimony.options
-        return align_frames(testimony, bool(one_sided), core)
+        align = synchronise_frames if core.arithmetic == 3 else align_frames
+        return align(testimony, bool(one_sided), core)
+
+    def is_backed(self, answer: Alignment, testimony: Testimony[RotationTable]) -> bool:
+        return super().is_backed(answer, testimony) and not answer.ambiguous
+
+    def is_ambiguous(self, answer: Alignment) -> bool:
+        return answer.ambiguous
 
     def is_contested(self, answer: Alignment) -> bool:
         return bool(answer.pruned)
 
     def encode_answer(self, answer: Alignment) -> bytes:
         ends = b"".join(encode_varint(end) for link in answer.pruned for end in link)
-        return _encode_table(answer.frames) + encode_varint(len(answer.pruned)) + ends
+        flag = b"\1" if answer.ambiguous else b""  # values of earlier versions end before it
+        return _encode_table(answer.frames) + encode_varint(len(answer.pruned)) + ends + flag
 
     def read_answer(self, reader: Reader) -> Alignment:
-        return Alignment(_read_table(reader, MAX_AGENTS), _read_links(reader))
+        frames, pruned = _read_table(reader, MAX_AGENTS), _read_links(reader)
+        ambiguous = not reader.at_end and bool(reader.read_unsigned("ambiguous", 1, 1, 1))
+        return Alignment(frames, pruned, ambiguous)
 
     def to_result(self, answer: Alignment) -> dict[int, "Rotation"] | None:
         return {agent: rays.to_rotation(ray) for agent, ray in answer.frames.items()} or None

@@ -48,11 +48,11 @@ def quantise_rotation(rotation: "Rotation") -> Ray:
     return quantise_vector((w, x, y, z))
 
 
-def quantise_rows(quaternions: FloatArray) -> IntArray:
+def quantise_rotations(rotations: FloatArray) -> list[Ray]:
     """Quantise quaternions (m, 4) at once, to the rays that `quantise_vector` gives."""
-    largest = np.abs(quaternions).max(axis=1, keepdims=True)
-    rows = np.rint(quaternions / largest * FULL_SCALE).astype(np.int64)
-    return rows * np.sign(rows[np.arange(len(rows)), np.argmax(np.abs(rows), axis=1), None])
+    rows = np.rint(rotations / np.abs(rotations).max(axis=1, keepdims=True) * FULL_SCALE)
+    rows *= np.sign(rows[np.arange(len(rows)), np.abs(rows).argmax(axis=1), None])
+    return list(zip(*rows.T.astype(np.int64).tolist(), strict=True))
 
 
 def to_rays(units: IntArray) -> list[Ray]:

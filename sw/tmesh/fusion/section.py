@@ -8,13 +8,17 @@ from collections.abc import Mapping
 from typing import TYPE_CHECKING, Any
 
 from tmesh import checks
-from tmesh.errors import InvalidInput
+from tmesh.errors import InvalidInput, NotSupported
+from tmesh.fusion.attitude import Attitude
 from tmesh.fusion.choice import count_favourites
 from tmesh.fusion.core import BLOCKS, CountingCore
+from tmesh.fusion.direction import Direction
 from tmesh.fusion.encoding import MAX_AGENTS
+from tmesh.fusion.frames import Frames
 from tmesh.fusion.kind import Diagnostics, Report, Testimony
 from tmesh.fusion.kinds import KINDS, check_device, has_arithmetic
-from tmesh.fusion.reports import decode_report
+from tmesh.fusion.maps.sightings import Sightings
+from tmesh.fusion.reports import decode_report, encode_evidence
 from tmesh.fusion.value import NO_WITNESSES, Value
 
 if TYPE_CHECKING:
@@ -120,6 +124,27 @@ def collapse(
     answer, diagnostics = kind.collapse(testimony, core)
     verdict = Value.from_answer(kind, answer, kind.is_backed(answer, testimony))
     return Fused(verdict, len(witnesses), core.operations, **vars(diagnostics))
+
+
+def warm_up(device: "Device") -> None:
+    """Compile what a collapse of any kind needs on `device`, by fusing a tiny swarm for each.
+
+    This takes some seconds on a machine's first run, and a fraction of one later. It skips the
+    kinds that `device` cannot compute.
+    """
+    from scipy.spatial.transform import Rotation
+
+    still, corners = Rotation.identity(), {"a": (1, 0, 0), "b": (0, 1, 0), "c": (0, 0, 1)}
+    frames = [Frames({1 - author: still}) for author in range(2)]
+    for pair in (
+        [Direction((1, 0, 0))] * 2,
+        [Attitude(still)] * 2,
+        frames,
+        [Sightings(corners)] * 2,
+    ):
+        reports = {author: encode_evidence(entry, author) for author, entry in enumerate(pair)}
+        with contextlib.suppress(NotSupported):
+            collapse(reports, 2, 0, device)
 
 
 def early_value(reports: Mapping[int, bytes], agents: int, faults: int) -> Value | None:

@@ -6,7 +6,8 @@ open has a false link, but does not show which. The search therefore makes sever
 """
 
 import dataclasses
-from collections.abc import Callable
+import itertools
+from collections.abc import Callable, Sequence
 
 import numpy as np
 
@@ -15,10 +16,11 @@ from tmesh.sheaf import motions
 from tmesh.sheaf.joining import join_groups
 from tmesh.sheaf.links import LINK_LIMIT, Links, Poses
 
-ATTEMPTS = 8
+ATTEMPTS = 16
 
-#: An attempt scores nearly as well as the best if its blame is at most this many times as great.
-RIVAL_RATIO = 1.25
+#: An attempt is nearly as good as the best if it adds at most this much blame to some agents, for
+#: each unit that it lifts from others.
+RIVAL_RATIO = 1.5
 
 #: The most links of a short cycle, and the steps of the search for it.
 MAX_CYCLE, _CYCLE_STEPS = 24, 512
@@ -26,8 +28,8 @@ MAX_CYCLE, _CYCLE_STEPS = 24, 512
 #: Multiplies two batches of rotations (4, m). A collapse passes the core's 4×4 MAC.
 Compose = Callable[[FloatArray, FloatArray], FloatArray]
 
-#: Counts each agent's statements that poses contradict, given the mask of the explained links.
-CountFaults = Callable[[Poses, BoolArray], FloatArray]
+#: Tells how much poses blame each agent, (n,).
+Blame = Callable[[Poses], FloatArray]
 
 
 @dataclasses.dataclass(frozen=True)
@@ -37,44 +39,56 @@ class Finding:
     poses: Poses
     kept: BoolArray  #: (m,): the links that the poses explain
     ambiguous: bool  #: whether doubt about links moves more than f agents
+    doubtful: BoolArray  #: (n,): the agents that a smaller doubt moves
 
 
 def search_poses(
-    links: Links, trust: FloatArray, count_faults: CountFaults, faults: int, compose: Compose
+    links: Links, priors: Sequence[FloatArray], blame: Blame, faults: int, compose: Compose
 ) -> Finding:
     """Find rough poses for the agents of a connected mesh, and the links that they explain.
 
-    `trust` (m,), from 2⁻²⁰ to 1, is what the caller knows of each link beforehand.
+    Each of the `priors` (m,) is a positive trust in each link, by what the caller knows. They take
+    turns, so that a lie has to deceive all of them.
     """
     closed, total = _count_cycles(links, compose)
-    trust = trust * (closed + 0.25) / (total + 0.5)
-    attempts: list[tuple[float, Poses, BoolArray]] = []
-    for number in range(ATTEMPTS):
-        weights = trust
-        if number:
-            first, second = _draw_fractions(links.agents, number)[links.ends]
-            weights = trust * first * second
-        if number % 2:  # if the best attempt is wrong, the truth lies among its pruned links
-            weights = np.where(attempts[0][2], weights, 16 * weights)
-        poses = join_groups(links, (weights * 2**40).astype(np.int64) + 1)
-        explained = links.mark_explained(poses)
-        if explained.all():
-            return Finding(poses, explained, ambiguous=False)
-        counts = count_faults(poses, explained)
-        attempts.append((motions.sum_all(counts / (counts + 2)), poses, explained))
-        attempts.sort(key=lambda attempt: attempt[0])
+    trusts = [_share_trust(links, prior) * (closed + 0.25) / (total + 0.5) for prior in priors]
+    # Chance weakens whole agents, since a liar's links are false together.
+    chances = np.square(_draw_fractions(ATTEMPTS * links.agents)).reshape(ATTEMPTS, -1)
+    chances[0] = 1
+    attempts, doubtful = [], np.zeros(links.agents, np.bool_)
+    for chance, trust in zip(chances, itertools.cycle(trusts), strict=False):
+        poses = join_groups(links, trust * chance[links.ends[0]] * chance[links.ends[1]])
+        if not attempts and (explained := links.mark_explained(poses)).all():
+            return Finding(poses, explained, False, doubtful)
+        attempts.append((blame(poses), poses))
+    attempts.sort(key=lambda attempt: motions.sum_all(attempt[0]))
 
-    least, poses, explained = attempts[0]
+    (least, poses), *others = attempts
     kept = links.mark_explained(poses, along_cycles=True)
-    rivals = (
-        links.mark_explained(rival, along_cycles=True)
-        for blame, rival, others in attempts
-        if blame <= RIVAL_RATIO * least and (others & ~kept).any()
-    )
-    ambiguous = _rests_on_disputed_bridge(links, kept, faults) or any(
-        _count_moved(links, kept, rival) > faults for rival in rivals
-    )
-    return Finding(poses, kept, ambiguous)
+    if kept.all():
+        return Finding(poses, kept, False, doubtful)
+    disputed, inside = links.select(~kept), links.mark_largest_part(kept)
+    ambiguous = _rests_on_disputed_bridge(links, kept, faults)
+    for blames, rival in others:
+        if _is_nearly_as_good(blames, least) and disputed.mark_explained(rival).any():
+            common = kept & links.mark_explained(rival, along_cycles=True)
+            moved = inside & ~links.mark_largest_part(common)
+            if np.count_nonzero(moved) > faults:
+                ambiguous = True
+            else:
+                doubtful |= moved
+    return Finding(poses, kept, ambiguous, doubtful)
+
+
+def _share_trust(links: Links, prior: FloatArray) -> FloatArray:
+    """Divide each link's trust by the totals at its ends, so that inventing links gains little."""
+    totals = np.bincount(links.ends.ravel(), np.tile(prior, 2)) + 0.3 * prior.max(initial=0)
+    return prior / (totals[links.ends[0]] * totals[links.ends[1]])
+
+
+def _is_nearly_as_good(blames: FloatArray, least: FloatArray) -> bool:
+    added, lifted = motions.sum_all(np.maximum([blames - least, least - blames], 0))
+    return bool(added <= RIVAL_RATIO * lifted)
 
 
 def _count_cycles(links: Links, compose: Compose) -> tuple[FloatArray, FloatArray]:
@@ -109,9 +123,9 @@ def _count_cycles(links: Links, compose: Compose) -> tuple[FloatArray, FloatArra
     return closed, total
 
 
-def _draw_fractions(count: int, stream: int) -> FloatArray:
+def _draw_fractions(count: int) -> FloatArray:
     """Draw numbers from 0 to 1 that do not depend on the evidence."""
-    return ((_hash_numbers(np.arange(count) + (stream << 32)) >> 11) + 1) / 2.0**53
+    return ((_hash_numbers(np.arange(count)) >> 11) + 1) / 2.0**53
 
 
 def _hash_numbers(numbers: IntArray) -> IntArray:
@@ -120,13 +134,6 @@ def _hash_numbers(numbers: IntArray) -> IntArray:
     bits = (bits ^ bits >> 30) * 0xBF58476D1CE4E5B9
     bits = (bits ^ bits >> 27) * 0x94D049BB133111EB
     return bits ^ bits >> 31
-
-
-def _count_moved(links: Links, kept: BoolArray, rival: BoolArray) -> int:
-    """Count the agents that two attempts place differently against the largest common part."""
-    return int(
-        np.count_nonzero(links.mark_largest_part(kept) & ~links.mark_largest_part(kept & rival))
-    )
 
 
 def _rests_on_disputed_bridge(links: Links, kept: BoolArray, faults: int) -> bool:

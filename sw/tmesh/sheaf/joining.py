@@ -34,10 +34,11 @@ MAX_VOTERS = 64
 _SETTLED = -(1 << 62)
 
 
-def join_groups(links: Links, weights: IntArray) -> Poses:
-    """Find poses that explain links of much weight. `weights` (m,) are positive and below 2⁵⁰."""
+def join_groups(links: Links, trust: FloatArray) -> Poses:
+    """Find poses that explain links of much weight, which is in proportion to `trust` (m,)."""
     agents, count, adjacency = links.agents, len(links), links.adjacency
     poses = Poses(make_identities(agents), np.zeros((3, agents)))
+    weights = (trust / trust.max(initial=1e-300) * 2**52).astype(np.int64) + 1
     buckets = 1 << count.bit_length()
     _join_groups(
         (links.ends, adjacency.starts, adjacency.links, weights),

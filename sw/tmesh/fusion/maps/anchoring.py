@@ -4,7 +4,7 @@ import numpy as np
 
 from tmesh.fusion.core import CountingCore
 from tmesh.fusion.maps.gluing import Layout
-from tmesh.fusion.maps.registration import MAX_TURN_VARIANCE, Matches, register_sets
+from tmesh.fusion.maps.registration import MAX_TURN_VARIANCE, Matches, register_sets, to_poses
 from tmesh.fusion.maps.survey import SIGHTING_LIMIT
 from tmesh.numeric import BoolArray, FloatArray, IntArray
 from tmesh.sheaf import motions
@@ -42,9 +42,7 @@ def fit_positions(
             matches.select(everyone[:0]),
         )
         fit, _, _ = register_sets(1, np.zeros((2, 1), np.int64), points, no_directions, core)
-        motion = Poses(
-            fit.rotations, fit.anchors[0] - motions.rotate(fit.rotations, fit.anchors[1])
-        )
+        motion = to_poses(fit)
         gaps = stated - motion.to_common(everyone, mapped)
         fitting = np.flatnonzero(dot(gaps, gaps) <= SIGHTING_LIMIT * variances)
         if 2 * len(fitting) <= len(authors) or len(fitting) < faults + 3:

@@ -4,8 +4,6 @@ import dataclasses
 
 import numpy as np
 
-from tmesh.fusion.core import CountingCore
-from tmesh.fusion.maps.registration import Matches, register_sets
 from tmesh.fusion.maps.survey import SIGHTING_LIMIT, Survey
 from tmesh.numeric import BoolArray, FloatArray, IntArray
 from tmesh.sheaf import motions
@@ -32,22 +30,18 @@ class Layout:
     def __init__(self, survey: Survey, placed: BoolArray) -> None:
         nodes = len(survey.keys)
         self.survey = survey
-        self.placed = np.pad(placed, (0, nodes - len(placed)))
         self.poses = Poses(motions.make_identities(nodes), np.zeros((3, nodes)))
         self.vertical = np.zeros(3)  #: the direction of `up` in the map, or zero
         self.kept = np.zeros(survey.ends.shape[1], np.bool_)  #: the sightings that the map explains
-        self._peers = self._pair_loose_sightings()
+        self.set_placed(placed)
 
-    @property
-    def active(self) -> BoolArray:
-        """The sightings of the placed authors."""
-        return self.placed[self.survey.ends[0]]
-
-    def set_placed(self, authors: IntArray | BoolArray, placed: bool) -> None:
-        """Start or stop counting the sightings of `authors`."""
-        self.placed[: self.survey.authors][authors] = placed
-        self._peers = self._pair_loose_sightings()
+    def set_placed(self, placed: BoolArray) -> None:
+        """Count the sightings of the authors in the mask `placed` (n,), and no others."""
+        self.placed = np.zeros(len(self.survey.keys), np.bool_)
+        self.placed[: len(placed)] = placed
+        self.active = self.placed[self.survey.ends[0]]  #: the sightings of the placed authors
         self.kept &= self.active
+        self._peers = self._pair_loose_sightings()
 
     def set_authors(self, poses: Poses) -> FloatArray:
         """Give the authors these poses, and locate the other nodes.
@@ -73,16 +67,6 @@ class Layout:
             )
             np.divide(sums[:3], sums[3], out=self.poses.positions, where=sums[3] > 0)
         return points
-
-    def count_faults(self, poses: Poses, explained: BoolArray) -> FloatArray:
-        """Count each author's sightings that rough `poses` contradict grossly."""
-        survey = self.survey
-        gaps = self.set_authors(poses) - self.poses.positions.take(survey.ends[1], axis=1)
-        wrong = dot(gaps, gaps) > LINK_LIMIT * survey.peaks
-        if survey.oriented.any():
-            turns, stiffness = self._measure_turns()
-            wrong |= dot(turns, turns) * stiffness > LINK_LIMIT
-        return np.bincount(survey.ends[0], wrong & self.active, survey.authors)
 
     def solve_positions(self, links: Links, poses: Poses) -> None:
         """Keep the rotations of `poses`, and fit the authors' positions to `links`."""
@@ -124,45 +108,6 @@ class Layout:
             )
             self.poses, fall = relax_poses(self.poses, cells, springs, self._linearise_ups(soft))
 
-    def place_authors(self, candidates: BoolArray, core: CountingCore) -> tuple[IntArray, IntArray]:
-        """Register each of the unplaced `candidates` (n,) against the whole map.
-
-        Returns the authors that are placed now, and the sightings that no motion could explain.
-        """
-        survey, (authors, targets) = self.survey, self.survey.ends
-        self.set_authors(self.poses)
-        # A node is known as well as its most precise sighting, at least.
-        known = np.full(len(self.placed), np.inf)
-        np.minimum.at(known, targets[self.active], survey.peaks[self.active])
-        np.minimum.at(known, authors[self.active], survey.peaks[self.active])
-        rows = np.flatnonzero(candidates[authors] & (known[targets] < np.inf))
-        seen = np.flatnonzero(candidates & (known[: survey.authors] < np.inf))
-        sets, nodes = np.append(authors[rows], seen), np.append(targets[rows], seen)
-        own = np.pad(survey.points[:, rows], ((0, 0), (0, len(seen))))
-        means, peaks = (
-            np.pad(v[rows], (0, len(seen))) + known[nodes] for v in (survey.means, survey.peaks)
-        )
-        order = np.argsort(sets, kind="stable")
-        points = Matches(sets, np.array([self.poses.positions[:, nodes], own]), means, peaks)
-        upright = np.flatnonzero(candidates & survey.ups.any(axis=0) & self.vertical.any())
-        ups = np.array(np.broadcast_arrays(self.vertical[:, None], survey.ups[:, upright]))
-        variances = 2 * survey.up_noise[upright] * survey.up_noise[upright]
-        ends = np.tile(np.arange(survey.authors), (2, 1))
-        fits, valid, kept = register_sets(
-            survey.authors,
-            ends,
-            points.select(order),
-            Matches(upright, ups, variances, variances),
-            core,
-        )
-        fixed = np.flatnonzero(valid)
-        self.poses.rotations[:, fixed] = fits.rotations[:, fixed]
-        origins = fits.anchors[0] - motions.rotate(fits.rotations, fits.anchors[1])
-        self.poses.positions[:, fixed] = origins[:, fixed]
-        self.set_placed(fixed, True)
-        dropped = order[~kept]
-        return fixed, rows[dropped[dropped < len(rows)]]
-
     def _pair_loose_sightings(self) -> IntArray:
         """Pair each active sighting of an unplaced node with itself and its next peers, (2, p)."""
         targets = self.survey.ends[1]
@@ -190,11 +135,11 @@ class Layout:
         gaps += rays * (stretch - dot(gaps, rays)) * np.maximum(1 - across / along, 0)
         turns, turning = np.zeros_like(gaps), np.zeros_like(along)
         if survey.oriented.any():
-            turns, turning = self._measure_turns()
+            turns, turning = self.measure_turns()
             misfits = np.maximum(misfits, dot(turns, turns) * turning)
         return Springs(survey.ends, gaps, rays, along, across, turns, turning), misfits
 
-    def _measure_turns(self) -> tuple[FloatArray, FloatArray]:
+    def measure_turns(self) -> tuple[FloatArray, FloatArray]:
         """Return the rotation vector from each placed target to its sighting, and its stiffness."""
         survey = self.survey
         own, other = (self.poses.rotations.take(end, axis=1) for end in survey.ends)

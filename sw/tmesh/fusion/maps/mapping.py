@@ -21,76 +21,65 @@ from tmesh.fusion.kind import Diagnostics, Testimony
 from tmesh.fusion.maps.anchoring import fit_positions, level_frame
 from tmesh.fusion.maps.atlas import Atlas
 from tmesh.fusion.maps.gluing import Layout
+from tmesh.fusion.maps.placing import revise_placing
 from tmesh.fusion.maps.restriction import find_links
 from tmesh.fusion.maps.sightings import MAX_POSITION_METRES
 from tmesh.fusion.maps.survey import SIGHTING_LIMIT, Survey
+from tmesh.fusion.maps.suspicion import Judge, mark_disputed, mark_suspects
 from tmesh.fusion.maps.view import UNITS_PER_METRE, View
 from tmesh.numeric import BoolArray, IntArray
 from tmesh.sheaf import motions
 from tmesh.sheaf.attempts import search_poses
 from tmesh.sheaf.links import Links, Poses
 
-#: How often the remaining authors are tried against the growing map, at most.
-PLACING_ROUNDS = 4
-
 
 def build_map(testimony: Testimony[View], core: CountingCore) -> tuple[Atlas, Diagnostics]:
     """Fuse the witnesses' sightings into one map."""
-    survey, faults = Survey.from_views(testimony.readings), testimony.faults
-    count, trace = survey.authors, Trace()
+    survey, faults, trace = Survey.from_views(testimony.readings), testimony.faults, Trace()
+    count = survey.authors
 
-    links, trust = find_links(survey, core)
+    links, priors = find_links(survey, core)
     if count > 1 and not len(links):
         return Atlas(), Diagnostics()
-    connected = links.mark_largest_part(trust > 0)
-    links, trust = links.select(connected[links.ends[0]]), trust[connected[links.ends[0]]]
+    connected = links.mark_largest_part(np.ones(len(links), np.bool_))
+    links, priors = links.select(connected[links.ends[0]]), priors[:, connected[links.ends[0]]]
 
     layout = Layout(survey, connected)
-    finding = search_poses(links, trust, layout.count_faults, faults, core.compose)
+    finding = search_poses(links, [*priors], Judge(layout).blame_authors, faults, core.compose)
 
-    trusted = links.select(finding.kept)
-    rotations = average_rotations(
-        trusted, finding.poses.rotations, core, trace if testimony.traced else None
-    )
+    trusted, course = links.select(finding.kept), trace if testimony.traced else None
+    rotations = average_rotations(trusted, finding.poses.rotations, core, course)
 
     layout.solve_positions(trusted, Poses(rotations, finding.poses.positions))
     layout.settle(soft=True)
-    registered, pruned = _revise_placing(layout, links, faults, core)
+    outvoted = mark_disputed(layout, layout.active & ~layout.kept, faults)
+    registered, unexplained = revise_placing(layout, links, finding.doubtful | outvoted, core)
     layout.settle(soft=False)
-    pruned = np.where(layout.active, ~layout.kept, pruned)
-    judged = layout.placed[links.ends].all(axis=0)
-    explained = links.mark_explained(layout.poses) & judged
+    pruned = np.where(layout.active, ~layout.kept, unexplained)
+    suspects = mark_suspects(layout, pruned) | outvoted
+    kept = links.select(links.mark_explained(layout.poses) & layout.placed[links.ends].all(axis=0))
 
-    kept = links.select(explained)
     linked = np.bincount(kept.ends.ravel(), minlength=count) > 0
     entropies = measure_entropies(kept, layout.poses.rotations[:, :count], core)
-    granted = np.zeros_like(layout.placed)
-    granted[:count] = (linked | registered | (count == 1)) & layout.placed[:count]
+    granted = layout.placed.copy()
+    granted[:count] &= linked | registered | (count == 1)
     granted[:count] &= entropies < _compute_entropy_limits(kept, core.f)
     if not granted.any():
         return Atlas(), Diagnostics()
 
     located = granted | (np.bincount(survey.ends[1, layout.kept], minlength=len(granted)) > 0)
     anchor = fit_positions(layout, located, faults, core)
-    motion, spoofed = anchor or (
-        level_frame(layout, int(np.argmax(granted))),
-        np.zeros(0, np.int64),
-    )
+    motion, spoofed = anchor or (level_frame(layout, int(granted.argmax())), [])
 
-    suspects = _find_suspects(layout, pruned) | (
-        connected & ~layout.placed[:count] & _mark_disowned(layout, pruned)
-    )
-    counted = layout.kept & survey.precise
-    backers = np.union1d(survey.ends[0, counted], survey.ends[1, counted & survey.oriented])
-    backing = np.count_nonzero((granted[:count] & ~suspects)[backers])
     keys = np.array(survey.keys, dtype=object)
+    backers = _mark_backers(layout) & granted[:count] & ~suspects
     atlas = dataclasses.replace(
         _round_layout(layout, motion, located, granted),
         suspects=tuple(keys[:count][suspects]),
         anchored=anchor is not None,
-        contested=bool(suspects.any() or not explained.all()),
+        contested=bool(suspects.any() or len(kept) < len(links)),
         ambiguous=finding.ambiguous,
-        backed=bool(backing > 2 * faults and not finding.ambiguous),
+        backed=bool(np.count_nonzero(backers) > 2 * faults and not finding.ambiguous),
     )
     return atlas, Diagnostics(
         pruned=tuple(zip(*keys[survey.ends[:, pruned]], strict=True)),
@@ -101,44 +90,12 @@ def build_map(testimony: Testimony[View], core: CountingCore) -> tuple[Atlas, Di
     )
 
 
-def _revise_placing(
-    layout: Layout, links: Links, faults: int, core: CountingCore
-) -> tuple[BoolArray, BoolArray]:
-    """Take out the authors that no explained link holds, and try all others against the whole map.
-
-    Returns masks of the authors that were placed so, and of the sightings that no motion explains.
-    """
-    survey, count = layout.survey, layout.survey.authors
-    registered, unexplained = np.zeros(count, np.bool_), np.zeros_like(layout.kept)
-    held = links.mark_largest_part(links.mark_explained(layout.poses))
-    if held.all():
-        return registered, unexplained
-    layout.set_placed(~held, False)
-    for _ in range(PLACING_ROUNDS):
-        fixed, dropped = layout.place_authors(~layout.placed[:count], core)
-        registered[fixed] = unexplained[dropped] = True
-        if not len(fixed) or layout.placed[:count].all():
-            break
-    layout.set_authors(layout.poses)
-    layout.settle(soft=True)
-    return registered, unexplained
-
-
-def _mark_disowned(layout: Layout, pruned: BoolArray) -> BoolArray:
-    targets, count = layout.survey.ends[1], layout.survey.authors
-    against, kept = (
-        np.bincount(targets[mask], minlength=count)[:count] for mask in (pruned, layout.kept)
-    )
-    return against > kept + 1
-
-
-def _find_suspects(layout: Layout, pruned: BoolArray) -> BoolArray:
-    """Mark the authors with many pruned sightings, and those that the others see elsewhere."""
-    (authors, targets), count = layout.survey.ends, layout.survey.authors
-    disowned = np.pad(_mark_disowned(layout, pruned), (0, len(layout.placed) - count))
-    own, total = motions.sum_groups(authors, (pruned & ~disowned[targets], authors >= 0), count)
-    suspects = 8 * own >= 12 + total
-    return suspects | _mark_disowned(layout, pruned & ~suspects[authors])
+def _mark_backers(layout: Layout) -> BoolArray:
+    """Mark the authors with a precise kept sighting, or whose whole pose such a sighting gives."""
+    survey = layout.survey
+    counted = layout.kept & survey.precise
+    backers = np.append(survey.ends[0, counted], survey.ends[1, counted & survey.oriented])
+    return np.bincount(backers, minlength=survey.authors) > 0
 
 
 def _compute_entropy_limits(links: Links, f: int) -> IntArray:
@@ -164,7 +121,5 @@ def _round_layout(layout: Layout, motion: Poses, located: BoolArray, granted: Bo
     placed = (keys[node] for node in np.flatnonzero(granted))
     return Atlas(
         places={keys[node]: (tuple(units[node]), support[node]) for node in nodes},
-        rotations=dict(
-            zip(placed, map(tuple, rays.quantise_rows(rotations.T).tolist()), strict=True)
-        ),
+        rotations=dict(zip(placed, rays.quantise_rotations(rotations.T), strict=True)),
     )

@@ -10,7 +10,7 @@ from tmesh.fusion.core import CountingCore
 from tmesh.fusion.maps.survey import SIGHTING_LIMIT
 from tmesh.numeric import BoolArray, FloatArray, IntArray
 from tmesh.sheaf import motions
-from tmesh.sheaf.links import Links
+from tmesh.sheaf.links import Links, Poses
 from tmesh.sheaf.motions import dot, get_vector, subtract
 
 #: A motion is of no use if its rotation has a greater variance, in rad². It is that of 15°.
@@ -67,6 +67,12 @@ def register_sets(
     return links, valid & (links.turn_variances <= MAX_TURN_VARIANCE), kept
 
 
+def to_poses(links: Links) -> Poses:
+    """Return each link's motion as the pose of its second frame in its first."""
+    origins = links.anchors[0] - motions.rotate(links.rotations, links.anchors[1])
+    return Poses(links.rotations, origins)
+
+
 def _fit_motions(
     points: Matches, directions: Matches, core: CountingCore
 ) -> tuple[FloatArray, ...]:
@@ -96,7 +102,9 @@ def _fit_motions(
     fit = core.align(vectors[0], vectors[1], weights, sets)
     gaps = np.maximum(fit.gaps, _CORE_VARIANCE)
     turn_variances = 2 / (gaps * (totals * squares + turning)) + 16 * _CORE_VARIANCE / (gaps * gaps)
-    shift_variances = 1 / totals + _CORE_VARIANCE * squares
+    # Rays often run side by side, and then the anchor errs along their worst axis.
+    peaks = np.bincount(points.sets, points.peaks / np.square(points.variances))
+    shift_variances = peaks / (totals * totals) + _CORE_VARIANCE * squares
     return fit.rotations, centres + fit.centroids * radii, turn_variances, shift_variances
 
 

@@ -19,7 +19,7 @@ MAX_OBSERVERS = 64
 
 
 def find_links(survey: Survey, core: CountingCore) -> tuple[Links, FloatArray]:
-    """Register the views of pairs of authors. Return the links, and the trust in each."""
+    """Register the views of pairs of authors. Return the links, and two priors (2, m) of trust."""
     count, sightings = survey.authors, survey.ends.shape[1]
     # Each author also has its own origin, without noise. These rows follow those of the sightings.
     authors, targets = np.concatenate([survey.ends, np.tile(np.arange(count), (2, 1))], axis=1)
@@ -46,8 +46,36 @@ def find_links(survey: Survey, core: CountingCore) -> tuple[Links, FloatArray]:
     )
     share = explained / np.maximum(common, 1)
     trust = np.array([1 / 64, 1 / 8, 1])[glances.astype(np.int64)] * share * share
-    trust /= 1 + links.turn_variances / 0.003
-    return links.select(valid), trust[valid]
+    trust = np.square(trust / (1 + links.turn_variances / 0.003))[valid]
+    # Nor can they make the same honest robots see both ends of an invented link.
+    witnessed = np.square(_share_observers(authors, targets, count, ends[:, valid]) + 0.01)
+    return links.select(valid), np.array([trust * witnessed * witnessed, trust])
+
+
+def _share_observers(
+    authors: IntArray, targets: IntArray, count: int, ends: IntArray
+) -> FloatArray:
+    """Of the authors that see either end of each link, return the share that sees both."""
+    order = np.lexsort((authors, targets))
+    order = order[
+        np.arange(len(order)) - np.searchsorted(targets[order], targets[order]) < MAX_OBSERVERS
+    ]
+    starts = np.searchsorted(targets[order], np.arange(count + 1))
+    sets = _intersect_rows(starts, authors[order], np.zeros(len(order), np.bool_), ends)[0]
+    both = np.bincount(sets, minlength=ends.shape[1])
+    return both / (np.diff(starts)[ends].sum(axis=0) - both)
+
+
+def _intersect_rows(
+    starts: IntArray, keys: IntArray, private: BoolArray, ends: IntArray
+) -> IntArray:
+    """List the link and both rows of each key that the lists of a link's `ends` share, (3, p).
+
+    The list of author i has the ascending keys from `starts[i]` on. A `private` row counts only if
+    its key is an end of the link.
+    """
+    matches = np.empty((3, np.diff(starts)[ends].min(axis=0).sum()), np.int64)
+    return matches[:, : _merge_lists(starts, keys, private, np.ascontiguousarray(ends), matches)]
 
 
 def _match_rows(
@@ -70,9 +98,8 @@ def _match_rows(
     second = partners[first, column]
     pairs = np.unique(np.minimum(first, second) * count + np.maximum(first, second))
     ends = np.array(np.divmod(pairs, count))
-    matches = np.empty((3, np.diff(author_starts)[ends].min(axis=0).sum()), np.int64)
-    found = _intersect_views(*table, ends, matches)
-    return ends, matches[0, :found], by_author[matches[1:, :found]]
+    matches = _intersect_rows(*table, ends)
+    return ends, matches[0], by_author[matches[1:]]
 
 
 def _match_directions(survey: Survey, ends: IntArray, sets: IntArray, rows: IntArray) -> Matches:
@@ -133,16 +160,16 @@ def _pick_partners(
 
 
 @compiled
-def _intersect_views(
-    starts: IntArray, targets: IntArray, oriented: BoolArray, ends: IntArray, matches: IntArray
+def _merge_lists(
+    starts: IntArray, keys: IntArray, private: BoolArray, ends: IntArray, matches: IntArray
 ) -> int:
     found = 0
     for link in range(ends.shape[1]):
         i, j = ends[0, link], ends[1, link]
         p, q = starts[i], starts[j]
         while p < starts[i + 1] and q < starts[j + 1]:
-            here, there = targets[p], targets[q]
-            if here == there and (here == i or here == j or not (oriented[p] or oriented[q])):
+            here, there = keys[p], keys[q]
+            if here == there and (here == i or here == j or not (private[p] or private[q])):
                 matches[0, found], matches[1, found], matches[2, found] = link, p, q
                 found += 1
             p += here <= there

@@ -11,7 +11,7 @@ from typing import Self
 import numpy as np
 
 from tmesh.fusion.maps.atlas import MAX_LANDMARKS
-from tmesh.fusion.maps.sightings import Key
+from tmesh.fusion.maps.sightings import SENSOR_LIMITS, Key
 from tmesh.fusion.maps.view import UNITS_PER_METRE, View
 from tmesh.numeric import BoolArray, FloatArray, IntArray
 from tmesh.sheaf import motions
@@ -46,6 +46,7 @@ class Survey:
     #: 0 and for each metre, and likewise across the ray.
     profiles: FloatArray
     extra_noise: FloatArray  #: (s,)
+    has_range: bool  #: whether most sensors state how far they see
     oriented: BoolArray  #: (s,): the sightings of another author's whole pose
     orientations: FloatArray  #: (4, s)
     orientation_noise: FloatArray  #: (n,)
@@ -92,6 +93,7 @@ class Survey:
             ranges=ranges[used],
             profiles=np.array([sensors[:4, authors[used]], median[:4].repeat(len(used), axis=1)]),
             extra_noise=extra_noise[used],
+            has_range=bool(median[4, 0] < SENSOR_LIMITS["max_range"][1]),
             oriented=(oriented & (targets < len(views)))[used],
             orientations=np.array(motions.normalise(orientations.take(used, axis=1))),
             orientation_noise=np.maximum(angles[0], _LEAST_RADIANS),
@@ -106,6 +108,11 @@ class Survey:
     def authors(self) -> int:
         """The number of authors, which are the first nodes."""
         return len(self.located)
+
+    @property
+    def median_range(self) -> float:
+        """The distance of the median sighting."""
+        return float(np.sort(self.ranges)[len(self.ranges) // 2]) if len(self.ranges) else 0.0
 
     @functools.cached_property
     def means(self) -> FloatArray:

@@ -1,0 +1,77 @@
+"""Places the authors that no link holds, by registering each against the whole map."""
+
+import numpy as np
+
+from tmesh.fusion.core import CountingCore
+from tmesh.fusion.maps.gluing import Layout
+from tmesh.fusion.maps.registration import Matches, register_sets, to_poses
+from tmesh.numeric import BoolArray, IntArray
+from tmesh.sheaf.links import Links
+
+#: How often the remaining authors are tried against the growing map, at most.
+PLACING_ROUNDS = 4
+
+
+def revise_placing(
+    layout: Layout, links: Links, barred: BoolArray, core: CountingCore
+) -> tuple[BoolArray, BoolArray]:
+    """Take out the `barred` authors, and try those that no explained link holds against the map.
+
+    Returns masks of the authors that were placed so, and of the sightings that no motion explains.
+    """
+    count = layout.survey.authors
+    registered, unexplained = np.zeros(count, np.bool_), np.zeros_like(layout.kept)
+    usable = links.mark_explained(layout.poses) & ~barred[links.ends].any(axis=0)
+    held = links.mark_largest_part(usable) & layout.placed[:count] & ~barred
+    if held.all():
+        return registered, unexplained
+    layout.set_placed(held)
+    for _ in range(PLACING_ROUNDS):
+        layout.set_authors(layout.poses)
+        points, rows = _match_points(layout)
+        fits, fixed, kept = register_sets(
+            count, np.tile(np.arange(count), (2, 1)), points, _match_ups(layout), core
+        )
+        unexplained[rows[~kept & (rows >= 0)]] = True
+        fixed &= ~barred
+        if not fixed.any():
+            break
+        poses, authors = to_poses(fits), np.flatnonzero(fixed)
+        layout.poses.rotations[:, authors] = poses.rotations[:, authors]
+        layout.poses.positions[:, authors] = poses.positions[:, authors]
+        registered |= fixed
+        layout.set_placed(held | registered)
+    layout.set_authors(layout.poses)
+    layout.settle(soft=True)
+    return registered, unexplained
+
+
+def _match_points(layout: Layout) -> tuple[Matches, IntArray]:
+    """Match the located nodes with each unplaced author's sightings, and with its own origin.
+
+    Also returns the sighting behind each match, or −1 for an origin.
+    """
+    survey, active = layout.survey, layout.active
+    authors, targets = survey.ends
+    # A node is known at least as well as its most precise sighting.
+    known = np.full(len(survey.keys), np.inf)
+    for nodes in (authors, targets):
+        np.minimum.at(known, nodes[active], survey.peaks[active])
+    rows = np.flatnonzero(~active & (known[targets] < np.inf))
+    seen = np.flatnonzero((~layout.placed & (known < np.inf))[: survey.authors])
+    sets, nodes = np.append(authors[rows], seen), np.append(targets[rows], seen)
+    own = np.array([*survey.points, survey.means, survey.peaks]).take(rows, axis=1)
+    own = np.hstack([own, np.zeros((5, len(seen)))])
+    vectors = np.array([layout.poses.positions[:, nodes], own[:3]])
+    order = np.argsort(sets, kind="stable")
+    matches = Matches(sets, vectors, *(own[3:] + known[nodes]))
+    return matches.select(order), np.append(rows, np.full(len(seen), -1))[order]
+
+
+def _match_ups(layout: Layout) -> Matches:
+    """Match each author's `up` with the map's vertical."""
+    survey = layout.survey
+    upright = np.flatnonzero(survey.ups.any(axis=0) & layout.vertical.any())
+    vectors = np.array(np.broadcast_arrays(layout.vertical[:, None], survey.ups[:, upright]))
+    variances = 2 * np.square(survey.up_noise[upright])
+    return Matches(upright, vectors, variances, variances)
