@@ -8,23 +8,32 @@ import typer
 
 from tmesh.cli.options import JsonPath, console, notes, write_json
 from tmesh.cli.outputs import check_files
+from tmesh.cli.sighting_options import SensorFields, Up, parse_sensor, parse_vector
 from tmesh.errors import InvalidInput
+from tmesh.extras import require_package
 from tmesh.files import write_text
 
 if TYPE_CHECKING:
-    from tmesh.report.fused_records import Record
-    from tmesh.tables import EvidenceTable
+    from tmesh.config import CoreConfig
+    from tmesh.fusion import Fused
+    from tmesh.tables import EvidenceTable, ReadOptions
 
 #: The values of an option that may be given several times.
 Repeated = list[str] | None
 
 
 def fuse(
-    file: Annotated[Path, typer.Argument(help="A CSV table or a g2o pose graph; may be gzipped.")],
+    files: Annotated[
+        list[Path],
+        typer.Argument(
+            help="A CSV table or a g2o pose graph; may be gzipped. A map may have several."
+        ),
+    ],
     kind: Annotated[
         str | None,
         typer.Option(
-            help="choice, point, direction, attitude or frames; default: inferred from the header."
+            help="map, frames, attitude, direction, point or choice; default: inferred from the "
+            "header."
         ),
     ] = None,
     by: Annotated[
@@ -49,7 +58,7 @@ def fuse(
         Repeated, typer.Option(metavar="OLD=NEW", help="Read a column under another name.")
     ] = None,
     angles: Annotated[
-        str | None, typer.Option(help="Unit of roll, pitch and yaw: degrees or radians.")
+        str | None, typer.Option(help="Unit of the angles in the file: degrees or radians.")
     ] = None,
     tolerance: Annotated[
         float | None,
@@ -68,6 +77,8 @@ def fuse(
             "--one-sided", help="For frames: accept a link that only one of its two agents reports."
         ),
     ] = False,
+    sensor: SensorFields = None,
+    up: Up = None,
     device: Annotated[
         str,
         typer.Option(
@@ -82,12 +93,22 @@ def fuse(
             "which changes the last bits."
         ),
     ] = None,
+    arithmetic: Annotated[
+        int | None,
+        typer.Option(
+            help="Version of the arithmetic, in place of the configuration's. Version 3 finds "
+            "frames better and faster, and maps always use it."
+        ),
+    ] = None,
     json_path: JsonPath = None,
     output: Annotated[Path | None, typer.Option(help="Write all results to this CSV file.")] = None,
+    picture: Annotated[
+        Path | None, typer.Option(help="Draw the map to this file (.svg, .png).")
+    ] = None,
 ) -> None:
-    """Fuse the labels, points, directions, attitudes or links in a file, without a swarm."""
-    from tmesh.report.fused_records import format_csv, name_components
-    from tmesh.report.fused_summary import format_summary
+    """Fuse the sightings, links, attitudes, directions, points or labels in a file, offline."""
+    from tmesh.report.fused_records import build_record, format_csv, name_components
+    from tmesh.report.fused_summary import format_summary, state_result
     from tmesh.tables import ReadOptions, read_questions
 
     options = ReadOptions(
@@ -100,20 +121,57 @@ def fuse(
         by=_split_commas(by),
         columns=_split_commas(columns),
         ignore=_split_commas(ignore),
+        sensor=parse_sensor(sensor),
+        up=parse_vector("--up", up),
     )
-    questions = read_questions(file, options)
-    check_files({"--json": json_path, "--output": output}, [file])
+    questions = read_questions(files, options)
+    check_files({"--json": json_path, "--output": output, "--picture": picture}, files)
+    if picture is not None:
+        _check_picture(picture, questions)
     kind, components = questions[0].kind, name_components(questions[0])
-    remarks = [*questions[0].notes, *_note_idle_options(kind, tolerance, one_sided)]
+    remarks = [*questions[0].notes, *_note_idle_options(kind, tolerance, options)]
     for remark in remarks:
         notes.out(f"tmesh: note: {remark}")
 
-    records = _fuse_questions(file, questions, faults, device, config)
+    core = _choose_config(kind, config, arithmetic)
+    results = _fuse_questions(files[0], questions, faults, device, core)
+    records = list(map(build_record, questions, results))
     document = {"kind": kind, "components": components, "notes": remarks, "results": records}
     write_json(json_path, document)
     if output is not None:
         write_text(output, format_csv(kind, components, records))
+    if picture is not None:
+        from tmesh.report.map_picture import save_map
+
+        title = state_result(kind, components, records[0]["value"])
+        save_map(results[0], questions[0].names, title, picture)
     console.out(format_summary(kind, components, records))
+
+
+def _check_picture(path: Path, questions: Sequence["EvidenceTable"]) -> None:
+    if questions[0].kind != "map":
+        raise InvalidInput(f"--picture draws a map, not the kind {questions[0].kind}")
+    if len(questions) > 1:
+        raise InvalidInput("--picture draws one map; pick it with --where in place of --by")
+    require_package("matplotlib", "plot", "--picture")
+    from tmesh.figures import check_suffix
+
+    check_suffix(path)
+
+
+def _choose_config(kind: str, name: str | None, arithmetic: int | None) -> "CoreConfig | None":
+    from tmesh import checks
+    from tmesh.config import ARITHMETICS, core_config
+    from tmesh.fusion import KINDS
+
+    if kind == "map" and arithmetic not in (None, 3):
+        raise InvalidInput(f"--arithmetic must be 3 for a map, not {arithmetic}")
+    if name is None and (kind == "map" or arithmetic == 3):
+        name = KINDS["map"].config
+    if arithmetic is None:
+        return None if name is None else core_config(name)
+    version = checks.choice("--arithmetic", arithmetic, ARITHMETICS)
+    return core_config(name or "default").with_arithmetic(version)
 
 
 def _fuse_questions(
@@ -121,25 +179,23 @@ def _fuse_questions(
     questions: Sequence["EvidenceTable"],
     faults: int | None,
     device_name: str,
-    config: str | None,
-) -> list["Record"]:
+    config: "CoreConfig | None",
+) -> list["Fused"]:
     from tmesh import fusion
     from tmesh.devices import open_device
-    from tmesh.report.fused_records import build_record
     from tmesh.report.watch import watched
     from tmesh.tables.messages import blame_line
 
-    records = []
+    results = []
     with open_device(device_name, config) as device, watched("questions", len(questions)) as show:
         for question in questions:
             try:
-                fused = fusion.fuse(question.evidence, faults, device)
+                results.append(fusion.fuse(question.evidence, faults, device))
             except InvalidInput as error:
                 cause = f"in the question that starts here, {error}"
                 raise blame_line(file, question.line, cause, "change its rows or options") from None
-            records.append(build_record(question, fused))
-            show(len(records), f"{len(records):,} of {len(questions):,}")
-    return records
+            show(len(results), f"{len(results):,} of {len(questions):,}")
+    return results
 
 
 def _split_commas(values: Repeated) -> list[str]:
@@ -158,9 +214,11 @@ def _parse_pairs(option: str, values: Sequence[str]) -> dict[str, str]:
     return pairs
 
 
-def _note_idle_options(kind: str, tolerance: float | None, one_sided: bool) -> list[str]:
+def _note_idle_options(kind: str, tolerance: float | None, options: "ReadOptions") -> list[str]:
     is_idle = {
-        "--tolerance": tolerance is not None and kind in ("choice", "point"),
-        "--one-sided": one_sided and kind != "frames",
+        "--tolerance": tolerance is not None and kind in ("choice", "point", "map"),
+        "--one-sided": options.one_sided and kind != "frames",
+        "--sensor": options.sensor is not None and kind != "map",
+        "--up": options.up is not None and kind != "map",
     }
     return [f"{option} has no effect on the kind {kind}" for option in is_idle if is_idle[option]]

@@ -17,6 +17,8 @@ from tmesh.text import escape_controls
 #: The rows of a table, and the pruned agents or links, that the terminal shows.
 _MAX_ROWS, _MAX_LISTED = 10, 6
 
+_NO_MAP = "No two observers agree on enough common targets. --sensor states a greater noise."
+
 
 def format_summary(kind: str, components: Sequence[str], records: Sequence[Record]) -> str:
     """Return the text that `tmesh fuse` prints for the fused results in `records`.
@@ -31,12 +33,18 @@ def format_summary(kind: str, components: Sequence[str], records: Sequence[Recor
     return "\n".join(map(escape_controls, lines))
 
 
+def state_result(kind: str, components: Sequence[str], value: Any) -> str:
+    """Return the first sentence of a summary, such as "The choice is 'east'."."""
+    subject = "The frames are" if kind == "frames" else f"The {kind} is"
+    return f"{subject} {describe_value(kind, components, value)}."
+
+
 def _summarise_question(kind: str, components: Sequence[str], record: Record) -> list[str]:
     value = record["value"]
-    subject = "The frames are" if kind == "frames" else f"The {kind} is"
-    lines = [f"{subject} {describe_value(kind, components, value)}.", ""]
-    lines += _align_rows(_list_facts(kind, record))
-    if value is None and record["witnesses"]:
+    lines = [state_result(kind, components, value), "", *_align_rows(_list_facts(kind, record))]
+    if kind == "map":
+        lines += _list_places(value) if value else ["", _NO_MAP]
+    elif value is None and record["witnesses"]:
         cause = "Too few links agree" if kind == "frames" else "No majority of the reports agrees"
         lines += ["", f"{cause} within the tolerance. --tolerance widens it."]
     if kind == "frames" and value is not None:
@@ -46,6 +54,22 @@ def _summarise_question(kind: str, components: Sequence[str], record: Record) ->
         ]
         header = ["agent", "rotation from the common frame into the agent's"]
         lines += _format_excerpt(header, rows, len(value))
+    return lines
+
+
+def _list_places(value: Any) -> list[str]:
+    """Tabulate the first agents and landmarks of a map."""
+    lines = []
+    for role in ("agent", "landmark"):
+        places, rows = value[f"{role}s"], []
+        header = [role, "support", "x, m", "y, m", "z, m", "rotation into the map's frame"]
+        for name, place in list(places.items())[:_MAX_ROWS]:
+            point = [f"{metres:z.2f}" for metres in place[:3]] if place else ["–"] * 3
+            rotation = _describe_rotation(place[3:]) if place and place[3:] else "not placed"
+            rows.append([name, str(value["support"][f"{role}s"][name]), *point, rotation])
+        if rows:
+            width = len(header) - (role == "landmark")
+            lines += _format_excerpt(header[:width], [row[:width] for row in rows], len(places))
     return lines
 
 
@@ -72,10 +96,20 @@ def _list_facts(kind: str, record: Record) -> list[tuple[str, str]]:
         ("witnesses", f"{record['witnesses']:,} of {format_count(record['agents'], 'agent')}"),
         ("backed", "yes" if record["backed"] else "no"),
     ]
+    if kind in ("frames", "map"):
+        facts.append(("contested", "yes" if record["contested"] else "no"))
+        if record["ambiguous"]:
+            facts.append(("ambiguous", "yes: a very different result fits nearly as well"))
+        facts.append(("kept links", f"{len(record['links']):,}"))
+    if kind == "map":
+        facts.append(("pruned sightings", _list_briefly([*map("→".join, record["pruned"])])))
+        if value := record["value"]:
+            facts.append(("suspects", _list_briefly(value["suspects"])))
+            facts.append(("anchored", "yes" if value["anchored"] else "no"))
+            if value["anchored"]:
+                facts.append(("pruned positions", _list_briefly(record["spoofed"])))
     if kind == "frames":
         facts += [
-            ("contested", "yes" if record["contested"] else "no"),
-            ("kept links", f"{len(record['links']):,}"),
             ("pruned links", _list_briefly(["–".join(link) for link in record["pruned"]])),
             ("unmatched links", _list_briefly(["–".join(link) for link in record["unmatched"]])),
         ]
@@ -97,6 +131,10 @@ def describe_value(kind: str, components: Sequence[str], value: Any) -> str:
     if kind == "frames":
         placed = sum(quaternion is not None for quaternion in value.values())
         return f"known for {placed:,} of {len(value):,} agents"
+    if kind == "map":
+        agents, landmarks = value["agents"], format_count(len(value["landmarks"]), "landmark")
+        placed = sum(bool(place and place[3:]) for place in agents.values())
+        return f"known for {placed:,} of {len(agents):,} agents and {landmarks}"
     # A point keeps all its digits: the seventh decimal of a latitude is a centimetre.
     numbers = [repr(number) if kind == "point" else f"{number:z.4f}" for number in value]
     return ", ".join(f"{name} {number}" for name, number in zip(components, numbers, strict=True))

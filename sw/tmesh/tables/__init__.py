@@ -6,7 +6,8 @@ text into a `table`. `numbers`, `ids` and `times` read single cells.
 Three modules interpret a parsed table:
 
 - `evidence` reads measurements. `layouts` gives the columns their roles, and `choices`,
-  `measurements` or `links` turns the rows into evidence.
+  `measurements` or `links` turns the rows into evidence. For a map, `sighting_columns` and
+  `sightings` do so.
 - `edges` reads a mesh, with the help of `edge_formats`, `edge_columns` and `delivery`.
 - `beliefs` reads each agent's probabilities for a scenario.
 

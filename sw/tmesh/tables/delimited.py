@@ -41,7 +41,10 @@ _INDEX_TITLE = re.compile(r"|index|Unnamed: [\d.]+|\.\.\.1")
 _WRAPPING = re.compile(r"^```\w*$|\A\{.*\}$", re.MULTILINE)
 
 #: The units that may stand in a row of their own, below the header.
-_UNITS = {"s", "ms", "us", "ns", "min", "m", "km", "m/s", "deg", "°", "rad", "%", "dB", "dBm", "V"}
+_UNITS = {
+    *("s", "ms", "us", "ns", "min", "mm", "cm", "m", "km", "ft", "m/s"),
+    *("deg", "°", "rad", "%", "dB", "dBm", "V"),
+}
 
 _TOTALS = {"total", "totals", "grand total", "sum", "average"}
 

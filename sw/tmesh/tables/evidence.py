@@ -3,19 +3,27 @@
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from pathlib import Path
+from typing import NamedTuple
 
 from tmesh import checks
-from tmesh.fusion import Evidence
+from tmesh.errors import InvalidInput
+from tmesh.fusion import Evidence, Sensor
 from tmesh.fusion.rays import DEFAULT_TOLERANCE_DEGREES, check_tolerance
 from tmesh.tables.choices import read_choices
 from tmesh.tables.delimited import parse_delimited
-from tmesh.tables.g2o import is_g2o, parse_g2o
+from tmesh.tables.g2o import is_g2o, parse_g2o, parse_pose_graph
 from tmesh.tables.ids import note_similar_names, sort_ids
 from tmesh.tables.layouts import KINDS, KNOWN_KEYS, Form, Layout, choose_layout
 from tmesh.tables.links import read_links
 from tmesh.tables.measurements import read_measurements
 from tmesh.tables.numbers import check_decimal_marks, remove_digit_groups
 from tmesh.tables.rotations import ANGLE_UNITS, settle_angle_unit
+from tmesh.tables.sighting_columns import (
+    SightingColumns,
+    find_sighting_columns,
+    has_sighting_columns,
+)
+from tmesh.tables.sightings import read_sightings
 from tmesh.tables.table import Column, Table, list_titles
 from tmesh.tables.text import read_text
 
@@ -29,7 +37,7 @@ class ReadOptions:
     tolerance_degrees: float = DEFAULT_TOLERANCE_DEGREES
     #: Whether a link counts if only one end states it. A g2o file implies this.
     one_sided: bool = False
-    #: The unit of roll, pitch and yaw: ``degrees`` or ``radians``.
+    #: The unit of angles in the file: ``degrees`` or ``radians``.
     angles: str | None = None
     #: New titles by old title. The options below use the new ones.
     rename: Mapping[str, str] = field(default_factory=dict)
@@ -41,6 +49,10 @@ class ReadOptions:
     columns: Sequence[str] = ()
     #: The columns to leave out, as names or patterns.
     ignore: Sequence[str] = ()
+    #: For a map: the noise of all sightings. By default it is ``Sensor()``, or a g2o file's own.
+    sensor: Sensor | None = None
+    #: For a map: the direction against gravity, for each observer whose rows state none.
+    up: Sequence[float] | None = None
 
     def __post_init__(self) -> None:
         if self.kind is not None:
@@ -85,7 +97,8 @@ def read_evidence(
     Parameters
     ----------
     kind
-        The kind of evidence, such as ``direction``. By default, it is inferred from the header.
+        The kind of evidence, such as ``direction``. By default, it is inferred from the header,
+        and a g2o file gives ``frames``.
     tolerance_degrees
         The angle by which honest measurements may differ; larger deviations are pruned.
     one_sided
@@ -96,7 +109,7 @@ def read_evidence(
     ignore
         The columns to leave out, as titles or patterns such as ``o*``.
     angles
-        The unit of roll, pitch and yaw: ``degrees`` or ``radians``. By default, it is inferred.
+        The unit of angles in the file: ``degrees`` or ``radians``. By default, it is inferred.
 
     Raises
     ------
@@ -115,26 +128,119 @@ def read_evidence(
     return question
 
 
-def read_questions(path: Path, options: ReadOptions) -> list[EvidenceTable]:
+def read_questions(path: Path | Sequence[Path], options: ReadOptions) -> list[EvidenceTable]:
     """Read the agents' evidence from a CSV or g2o file; return one table for each question.
 
     Rows belong to one question if they agree in the columns `options.by`. Questions keep the order
-    of the file.
+    of the file. Only a map can have its evidence in several files.
 
     Raises
     ------
     InvalidInput
         For a bad or ambiguous file, with the line, the cause and the fix.
     """
-    text = read_text(path)
-    if is_g2o(path, text):
-        table, options = parse_g2o(path, text), replace(options, one_sided=True)
-    else:
+    paths = path if isinstance(path, Sequence) else [path]
+    if len(paths) > 1:
+        if options.kind not in (None, "map"):
+            raise InvalidInput(f"the kind {options.kind} takes one file; only a map takes several")
+        options = replace(options, kind="map")
+    files = [_open_file(path, options) for path in paths]
+    if options.kind == "map" or (options.kind is None and _holds_map(files[0], options)):
+        return _read_maps(files, options)
+    return _read_other_kind(files[0], replace(options, one_sided=files[0].one_sided))
+
+
+class _File(NamedTuple):
+    """A parsed file without the columns that select and group its rows, or are ignored."""
+
+    table: Table
+    filters: Mapping[Column, str]
+    grouping: Sequence[Column]
+    one_sided: bool
+    sensor: Sensor | None
+
+    def split_rows(self) -> dict[tuple[str, ...], Table]:
+        """Select the rows, and return those of each question by their shared cells."""
+        table = self.table
+        for column, cell in self.filters.items():
+            table = table.keep_rows(column, cell)
+        return table.group_rows(self.grouping)
+
+    def name_group(self, cells: Sequence[str]) -> dict[str, str]:
+        """Return a question's shared cells by their titles."""
+        return {column.title: cell for column, cell in zip(self.grouping, cells, strict=True)}
+
+
+def _open_file(path: Path, options: ReadOptions) -> _File:
+    text, one_sided, sensor = read_text(path), options.one_sided, options.sensor
+    if not is_g2o(path, text):
         table = parse_delimited(path, text, KNOWN_KEYS)
+    elif options.kind == "map":
+        table, sensor = parse_pose_graph(path, text, sensor)
+    else:
+        table, one_sided = parse_g2o(path, text), True
     table = table.rename_columns(options.rename)
     filters = {table.require_column(name): cell for name, cell in options.where.items()}
     grouping = [table.require_column(name) for name in options.by]
     table = table.drop_columns([*filters, *grouping, *_match_all(table, options.ignore)])
+    return _File(table, filters, grouping, one_sided, sensor)
+
+
+def _holds_map(file: _File, options: ReadOptions) -> bool:
+    """Tell whether a file has sightings, and is no valid table of another kind.
+
+    Under ``observer,target,x,y``, one row for each observer is the kind point.
+    """
+    if not has_sighting_columns(file.table):
+        return False
+    try:
+        layout = choose_layout(file.table, None, _match_all(file.table, options.columns))
+    except InvalidInput:
+        return True
+    if layout.agent and layout.form in (Form.VECTOR, Form.WIDE):
+        for group in file.split_rows().values():
+            if len({row.cells[layout.agent.position] for row in group.rows}) < len(group.rows):
+                return True
+    file.table.add_note(f"the rows are read as the kind {layout.kind}; --kind map reads sightings")
+    return False
+
+
+def _read_maps(files: Sequence[_File], options: ReadOptions) -> list[EvidenceTable]:
+    groups: dict[tuple[str, ...], list[tuple[Table, SightingColumns]]] = {}
+    for file in files:
+        chosen = _match_all(file.table, options.columns)
+        columns = find_sighting_columns(file.table, chosen, options.angles)
+        table = remove_digit_groups(file.table, columns.numbers)
+        check_decimal_marks(table, columns.numbers)
+        ends = [column.position for column in (columns.observer, columns.target) if column]
+        ids = {row.cells[end] for row in table.rows for end in ends}
+        note_similar_names(table, "ids", ids - {""})
+        for cells, group in file._replace(table=table).split_rows().items():
+            groups.setdefault(cells, []).append((group, columns))
+    sensor = next((file.sensor for file in files if file.sensor), Sensor())
+    notes: list[str] = []
+    questions = []
+    for cells, tables in groups.items():
+        is_flat = all(columns.is_flat for _, columns in tables)
+        up = (0, 0, 1) if options.up is None and is_flat else options.up
+        evidence = read_sightings(tables, sensor, up)
+        question = EvidenceTable(
+            kind="map",
+            names=list(evidence),
+            evidence=list(evidence.values()),
+            titles=[column.title for column in tables[0][1].numbers],
+            group=files[0].name_group(cells),
+            line=tables[0][0].rows[0].line,
+            notes=notes,
+        )
+        questions.append(question)
+    for table, *_ in files:
+        notes += [f"{table.path}: {note}" if len(files) > 1 else note for note in table.notes]
+    return questions
+
+
+def _read_other_kind(file: _File, options: ReadOptions) -> list[EvidenceTable]:
+    table, filters, grouping = file.table, file.filters, file.grouping
     # The layout comes before the filters, so that all rows help to tell degrees from radians.
     layout = _interpret_header(table, options)
     if layout.kind == "point":
@@ -156,7 +262,7 @@ def read_questions(path: Path, options: ReadOptions) -> list[EvidenceTable]:
             names=names,
             evidence=[by_name[name] for name in names],
             titles=titles,
-            group={column.title: cell for column, cell in zip(grouping, cells, strict=True)},
+            group=file.name_group(cells),
             line=group.rows[0].line,
             notes=table.notes,
         )

@@ -10,7 +10,7 @@ from tmesh.tables.messages import quote_cell
 from tmesh.tables.numbers import parse_share
 from tmesh.tables.table import Column, Table, list_titles
 
-KINDS = ("choice", "point", "direction", "attitude", "frames")
+KINDS = ("choice", "point", "direction", "attitude", "frames", "map")
 
 #: Keys of the column that names the agent. The first one that a header has is used.
 _AGENT_NOUNS = ("agent", "robot", "drone", "node", "sensor", "imu", "observer", "worker", "scan")
@@ -113,7 +113,7 @@ def choose_layout(table: Table, kind: str | None, chosen: Sequence[Column] = ())
     if agent:
         candidates = candidates.drop_columns([agent])
     layouts: dict[str, Layout] = {}
-    for layout in _match_patterns(candidates, agent, _find_link_ends(table)):
+    for layout in _match_patterns(candidates, agent, find_link_ends(table)):
         if kind in (None, layout.kind):
             layouts.setdefault(layout.kind, layout)
     # The x,y,z of a quaternion are no point, and the rotation of a link is no attitude.
@@ -135,7 +135,8 @@ def choose_layout(table: Table, kind: str | None, chosen: Sequence[Column] = ())
     return layout
 
 
-def _find_link_ends(table: Table) -> tuple[Column, Column] | None:
+def find_link_ends(table: Table) -> tuple[Column, Column] | None:
+    """Return the columns of a link's source and target, or None."""
     for source_key, target_key in LINK_KEYS:
         source, target = table.find_column([source_key]), table.find_column([target_key])
         if source and target:
