@@ -17,6 +17,7 @@ from tmesh.golden import quaternions
 from tmesh.numeric import BoolArray, FloatArray, IntArray
 from tmesh.sheaf import motions
 from tmesh.sheaf.attempts import search_poses
+from tmesh.sheaf.doubt import weigh_doubt
 from tmesh.sheaf.links import LINK_LIMIT, Links, Poses
 
 
@@ -37,7 +38,7 @@ def synchronise_frames(
     links = stated.select(matched & stated.mark_largest_part(matched)[stated.ends[0]])
 
     blame = functools.partial(_blame_ends, links)
-    finding = search_poses(links, [np.ones(len(links))], blame, testimony.faults, core.compose)
+    finding = search_poses(links, [np.ones(len(links))], blame, core.compose)
 
     rotations, kept, trace = finding.poses.rotations, finding.kept, Trace()
     for _ in range(MAX_PASSES):
@@ -48,10 +49,11 @@ def synchronise_frames(
         if np.array_equal(before, kept):
             break
 
+    ambiguous, doubtful = weigh_doubt(links, kept, finding.rivals, testimony.faults)
     consistent, pruned = links.select(kept), list_links(links.select(~kept))
     part = links.mark_largest_part(kept) & kept.any()
     entropies = measure_entropies(consistent, rotations, core)
-    granted = part & ~finding.doubtful
+    granted = part & ~doubtful
     granted &= entropies < states.compute_entropy_limit(testimony.tolerance, 4, core.f)
     # The lowest agent with a frame defines the common frame.
     frames = rotations[:, granted]
@@ -60,7 +62,7 @@ def synchronise_frames(
     if not consistent.rotations[1:3].any():
         frames[1:3] = 0
     table = dict(zip(agents[granted].tolist(), rays.quantise_rotations(frames.T), strict=True))
-    return Alignment(table, pruned, finding.ambiguous), Diagnostics(
+    return Alignment(table, pruned, ambiguous), Diagnostics(
         pruned=pruned,
         entropy=float(entropies[part].sum() / max(np.count_nonzero(part), 1)) / 2**core.f,
         links=list_links(consistent),

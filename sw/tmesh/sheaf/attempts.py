@@ -38,12 +38,11 @@ class Finding:
 
     poses: Poses
     kept: BoolArray  #: (m,): the links that the poses explain
-    ambiguous: bool  #: whether doubt about links moves more than f agents
-    doubtful: BoolArray  #: (n,): the agents that a smaller doubt moves
+    rivals: list[Poses]  #: the other attempts that are nearly as good
 
 
 def search_poses(
-    links: Links, priors: Sequence[FloatArray], blame: Blame, faults: int, compose: Compose
+    links: Links, priors: Sequence[FloatArray], blame: Blame, compose: Compose
 ) -> Finding:
     """Find rough poses for the agents of a connected mesh, and the links that they explain.
 
@@ -55,29 +54,17 @@ def search_poses(
     # Chance weakens whole agents, since a liar's links are false together.
     chances = np.square(_draw_fractions(ATTEMPTS * links.agents)).reshape(ATTEMPTS, -1)
     chances[0] = 1
-    attempts, doubtful = [], np.zeros(links.agents, np.bool_)
+    attempts = []
     for chance, trust in zip(chances, itertools.cycle(trusts), strict=False):
         poses = join_groups(links, trust * chance[links.ends[0]] * chance[links.ends[1]])
         if not attempts and (explained := links.mark_explained(poses)).all():
-            return Finding(poses, explained, False, doubtful)
+            return Finding(poses, explained, [])
         attempts.append((blame(poses), poses))
     attempts.sort(key=lambda attempt: motions.sum_all(attempt[0]))
 
     (least, poses), *others = attempts
-    kept = links.mark_explained(poses, along_cycles=True)
-    if kept.all():
-        return Finding(poses, kept, False, doubtful)
-    disputed, inside = links.select(~kept), links.mark_largest_part(kept)
-    ambiguous = _rests_on_disputed_bridge(links, kept, faults)
-    for blames, rival in others:
-        if _is_nearly_as_good(blames, least) and disputed.mark_explained(rival).any():
-            common = kept & links.mark_explained(rival, along_cycles=True)
-            moved = inside & ~links.mark_largest_part(common)
-            if np.count_nonzero(moved) > faults:
-                ambiguous = True
-            else:
-                doubtful |= moved
-    return Finding(poses, kept, ambiguous, doubtful)
+    rivals = [rival for blames, rival in others if _is_nearly_as_good(blames, least)]
+    return Finding(poses, links.mark_explained(poses, along_cycles=True), rivals)
 
 
 def _share_trust(links: Links, prior: FloatArray) -> FloatArray:
@@ -125,34 +112,12 @@ def _count_cycles(links: Links, compose: Compose) -> tuple[FloatArray, FloatArra
 
 def _draw_fractions(count: int) -> FloatArray:
     """Draw numbers from 0 to 1 that do not depend on the evidence."""
-    return ((_hash_numbers(np.arange(count)) >> 11) + 1) / 2.0**53
+    return ((hash_numbers(np.arange(count)) >> 11) + 1) / 2.0**53
 
 
-def _hash_numbers(numbers: IntArray) -> IntArray:
+def hash_numbers(numbers: IntArray) -> IntArray:
     """Scramble integers into 64 bits without a sign, by SplitMix64 (Steele, Lea, Flood 2014)."""
     bits = (numbers.astype(np.uint64) + 1) * 0x9E3779B97F4A7C15
     bits = (bits ^ bits >> 30) * 0xBF58476D1CE4E5B9
     bits = (bits ^ bits >> 27) * 0x94D049BB133111EB
     return bits ^ bits >> 31
-
-
-def _rests_on_disputed_bridge(links: Links, kept: BoolArray, faults: int) -> bool:
-    """Tell whether one kept link alone holds over f agents, against a link that was pruned."""
-    forest = links.adjacency.span_forest(kept)
-    inside = forest.mark_largest_part()
-    labels = (_hash_numbers(np.arange(len(links))) >> 28).astype(np.int64) + 1
-
-    def sum_crossings(selected: BoolArray) -> IntArray:
-        """Sum labels with opposite signs at both ends, so that only links out of a subtree count."""
-        sums = np.zeros(links.agents, np.int64)
-        selected = selected & inside[links.ends].all(axis=0)
-        np.add.at(sums, links.ends[0, selected], labels[selected])
-        np.subtract.at(sums, links.ends[1, selected], labels[selected])
-        return np.abs(forest.sum_subtrees(sums))
-
-    bridges = inside & (forest.parents >= 0) & (sum_crossings(kept) == labels[forest.links])
-    if not bridges.any():
-        return False
-    sizes = forest.sum_subtrees(inside)
-    held = np.minimum(sizes, np.count_nonzero(inside) - sizes)
-    return bool((bridges & (held > faults) & (sum_crossings(~kept) != 0)).any())

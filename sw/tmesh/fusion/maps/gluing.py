@@ -33,6 +33,7 @@ class Layout:
         self.poses = Poses(motions.make_identities(nodes), np.zeros((3, nodes)))
         self.vertical = np.zeros(3)  #: the direction of `up` in the map, or zero
         self.kept = np.zeros(survey.ends.shape[1], np.bool_)  #: the sightings that the map explains
+        self.suspects = np.zeros(survey.authors, np.bool_)  #: authors whom any other outvotes
         self.set_placed(placed)
 
     def set_placed(self, placed: BoolArray) -> None:
@@ -57,8 +58,9 @@ class Layout:
             targets, peaks = self.survey.ends[1], self.survey.peaks
             gaps = points.take(first, axis=1) - points.take(second, axis=1)
             agree = dot(gaps, gaps) <= SIGHTING_LIMIT * (peaks[first] + peaks[second])
+            votes = np.where(self.suspects, 1, MAX_PEERS)[self.survey.ends[0, second]]
             # Of the sightings with most agreement, the last one of each node wins.
-            ranks, best = np.bincount(first, agree, len(peaks)), np.zeros(len(self.placed))
+            ranks, best = np.bincount(first, agree * votes, len(peaks)), np.zeros(len(self.placed))
             ranks = ranks * len(peaks) + np.arange(len(peaks))
             np.maximum.at(best, targets, ranks)
             rows = second[agree & (ranks == best[targets])[first]]

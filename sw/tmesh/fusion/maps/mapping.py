@@ -30,6 +30,7 @@ from tmesh.fusion.maps.view import UNITS_PER_METRE, View
 from tmesh.numeric import BoolArray, IntArray
 from tmesh.sheaf import motions
 from tmesh.sheaf.attempts import search_poses
+from tmesh.sheaf.doubt import weigh_doubt
 from tmesh.sheaf.links import Links, Poses
 
 
@@ -45,18 +46,23 @@ def build_map(testimony: Testimony[View], core: CountingCore) -> tuple[Atlas, Di
     links, priors = links.select(connected[links.ends[0]]), priors[:, connected[links.ends[0]]]
 
     layout = Layout(survey, connected)
-    finding = search_poses(links, [*priors], Judge(layout).blame_authors, faults, core.compose)
+    finding = search_poses(links, [*priors], Judge(layout).blame_authors, core.compose)
 
     trusted, course = links.select(finding.kept), trace if testimony.traced else None
     rotations = average_rotations(trusted, finding.poses.rotations, core, course)
 
     layout.solve_positions(trusted, Poses(rotations, finding.poses.positions))
     layout.settle(soft=True)
-    outvoted = mark_disputed(layout, layout.active & ~layout.kept, faults)
-    registered, unexplained = revise_placing(layout, links, finding.doubtful | outvoted, core)
+    explained = links.mark_explained(layout.poses)
+    ambiguous, doubtful = weigh_doubt(links, explained, finding.rivals, faults)
+    pruned = layout.active & ~layout.kept
+    outvoted, suspects = mark_disputed(layout, pruned, faults), mark_suspects(layout, pruned)
+    if np.count_nonzero(suspects) <= faults:  # with more, honest authors are among them
+        layout.suspects = suspects
+    registered, unexplained = revise_placing(layout, links.select(explained), doubtful | outvoted, core)
     layout.settle(soft=False)
     pruned = np.where(layout.active, ~layout.kept, unexplained)
-    suspects = mark_suspects(layout, pruned) | outvoted
+    suspects = mark_suspects(layout, pruned) | outvoted | (layout.suspects & ~layout.placed[:count])
     kept = links.select(links.mark_explained(layout.poses) & layout.placed[links.ends].all(axis=0))
 
     linked = np.bincount(kept.ends.ravel(), minlength=count) > 0
@@ -78,8 +84,8 @@ def build_map(testimony: Testimony[View], core: CountingCore) -> tuple[Atlas, Di
         suspects=tuple(keys[:count][suspects]),
         anchored=anchor is not None,
         contested=bool(suspects.any() or len(kept) < len(links)),
-        ambiguous=finding.ambiguous,
-        backed=bool(np.count_nonzero(backers) > 2 * faults and not finding.ambiguous),
+        ambiguous=ambiguous,
+        backed=bool(np.count_nonzero(backers) > 2 * faults and not ambiguous),
     )
     return atlas, Diagnostics(
         pruned=tuple(zip(*keys[survey.ends[:, pruned]], strict=True)),

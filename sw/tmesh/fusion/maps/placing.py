@@ -15,13 +15,16 @@ PLACING_ROUNDS = 4
 def revise_placing(
     layout: Layout, links: Links, barred: BoolArray, core: CountingCore
 ) -> tuple[BoolArray, BoolArray]:
-    """Take out the `barred` authors, and try those that no explained link holds against the map.
+    """Take out the `barred` authors, and try against the map those that `links` do not hold.
+
+    The links of a suspect hold nobody, unless it has seen poses, which points cannot replace.
 
     Returns masks of the authors that were placed so, and of the sightings that no motion explains.
     """
     count = layout.survey.authors
     registered, unexplained = np.zeros(count, np.bool_), np.zeros_like(layout.kept)
-    usable = links.mark_explained(layout.poses) & ~barred[links.ends].any(axis=0)
+    posed = np.isin(np.arange(count), layout.survey.ends[:, layout.survey.oriented])
+    usable = ~(barred | (layout.suspects & ~posed))[links.ends].any(axis=0)
     held = links.mark_largest_part(usable) & layout.placed[:count] & ~barred
     if held.all():
         return registered, unexplained
@@ -34,6 +37,7 @@ def revise_placing(
         )
         unexplained[rows[~kept & (rows >= 0)]] = True
         fixed &= ~barred
+        fixed[points.sets[~kept & (rows < 0)]] = False  # the others see these authors elsewhere
         if not fixed.any():
             break
         poses, authors = to_poses(fits), np.flatnonzero(fixed)
@@ -55,8 +59,9 @@ def _match_points(layout: Layout) -> tuple[Matches, IntArray]:
     authors, targets = survey.ends
     # A node is known at least as well as its most precise sighting.
     known = np.full(len(survey.keys), np.inf)
+    credible = active & ~layout.suspects[authors]
     for nodes in (authors, targets):
-        np.minimum.at(known, nodes[active], survey.peaks[active])
+        np.minimum.at(known, nodes[credible], survey.peaks[credible])
     rows = np.flatnonzero(~active & (known[targets] < np.inf))
     seen = np.flatnonzero((~layout.placed & (known < np.inf))[: survey.authors])
     sets, nodes = np.append(authors[rows], seen), np.append(targets[rows], seen)
