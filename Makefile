@@ -60,10 +60,9 @@ $(VENV)/.mutants: $(VENV)/.done requirements-mutants.lock
 	$(call step,installing mutmut,$(PIP) --require-hashes -r requirements-mutants.lock)
 	@touch $@
 
-# The main job: 64 drones find a common frame and a direction, through the Verilated core of the
-# Ethernet board, which keeps the gossip on the chip.
+# The main job: 64 drones find each other and a landing pad, through the Verilated core ecpix5-map.
 run: setup
-	$(TMESH) run frames --config ecpix5 --picture build/run.svg --json build/run.json
+	$(TMESH) run map --picture build/run.svg --json build/run.json
 
 # The software in about a minute. Every folder of tests/sw runs unless LONG_TESTS names it, so a new
 # folder needs no entry. SAMPLE_TESTS stand in for the long folders.
@@ -164,6 +163,11 @@ exploration: setup
 RUNS ?= 60000
 fuzz: setup
 	TMESH_FUZZ=$(RUNS) $(PYTEST) tests/fuzz --hypothesis-seed=$(or $(SEED),1) -rP -q
+
+# The digests of all kinds on an emulated Raspberry Pi 4, beside this machine's: minutes (needs Debian's qemu-user).
+.PHONY: aarch64
+aarch64: setup
+	$(BIN)/python -m tests.aarch64
 
 # The oldest version of each dependency that pyproject.toml allows, in an environment of its own (needs uv).
 # TESTS=tests runs everything there.
