@@ -5,6 +5,7 @@ Each eigenvalue λ is clipped to [0, 1], and written as m·2⁻ˢ with a mantiss
 from a table.
 """
 
+import functools
 import itertools
 import math
 
@@ -26,6 +27,7 @@ MANTISSA, FACTOR = 17, 14
 SUM_FRACTION = 24
 
 
+@functools.cache
 def logarithms() -> tuple[list[int], list[int]]:
     """Tabulate ln m for a mantissa 1 ≤ m < 2, for linear interpolation in equal segments.
 

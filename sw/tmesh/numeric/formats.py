@@ -68,8 +68,8 @@ class Q:
         values = checks.reals("x", x, f", which does not fit {self}")
         with np.errstate(over="ignore"):
             scaled = np.rint(values * 2.0**self.f)
-        outside = ~((scaled >= self.min) & (scaled <= self.max))
-        if np.any(outside):
+        if not (self.min <= scaled.min(initial=0) and scaled.max(initial=0) <= self.max):
+            outside = ~((scaled >= self.min) & (scaled <= self.max))
             raise InvalidInput(f"x holds {values[outside].flat[0]}, which does not fit {self}")
         return scaled.astype(np.int64)
 
@@ -80,8 +80,8 @@ class Q:
         it calls the value, and `form` is the expected shape as text.
         """
         array = checks.integers(name, value, form)
-        outside = (array < self.min) | (array > self.max)
-        if np.any(outside):
+        if array.min(initial=0) < self.min or array.max(initial=0) > self.max:
+            outside = (array < self.min) | (array > self.max)
             raise InvalidInput(f"{name} holds {array[outside].flat[0]}, which does not fit {self}")
         return array
 

@@ -11,7 +11,7 @@ from tmesh.compiled import compiled
 from tmesh.golden.align import AlignReply, solve_horn
 from tmesh.golden.cordic import CordicFormat
 from tmesh.numeric import IntArray
-from tmesh.tuned.integers import round_even, to_plain
+from tmesh.tuned.helpers import round_even, to_plain
 from tmesh.tuned.programs import Program
 from tmesh.tuned.spectra import Solver, sort_eigenpairs
 

@@ -4,7 +4,7 @@ import numpy as np
 
 from tmesh.compiled import compiled
 from tmesh.numeric import BoolArray, IntArray
-from tmesh.tuned.integers import round_even, to_plain
+from tmesh.tuned.helpers import round_even, to_plain
 
 
 def compose(a: IntArray, b: IntArray, f: int) -> tuple[IntArray, BoolArray]:

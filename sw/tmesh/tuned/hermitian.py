@@ -10,6 +10,7 @@ from tmesh.compiled import compiled
 from tmesh.config import CoreConfig
 from tmesh.numeric import ComplexArray, FloatArray, IntArray
 from tmesh.tuned import spectra
+from tmesh.tuned.helpers import to_plain
 
 #: Matrices that are converted and solved at a time, so that they stay in the processor's cache.
 CHUNK = 1024
@@ -31,7 +32,7 @@ def solve_if_valid(
     values, parts = np.empty((len(matrices), n)), np.empty((len(matrices), n, columns, 2))
     for start in range(0, len(matrices), CHUNK):
         rows = slice(start, start + CHUNK)
-        chunk = np.array(matrices[rows], dtype=np.complex128, order="C")
+        chunk = to_plain(np.asarray(matrices[rows], dtype=np.complex128))
         rounded = np.empty((len(chunk), 4, 4, 2), dtype=np.int64)
         if not _round_triangles(chunk, 2.0**f, rounded):
             return None

@@ -17,7 +17,7 @@ import numpy.typing as npt
 from tmesh.compiled import compiled, inlined
 from tmesh.golden.cordic import GUARD, HALF, CordicFormat
 from tmesh.numeric import IntArray
-from tmesh.tuned.integers import to_plain
+from tmesh.tuned.helpers import to_plain
 from tmesh.tuned.lanes import INTEGERS, Lanes, copy_aligned, load, store
 
 Int32Array = npt.NDArray[np.int32]
@@ -171,10 +171,8 @@ class Program:
     def run(self, operands: IntArray) -> IntArray:
         """Run the program on each row of `operands` (m, k), and return the results (m, results)."""
         results = np.empty((len(operands), self.results), dtype=np.int64)
-        words = copy_aligned(self.words)
-        _run(
-            self.code, to_plain(operands), results, words, self.tables, self.angles, self.half_turn
-        )
+        operands, words = to_plain(operands), copy_aligned(self.words)
+        _run(self.code, operands, results, words, self.tables, self.angles, self.half_turn)
         return results
 
 
@@ -191,6 +189,7 @@ def _run(
     """Run `code` on all rows of `operands`. Each lane of the registers `words` serves one row."""
     iterations = len(angles)
     for start in range(0, len(operands), INTEGERS):
+        # `min` would take long to compile.
         stop = start + INTEGERS if start + INTEGERS < len(operands) else len(operands)
         for step in range(len(code)):
             operation, target, source = code[step, 0], code[step, 1], code[step, 3]
@@ -198,7 +197,7 @@ def _run(
             if operation == ROTATE:
                 opposite, down = load(words, OPPOSITE), load(words, DOWN)
                 x, y = x ^ opposite, y ^ opposite ^ down
-                x, y = x - y + down, y + x
+                x, y = x - y + down, y + x  # iteration 0 does not round, so it needs −y, not ~y
                 for i in range(1, iterations):
                     y, half = y ^ load(words, i), _HALVES[i]
                     x, y = x - ((y + half) >> i), y + ((x + half) >> i)

@@ -13,7 +13,7 @@ import numpy as np
 from tmesh.golden import entropy, fixed, jacobi, real_jacobi
 from tmesh.golden.cordic import CordicFormat
 from tmesh.numeric import IntArray
-from tmesh.tuned.integers import round_even
+from tmesh.tuned.helpers import round_even
 from tmesh.tuned.programs import Program, Recorder, Word
 
 #: The upper triangle of a Hermitian matrix, by (row, column, part). Part 1 is the imaginary part.

@@ -1,11 +1,11 @@
-"""Helpers for the kernels that compute with integers."""
+"""Helpers that several kernels share."""
 
 from typing import Any
 
 import numpy as np
+import numpy.typing as npt
 
 from tmesh.compiled import inlined
-from tmesh.numeric import IntArray
 
 
 @inlined
@@ -14,6 +14,6 @@ def round_even(x: Any, shift: int) -> Any:
     return (x + ((1 << (shift - 1)) - 1) + ((x >> shift) & 1)) >> shift
 
 
-def to_plain(array: IntArray) -> IntArray:
+def to_plain(array: npt.NDArray[Any]) -> npt.NDArray[Any]:
     """Return `array` contiguous and writable. Numba would compile again for any other layout."""
     return array if array.flags.carray else np.array(array, order="C")
