@@ -25,6 +25,7 @@ from tmesh.cli.genesis import genesis
 from tmesh.cli.growth import growth
 from tmesh.cli.hops import hops
 from tmesh.cli.journal import journal
+from tmesh.cli.kernels import kernels
 from tmesh.cli.link import link
 from tmesh.cli.live import live
 from tmesh.cli.node import node
@@ -73,7 +74,7 @@ COMMANDS: dict[Callable[..., object], str] = {
 MEASUREMENTS: tuple[Callable[..., object], ...] = (
     *(fusion, arena, swarms, exclusions, ties, scale, radio, votes, traces),
     *(live, overload, hops, outage, reality),
-    *(bench, speedup, growth, start, accuracy, convergence, area, timing, boards, asic),
+    *(kernels, bench, speedup, growth, start, accuracy, convergence, area, timing, boards, asic),
 )
 CHECKS: tuple[Callable[..., object], ...] = (sim, exports, link, oracles, claims, vectors)
 

@@ -13,7 +13,7 @@ from tmesh.tuned import spectra
 from tmesh.tuned.helpers import to_plain
 
 #: Matrices that are converted and solved at a time, so that they stay in the processor's cache.
-CHUNK = 1024
+CHUNK = 2048
 
 #: Eigenvalues up to this magnitude show that a norm is below 2. The solver errs by a few LSB.
 SAFE_NORM = 1.95
