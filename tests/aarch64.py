@@ -1,0 +1,128 @@
+"""`make aarch64`: checks that an emulated ARM processor computes the same digests as this one.
+
+It needs Debian's apt, and the package qemu-user. It unpacks an
+arm64 Python and its wheels in build/aarch64, without root.
+"""
+
+import json
+import os
+import platform
+import shutil
+import subprocess
+import sys
+from importlib.metadata import version
+from pathlib import Path
+
+from tmesh import open_device
+from tmesh.config import ARITHMETICS, CoreConfig
+from tmesh.fusion import collapse, encode_evidence
+
+ROOT = Path(__file__).resolve().parents[1]
+BUILD = ROOT / "build" / "aarch64"
+
+#: The packages that a collapse imports. The emulated side gets the versions of this side.
+PACKAGES = ("numpy", "scipy", "numba", "llvmlite", "cbor2", "cobs", "pyserial")
+
+#: The processor of a Raspberry Pi 4.
+EMULATOR = ("qemu-aarch64", "-cpu", "cortex-a72")
+
+
+def emulate_python(*arguments: object) -> list[str]:
+    """Return the command that runs the arm64 Python."""
+    system = BUILD / "system"
+    return list(map(str, [*EMULATOR, "-L", system, system / "usr/bin/python3", *arguments]))
+
+
+def install_python() -> None:
+    """Download Python for arm64 with all that it depends on, and unpack it in BUILD/system."""
+    apt = BUILD / "apt"
+    for folder in ("lists/partial", "archives/partial"):
+        (apt / folder).mkdir(parents=True, exist_ok=True)
+    (apt / "status").touch()
+    options = [
+        *(f"-oAPT::{key}=arm64" for key in ("Architecture", "Architectures")),
+        *(f"-oDir::{key}={apt}" for key in ("State", "Cache")),
+        f"-oDir::State::status={apt / 'status'}",
+        "-oDebug::NoLocking=true",
+    ]
+    download = ["install", "--download-only", "--no-install-recommends", "python3", "libstdc++6"]
+    for command in (["update"], download):
+        subprocess.run(["apt-get", "-qq", *options, *command], check=True)
+    for package in sorted(apt.glob("archives/*.deb")):
+        subprocess.run(["dpkg", "-x", package, BUILD / "system"], check=True)
+
+
+def install_wheels() -> None:
+    """Install `PACKAGES` for the arm64 Python in BUILD/wheels."""
+    ask = emulate_python("-c", "import platform; print(platform.python_version())")
+    python = subprocess.run(ask, check=True, capture_output=True, text=True).stdout.strip()
+    platforms = [f"--platform=manylinux{tag}_aarch64" for tag in ("2014", "_2_27", "_2_28")]
+    options = ["--quiet", "--no-deps", "--no-compile", "--upgrade", f"--python-version={python}"]
+    pins = [f"{name}=={version(name)}" for name in PACKAGES]
+    pip = [sys.executable, "-m", "pip", "install", *options, *platforms]
+    subprocess.run([*pip, "--target", BUILD / "wheels", *pins], check=True)
+
+
+def encode_cases() -> dict[str, list[str]]:
+    """Encode the test vectors, and two larger swarms with liars, as reports in hexadecimal.
+
+    Only this side encodes, as evidence that is computed with libm may differ between processors.
+    """
+    from tmesh.experiments.meshes import draw_mesh
+    from tmesh.experiments.worlds import draw_world
+
+    from tests.sw.fusion.test_same_bits import EVIDENCE
+
+    measures = ("up", "position", "orientations")
+    cases = {
+        **EVIDENCE,
+        "frames of 64": draw_mesh(64, 0, liars=9, lie="turn").to_evidence(),
+        "map of 64": draw_world(64, 0, "camera", 9, "turn", 0.03).evidence,
+        "anchored map of 64": draw_world(64, 1, "radio", 9, "fold", measures=measures).evidence,
+    }
+    return {
+        name: [encode_evidence(entry, author).hex() for author, entry in enumerate(evidence)]
+        for name, evidence in cases.items()
+    }
+
+
+def compute_digests(cases: dict[str, list[str]]) -> dict[str, str]:
+    """Collapse each case in each version of the arithmetic, and return the values' digests."""
+    digests = {}
+    for arithmetic in ARITHMETICS:
+        device = open_device("model", CoreConfig(arithmetic=arithmetic))
+        for name, encoded in cases.items():
+            reports = dict(enumerate(map(bytes.fromhex, encoded)))
+            fused = collapse(reports, len(reports), max(1, len(reports) // 7), device)
+            assert fused.value is not None, f"{name} has no value"
+            digests[f"{name}, arithmetic {arithmetic}"] = fused.verdict.digest.hex()
+    return digests
+
+
+def compare_processors() -> int:
+    """Print each digest with its verdict, and return the exit status."""
+    if missing := [tool for tool in (EMULATOR[0], "apt-get") if not shutil.which(tool)]:
+        sys.exit(f"tmesh: {missing[0]} not found; it takes Debian with the package qemu-user")
+    if not (BUILD / "system").exists():
+        install_python()
+    install_wheels()
+    cases = encode_cases()
+    ours = compute_digests(cases)
+    paths = {"PYTHONPATH": f"{ROOT / 'sw'}:{BUILD / 'wheels'}", "TMESH_CACHE": str(BUILD / "cache")}
+    answer = subprocess.check_output(
+        emulate_python("-S", __file__, "--emulated"),
+        input=json.dumps(cases).encode(),
+        env={"PATH": os.environ["PATH"], **paths},
+    )
+    machine, theirs = json.loads(answer)
+    for name, digest in ours.items():
+        print(f"{digest[:16]} {'equal' if theirs[name] == digest else 'DIFFERS'}: {name}")
+    equal = sum(theirs[name] == digest for name, digest in ours.items())
+    print(f"{equal} of {len(ours)} digests are equal on {platform.machine()} and {machine}.")
+    return int(equal < len(ours))
+
+
+if __name__ == "__main__":
+    if sys.argv[1:] != ["--emulated"]:
+        sys.exit(compare_processors())
+    json.dump([platform.machine(), compute_digests(json.load(sys.stdin))], sys.stdout)
