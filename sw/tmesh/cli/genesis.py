@@ -42,7 +42,10 @@ def genesis(
     ] = None,
     arithmetic: Annotated[
         int | None,
-        typer.Option(help="Version of the arithmetic: 1, or 2 for the board ecpix5."),
+        typer.Option(
+            help="Version of the arithmetic: 1, 2 as on the board ecpix5, or 3 with its better "
+            "search for frames. Maps always use 3."
+        ),
     ] = None,
 ) -> None:
     """Make the swarm file from the members' cards, or propose a change of members."""

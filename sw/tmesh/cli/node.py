@@ -7,6 +7,7 @@ from typing import Annotated
 import typer
 
 from tmesh.cli.options import AsJson
+from tmesh.cli.sighting_options import SensorFields, Up, parse_view_options
 from tmesh.text import escape_controls, format_json
 
 Folder = Annotated[Path, typer.Argument(help="The node's folder.")]
@@ -17,7 +18,8 @@ Words = Annotated[
     list[str] | None,
     typer.Argument(
         help="A choice: east=0.7 west=0.3, or one label. A point or direction: its numbers. "
-        "An attitude: w x y z. Frames: NEIGHBOUR=w,x,y,z for each neighbour."
+        "An attitude: w x y z. Frames: NEIGHBOUR=w,x,y,z for each neighbour. A map: "
+        "TARGET=x,y,z for each agent's number or landmark's name; an agent may add ,w,x,y,z."
     ),
 ]
 Number = Annotated[
@@ -26,7 +28,7 @@ Number = Annotated[
         min=0, help="Number of the decision on this resource. Each number is decided only once."
     ),
 ]
-Kind = Annotated[str, typer.Option(help="choice, point, direction, attitude or frames.")]
+Kind = Annotated[str, typer.Option(help="choice, point, direction, attitude, frames or map.")]
 Tolerance = Annotated[
     float,
     typer.Option(
@@ -46,6 +48,10 @@ OneSided = Annotated[
     typer.Option(
         "--one-sided", help="For frames: accept a link that only one of its two agents reports."
     ),
+]
+Position = Annotated[
+    str | None,
+    typer.Option(metavar="X,Y,Z", help="For a map: the robot's place in a frame that all share."),
 ]
 Abstain = Annotated[bool, typer.Option("--abstain", help="Abstain instead of giving evidence.")]
 Timeout = Annotated[
@@ -111,13 +117,17 @@ def believe(
     tolerance: Tolerance = 8.0,
     frames: FramesFile = None,
     one_sided: OneSided = False,
+    sensor: SensorFields = None,
+    up: Up = None,
+    position: Position = None,
     abstain: Abstain = False,
 ) -> None:
     """Store evidence that a node uses whenever another member opens a decision on a resource."""
     from tmesh.cli.node_text import parse_words
     from tmesh.node.client import Client
 
-    stated = parse_words(evidence or [], kind, tolerance, frames, one_sided, abstain)
+    view = parse_view_options(sensor, up, position)
+    stated = parse_words(evidence or [], kind, tolerance, frames, one_sided, abstain, view)
     Client(folder).believe(resource, stated)
 
 
@@ -142,6 +152,9 @@ def decide(
     tolerance: Tolerance = 8.0,
     frames: FramesFile = None,
     one_sided: OneSided = False,
+    sensor: SensorFields = None,
+    up: Up = None,
+    position: Position = None,
     abstain: Abstain = False,
     timeout: Timeout = None,
     as_json: AsJson = False,
@@ -154,7 +167,8 @@ def decide(
     from tmesh.node.client import Client
 
     check_outputs(certificate)
-    stated = parse_words(evidence or [], kind, tolerance, frames, one_sided, abstain)
+    view = parse_view_options(sensor, up, position)
+    stated = parse_words(evidence or [], kind, tolerance, frames, one_sided, abstain, view)
     seconds = None if timeout is None else checks.positive("timeout", timeout)
     try:
         result = Client(folder, seconds).decide(resource, stated, number)

@@ -1,7 +1,10 @@
 """Parsing evidence from command-line words, and printing a node's results."""
 
+import dataclasses
 import json
+import shlex
 import sys
+from collections.abc import Mapping
 from pathlib import Path
 from typing import Any
 
@@ -9,7 +12,7 @@ from tmesh.errors import InvalidInput
 from tmesh.files import read_at_most
 from tmesh.finality import Certificate, ValueCertificate
 from tmesh.finality.encoding import BYTES
-from tmesh.fusion import Evidence
+from tmesh.fusion import Evidence, Sightings
 from tmesh.fusion.plain import parse_evidence
 from tmesh.node.client import Client
 from tmesh.node.own_frame import get_frames_digest
@@ -17,6 +20,13 @@ from tmesh.node.replies import describe_result
 from tmesh.sections import Provisional
 from tmesh.settings import within
 from tmesh.text import escape_controls
+
+#: The form of a word of evidence, for the kinds that name their numbers.
+_PAIR_FORMS = {
+    "choice": "OUTCOME=PROBABILITY, and no --kind is given",
+    "frames": "NEIGHBOUR=w,x,y,z",
+    "map": "TARGET=x,y,z",
+}
 
 
 def read_certificate(path: Path) -> Certificate:
@@ -33,10 +43,12 @@ def parse_words(
     frames: Path | None,
     one_sided: bool,
     abstain: bool,
+    view: Mapping[str, Any] = {},
 ) -> Evidence | None:
     """Parse evidence from command-line arguments, such as ``east=0.7 west=0.3``.
 
-    Returns None if `abstain` is set. Raises `InvalidInput` for bad arguments.
+    `view` holds the further arguments of `Sightings`. Returns None if `abstain` is set. Raises
+    `InvalidInput` for bad arguments.
     """
     for word in words:
         if word.startswith("--"):
@@ -47,18 +59,25 @@ def parse_words(
         )
     if abstain:
         return None
+    if view and kind != "map":
+        raise InvalidInput(f"--{next(iter(view))} needs --kind map")
     fields: dict[str, Any] = {"kind": kind, "tolerance_degrees": tolerance, "one_sided": one_sided}
     if frames is not None:
         fields["frames"] = describe_result(read_certificate(frames)).get("verdict", "")
     if kind == "choice" and len(words) == 1 and _is_label(words[0]):
         fields["evidence"] = words[0]
-    elif kind in ("choice", "frames"):
+    elif kind in _PAIR_FORMS:
         fields["evidence"] = dict(_parse_pair(word, kind) for word in words)
         if len(fields["evidence"]) < len(words):
             raise InvalidInput("evidence: it has the same name twice")
     else:
         fields["evidence"] = [_parse_number(word) for word in words]
-    return parse_evidence(fields)
+    if kind == "map":
+        seen = fields["evidence"]
+        agents = {name: seen.pop(name) for name in list(seen) if name.isdecimal()}
+        fields["evidence"] = {"agents": agents, "landmarks": seen}
+    evidence = parse_evidence(fields)
+    return dataclasses.replace(evidence, **view) if isinstance(evidence, Sightings) else evidence
 
 
 def _is_label(word: str) -> bool:
@@ -79,10 +98,7 @@ def _parse_pair(word: str, kind: str) -> tuple[str, float | list[float]]:
             return name, list(map(float, text.split(",")))
     except ValueError:
         pass
-    form = (
-        "OUTCOME=PROBABILITY, and no --kind is given" if kind == "choice" else "NEIGHBOUR=w,x,y,z"
-    )
-    raise InvalidInput(f"evidence: {word!r} is not {form}")
+    raise InvalidInput(f"evidence: {word!r} is not {_PAIR_FORMS[kind]}")
 
 
 def _parse_number(word: str) -> float:
@@ -127,6 +143,10 @@ def _is_in_frames(result: Certificate | Provisional) -> bool:
 
 
 def _format_value(value: Any) -> str:
+    if isinstance(value, dict) and "landmarks" in value:
+        places = [*value["agents"].items(), *value["landmarks"].items()]
+        words = (f"{name}={','.join(f'{x:z.4f}' for x in place)}" for name, place in places)
+        return shlex.join(words)
     if isinstance(value, dict):
         frames = {agent: ",".join(f"{part:.6f}" for part in q) for agent, q in value.items()}
         return " ".join(f"{agent}={frame}" for agent, frame in frames.items())
@@ -142,12 +162,21 @@ def print_notes(certificate: Certificate, *, own_frame: bool = False) -> None:
     """
     if not isinstance(certificate, ValueCertificate):
         return
+    verdict = certificate.verdict
+    is_map = verdict.kind == "map"
+    suspects = ", ".join(map(str, verdict.answer.suspects)) if is_map else ""
     notes = {
         "this evidence came too late, and did not count": certificate.late,
         "the value is not backed: it has too few witnesses to outweigh liars": (
-            not certificate.verdict.backed
+            not verdict.backed and not verdict.ambiguous
         ),
-        "the frames are contested: some links were pruned": certificate.verdict.contested,
+        "the value is ambiguous, and so not backed: a very different one fits nearly as well": (
+            verdict.ambiguous
+        ),
+        f"the {'map is' if is_map else 'frames are'} contested: some links were pruned": (
+            verdict.contested and not suspects
+        ),
+        f"the map is contested; its suspects are the agents {suspects}": bool(suspects),
         "the provisional value did not stand": certificate.stood is False,
         "the value is in the common frame; `decide --frames` prints it in a robot's own": (
             _is_in_frames(certificate) and not own_frame

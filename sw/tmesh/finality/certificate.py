@@ -412,9 +412,24 @@ class ValueCertificate(Certificate):
         """The decided result as a user's object, or None if the evidence was inconclusive.
 
         A choice gives a label, a point or direction an array, and an attitude a `Rotation`. Frames
-        give a dict from agent to `Rotation`.
+        give a dict from agent to `Rotation`, and sightings a `Map`.
         """
         return self.verdict.result
+
+    @property
+    def backed(self) -> bool:
+        """Whether enough witnesses took part for the kind's promise to hold."""
+        return self.verdict.backed
+
+    @property
+    def contested(self) -> bool:
+        """Whether a link was pruned from a map or frames, or a map has a suspect."""
+        return self.verdict.contested
+
+    @property
+    def ambiguous(self) -> bool:
+        """Whether a grossly different map or set of frames explains the evidence nearly as well."""
+        return self.verdict.ambiguous
 
     @cached_property
     def slot(self) -> Slot:

@@ -91,8 +91,8 @@ class SectionRules(Settings):
     """Number of fraction bits in the core's fixed-point format. The device sets it, not a scenario
     file."""
     arithmetic: Annotated[int, Field(ge=1)] = 1
-    """Version of the arithmetic that fuses the evidence, 1 or 2. Version 2 has the faster
-    eigensolver."""
+    """Version of the arithmetic that fuses the evidence, 1, 2 or 3. Version 2 has the faster
+    eigensolver, and version 3 a better search for frames. Maps always use version 3."""
 
     @model_serializer(mode="wrap")
     def _omit_unused(self, serialise: SerializerFunctionWrapHandler) -> dict[str, Any]:

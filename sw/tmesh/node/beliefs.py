@@ -2,6 +2,7 @@
 
 import json
 import logging
+from collections.abc import Mapping
 from typing import Any
 
 from tmesh.finality.slot import Slot
@@ -15,10 +16,15 @@ log = logging.getLogger("tmesh.node")
 WASTE = 1024
 
 
+def uses_agent_numbers(fields: Mapping[str, Any]) -> bool:
+    """Tell whether evidence, as a JSON object, may change its meaning with the swarm's members."""
+    return fields.get("kind") in ("map", "frames") or "frames" in fields
+
+
 class Beliefs:
     """The evidence that a node states by default for each resource, stored in a journal.
 
-    Each change is on disk when its call returns. Evidence that involves frames names agents by
+    Each change is on disk when its call returns. Sightings and frames name agents by
     number, and a change of members can give a number to another robot. Such evidence is therefore
     dropped unless it was stored under the present genesis, `genesis_id`.
     """
@@ -31,9 +37,8 @@ class Beliefs:
             self._apply(record)
         journal.records = []
         for record in list(self._records.values()):
-            uses_numbers = record.get("kind") == "frames" or "frames" in record
-            if uses_numbers and record["genesis"] != self._genesis:
-                log.warning("%r: its belief ends, as it is of the old frames", record["resource"])
+            if uses_agent_numbers(record) and record["genesis"] != self._genesis:
+                log.warning("%r: its belief ends, as it names the old members", record["resource"])
                 self.forget(record["resource"])
 
     def __contains__(self, slot: Slot) -> bool:

@@ -14,6 +14,7 @@ from tmesh.errors import InvalidInput, LinkError
 from tmesh.finality import Certificate
 from tmesh.fusion import Evidence
 from tmesh.fusion.plain import describe_evidence
+from tmesh.node.beliefs import uses_agent_numbers
 from tmesh.node.inquiry import Inquiry
 from tmesh.node.replies import parse_certificate, parse_provisional
 from tmesh.sections import Provisional
@@ -50,8 +51,9 @@ class Client:
         certificate = tmesh.Client("robot").decide("landing pad 3", {"east": 0.7, "west": 0.3})
 
     The methods mirror those of `tmesh.Node`. If the node restarts for a change of members, a
-    pending call is sent again, unless its evidence refers to frames. A call raises `LinkError` if
-    no node runs in the folder or the node stops, and `InvalidInput` if the node rejects the call.
+    pending call is sent again, unless its evidence is sightings or refers to frames. A call raises
+    `LinkError` if no node runs in the folder or the node stops, and `InvalidInput` if the node
+    rejects the call.
 
     `timeout` is the most seconds that a call waits for a reply, by default for ever. After a
     ``TimeoutError``, the node continues the decision.
@@ -143,12 +145,11 @@ class Client:
         """Send a command to the node, and yield its replies.
 
         If the node restarts for a change of members, the command is sent again. But the change may
-        renumber the agents, and frames refer to agents by number. A restart therefore raises
-        `LinkError` if the command's evidence is of the kind *frames*, or is given in agreed frames.
+        renumber the agents. A restart therefore raises `LinkError` if the command's evidence refers
+        to agents by number.
         """
         request, restart_deadline = json.dumps({command: arguments}).encode() + b"\n", 0.0
-        # Evidence that refers to frames has the old members' numbers.
-        may_repeat = arguments.get("kind") != "frames" and "frames" not in arguments
+        may_repeat = not uses_agent_numbers(arguments)
         while True:
             with (
                 self._connect(restart_deadline) as connection,

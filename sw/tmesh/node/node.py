@@ -26,6 +26,7 @@ from tmesh.node.rounds_host import MOVE_HINT, RoundsHost
 from tmesh.node.sections_host import SectionsHost
 from tmesh.node.transport import Messenger, Wire
 from tmesh.node.udp import UdpWire
+from tmesh.node.warm_up import compile_fusion
 from tmesh.sections import Provisional
 
 log = logging.getLogger("tmesh.node")
@@ -48,7 +49,8 @@ class Node:
             meeting = await node.decide("meet", tmesh.Point([12.0, 4.5, 30.0]))
 
     The node saves its state to disk before it sends a message that depends on that state. It may
-    therefore be killed at any moment, and resumes from its folder.
+    therefore be killed at any moment, and resumes from its folder. It compiles the fusion while it
+    starts, which takes longer on a machine's first start.
 
     Raises `TMeshError` if the folder, the device or the address cannot be used. Calls that wait
     raise `LinkError` if the node stops meanwhile.
@@ -72,6 +74,7 @@ class Node:
                 self._host = RoundsHost(home, stack)
             else:
                 self._host = (MeshHost if self.agent is None else SectionsHost)(home, stack)
+            await compile_fusion(home.swarm.sections)
             while self._early_beliefs:
                 self._host.believe(*self._early_beliefs.popitem())
             keys = {peer: bytes.fromhex(directory.cards[peer].link_key) for peer in home.addresses}
@@ -101,7 +104,7 @@ class Node:
     def agent(self) -> int | None:
         """This node's agent number, or None if it has left the swarm.
 
-        Other robots use this number to name this one in their `tmesh.Frames` evidence.
+        Other robots use this number to name this one in their `tmesh.Sightings` and `Frames`.
         """
         return self._home.directory.agents.get(self._home.directory.me)
 
@@ -158,7 +161,7 @@ class Node:
             The slot, which gets one value for good. Another number decides the resource again.
         evidence
             For a choice, a dict from each option's label to its weight. For the other kinds, a
-            `tmesh.Point`, `Direction`, `Attitude` or `Frames`. None abstains.
+            `tmesh.Sightings`, `Point`, `Direction`, `Attitude` or `Frames`. None abstains.
 
         Returns
         -------

@@ -49,6 +49,16 @@ class OwnFrame:
                 return dataclasses.replace(certificate, own_value=own_value)
         return certificate
 
+    def find_renumbering(self, certificate: ValueCertificate) -> tuple[str, ...]:
+        """Return a warning if a map names agents by numbers that other robots now have."""
+        swarm = self._swarm
+        if certificate.verdict.kind != "map" or not swarm.earlier:
+            return ()
+        old, new = swarm.geneses[swarm.find_generation(certificate)].keys, swarm.genesis.keys
+        moved = ", ".join(str(n) for n in range(min(len(old), len(new))) if old[n] != new[n])
+        warning = f"the map is of earlier members; other robots now have the numbers {moved}"
+        return (warning,) if moved else ()
+
     def _is_of_another_robot(self, frames: Value) -> bool:
         certified = self._archive.find_frames(frames.digest) if self._swarm.earlier else None
         if certified is None:

@@ -6,8 +6,7 @@ import logging
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Any
 
-from tmesh.config import CoreConfig
-from tmesh.devices import Device, open_device
+from tmesh.devices import Device
 from tmesh.errors import InvalidInput, NotSupported
 from tmesh.finality import Certificate, Decision, ValueCertificate
 from tmesh.finality.encoding import bitmap
@@ -32,6 +31,7 @@ from tmesh.node.members import Swarm
 from tmesh.node.mesh_host import MeshHost
 from tmesh.node.multicast import Multicast
 from tmesh.node.own_frame import OwnFrame, find_mismatch
+from tmesh.node.warm_up import open_model
 from tmesh.seam import Broadcast, Persist, Send
 from tmesh.sections import (
     Asked,
@@ -65,6 +65,7 @@ class SectionsHost(MeshHost):
     def __init__(self, home: Home, stack: contextlib.AsyncExitStack) -> None:
         super().__init__(home, stack)
         self._core = self._choose_core()
+        self._map_core = self._choose_map_core()
         #: Publishes each slot that starts to wait for this node's evidence.
         self.inquiries = Feed[Inquiry](self.stopped)
         self._provisionals: dict[Slot, Value] = {}
@@ -181,7 +182,7 @@ class SectionsHost(MeshHost):
         assert rules is not None
         if self._device is not None:
             try:
-                for kind in KINDS:
+                for kind in KINDS.keys() - {"map"}:
                     check_device(kind, self._device)
             except NotSupported:
                 log.warning("%s lacks matrices or eigenvectors: `model` fuses the evidence", name)
@@ -192,7 +193,18 @@ class SectionsHost(MeshHost):
                     "%s has arithmetic %d, the genesis %d: `model` fuses the evidence",
                     *(name, self._device.config.arithmetic, rules.arithmetic),
                 )
-        return open_device("model", CoreConfig(f=rules.f).with_arithmetic(rules.arithmetic))
+        return open_model(rules)
+
+    def _choose_map_core(self) -> Device:
+        """Choose the device for maps, whose arithmetic does not depend on the genesis."""
+        if self._device is not None:
+            try:
+                check_device("map", self._device)
+            except NotSupported:
+                log.info("%s lacks arithmetic 3: `model` fuses maps", self.home.settings.device)
+            else:
+                return self._device
+        return self._core  # `collapse` passes a map on to `model` if it must
 
     def _make_agent(self) -> SectionAgent:
         genesis, signer, kind = self.swarm.genesis, self.home.signer, self.home.settings.byzantine
@@ -287,9 +299,12 @@ class SectionsHost(MeshHost):
                 super()._carry_out(effect)
 
     def _evaluate(self, effects: Sequence[Collapse]) -> list[Value]:
-        return [
-            collapse(job.reports, job.agents, job.faults, self._core).verdict for job in effects
-        ]
+        verdicts = []
+        for job in effects:
+            is_map = all(report[0] == KINDS["map"].code for report in job.reports.values())
+            core = self._map_core if is_map else self._core
+            verdicts.append(collapse(job.reports, job.agents, job.faults, core).verdict)
+        return verdicts
 
     def _settle(self, certificate: Certificate) -> None:
         if instance := self.agent.instances.get(certificate.slot.id):
@@ -308,6 +323,8 @@ class SectionsHost(MeshHost):
         if provisional := self._provisionals.get(decision.slot):
             stood = provisional.answer == certificate.verdict.answer
             certificate = dataclasses.replace(certificate, stood=stood)
+        if warnings := self._own_frame.find_renumbering(certificate):
+            certificate = dataclasses.replace(certificate, warnings=certificate.warnings + warnings)
         return self._own_frame.localise(certificate)
 
 

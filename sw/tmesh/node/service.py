@@ -10,7 +10,9 @@ from collections.abc import Callable
 from pathlib import Path
 
 from tmesh.node.control import Control
+from tmesh.node.home import Home
 from tmesh.node.node import Node
+from tmesh.node.warm_up import compile_fusion
 from tmesh.text import start_logging
 
 log = logging.getLogger("tmesh.node")
@@ -37,8 +39,15 @@ async def serve(folder: Path) -> None:
     If an error stops the node first, that error is raised.
     """
     start_logging()
-    gc.freeze()  # imported modules are never garbage, and scanning them takes milliseconds
-    running = asyncio.create_task(_run_node(folder))
+
+    async def run() -> None:
+        home = Home(folder)
+        _ = home.secret  # the clearest sign of a wrong folder
+        await compile_fusion(home.swarm.sections)
+        gc.freeze()  # modules and compiled code are never garbage, and scanning them is slow
+        await _run_node(folder)
+
+    running = asyncio.create_task(run())
 
     def stop_node(cause: str) -> None:
         # Cancellation also ends a node that is still starting. A second one would abort clean-up.

@@ -24,13 +24,14 @@ from tmesh.node.service import LIFELINE
 #: each has more messages, so it grows with the square of their number.
 BEAT, FEW = 0.05, 8
 
-#: Seconds until all nodes must hear each other, and one more for each node.
-DEADLINE = 60.0
+#: Seconds until all nodes must hear each other, and one more for each node. A machine's first
+#: start includes the compilation.
+DEADLINE = 180.0
 
 #: Seconds that a node gets to answer a command, and to stop before it is killed.
 GRACE = 10.0
 
-#: The most nodes of a new swarm. Each is a process of about 100 MB.
+#: The most nodes of a new swarm. Each is a process of about 230 MB.
 MAX_NODES = 1024
 
 Process = subprocess.Popen[bytes]

@@ -42,7 +42,9 @@ class BridgeSettings:
         _check_name("namespace", self.namespace, f"(/{_TOKEN})+", "/robot0/tmesh")
         for resource, kind in self.kinds.items():
             _check_name("resource", resource, f"{_TOKEN}(/{_TOKEN})*", "landing_pad")
-            checks.choice(f"the kind of {resource}", kind, list(KINDS))
+            if kind == "map":
+                raise InvalidInput(f"{resource}: the bridge takes no maps; use tmesh.Client")
+            checks.choice(f"the kind of {resource}", kind, [k for k in KINDS if k != "map"])
         if list(self.kinds.values()).count("frames") > 1:
             raise InvalidInput("a bridge takes at most one resource of the kind frames")
         for frame in (self.world_frame, self.agent_frame):

@@ -6,13 +6,12 @@ from typing import Any
 import pytest
 import tmesh
 from scipy.spatial.transform import Rotation
-from tmesh.fusion import KINDS
 from tmesh.ros.settings import BridgeSettings
 
 pytest.importorskip("cyclonedds", reason="`make robots` installs cyclonedds")
 
 from tmesh.ros import messages as msg
-from tmesh.ros.translator import Translator
+from tmesh.ros.translator import MESSAGE_TYPES, Translator
 
 STAMP = msg.Time(1, 2)
 MAP, OWN = msg.Header(STAMP, "map"), msg.Header(STAMP, "robot0/odom")
@@ -72,7 +71,7 @@ def test_a_direction_without_frames_stays_in_the_world_frame() -> None:
 )
 def test_bad_evidence_is_refused_with_its_reason(kind: str, message: Any, reason: str) -> None:
     with pytest.raises(tmesh.InvalidInput, match=reason):
-        make_translator(*KINDS).read_evidence(kind, message)
+        make_translator(*MESSAGE_TYPES).read_evidence(kind, message)
 
 
 @pytest.mark.parametrize(
