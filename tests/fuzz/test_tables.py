@@ -32,6 +32,15 @@ SAMPLES = {
     "directions": ("# x y z\n1 0 0\n0.9 0.1 0\n", ReadOptions(kind="direction")),
     "quaternions": ("t\tw\tx\ty\tz\n1\t1\t0\t0\t0\n", ReadOptions(where={"t": "1"})),
     "links": ("i,j,yaw (deg)\n1,2,30\n2,1,-30\n1,2,31\n", ReadOptions()),
+    "sightings": (
+        "observer,target,range_cm,bearing,yaw,extra_m\na,b,500,1,2,\nb,pad,300,-1,,0.5\n",
+        ReadOptions(),
+    ),
+    "observers": ("robot,up_x,up_y,up_z\na,0,0,1\na,0,0,1\n", ReadOptions(kind="map")),
+    "poses": (
+        "EDGE_SE2 0 1 1 0 0.5 9 1 0 9 0 9\nEDGE_SE2 1 2 1 0 0.5 4 0 0 4 0 4\n",
+        ReadOptions(kind="map"),
+    ),
     "g2o": (
         f"EDGE_SE2 0 1 1 0 0.5{' 1' * 6}\nEDGE_SE3:QUAT 1 2 0 0 0 0 0 0 1{' 1' * 21}\n",
         ReadOptions(),
