@@ -165,8 +165,8 @@ fuzz: setup
 	TMESH_FUZZ=$(RUNS) $(PYTEST) tests/fuzz --hypothesis-seed=$(or $(SEED),1) -rP -q
 
 # The digests of all kinds on an emulated Raspberry Pi 4, beside this machine's: minutes (needs Debian's qemu-user).
-.PHONY: aarch64
-aarch64: setup
+.PHONY: arm
+arm: setup
 	$(BIN)/python -m tests.aarch64
 
 # The oldest version of each dependency that pyproject.toml allows, in an environment of its own (needs uv).

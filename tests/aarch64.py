@@ -1,4 +1,4 @@
-"""`make aarch64`: checks that an emulated ARM processor computes the same digests as this one.
+"""`make arm`: checks that an emulated ARM processor computes the same digests as this one.
 
 It needs Debian's apt, and the package qemu-user. It unpacks an
 arm64 Python and its wheels in build/aarch64, without root.
