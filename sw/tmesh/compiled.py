@@ -16,7 +16,8 @@ P = ParamSpec("P")
 R = TypeVar("R")
 
 #: With NumPy's error model, a division by zero gives infinity or 0 and needs no branch.
-_OPTIONS = {"error_model": "numpy", "no_cfunc_wrapper": True}
+#: Without the runtime, a kernel cannot allocate, and passing an array costs no reference count.
+_OPTIONS = {"error_model": "numpy", "no_cfunc_wrapper": True, "_nrt": False}
 
 _lock = threading.Lock()
 

@@ -3,6 +3,7 @@
 Each value of a field has exactly one valid encoding, and the reader refuses any other.
 """
 
+import functools
 import reprlib
 import unicodedata
 
@@ -19,6 +20,7 @@ MAX_LABEL_BYTES = 64
 _VARINT_BYTES = 4
 
 
+@functools.lru_cache(maxsize=4096)
 def encode_varint(number: int) -> bytes:
     """Encode a number below 2²⁸ as LEB128: seven bits a byte, the lowest first."""
     encoded = bytearray()
@@ -57,14 +59,17 @@ class Reader:
 
         `name` is the field's name in error messages.
         """
-        number = 0
-        for place in range(_VARINT_BYTES):
-            (byte,) = self.read_bytes(name, 1)
-            if place and not byte:
-                raise InvalidInput(f"{name} is padded with a zero byte")
-            number |= (byte & 0x7F) << (7 * place)
+        number = shift = 0
+        for byte in self._data[self._position : self._position + _VARINT_BYTES]:
+            self._position += 1
+            number |= (byte & 0x7F) << shift
             if byte < 0x80:
+                if shift and not byte:
+                    raise InvalidInput(f"{name} is padded with a zero byte")
                 return _check_range(name, number, least, most)
+            shift += 7
+        if shift < 7 * _VARINT_BYTES:
+            raise InvalidInput(f"{name} is cut short at byte {len(self._data)}")
         raise InvalidInput(f"{name} is longer than {_VARINT_BYTES} bytes")
 
     @property

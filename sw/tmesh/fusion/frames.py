@@ -5,7 +5,7 @@ is in `tmesh.fusion.synchronisation`, and for arithmetic 1 and 2 in `tmesh.fusio
 """
 
 import dataclasses
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING
 
 import numpy as np
@@ -19,7 +19,7 @@ from tmesh.fusion.encoding import MAX_AGENTS, Reader, encode_varint
 from tmesh.fusion.kind import Diagnostics, Kind, Link, Report, Testimony
 from tmesh.fusion.synchronisation import synchronise_frames
 from tmesh.isa.opcodes import Opcode
-from tmesh.numeric import IntArray
+from tmesh.numeric import FloatArray, IntArray
 
 if TYPE_CHECKING:
     from scipy.spatial.transform import Rotation
@@ -58,13 +58,23 @@ class Frames:
                 f"links must map neighbours to rotations, not be a {type(self.links).__name__}"
             )
         checks.integer("the number of neighbours", len(self.links), 0, MAX_NEIGHBOURS)
-        links = {}
+        links, quaternions = {}, {}
         for key, rotation in self.links.items():
             neighbour = checks.integer("a neighbour", key, 0, MAX_AGENTS - 1)
-            links[neighbour] = rays.check_rotation(f"the link to agent {neighbour}", rotation)
+            quaternions[neighbour] = rays.check_rotation(f"the link to agent {neighbour}", rotation)
+            links[neighbour] = rotation
+        # Asking SciPy for the quaternions a second time would take a quarter of a fusion.
+        vars(self)["_checked"] = dict(links), np.reshape([*quaternions.values()], (-1, 4))
         object.__setattr__(self, "links", links)
         object.__setattr__(self, "tolerance_degrees", rays.check_tolerance(self.tolerance_degrees))
         object.__setattr__(self, "one_sided", checks.flag("one_sided", self.one_sided))
+
+    def _get_quaternions(self) -> FloatArray:
+        """Return the quaternions (x, y, z, w) of `links`, which the caller may have changed."""
+        links, quaternions = vars(self).get("_checked", ({}, np.zeros((0, 4))))
+        if [*links.items()] == [*self.links.items()]:
+            return quaternions
+        return dataclasses.replace(self)._get_quaternions()
 
 
 class FramesKind(Kind[Frames, RotationTable, Alignment]):
@@ -87,11 +97,20 @@ class FramesKind(Kind[Frames, RotationTable, Alignment]):
     )
 
     def encode_report(self, evidence: Frames, author: int) -> bytes:
-        question = bytes([evidence.one_sided]) + rays.encode_tolerance(evidence.tolerance_degrees)
-        quaternions = np.array([link.as_quat() for link in evidence.links.values()]).reshape(-1, 4)
-        stated = rays.quantise_rotations(quaternions[:, [3, 0, 1, 2]])
-        links = dict(zip(evidence.links, stated, strict=True))
-        return question + _encode_table(links)
+        (report,) = self.round_batch([evidence])
+        return report.options + report.tolerance.to_bytes(2) + _encode_table(report.reading)
+
+    def round_batch(self, evidence: Sequence[Frames]) -> list[Report[RotationTable]]:
+        quaternions = np.concatenate([entry._get_quaternions() for entry in evidence])
+        stated = iter(rays.quantise_rotations(quaternions[:, [3, 0, 1, 2]]))
+        return [
+            Report(
+                dict(sorted(zip(entry.links, stated, strict=False))),
+                bytes([entry.one_sided]),
+                int.from_bytes(rays.encode_tolerance(entry.tolerance_degrees)),
+            )
+            for entry in evidence
+        ]
 
     def read_report(self, reader: Reader) -> Report[RotationTable]:
         one_sided, tolerance = reader.read_flag("one_sided"), rays.read_tolerance(reader)
@@ -138,7 +157,7 @@ class FramesKind(Kind[Frames, RotationTable, Alignment]):
 
 
 def _encode_table(table: RotationTable) -> bytes:
-    rows = (encode_varint(agent) + rays.encode_ray(ray) for agent, ray in sorted(table.items()))
+    rows = [encode_varint(agent) + rays.encode_ray(table[agent]) for agent in sorted(table)]
     return encode_varint(len(table)) + b"".join(rows)
 
 

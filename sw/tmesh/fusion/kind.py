@@ -13,7 +13,7 @@ and its JSON form in `tmesh.fusion.plain`. docs/extending.md has an example.
 
 import abc
 import dataclasses
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from typing import Any, ClassVar, Generic, TypeVar
 
 from tmesh.errors import InvalidInput
@@ -95,6 +95,13 @@ class Kind(abc.ABC, Generic[EvidenceT, ReadingT, AnswerT]):
     @abc.abstractmethod
     def read_report(self, reader: Reader) -> Report[ReadingT]:
         """Read the output of `encode_report`. Raise `InvalidInput` for any other bytes."""
+
+    def round_batch(self, evidence: Sequence[EvidenceT]) -> list[Report[ReadingT]] | None:
+        """Return what encoding and reading would make of all `evidence`, if there is a faster way.
+
+        This spares `tmesh.fuse` the bytes. The default is None, for no such way.
+        """
+        return None
 
     def check_reading(self, reading: ReadingT, author: int, agents: int) -> None:
         """Raise `InvalidInput` if `author` cannot have measured the decoded evidence `reading`.

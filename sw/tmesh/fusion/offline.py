@@ -9,9 +9,8 @@ from tmesh.config import ARITHMETICS, CoreConfig, core_config
 from tmesh.errors import InvalidInput, NotSupported
 from tmesh.fusion.kinds import Evidence, check_device
 from tmesh.fusion.maps.kind import MapKind
-from tmesh.fusion.maps.sightings import Sightings
-from tmesh.fusion.reports import check_report, encode_evidence
-from tmesh.fusion.section import Fused, collapse
+from tmesh.fusion.reports import round_evidence
+from tmesh.fusion.section import Fused, check_swarm, collapse_decoded
 
 if TYPE_CHECKING:
     from tmesh.devices import Device
@@ -62,40 +61,40 @@ def fuse(
     """
     from tmesh.devices import Device, open_device
 
-    reports = _encode_entries(checks.items("evidence", evidence))
-    agents = len(reports)
-    if faults is None:
-        faults = (agents - 1) // 3
-    has_sightings = any(isinstance(entry, Sightings) for entry in evidence)
-    if arithmetic is not None:
-        arithmetic = checks.choice("arithmetic", arithmetic, ARITHMETICS)
-    if has_sightings and arithmetic not in (None, 3):
-        raise InvalidInput(f"arithmetic must be 3 for a map, not {arithmetic}")
+    entries = checks.items("evidence", evidence)
+    if not entries:
+        raise InvalidInput("evidence must have one entry for each agent, but is empty")
+    _, faults = check_swarm(len(entries), (len(entries) - 1) // 3 if faults is None else faults)
+    reports = round_evidence(entries)
+    is_map = {kind.name for kind, _ in reports.values()} == {MapKind.name}
     with contextlib.ExitStack() as stack:
         if not isinstance(device, Device):
-            is_map = all(isinstance(entry, Sightings | None) for entry in evidence)
-            if config is None and (arithmetic == 3 or (has_sightings and is_map)):
-                config = MapKind.config
-            elif arithmetic is not None:
-                config = core_config(config or "default").with_arithmetic(arithmetic)
+            config = choose_config(is_map, config, arithmetic)
             device = stack.enter_context(open_device("model" if device is None else device, config))
         elif config is not None:
             raise InvalidInput("config: an open device has its own configuration")
-        if arithmetic not in (None, device.config.arithmetic):
+        elif _check_arithmetic(is_map, arithmetic) not in (None, device.config.arithmetic):
             raise NotSupported(f"this {device.name} device lacks arithmetic {arithmetic}")
-        if has_sightings and device.name != "model":  # `collapse` would bypass it in silence
+        if is_map and device.name != "model":  # the collapse would bypass it in silence
             check_device(MapKind.name, device)
-        return collapse(reports, agents, faults, device, trace=trace)
+        return collapse_decoded(reports, faults, device, trace)
 
 
-def _encode_entries(evidence: Sequence[Evidence | None]) -> dict[int, bytes]:
-    if not evidence:
-        raise InvalidInput("evidence must have one entry for each agent, but is empty")
-    reports = {}
-    for agent, entry in enumerate(evidence):
-        try:
-            reports[agent] = encode_evidence(entry, agent)
-            check_report(reports[agent], agent, len(evidence))
-        except InvalidInput as error:
-            raise InvalidInput(f"evidence of agent {agent}: {error}") from None
-    return reports
+def choose_config(
+    is_map: bool, config: str | CoreConfig | None, arithmetic: int | None
+) -> str | CoreConfig | None:
+    """Return the configuration that the arguments of `fuse` select; None for the device's default."""
+    arithmetic = _check_arithmetic(is_map, arithmetic)
+    if config is None and (is_map or arithmetic == 3):
+        return MapKind.config
+    if arithmetic is None:
+        return config
+    return core_config("default" if config is None else config).with_arithmetic(arithmetic)
+
+
+def _check_arithmetic(is_map: bool, arithmetic: int | None) -> int | None:
+    if arithmetic is None:
+        return None
+    if is_map and arithmetic != 3:
+        raise InvalidInput(f"arithmetic must be 3 for a map, not {arithmetic!r}")
+    return checks.choice("arithmetic", arithmetic, ARITHMETICS)

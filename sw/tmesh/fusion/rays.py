@@ -31,6 +31,8 @@ FULL_SCALE = 0x7FFF
 
 DEFAULT_TOLERANCE_DEGREES = 8.0
 
+_RAYS = {components: struct.Struct(f">{components}h") for components in (3, 4)}
+
 #: Two decimals change a quaternion's length by up to 0.01. Much more points to other numbers, such
 #: as an axis and an angle.
 LENGTH_SLACK = 0.02
@@ -77,7 +79,7 @@ def to_rotation(ray: Ray) -> "Rotation":
 
 def encode_ray(ray: Ray) -> bytes:
     """Encode a ray, a quantised direction or quaternion, as big-endian 16-bit integers."""
-    return struct.pack(f">{len(ray)}h", *ray)
+    return _RAYS[len(ray)].pack(*ray)
 
 
 def read_ray(reader: Reader, components: int) -> Ray:
@@ -85,14 +87,15 @@ def read_ray(reader: Reader, components: int) -> Ray:
 
     Raises `InvalidInput` unless its scale and sign are canonical.
     """
-    ray = struct.unpack(f">{components}h", reader.read_bytes("a ray", 2 * components))
-    if max(map(abs, ray)) != FULL_SCALE or ray != _fix_sign(ray):
+    ray = _RAYS[components].unpack(reader.read_bytes("a ray", 2 * components))
+    largest = max(ray, key=abs)
+    if largest != FULL_SCALE and (components, largest) != (3, -FULL_SCALE):
         raise InvalidInput(f"the ray {ray} lacks the canonical scale or sign")
     return ray
 
 
-def check_rotation(name: str, rotation: "Rotation") -> "Rotation":
-    """Return `rotation` if it is one finite SciPy rotation, or raise `InvalidInput`."""
+def check_rotation(name: str, rotation: "Rotation") -> FloatArray:
+    """Return the quaternion (x, y, z, w) of one finite SciPy rotation, or raise `InvalidInput`."""
     from scipy.spatial.transform import Rotation
 
     if not isinstance(rotation, Rotation):
@@ -102,7 +105,7 @@ def check_rotation(name: str, rotation: "Rotation") -> "Rotation":
     quaternion = rotation.as_quat()
     if not abs(quaternion @ quaternion - 1) < 1e-3:
         raise InvalidInput(f"{name} must have a unit quaternion, not {quaternion.tolist()}")
-    return rotation
+    return quaternion
 
 
 def parse_rotation(data: object, name: str = "evidence") -> "Rotation":

@@ -3,7 +3,7 @@
 import functools
 import reprlib
 from collections import Counter
-from collections.abc import Collection, Mapping
+from collections.abc import Collection, Mapping, Sequence
 from typing import Any
 
 from tmesh import checks
@@ -12,6 +12,9 @@ from tmesh.fusion.choice import Choice
 from tmesh.fusion.encoding import MAX_AGENTS, Reader
 from tmesh.fusion.kind import Report
 from tmesh.fusion.kinds import KINDS, AnyKind, Evidence, read_kind
+
+#: Reports with their kinds, by author.
+Decoded = dict[int, tuple[AnyKind, Report[Any]]]
 
 #: The longest report. Only a choice among hundreds of long labels comes near it.
 MAX_REPORT_BYTES = 60_000
@@ -41,6 +44,30 @@ def encode_evidence(evidence: Evidence | None, author: int) -> bytes:
     report = bytes([kind.code]) + kind.encode_report(evidence, author)
     check_report(report, author, MAX_AGENTS)
     return report
+
+
+def round_evidence(evidence: Sequence[Evidence | None]) -> Decoded:
+    """Return what a receiver would decode from the report of each agent that has `evidence`.
+
+    Raises `InvalidInput` for bad evidence, and names the agent.
+    """
+    rounded: Decoded = {}
+    for kind in KINDS.values():
+        batch = {
+            i: entry for i, entry in enumerate(evidence) if isinstance(entry, kind.evidence_type)
+        }
+        if batch and (reports := kind.round_batch([*batch.values()])):
+            rounded |= {agent: (kind, report) for agent, report in zip(batch, reports, strict=True)}
+    for agent, entry in enumerate(evidence):
+        try:
+            if agent in rounded:
+                kind, report = rounded[agent]
+                kind.check_reading(report.reading, agent, len(evidence))
+            elif entry is not None:
+                rounded[agent] = decode_report(encode_evidence(entry, agent), agent, len(evidence))
+        except InvalidInput as error:
+            raise InvalidInput(f"evidence of agent {agent}: {error}") from None
+    return dict(sorted(rounded.items()))
 
 
 def check_report(report: bytes, author: int, agents: int) -> None:

@@ -18,7 +18,7 @@ from tmesh.fusion.frames import Frames
 from tmesh.fusion.kind import Diagnostics, Report, Testimony
 from tmesh.fusion.kinds import KINDS, check_device, has_arithmetic
 from tmesh.fusion.maps.sightings import Sightings
-from tmesh.fusion.reports import decode_report, encode_evidence
+from tmesh.fusion.reports import Decoded, decode_report, encode_evidence
 from tmesh.fusion.value import NO_WITNESSES, Value
 
 if TYPE_CHECKING:
@@ -100,10 +100,15 @@ def collapse(
     InvalidInput
         If `agents` or `faults` is out of range. A malformed report never raises an exception.
     """
+    agents, faults = check_swarm(agents, faults)
+    return collapse_decoded(_decode_reports(reports, agents), faults, device, trace)
+
+
+def collapse_decoded(reports: Decoded, faults: int, device: "Device", trace: bool) -> Fused:
+    """Do the work of `collapse`, for well-formed reports by ascending author."""
     from tmesh.devices import open_device
 
-    agents, faults = _check_swarm(agents, faults)
-    questions = _group_by_question(reports, agents)
+    questions = _group_by_question(reports)
     if not questions:
         return Fused(Value.decode(NO_WITNESSES), 0, dict.fromkeys(BLOCKS, 0))
 
@@ -154,11 +159,11 @@ def early_value(reports: Mapping[int, bytes], agents: int, faults: int) -> Value
     once max(n − f, f + 1) reports favour the same label. Further reports then cannot change the
     value that `collapse` gives. Raises `InvalidInput` if n or f is out of range.
     """
-    agents, faults = _check_swarm(agents, faults)
+    agents, faults = check_swarm(agents, faults)
     needed = max(agents - faults, faults + 1)
     if len(reports) < needed:
         return None
-    witnesses = _group_by_question(reports, agents).get(("choice", b""), {})
+    witnesses = _group_by_question(_decode_reports(reports, agents)).get(("choice", b""), {})
     favourites = count_favourites(report.reading for report in witnesses.values())
     for favourite, supporters in favourites.items():
         if supporters >= needed:
@@ -166,21 +171,24 @@ def early_value(reports: Mapping[int, bytes], agents: int, faults: int) -> Value
     return None
 
 
-def _check_swarm(agents: int, faults: int) -> tuple[int, int]:
+def check_swarm(agents: int, faults: int) -> tuple[int, int]:
+    """Return n and f as integers, or raise `InvalidInput` if either is out of range."""
     agents = checks.integer("agents", agents, 1, MAX_AGENTS)
     return agents, checks.integer("faults", faults, 0, agents - 1)
 
 
-def _group_by_question(
-    reports: Mapping[int, bytes], agents: int
-) -> dict[tuple[str, bytes], dict[int, Report[Any]]]:
-    """Decode reports, and group them by the question that they answer: a kind and its options.
-
-    Each group maps authors, in ascending order, to their reports. Malformed reports are skipped.
-    """
-    questions: dict[tuple[str, bytes], dict[int, Report[Any]]] = defaultdict(dict)
+def _decode_reports(reports: Mapping[int, bytes], agents: int) -> Decoded:
+    """Decode reports in ascending order of their authors, and skip the malformed ones."""
+    decoded = {}
     for author in sorted(reports):
         with contextlib.suppress(InvalidInput):
-            kind, report = decode_report(reports[author], author, agents)
-            questions[kind.name, report.options][int(author)] = report
+            decoded[int(author)] = decode_report(reports[author], author, agents)
+    return decoded
+
+
+def _group_by_question(reports: Decoded) -> dict[tuple[str, bytes], dict[int, Report[Any]]]:
+    """Group reports by the question that they answer: a kind and its options."""
+    questions: dict[tuple[str, bytes], dict[int, Report[Any]]] = defaultdict(dict)
+    for author, (kind, report) in reports.items():
+        questions[kind.name, report.options][author] = report
     return questions

@@ -16,7 +16,7 @@ from tmesh.sheaf import motions
 from tmesh.sheaf.joining import join_groups
 from tmesh.sheaf.links import LINK_LIMIT, Links, Poses
 
-ATTEMPTS = 16
+ATTEMPTS_PER_PRIOR = 8
 
 #: An attempt is nearly as good as the best if it adds at most this much blame to some agents, for
 #: each unit that it lifts from others.
@@ -52,7 +52,8 @@ def search_poses(
     closed, total = _count_cycles(links, compose)
     trusts = [_share_trust(links, prior) * (closed + 0.25) / (total + 0.5) for prior in priors]
     # Chance weakens whole agents, since a liar's links are false together.
-    chances = np.square(_draw_fractions(ATTEMPTS * links.agents)).reshape(ATTEMPTS, -1)
+    draws = _draw_fractions(ATTEMPTS_PER_PRIOR * len(priors) * links.agents)
+    chances = np.square(draws).reshape(-1, links.agents)
     chances[0] = 1
     attempts = []
     for chance, trust in zip(chances, itertools.cycle(trusts), strict=False):
@@ -82,31 +83,37 @@ def _count_cycles(links: Links, compose: Compose) -> tuple[FloatArray, FloatArra
     """Close one short cycle through each link. Count the closed and all cycles on each link."""
     count = len(links)
     every = np.arange(count)
-    lengths, paths = links.adjacency.trace_cycles(links.ends, every, every >= 0, _CYCLE_STEPS)
+    lengths, paths = links.adjacency.trace_cycles(
+        links.ends, every, every >= 0, _CYCLE_STEPS, MAX_CYCLE - 1
+    )
     offsets = np.cumsum(lengths) - lengths
-    is_short = (lengths > 0) & (lengths < MAX_CYCLE)
+    # Each link has a column for either direction: first towards its second end, then back.
+    rotations = np.hstack([links.rotations, motions.invert(links.rotations)])
+    departures, arrivals = np.hstack([*links.anchors]), np.hstack([*links.anchors[::-1]])
     # Carry each link's rotation and anchor from its second end along the path, to its first.
     agents, points, turns = links.ends[1].copy(), links.anchors[1].copy(), links.rotations.copy()
     turn_variances, shift_variances = links.turn_variances.copy(), links.shift_variances.copy()
-    for position in range(lengths.max(where=is_short, initial=0)):
-        cycles = np.flatnonzero(is_short & (lengths > position))
+    for position in range(lengths.max(initial=0)):
+        cycles = np.flatnonzero(lengths > position)
         steps = paths[offsets[cycles] + position]
-        side = (links.ends[1, steps] == agents[cycles]).astype(np.int64)
-        rotations = links.rotations[:, steps]
-        rotations[0] *= 2 * side - 1  # now from the present agent's frame into the next one's
-        arms = points[:, cycles] - links.anchors[side, :, steps].T
-        points[:, cycles] = links.anchors[1 - side, :, steps].T + motions.rotate(rotations, arms)
-        turns[:, cycles] = compose(turns[:, cycles], np.array(motions.invert(rotations)))
-        agents[cycles] = links.ends[1 - side, steps]
+        hops = steps + count * (links.ends[1, steps] == agents[cycles])
+        agents[cycles], rotation = links.ends[::-1].take(hops), rotations.take(hops, axis=1)
+        turns[:, cycles] = compose(turns.take(cycles, axis=1), rotation)
         turn_variances[cycles] += links.turn_variances[steps]
-        shift_variances[cycles] += links.shift_variances[steps]
-        shift_variances[cycles] += links.turn_variances[steps] * motions.dot(arms, arms)
+        if links.anchors.any():
+            arms = points.take(cycles, axis=1) - departures.take(hops, axis=1)
+            turned = motions.rotate(motions.invert(rotation), arms)
+            points[:, cycles] = arrivals.take(hops, axis=1) + turned
+            levers = links.turn_variances[steps] * motions.dot(arms, arms)
+            shift_variances[cycles] += links.shift_variances[steps] + levers
     gaps = points - links.anchors[0]
-    closes = is_short & (4 * motions.dot(turns[1:], turns[1:]) <= LINK_LIMIT / 2 * turn_variances)
+    closes = (lengths > 0) & (
+        4 * motions.dot(turns[1:], turns[1:]) <= LINK_LIMIT / 2 * turn_variances
+    )
     closes &= motions.dot(gaps, gaps) <= LINK_LIMIT / 2 * shift_variances
     members = np.concatenate([every, paths])
     cycles = np.concatenate([every, np.repeat(every, lengths)])
-    closed, total = motions.sum_groups(members, (closes[cycles], is_short[cycles]), count)
+    closed, total = motions.sum_groups(members, (closes[cycles], lengths[cycles] > 0), count)
     return closed, total
 
 

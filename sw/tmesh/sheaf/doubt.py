@@ -22,7 +22,9 @@ def weigh_doubt(
     ambiguous = _rests_on_disputed_bridge(links, kept, faults)
     for rival in rivals:
         if (gained := pruned.mark_explained(rival)).any():
-            forest = links.adjacency.span_forest(kept & links.mark_explained(rival, along_cycles=True))
+            forest = links.adjacency.span_forest(
+                kept & links.mark_explained(rival, along_cycles=True)
+            )
             moved = np.isin(forest.roots, forest.roots[pruned.ends[:, gained]])
             moved &= inside & ~forest.mark_largest_part()
             if np.count_nonzero(moved) > faults:

@@ -1,9 +1,13 @@
 """One attempt at poses: always join the two groups of agents on whose motion most links agree.
 
 Each agent starts as a group. The links between two groups form a *bundle*. A link's *lead* is the
-weight of the bundle's links that agree with it, less half the weight of the others. The link with
-the greatest lead joins its groups, by the mean motion of the links that agree with it.
+trust in the bundle's links that agree with it, less half of that in the others. It is divided by
+the square root of their number, so that groups grow side by side: one large group would swallow
+colluders before their honest neighbours can object. The link with the greatest lead joins its
+groups, by the mean motion of the links that agree with it.
 """
+
+from typing import NamedTuple
 
 import numpy as np
 
@@ -11,6 +15,7 @@ from tmesh.compiled import compiled, inlined
 from tmesh.numeric import FloatArray, IntArray
 from tmesh.sheaf.links import LINK_LIMIT, Links, Poses
 from tmesh.sheaf.motions import (
+    Parts,
     add,
     dot,
     get_rotation,
@@ -31,156 +36,188 @@ from tmesh.sheaf.motions import (
 #: Only this many links of a bundle are heard, the newest first.
 MAX_VOTERS = 64
 
-_SETTLED = -(1 << 62)
+#: Two links agree within this multiple of the sum of their variances.
+_AGREEMENT = LINK_LIMIT / 2
+
+#: A filed lead is a little too low, or rounding would make a unanimous bundle fall short of it.
+_SHORTFALL = 1 - 1e-9
+
+_SETTLED = -np.inf
+
+
+class _Mesh(NamedTuple):
+    """The arrays of `Links` and its `Adjacency`, for compiled code."""
+
+    ends: IntArray
+    starts: IntArray
+    incident: IntArray
+    rotations: FloatArray
+    anchors: FloatArray
+    turn_variances: FloatArray
+    shift_variances: FloatArray
+    trust: FloatArray
+
+
+class _Groups(NamedTuple):
+    """Each agent's group, which is named after a member, and its pose in that group's frame."""
+
+    names: IntArray
+    next_members: IntArray  #: the members of a group form a ring
+    sizes: IntArray  #: by name
+    rotations: FloatArray
+    positions: FloatArray
+
+
+class _Bundles(NamedTuple):
+    """A hash table of the links by their pair of groups, and a tournament of their leads."""
+
+    keys: IntArray  #: (m,): −1 within a group
+    before: IntArray  #: each bucket is a ring of links, and the buckets' heads follow the links
+    after: IntArray
+    sums: FloatArray  #: (2, m): the trust and the number of a link and the older ones of its bundle
+    leads: FloatArray  #: node k holds the greater of the nodes 2k and 2k + 1; links are the leaves
 
 
 def join_groups(links: Links, trust: FloatArray) -> Poses:
-    """Find poses that explain links of much weight, which is in proportion to `trust` (m,)."""
-    agents, count, adjacency = links.agents, len(links), links.adjacency
-    poses = Poses(make_identities(agents), np.zeros((3, agents)))
-    weights = (trust / trust.max(initial=1e-300) * 2**52).astype(np.int64) + 1
+    """Find poses that explain links with much `trust` (m,), which is positive."""
+    count, adjacency, agents = len(links), links.adjacency, np.arange(links.agents)
+    variances = links.turn_variances, links.shift_variances
+    motions = links.rotations, links.anchors, *variances
+    mesh = _Mesh(links.ends, adjacency.starts, adjacency.links, *motions, trust)
+    poses = make_identities(links.agents), np.zeros((3, links.agents))
+    groups = _Groups(agents, agents.copy(), np.ones_like(agents), *poses)
     buckets = 1 << count.bit_length()
-    _join_groups(
-        (links.ends, adjacency.starts, adjacency.links, weights),
-        (links.rotations, *links.anchors, links.turn_variances, links.shift_variances),
-        (poses.rotations, poses.positions),
-        (np.arange(agents), np.arange(agents), np.ones(agents, np.int64)),
-        (np.zeros(count, np.int64), np.arange(count + buckets), np.arange(count + buckets)),
-        (np.empty((4, count)), np.empty((3, count)), np.empty((3, count))),
-        np.full(2 * buckets, _SETTLED),
-        np.arange(count),
-    )
-    return poses
+    rings, leads = np.arange(count + buckets), np.full(2 * buckets, _SETTLED)
+    bundles = _Bundles(np.zeros(count, np.int64), rings, rings.copy(), np.empty((2, count)), leads)
+    _join_groups(mesh, groups, bundles, np.arange(count))
+    return Poses(*poses)
 
 
 @compiled
-def _join_groups(
-    mesh: tuple[IntArray, ...],
-    measured: tuple[FloatArray, ...],
-    poses: tuple[FloatArray, ...],
-    membership: tuple[IntArray, ...],
-    bundles: tuple[IntArray, ...],
-    proposals: tuple[FloatArray, ...],
-    leads: IntArray,
-    pending: IntArray,
-) -> None:
-    """Join groups until no link is left between two of them. The caller allocates all arrays."""
-    ends, starts, incident, weights = mesh
-    link_rotations, first_anchors, second_anchors, turn_variances, shift_variances = measured
-    rotations, positions = poses  # in the frame of each agent's group
-    groups, next_members, sizes = membership  # the members of a group form a ring
-    keys, before, after = bundles  # a hash table of rings; the heads follow the links
-    turns, low_anchors, high_anchors = proposals  # from the higher group's frame into the lower's
-    count, buckets = len(weights), len(leads) // 2
-
-    waiting = count
+def _join_groups(mesh: _Mesh, groups: _Groups, bundles: _Bundles, pending: IntArray) -> None:
+    leads, waiting = bundles.leads, len(pending)
     while True:
-        # File each link whose group has changed. Its lead is an upper bound, until it is the best.
         for index in range(waiting):
-            link = pending[index]
-            after[before[link]], before[after[link]] = after[link], before[link]
-            i, j = ends[0, link], ends[1, link]
-            keys[link], lead = -1, _SETTLED
-            if groups[i] != groups[j]:
-                first, second = get_rotation(rotations, i), get_rotation(rotations, j)
-                turn = multiply(multiply(first, get_rotation(link_rotations, link)), invert(second))
-                low = add(rotate(first, get_vector(first_anchors, link)), get_vector(positions, i))
-                high = add(
-                    rotate(second, get_vector(second_anchors, link)), get_vector(positions, j)
-                )
-                if groups[i] > groups[j]:
-                    i, j, turn, low, high = j, i, invert(turn), high, low
-                put_rotation(turns, link, turn)
-                put_vector(low_anchors, link, low)
-                put_vector(high_anchors, link, high)
-                keys[link] = groups[i] * len(groups) + groups[j]
-                head = _find_head(keys[link], count, buckets)
-                before[link], after[link] = head, after[head]
-                before[after[head]] = link
-                after[head] = link
-                voter, lead = link, 0
-                for _ in range(MAX_VOTERS):
-                    if voter == head:
-                        break
-                    lead += 2 * weights[voter] * (keys[voter] == keys[link])
-                    voter = after[voter]
-            _set_lead(leads, link, lead)
+            _file_link(mesh.ends, mesh.trust, groups.names, bundles, pending[index])
         waiting = 0
-
         if leads[1] == _SETTLED:
             return
         node = 1
-        while node < buckets:
+        while node < len(leads) // 2:
             node = 2 * node + (leads[2 * node] != leads[node])
-        link = node - buckets
+        link = node - len(leads) // 2
 
-        # Hear the bundle, and sum the motions that agree.
-        turn = get_rotation(turns, link)
-        low, high = get_vector(low_anchors, link), get_vector(high_anchors, link)
-        head = voter = _find_head(keys[link], count, buckets)
-        lead, total = 0, 1e-9 / shift_variances[link]  # the link itself may be too old to be heard
-        turn_sum, low_sum, high_sum = turn, scale(low, total), scale(high, total)
-        for _ in range(MAX_VOTERS):
-            voter = after[voter]
-            if voter == head:
-                break
-            if keys[voter] != keys[link]:
-                continue
-            other = get_rotation(turns, voter)
-            other_low, other_high = get_vector(low_anchors, voter), get_vector(high_anchors, voter)
-            arm = subtract(other_high, high)
-            gap = subtract(subtract(other_low, low), rotate(turn, arm))
-            turn_variance = turn_variances[link] + turn_variances[voter]
-            shift_variance = shift_variances[link] + shift_variances[voter]
-            shift_variance += turn_variances[link] * dot(arm, arm)
-            mismatch = max(
-                measure_chord(turn, other) / turn_variance, dot(gap, gap) / shift_variance
-            )
-            if mismatch > LINK_LIMIT / 2:
-                lead -= weights[voter]
-                continue
-            lead += 2 * weights[voter]
-            share = (1.0 if overlap(turn, other) > 0 else -1.0) / turn_variances[voter]
-            x, y, z = add(turn_sum[1:], scale(other[1:], share))
-            turn_sum = turn_sum[0] + other[0] * share, x, y, z
-            share = 1 / shift_variances[voter]
-            low_sum = add(low_sum, scale(other_low, share))
-            high_sum = add(high_sum, scale(other_high, share))
-            total += share
+        staying, moving = divmod(bundles.keys[link], len(groups.names))
+        if groups.sizes[staying] < groups.sizes[moving]:
+            staying, moving = moving, staying
+        lead, turn, goal, pivot = _hear_bundle(mesh, groups, bundles, link, staying)
         if lead < leads[node]:
             _set_lead(leads, link, lead)
             continue
 
-        # Move the smaller group.
-        staying, moving = divmod(keys[link], len(groups))
-        turn, low, high = normalise(turn_sum), scale(low_sum, 1 / total), scale(high_sum, 1 / total)
-        if sizes[staying] < sizes[moving]:
-            staying, moving, turn, low, high = moving, staying, invert(turn), high, low
-        agent = moving
-        for _ in range(sizes[moving]):
-            put_rotation(
-                rotations, agent, normalise(multiply(turn, get_rotation(rotations, agent)))
-            )
-            arm = subtract(get_vector(positions, agent), high)
-            put_vector(positions, agent, add(rotate(turn, arm), low))
-            for slot in range(starts[agent], starts[agent + 1]):
-                if keys[incident[slot]] >= 0:
-                    pending[waiting] = incident[slot]
+        agent, ring = moving, groups.next_members
+        for _ in range(groups.sizes[moving]):
+            rotation = normalise(multiply(turn, get_rotation(groups.rotations, agent)))
+            put_rotation(groups.rotations, agent, rotation)
+            arm = subtract(get_vector(groups.positions, agent), pivot)
+            put_vector(groups.positions, agent, add(goal, rotate(turn, arm)))
+            for slot in range(mesh.starts[agent], mesh.starts[agent + 1]):
+                if bundles.keys[mesh.incident[slot]] >= 0:
+                    pending[waiting] = mesh.incident[slot]
                     waiting += 1
-            groups[agent] = staying
-            agent = next_members[agent]
-        next_members[staying], next_members[moving] = next_members[moving], next_members[staying]
-        sizes[staying] += sizes[moving]
+            groups.names[agent] = staying
+            agent = ring[agent]
+        ring[staying], ring[moving] = ring[moving], ring[staying]
+        groups.sizes[staying] += groups.sizes[moving]
 
 
 @inlined
-def _find_head(key: int, count: int, buckets: int) -> int:
-    return count + ((key * 0x4F1BBCDD >> 20) & (buckets - 1))
+def _file_link(
+    ends: IntArray, trust: FloatArray, names: IntArray, bundles: _Bundles, link: int
+) -> None:
+    """Put a link into the bundle of its ends' groups, with the lead that it has if all agree."""
+    keys, before, after, sums, leads = bundles
+    after[before[link]], before[after[link]] = after[link], before[link]
+    first, second = names[ends[0, link]], names[ends[1, link]]
+    keys[link], lead = -1, _SETTLED
+    if first != second:
+        keys[link] = min(first, second) * len(names) + max(first, second)
+        head = _find_head(keys, leads, link)
+        before[link], after[link] = head, after[head]
+        before[after[head]] = link
+        after[head] = link
+        # Links leave a bundle only all together, so the newest one knows the bundle's totals.
+        sums[0, link], sums[1, link], newest = trust[link], 1.0, link
+        for _ in range(MAX_VOTERS):
+            newest = after[newest]
+            if newest == head:
+                break
+            if keys[newest] == keys[link]:
+                sums[0, link] += sums[0, newest]
+                sums[1, link] += sums[1, newest]
+                break
+        lead = _SHORTFALL * sums[0, link] / np.sqrt(sums[1, link])
+    _set_lead(leads, link, lead)
 
 
 @inlined
-def _set_lead(leads: IntArray, link: int, lead: int) -> None:
-    """Store a lead in a tournament tree, whose node k holds the greater of nodes 2k and 2k + 1."""
+def _hear_bundle(
+    mesh: _Mesh, groups: _Groups, bundles: _Bundles, link: int, staying: int
+) -> tuple[float, Parts, Parts, Parts]:
+    """Return a link's lead, and the mean motion of the links that agree with it."""
+    turn, goal, pivot = _propose_motion(mesh, groups, link, staying)
+    lead, voters = 0.0, 0
+    total = 1e-9 / mesh.shift_variances[link]  # the link itself may be too old to be heard
+    turns, goals, pivots = turn, scale(goal, total), scale(pivot, total)
+    head = voter = _find_head(bundles.keys, bundles.leads, link)
+    for _ in range(MAX_VOTERS):
+        voter = bundles.after[voter]
+        if voter == head:
+            break
+        if bundles.keys[voter] != bundles.keys[link]:
+            continue
+        voters += 1
+        other_turn, other_goal, other_pivot = _propose_motion(mesh, groups, voter, staying)
+        arm = subtract(other_pivot, pivot)
+        gap = subtract(subtract(other_goal, goal), rotate(turn, arm))
+        turning = mesh.turn_variances[link] + mesh.turn_variances[voter]
+        shifting = mesh.shift_variances[link] + mesh.shift_variances[voter]
+        shifting += mesh.turn_variances[link] * dot(arm, arm)
+        if max(measure_chord(turn, other_turn) / turning, dot(gap, gap) / shifting) > _AGREEMENT:
+            lead -= mesh.trust[voter] / 2
+            continue
+        lead += mesh.trust[voter]
+        if voter != link:  # the link speaks for it from now on
+            _set_lead(bundles.leads, voter, _SETTLED)
+        share = (1.0 if overlap(turn, other_turn) > 0 else -1.0) / mesh.turn_variances[voter]
+        x, y, z = add(turns[1:], scale(other_turn[1:], share))
+        turns = turns[0] + other_turn[0] * share, x, y, z
+        share = 1 / mesh.shift_variances[voter]
+        goals, pivots = add(goals, scale(other_goal, share)), add(pivots, scale(other_pivot, share))
+        total += share
+    lead /= np.sqrt(max(voters, 1))
+    return lead, normalise(turns), scale(goals, 1 / total), scale(pivots, 1 / total)
+
+
+@inlined
+def _propose_motion(mesh: _Mesh, groups: _Groups, link: int, staying: int) -> Parts:
+    """Return the rotation into the group `staying` by one link, and its anchor in both groups."""
+    i, j = mesh.ends[0, link], mesh.ends[1, link]
+    first, second = get_rotation(groups.rotations, i), get_rotation(groups.rotations, j)
+    turn = multiply(multiply(first, get_rotation(mesh.rotations, link)), invert(second))
+    here = add(get_vector(groups.positions, i), rotate(first, get_vector(mesh.anchors[0], link)))
+    there = add(get_vector(groups.positions, j), rotate(second, get_vector(mesh.anchors[1], link)))
+    return (turn, here, there) if groups.names[i] == staying else (invert(turn), there, here)
+
+
+@inlined
+def _find_head(keys: IntArray, leads: FloatArray, link: int) -> int:
+    bucket = (keys[link] * 0x4F1BBCDD >> 20) & (len(leads) // 2 - 1)
+    return len(keys) + bucket
+
+
+@inlined
+def _set_lead(leads: FloatArray, link: int, lead: float) -> None:
     node = len(leads) // 2 + link
     while node > 0 and leads[node] != lead:
         leads[node] = lead

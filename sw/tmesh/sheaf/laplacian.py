@@ -14,12 +14,24 @@ import numpy as np
 from tmesh.compiled import compiled, inlined
 from tmesh.numeric import FloatArray, IntArray
 from tmesh.sheaf.links import Poses
-from tmesh.sheaf.motions import add, cross, dot, get_vector, multiply, normalise, scale, sum_all
+from tmesh.sheaf.motions import (
+    Parts,
+    add,
+    cross,
+    dot,
+    get_vector,
+    multiply,
+    normalise,
+    scale,
+)
 
 MAX_ITERATIONS = 300
 
 #: The iterations stop once the preconditioned square of the residual has fallen to this share.
 _TOLERANCE = 1e-4
+
+#: No step or coordinate exceeds this, so no evidence can make a later square overflow.
+_FAR = 1e12
 
 _MAX_CELLS, _NODES_PER_CELL = 64, 6
 
@@ -67,9 +79,7 @@ def relax_poses(
 ) -> tuple[Poses, float]:
     """Move `poses` to where the linearised springs balance. Also return the expected fall of χ²."""
     nodes, size = len(cells), 6 * (int(cells.max()) + 1)
-    # Nodes without a spring may lie anywhere, and must not drag the centre away.
-    sprung = np.append(springs.ends[0], springs.ends[0, :1].sum())
-    places = poses.positions - sum_all(poses.positions.take(sprung, axis=1))[:, None] / len(sprung)
+    places = poses.positions - np.sort(poses.positions)[:, nodes // 2, None]
     tilt = np.eye(3) - plumbs.vertical[:, None] * plumbs.vertical
     grounds = np.zeros((nodes, 6, 6))
     grounds[:, 3:, 3:] = plumbs.stiffness[:, None, None] * tilt
@@ -82,14 +92,18 @@ def relax_poses(
     _weigh_edges(places, springs.ends, edges, stiffness, weights, vectors[1])
     _sum_blocks(springs.ends, cells, weights, blocks, coarse[0])
     for matrices in (blocks, coarse):
-        _invert_blocks(matrices, np.diagonal(matrices, axis1=1, axis2=2) * 1e-11)
-    arguments = springs.ends, cells, weights, grounds, blocks, coarse[0]
-    fall = _run_conjugate_gradients(*arguments, vectors, np.zeros((2, size)))
-    if not np.abs(vectors[0]).max() < 1e12:
+        # A pivot far below the greatest stiffness of its kind, shift or turn, is rounding noise.
+        diagonals = np.diagonal(matrices, axis1=1, axis2=2).reshape(len(matrices), -1, 2, 3)
+        _invert_blocks(matrices, diagonals.max(axis=(1, 3)) * 1e-11)
+    slots = (6 * cells[:, None] + np.arange(6)).ravel()
+    system = springs.ends, slots, weights, grounds.reshape(-1, 6), blocks.reshape(-1, 6), coarse[0]
+    fall = _run_conjugate_gradients(*system, vectors.reshape(5, -1), np.zeros((2, size)))
+    if not np.abs(vectors[0]).max() < _FAR:
         return poses, 0.0
     shifts, turns = vectors[0, :, :3].T, vectors[0, :, 3:].T
     rotations = normalise(multiply((2.0, *turns), poses.rotations))
-    return Poses(np.array(rotations), poses.positions + add(shifts, cross(turns, places))), fall
+    positions = np.clip(poses.positions + add(shifts, cross(turns, places)), -_FAR, _FAR)
+    return Poses(np.array(rotations), positions), fall
 
 
 @compiled
@@ -153,7 +167,7 @@ def _invert_blocks(blocks: FloatArray, floors: FloatArray) -> None:
     for index in range(len(blocks)):
         for k in range(size):
             source = blocks[index, k]
-            inverse = 1 / source[k] if source[k] > floors[index, k] else 0.0
+            inverse = 1 / source[k] if source[k] > floors[index, k // 3 % 2] else 0.0
             source[k] = 1.0
             for column in range(size):
                 source[column] *= inverse
@@ -168,7 +182,7 @@ def _invert_blocks(blocks: FloatArray, floors: FloatArray) -> None:
 @compiled
 def _run_conjugate_gradients(
     ends: IntArray,
-    cells: IntArray,
+    slots: IntArray,
     weights: FloatArray,
     grounds: FloatArray,
     inverses: FloatArray,
@@ -176,74 +190,63 @@ def _run_conjugate_gradients(
     vectors: FloatArray,
     coarse_vectors: FloatArray,
 ) -> float:
-    """Solve for ``vectors[0]`` with the loads ``vectors[1]``, and return their scalar product."""
-    twists, residual, guess, direction, pull = (
-        vectors[0],
-        vectors[1],
-        vectors[2],
-        vectors[3],
-        vectors[4],
-    )
+    """Solve for ``vectors[0]`` with the loads ``vectors[1]``, and return their scalar product.
+
+    Each of the `vectors` (5, 6n) holds six numbers for each node, and `slots` their place in a cell.
+    """
+    twists, residual, guess = vectors[0], vectors[1], vectors[2]
+    direction, pull = vectors[3], vectors[4]
     cell_loads, cell_twists = coarse_vectors[0], coarse_vectors[1]
-    fall, goal, previous = 0.0, 0.0, 1.0
+    fall, goal, previous, length = 0.0, 0.0, 1.0, 0.0
     for iteration in range(MAX_ITERATIONS):
+        for row in range(len(slots)):
+            twists[row] += length * direction[row]
+            residual[row] -= length * pull[row]
+            cell_loads[slots[row]] += residual[row]
+            cell_twists[slots[row]] = 0.0
         for row in range(len(cell_loads)):
-            cell_loads[row] = cell_twists[row] = 0.0
-        for node in range(len(cells)):
-            for k in range(6):
-                cell_loads[6 * cells[node] + k] += residual[node, k]
-        for row in range(len(cell_loads)):
-            load = cell_loads[row]
+            load, cell_loads[row] = cell_loads[row], 0.0
             for column in range(len(cell_loads)):
                 cell_twists[column] += coarse_inverse[row, column] * load
         square = 0.0
-        for node in range(len(cells)):
-            for k in range(6):
-                own = _multiply_row(inverses, node, k, _get_twist(residual, node))
-                guess[node, k] = own + cell_twists[6 * cells[node] + k]
-                square += guess[node, k] * residual[node, k]
+        for row in range(len(slots)):
+            own = _multiply_row(inverses[row], _get_twist(residual, row // 6))
+            guess[row] = own + cell_twists[slots[row]]
+            square += guess[row] * residual[row]
         if iteration == 0:
             goal = _TOLERANCE * square
         if not square > goal:
             break
 
-        for node in range(len(cells)):
-            for k in range(6):
-                direction[node, k] = guess[node, k] + square / previous * direction[node, k]
-            for k in range(6):
-                pull[node, k] = _multiply_row(grounds, node, k, _get_twist(direction, node))
+        for row in range(len(slots)):
+            direction[row] = guess[row] + square / previous * direction[row]
+        curvature = 0.0
+        for row in range(len(slots)):
+            pull[row] = _multiply_row(grounds[row], _get_twist(direction, row // 6))
+            curvature += pull[row] * direction[row]
         for edge in range(len(weights)):
             a, b = ends[0, edge], ends[1, edge]
             p, q = _get_twist(direction, a), _get_twist(direction, b)
             gap = p[0] - q[0], p[1] - q[1], p[2] - q[2], p[3] - q[3], p[4] - q[4], p[5] - q[5]
             for k in range(6):
-                force = _multiply_row(weights, edge, k, gap)
-                pull[a, k] += force
-                pull[b, k] -= force
-        curvature = 0.0
-        for node in range(len(cells)):
-            for k in range(6):
-                curvature += direction[node, k] * pull[node, k]
+                force = _multiply_row(weights[edge, k], gap)
+                pull[6 * a + k] += force
+                pull[6 * b + k] -= force
+                curvature += force * gap[k]
         if not curvature > 0:
             break
         length, previous = square / curvature, square
         fall += length * square
-        for node in range(len(cells)):
-            for k in range(6):
-                twists[node, k] += length * direction[node, k]
-                residual[node, k] -= length * pull[node, k]
     return fall
 
 
 @inlined
-def _get_twist(twists: FloatArray, node: int) -> tuple[float, ...]:
-    t = twists
-    return t[node, 0], t[node, 1], t[node, 2], t[node, 3], t[node, 4], t[node, 5]
+def _get_twist(twists: FloatArray, node: int) -> Parts:
+    k = 6 * node
+    return twists[k], twists[k + 1], twists[k + 2], twists[k + 3], twists[k + 4], twists[k + 5]
 
 
 @inlined
-def _multiply_row(blocks: FloatArray, index: int, row: int, twist: tuple[float, ...]) -> float:
-    total = 0.0
-    for column in range(6):
-        total += blocks[index, row, column] * twist[column]
-    return total
+def _multiply_row(row: FloatArray, twist: Parts) -> float:
+    shifting = row[0] * twist[0] + row[1] * twist[1] + row[2] * twist[2]
+    return shifting + (row[3] * twist[3] + row[4] * twist[4] + row[5] * twist[5])

@@ -85,7 +85,9 @@ class Links:
             return explained
         doubtful = np.flatnonzero(~explained)
         budget = max(_ALL_STEPS // len(doubtful), _LEAST_STEPS)
-        lengths, paths = self.adjacency.trace_cycles(self.ends, doubtful, explained, budget)
+        lengths, paths = self.adjacency.trace_cycles(
+            self.ends, doubtful, explained, budget, min(budget // 2, self.agents)
+        )
         members = np.concatenate([doubtful, paths])
         closing = np.concatenate([doubtful, np.repeat(doubtful, lengths)])
         arms = here.take(members, axis=1) - here.take(closing, axis=1)

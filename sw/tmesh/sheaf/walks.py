@@ -31,20 +31,18 @@ class Adjacency:
         return Forest(order, parents, links, roots)
 
     def trace_cycles(
-        self, ends: IntArray, wanted: IntArray, usable: BoolArray, budget: int
+        self, ends: IntArray, wanted: IntArray, usable: BoolArray, budget: int, longest: int
     ) -> tuple[IntArray, IntArray]:
         """Close a shortest cycle through each of the links `wanted`, with other `usable` links.
 
-        A search gives up after `budget` steps. Returns the number of links that each search found,
-        and all these links in a row. A path leads from its link's second end to the first.
+        A search gives up after `budget` steps, or if it needs over `longest` links. Returns the
+        number of links that each search found, and all these links in a row. A path leads from its
+        link's second end to the first.
         """
         agents = len(self.starts) - 1
-        lengths, paths = (
-            np.zeros_like(wanted),
-            np.empty(len(wanted) * min(budget, agents), np.int64),
-        )
+        lengths, paths = np.zeros_like(wanted), np.empty(len(wanted) * longest, np.int64)
         arrays = self.starts, self.links, self.neighbours, ends, wanted, usable
-        _trace_cycles(*arrays, budget, np.full((3, agents), -1), lengths, paths)
+        _trace_cycles(*arrays, budget, longest, np.full((3, agents), -1), lengths, paths)
         return lengths, paths[: lengths.sum()]
 
 
@@ -105,6 +103,7 @@ def _trace_cycles(
     wanted: IntArray,
     usable: BoolArray,
     budget: int,
+    longest: int,
     scratch: IntArray,
     lengths: IntArray,
     paths: IntArray,
@@ -128,8 +127,10 @@ def _trace_cycles(
                     queue[reached], visitors[other], arrivals[other] = other, search, links[slot]
                     reached += 1
                 steps += 1
-        while visitors[goal] == search and goal != source:
-            paths[written] = step = arrivals[goal]
+        length = 0
+        while visitors[goal] == search and goal != source and length < longest:
+            paths[written + length] = step = arrivals[goal]
             goal = ends[0, step] + ends[1, step] - goal
-            written += 1
-            lengths[search] += 1
+            length += 1
+        lengths[search] = length if goal == source else 0
+        written += lengths[search]

@@ -1,5 +1,7 @@
 """Plugs maps into the interface of all kinds."""
 
+from collections.abc import Sequence
+
 from tmesh import checks
 from tmesh.errors import InvalidInput
 from tmesh.fusion.core import CountingCore
@@ -8,7 +10,7 @@ from tmesh.fusion.kind import Diagnostics, Kind, Report, Testimony
 from tmesh.fusion.maps.atlas import Atlas, Map, encode_atlas, read_atlas
 from tmesh.fusion.maps.mapping import build_map
 from tmesh.fusion.maps.sightings import Sightings
-from tmesh.fusion.maps.view import View, encode_view, read_view
+from tmesh.fusion.maps.view import View, encode_view, read_view, round_sightings
 from tmesh.isa.opcodes import Opcode
 
 
@@ -22,7 +24,10 @@ class MapKind(Kind[Sightings, View, Atlas]):
     config = "ecpix5-map"
 
     def encode_report(self, evidence: Sightings, author: int) -> bytes:
-        return encode_view(evidence)
+        return encode_view(round_sightings(evidence))
+
+    def round_batch(self, evidence: Sequence[Sightings]) -> list[Report[View]]:
+        return [Report(round_sightings(entry)) for entry in evidence]
 
     def read_report(self, reader: Reader) -> Report[View]:
         return Report(read_view(reader))

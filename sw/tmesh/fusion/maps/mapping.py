@@ -59,7 +59,9 @@ def build_map(testimony: Testimony[View], core: CountingCore) -> tuple[Atlas, Di
     outvoted, suspects = mark_disputed(layout, pruned, faults), mark_suspects(layout, pruned)
     if np.count_nonzero(suspects) <= faults:  # with more, honest authors are among them
         layout.suspects = suspects
-    registered, unexplained = revise_placing(layout, links.select(explained), doubtful | outvoted, core)
+    registered, unexplained = revise_placing(
+        layout, links.select(explained), doubtful | outvoted, core
+    )
     layout.settle(soft=False)
     pruned = np.where(layout.active, ~layout.kept, unexplained)
     suspects = mark_suspects(layout, pruned) | outvoted | (layout.suspects & ~layout.placed[:count])

@@ -46,7 +46,8 @@ def revise_placing(
         registered |= fixed
         layout.set_placed(held | registered)
     layout.set_authors(layout.poses)
-    layout.settle(soft=True)
+    if registered.any():
+        layout.settle(soft=True)
     return registered, unexplained
 
 

@@ -8,7 +8,7 @@ from tmesh.sheaf.links import LINK_LIMIT, Poses
 from tmesh.sheaf.motions import dot, sum_groups
 
 #: This many authors stand for all in the count of near strangers, which keeps the work linear.
-MAX_PROBES = 64
+MAX_PROBES = 256
 
 
 class Judge:

@@ -2,7 +2,7 @@
 
 import dataclasses
 import functools
-import itertools
+import operator
 import struct
 from collections.abc import Sequence
 
@@ -49,32 +49,52 @@ class View:
     position: Place | None
 
 
-def encode_view(evidence: Sightings) -> bytes:
-    """Round `evidence` to integers, and encode it as the body of a report."""
-    agents = sorted(key for key in evidence.seen if isinstance(key, int))
-    landmarks = sorted(key for key in evidence.seen if isinstance(key, str))
+def round_sightings(evidence: Sightings) -> View:
+    """Round `evidence` to the integers that a report carries."""
+    seen, extras, up, position = (
+        evidence.seen,
+        evidence.extra_metres,
+        evidence.up,
+        evidence.position,
+    )
+    agents = sorted([key for key in seen if isinstance(key, int)])
+    landmarks = sorted([key for key in seen if isinstance(key, str)])
     keys: list[Key] = [*agents, *landmarks]
-    points, orientations, extra_noise = [], [], []
+    points, orientations, extra_noise = [], {}, {}
     for index, key in enumerate(keys):
-        point = evidence.seen[key]
+        point = seen[key]
         if not isinstance(point, np.ndarray):
-            point, rotation = point.as_components()
-            orientations.append(bytes([index]) + rays.encode_ray(rays.quantise_rotation(rotation)))
+            point, orientations[index] = point.translation, rays.quantise_rotation(point.rotation)
         points.append(point)
-        if extra := round(evidence.extra_metres.get(key, 0) * UNITS_PER_METRE):
-            extra_noise.append(bytes([index]) + extra.to_bytes(4))
-    up, position = evidence.up, evidence.position
-    fields = [
-        _encode_sensor(evidence.sensor),
-        struct.pack(f">B{len(agents)}H", len(agents), *agents),
-        _encode_rows([encode_label(name) for name in landmarks]),
+        if key in extras and (extra := round(extras[key] * UNITS_PER_METRE)):
+            extra_noise[index] = extra
+    return View(
+        _round_sensor(evidence.sensor),
+        tuple(agents),
+        tuple(landmarks),
         np.rint(np.array(points) * UNITS_PER_METRE).astype(">i4").tobytes(),
-        _encode_rows(orientations),
-        _encode_rows(extra_noise),
-        _encode_rows([] if up is None else [rays.encode_ray(rays.quantise_vector(up.tolist()))]),
-        _encode_rows([] if position is None else [encode_place(_to_units(position.tolist()))]),
+        orientations,
+        extra_noise,
+        None if up is None else rays.quantise_vector(up.tolist()),
+        None if position is None else tuple(round(x * UNITS_PER_METRE) for x in position.tolist()),
+    )
+
+
+def encode_view(view: View) -> bytes:
+    """Encode `view` as the body of a report."""
+    tables = [
+        [bytes([index]) + rays.encode_ray(ray) for index, ray in view.orientations.items()],
+        [bytes([index]) + units.to_bytes(4) for index, units in view.extra_noise.items()],
+        [rays.encode_ray(view.up)] if view.up else [],
+        [encode_place(view.position)] if view.position else [],
     ]
-    return b"".join(fields)
+    fields = [
+        _SENSOR.pack(*view.sensor),
+        _encode_rows([agent.to_bytes(2) for agent in view.agents]),
+        _encode_rows([encode_label(name) for name in view.landmarks]),
+        view.points,
+    ]
+    return b"".join([*fields, *map(_encode_rows, tables)])
 
 
 def read_view(reader: Reader) -> View:
@@ -120,25 +140,23 @@ def read_place(reader: Reader) -> Place:
 
 def check_ascending(name: str, keys: Sequence[int] | Sequence[str]) -> None:
     """Raise `InvalidInput` unless `keys` ascend strictly."""
-    if not all(low < high for low, high in itertools.pairwise(keys)):  # type: ignore[operator]
+    if not all(map(operator.lt, keys, keys[1:])):
         raise InvalidInput(f"the {name} must ascend")
-
-
-def _to_units(metres: list[float]) -> Place:
-    return tuple(round(coordinate * UNITS_PER_METRE) for coordinate in metres)
 
 
 def _encode_rows(rows: list[bytes]) -> bytes:
     return bytes([len(rows)]) + b"".join(rows)
 
 
-def _encode_sensor(sensor: Sensor) -> bytes:
+@functools.lru_cache(maxsize=16)  # most robots of a swarm have the same sensor
+def _round_sensor(sensor: Sensor) -> tuple[float, ...]:
     # No limit of range becomes one that no sighting can reach.
     numbers = ((getattr(sensor, name), most) for name, (_, most) in SENSOR_LIMITS.items())
-    return _SENSOR.pack(*(most if number is None else abs(number) for number, most in numbers))
+    stated = (most if number is None else abs(number) for number, most in numbers)
+    return _SENSOR.unpack(_SENSOR.pack(*stated))
 
 
-@functools.lru_cache(maxsize=16)  # most robots of a swarm have the same sensor
+@functools.lru_cache(maxsize=16)
 def _decode_sensor(encoded: bytes) -> tuple[float, ...]:
     numbers = _SENSOR.unpack(encoded)
     if max(encoded[::4]) >= 0x80:
