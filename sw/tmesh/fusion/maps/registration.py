@@ -64,6 +64,8 @@ def register_sets(
         kept[rows[worst]] = False
         pending &= ~valid & (np.bincount(points.sets[kept], minlength=count) > 0)
     links = Links(agents, ends, *fields)
+    # Among many points, a few fit some motion by chance.
+    valid &= 2 * np.bincount(points.sets[kept], minlength=count) > np.diff(starts)
     return links, valid & (links.turn_variances <= MAX_TURN_VARIANCE), kept
 
 
