@@ -45,23 +45,28 @@ def register(
     a, b, weights = _check_sets(a, b, weights)
     *lead, points = weights.shape
     weights = weights.reshape(-1, points)
-    # A point without weight must not set the scale.
-    pairs = np.where(weights[..., None] > 0, np.stack([a, b]).reshape(2, -1, points, 3), 0)
-    unit = _replace_zeros(np.abs(pairs).max(axis=(0, 2, 3)))[:, None]
-    pairs /= unit[..., None]
-    centroids = np.einsum("sp,kspi->ksi", weights, pairs)
-    pairs = np.where(weights[..., None] > 0, pairs - centroids[:, :, None], 0)
-    radii = _replace_zeros(np.linalg.norm(pairs, axis=-1).max(axis=-1))
-    scaled_a, scaled_b = pairs / radii[..., None, None]
-    quaternions, values = solve(scaled_a, scaled_b, weights)
+    # The sets take the last axis, as NumPy is slow to reduce over short ones.
+    shares = weights.T.copy()
+    pairs = np.array([x.reshape(-1, points, 3).T for x in (a, b)], order="C")
+    pairs *= shares > 0  # a point without weight must not set the scale
+    unit = _replace_zeros(np.abs(pairs).max(axis=(0, 1, 2)))
+    pairs /= unit
+    centroids = np.einsum("ps,kips->kis", shares, pairs)
+    pairs -= centroids[:, :, None]
+    pairs *= shares > 0
+    radii = _replace_zeros(np.sqrt(np.einsum("kips,kips->kps", pairs, pairs).max(axis=1)))
+    quaternions, values = solve((pairs[0] / radii[0]).T, (pairs[1] / radii[1]).T, weights)
 
-    matrices = Rotation.from_quat(quaternions, scalar_first=True).as_matrix()
-    shifts = unit * (centroids[0] - np.einsum("sij,sj->si", matrices, centroids[1]))
-    misses = pairs[0] - pairs[1] @ matrices.swapaxes(1, 2)
-    rms = unit[:, 0] * np.sqrt(np.einsum("sp,spi,spi->s", weights, misses, misses))
+    motions = np.zeros((4, 4, len(weights)))
+    motions[:3, :3] = (
+        Rotation.from_quat(quaternions, scalar_first=True).as_matrix().transpose(1, 2, 0)
+    )
+    motions[:3, 3] = unit * (centroids[0] - np.einsum("ijs,js->is", motions[:3, :3], centroids[1]))
+    motions[3, 3] = 1
+    misses = pairs[0] - np.einsum("ijs,jps->ips", motions[:3, :3], pairs[1])
+    rms = unit * np.sqrt(np.einsum("ps,ips,ips->s", shares, misses, misses))
     gap = (values[:, 3] - values[:, 2]) / _replace_zeros(2 * values[:, 3])
-    rotations = Rotation.from_quat(quaternions.reshape(*lead, 4), scalar_first=True)
-    transform = RigidTransform.from_components(shifts.reshape(*lead, 3), rotations)
+    transform = RigidTransform(np.moveaxis(motions, 2, 0).reshape(*lead, 4, 4), normalize=False)
     return Registration(transform, rms.reshape(lead), gap.reshape(lead))
 
 
