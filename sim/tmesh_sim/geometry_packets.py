@@ -65,7 +65,7 @@ def draw_requests(config: CoreConfig, rng: np.random.Generator, scene: int) -> I
     ends = rng.integers(len(agents), size=(len(links), 2))
     if scene % 2:  # no link waits, except across the whole pipeline
         ends = np.resize(rng.permutation(agents)[: 2 * rng.integers(24, 31)], ends.shape)
-    last_links = [len(links) - 1, 0, rng.integers(len(links)), len(links) - 1]
+    last_links = np.array([len(links) - 1, 0, rng.integers(len(links)), len(links) - 1])
     batches = {
         Command.WRITE_AXES: np.column_stack([agents, axes]),
         Command.WRITE_LINKS: np.column_stack(

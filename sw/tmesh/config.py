@@ -44,7 +44,7 @@ class CoreConfig:
     links: how many mesh links the core stores, or 0 for a core without sweeps; a sweep gossips
     along all links, with three qubits for each agent.
     arithmetic: version of the arithmetic, 1, 2 or 3; from version 2 on the eigensolver takes half
-    the cycles, and in version 3 a core with links sweeps in the Pauli basis and registers points.
+    the cycles, and version 3 gives a core with links the commands for maps.
     """
 
     f: int = 16

@@ -102,7 +102,8 @@ class GeometryPort(wiring.Component):
         )
         sweep_kind = Cat(kind[command.name] for command in pauli_sweeps.COMMANDS)
         results = stream.Signature(len(align.o.payload.as_value())).create()
-        units, chosen = (align, compose, sweeps), (kind.ALIGN, kind.COMPOSE, sweep_kind.any())
+        units: list[wiring.Component] = [align, compose, sweeps]
+        chosen = kind.ALIGN, kind.COMPOSE, sweep_kind.any()
         m.d.comb += [
             align.i.payload.eq(records.r_data),
             compose.i.payload.eq(records.r_data),

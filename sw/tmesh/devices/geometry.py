@@ -74,7 +74,8 @@ class GeometryClient:
         batches = [(Command.ALIGN, records[start:end]) for start, end in itertools.pairwise(cuts)]
         results = self._exchange(batches)[Command.ALIGN]
         rotation, values, centroid_a, centroid_b = np.split(results, [4, 8, 11], axis=1)
-        return AlignReply(rotation, centroid_a, centroid_b, values, ~rotation.any(axis=1))
+        saturated = np.count_nonzero(rotation, axis=1) == 0
+        return AlignReply(rotation, centroid_a, centroid_b, values, saturated)
 
     def _exchange(self, batches: Sequence[Batch]) -> dict[Command, IntArray]:
         """Send all `batches` at once, and return the joined result records of each command."""

@@ -23,12 +23,9 @@ CASES = [
 
 @pytest.mark.slow_cases(
     f=[16],
-    name=[
-        *("align", "core", "engine", "geometry", "gossip", "jacobi_4", "microcoded_engine"),
-        *("real_jacobi", "sweep_unit"),
-    ],
+    name=["core", "engine", "gossip", "jacobi_4", "microcoded_engine", "real_jacobi", "sweep_unit"],
 )
-@pytest.mark.long_cases(lanes=[16])
+@pytest.mark.long_cases(lanes=[16], name=["align", "geometry"])
 @pytest.mark.parametrize(("name", "f", "lanes"), CASES)
 def test_equals_the_model(name: str, f: int, lanes: int) -> None:
     """A wrong bit, a lost, doubled or reordered transaction under stalls would fail here, and a

@@ -71,3 +71,11 @@ def test_synthesises_for_ecp5(name: str) -> None:
         kronecker = next(n for n in (1, 2, 4, 8, 16) if 16 * config.lanes <= 104 * n)
         wanted += 4 * (config.lanes + kronecker) + 1 + 2 * bool(config.cordics)
     assert cells["MULT18X18D"] == wanted
+
+
+def test_the_engine_for_maps_fits_an_85f() -> None:
+    """The chip has 156 multipliers and 208 block RAMs, of which Ethernet needs some."""
+    cells = ecp5_cells(component(CONFIGS["ecpix5-map"]), MACROS)
+    assert "$mul" not in cells
+    assert cells["MULT18X18D"] == 102 + 25 + 4 + 11  # sweeps, ALIGN, COMPOSE, matrices
+    assert cells["DP16KD"] <= 150

@@ -18,6 +18,7 @@ from tmesh.isa.packets import Status
 from tmesh.isa.spectra import BATCH
 from tmesh_sim.batches import STALLS
 from tmesh_sim.engine_packets import list_refused, packet
+from tmesh_sim.ethernet_board import SimulatedEthernetBoard
 from tmesh_sim.geometry_packets import draw_pairs, draw_requests, draw_vectors, geometry_config
 
 BOARD = CONFIGS["ecpix5-map"]
@@ -108,6 +109,16 @@ def test_full_and_refused_packets_between_spectra_get_the_models_replies(core, s
     )
     np.testing.assert_array_equal(core._core.run(inputs, len(expected), stalls=stalls)[0], expected)
     assert not core._core.wait(2000), "a reply too many"
+
+
+@pytest.mark.long
+@pytest.mark.usefixtures("no_fallback")
+def test_a_board_on_ethernet_has_the_bits_of_the_model() -> None:
+    with SimulatedEthernetBoard(BOARD) as board, open_device(board.device, BOARD) as device:
+        assert compare(device, "run_pauli_sweeps", *draw_mesh(1024, 16, 5)) > 5 * BOARD.links
+        compare(device, "run_pauli_sweeps", *draw_mesh(2, BOARD.links, 4))  # every link waits
+        assert compare(device, "run_align", *draw_sets([10] * 300)) > 76 * 300
+        compare(device, "run_compose", *draw_vectors(np.random.default_rng(0), Q, 0, 2, 3000, 4))
 
 
 def test_the_packets_of_the_bench_reach_every_status_and_flag() -> None:

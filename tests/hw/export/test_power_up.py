@@ -23,6 +23,7 @@ BLOCKS = [
     ("cordic", 1),
     ("engine", 1),
     ("entropy", 1),
+    ("geometry", 1),
     ("gossip", 1),
     ("jacobi_2", 2),
     ("jacobi_4", 1),
@@ -64,7 +65,7 @@ def answers_rightly(name: str, dut: Any, text: str, folder: Path) -> bool:
     return re.findall(r"reply 0*(\w+)", said) == [f"{pack(row, out_of):x}" for row in expected]
 
 
-@pytest.mark.long_cases(name=["engine", "jacobi_4"])
+@pytest.mark.long_cases(name=["engine", "geometry", "jacobi_4"])
 @pytest.mark.slow
 @pytest.mark.parametrize(("name", "lanes"), BLOCKS)
 def test_a_reset_suffices_after_power_up(name: str, lanes: int, tmp_path: Path) -> None:
