@@ -26,7 +26,7 @@ _new_helpers: list[Callable[..., Any]] = []
 
 
 def inlined(function: Callable[P, R]) -> Callable[P, R]:
-    """Let `compiled` functions call `function`. For Python callers, it stays as it is."""
+    """Let `compiled` functions call `function` too. It must not allocate arrays."""
     _new_helpers.append(function)
     return function
 
@@ -48,7 +48,7 @@ def compiled(function: Callable[P, R]) -> Callable[P, R]:
         settings: Any = numba.config
         with _lock:
             while _new_helpers:
-                numba.extending.register_jitable(forceinline=True, **_OPTIONS)(_new_helpers.pop())
+                numba.extending.register_jitable(**_HELPER_OPTIONS)(_new_helpers.pop())
             before = settings.CACHE_DIR
             try:
                 folder = Path(before or cache_folder() / "numba")
