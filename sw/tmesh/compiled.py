@@ -16,8 +16,10 @@ P = ParamSpec("P")
 R = TypeVar("R")
 
 #: With NumPy's error model, a division by zero gives infinity or 0 and needs no branch.
-#: Without the runtime, a kernel cannot allocate, and passing an array costs no reference count.
-_OPTIONS = {"error_model": "numpy", "no_cfunc_wrapper": True, "_nrt": False}
+_OPTIONS: dict[str, Any] = {"error_model": "numpy", "no_cfunc_wrapper": True}
+
+#: Without Numba's runtime, a helper cannot allocate, and passing an array costs no reference count.
+_HELPER_OPTIONS = _OPTIONS | {"forceinline": True, "_nrt": False}
 
 _lock = threading.Lock()
 
