@@ -52,14 +52,12 @@ def _draw_views(result: SectionResult, answer: Answer, axes: Axes) -> None:
 
 
 def _draw_map(result: SectionResult, answer: Answer, axes: Axes) -> None:
-    located, suspects = locate_map(result, answer), answer.value.suspects
-    places = {key: place for key, place in located.items() if key not in suspects}
+    places = locate_map(result, answer)
     links = answer.fused.links if answer.fused else ()
     draw_links(axes, places, [link for link in links if places.keys() >= set(link)], "link")
     _draw_estimate(axes, result, answer, places, compared=places)
     _draw_scale(axes)
-    title = "The map without suspects" if suspects else "The map"
-    _label_panel(axes, title, _describe_error(located, result, answer))
+    _label_panel(axes, "The certified map", _describe_error(places, result, answer))
 
 
 def _draw_suspects(result: SectionResult, answer: Answer, axes: Axes) -> None:

@@ -220,7 +220,7 @@ def _name_value(answer: Answer, value: Value) -> str:
         return f"that the {kind} {'are' if kind == 'frames' else 'is'} inconclusive"
     if kind == "map":
         landmarks = format_count(len(value.result.landmarks), "landmark")
-        return f"a map of {format_count(len(value.result.poses), 'agent')} and {landmarks}"
+        return f"a map of {format_count(len(value.result.positions), 'agent')} and {landmarks}"
     if kind == "frames":
         return (
             f"a common frame for {len(value.result):,} of {format_count(len(table.names), 'agent')}"

@@ -11,15 +11,14 @@ from amaranth import Module, Signal, Value
 from tmesh.devices.model import GoldenDevice
 from tmesh.devices.verilator import VerilatorDevice
 from tmesh.fusion import collapse
-from tmesh.golden import align, entropy, pauli_sweeps, real_jacobi
+from tmesh.golden import align, compose, entropy, real_jacobi
 from tmesh.swarm import Scenario, SectionResult
 from tmesh_hw.digest import build_digest
 from tmesh_hw.eigen.entropy import Entropy
 from tmesh_hw.engine import component
 from tmesh_hw.export import simulation_verilog
 from tmesh_hw.geometry.horn_solver import HornSolver
-from tmesh_hw.geometry.pauli_kronecker import PauliKronecker
-from tmesh_hw.geometry.pauli_partial_trace import PauliPartialTrace
+from tmesh_hw.geometry.moments import Moments, sums_layout
 from tmesh_hw.geometry.vector_mac import VectorMac
 
 DRONES = Scenario.shipped("map")
@@ -49,15 +48,15 @@ def test_the_golden_models_give_the_map_of_the_tuned_ones(expected: SectionResul
     assert digest == expected.certificates[0].verdict.digest
 
 
-#: For each block, its model and a bit of its output that is stuck at 1. The bit weighs 2⁻⁶.
+#: For each block, its model and a high bit of its output that is stuck at 1. The host's last fit
+#: erases small errors. It erases even gross ones of the gossip, so these faults are in ALIGN
+#: and COMPOSE.
 MODEL_FAULTS = {
-    "kronecker of gossip": (pauli_sweeps, "kronecker", lambda out: out | 1 << 26),
-    "kronecker of align": (align, "kronecker", lambda out: out | 1 << 26),
-    "mac": (pauli_sweeps, "mac", lambda out: out | 1 << 10),
-    "partial trace of gossip": (pauli_sweeps, "partial_trace", lambda out: out | 1 << 10),
-    "partial trace of align": (align, "partial_trace", lambda out: out | 1 << 10),
-    "jacobi": (real_jacobi, "solve_dominant", lambda out: (out[0], [x | 1 << 16 for x in out[1]])),
-    "entropy": (entropy, "entropy", lambda out: out | 1 << 10),
+    "kronecker": (align, "kronecker", lambda out: out | 1 << 31),
+    "mac": (compose, "compose", lambda out: (out[0] | 1 << 15, out[1])),
+    "partial trace": (align, "partial_trace", lambda out: out | 1 << 15),
+    "jacobi": (real_jacobi, "solve_dominant", lambda out: (out[0], [x | 1 << 21 for x in out[1]])),
+    "entropy": (entropy, "entropy", lambda out: out | 1 << 15),
 }
 
 
@@ -82,13 +81,13 @@ def test_a_fault_in_the_model_of_any_block_changes_the_map(
 
 
 #: For each block, its component, an output, and the bit of that output that is stuck at 1. The bit
-#: weighs 2⁻⁶ in the output's first number.
+#: weighs as much as in `MODEL_FAULTS`.
 GATEWARE_FAULTS = {
-    "kronecker": (PauliKronecker, "joint", 26),
-    "mac": (VectorMac, "product", 10),
-    "partial trace": (PauliPartialTrace, "cross", 10),
-    "jacobi": (HornSolver, "o.payload", 10),
-    "entropy": (Entropy, "o.payload", 10),
+    "kronecker": (Moments, "o.payload", 47),
+    "mac": (VectorMac, "product", 15),
+    "partial trace": (Moments, "o.payload", sums_layout(16)["centroid_a"].offset + 15),
+    "jacobi": (HornSolver, "o.payload", 15),
+    "entropy": (Entropy, "o.payload", 15),
 }
 
 
