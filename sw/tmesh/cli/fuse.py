@@ -107,6 +107,7 @@ def fuse(
     ] = None,
 ) -> None:
     """Fuse the sightings, links, attitudes, directions, points or labels in a file, offline."""
+    from tmesh.fusion.offline import choose_config
     from tmesh.report.fused_records import build_record, format_csv, name_components
     from tmesh.report.fused_summary import format_summary, state_result
     from tmesh.tables import ReadOptions, read_questions
@@ -133,7 +134,7 @@ def fuse(
     for remark in remarks:
         notes.out(f"tmesh: note: {remark}")
 
-    core = _choose_config(kind, config, arithmetic)
+    core = choose_config(kind == "map", config, arithmetic)
     results = _fuse_questions(files[0], questions, faults, device, core)
     records = list(map(build_record, questions, results))
     document = {"kind": kind, "components": components, "notes": remarks, "results": records}
@@ -159,27 +160,12 @@ def _check_picture(path: Path, questions: Sequence["EvidenceTable"]) -> None:
     check_suffix(path)
 
 
-def _choose_config(kind: str, name: str | None, arithmetic: int | None) -> "CoreConfig | None":
-    from tmesh import checks
-    from tmesh.config import ARITHMETICS, core_config
-    from tmesh.fusion import KINDS
-
-    if kind == "map" and arithmetic not in (None, 3):
-        raise InvalidInput(f"--arithmetic must be 3 for a map, not {arithmetic}")
-    if name is None and (kind == "map" or arithmetic == 3):
-        name = KINDS["map"].config
-    if arithmetic is None:
-        return None if name is None else core_config(name)
-    version = checks.choice("--arithmetic", arithmetic, ARITHMETICS)
-    return core_config(name or "default").with_arithmetic(version)
-
-
 def _fuse_questions(
     file: Path,
     questions: Sequence["EvidenceTable"],
     faults: int | None,
     device_name: str,
-    config: "CoreConfig | None",
+    config: "str | CoreConfig | None",
 ) -> list["Fused"]:
     from tmesh import fusion
     from tmesh.devices import open_device

@@ -2,12 +2,15 @@
 
 import functools
 from collections.abc import Callable, Iterable
-from typing import Annotated
+from typing import TYPE_CHECKING, Annotated
 
 import typer
 
 from tmesh.cli.options import JsonPath, Seed, check_outputs, write_json
 from tmesh.errors import InvalidInput
+
+if TYPE_CHECKING:
+    from tmesh.experiments.fusion import Row
 
 
 def fusion(
@@ -22,6 +25,7 @@ def fusion(
         bool, typer.Option("--gtsam", help="Add GTSAM's robust solver to the table frames.")
     ] = False,
     json_path: JsonPath = None,
+    arithmetic: Annotated[int, typer.Option(help="The version of the arithmetic for frames.")] = 1,
 ) -> None:
     """Measure the accuracy and cost of fusion, and compare it with standard estimators.
 
@@ -30,25 +34,33 @@ def fusion(
     from tmesh import checks
     from tmesh.experiments import fusion as experiments
 
-    tables: dict[str, Callable[[range], Iterable[experiments.Row]]] = {
-        "frames": functools.partial(experiments.measure_frames, with_gtsam=gtsam),
-        "warnings": experiments.measure_warnings,
-        "honest": experiments.measure_honest,
+    tables: dict[str, Callable[[range], Iterable[Row]]] = {
+        "frames": functools.partial(
+            experiments.measure_frames, with_gtsam=gtsam, arithmetic=arithmetic
+        ),
+        "warnings": functools.partial(experiments.measure_warnings, arithmetic=arithmetic),
+        "honest": functools.partial(experiments.measure_honest, arithmetic=arithmetic),
         "attitude": experiments.measure_attitude,
-        "cost": experiments.measure_cost,
+        "cost": functools.partial(experiments.measure_cost, arithmetic=arithmetic),
     }
     measure_rows = tables[checks.choice("table", table, list(tables))]
     if gtsam and table != "frames":
         raise InvalidInput(f"--gtsam applies to the table frames, not {table}")
     check_outputs(json_path)
-    rows: list[experiments.Row] = []
-    for row in measure_rows(range(seed, seed + runs)):
-        if not rows:
+    write_json(json_path, print_tables(measure_rows(range(seed, seed + runs))))
+
+
+def print_tables(rows: Iterable["Row"]) -> list["Row"]:
+    """Print each row as it comes, and return all. A row with other titles starts a new table."""
+    printed: list[Row] = []
+    for row in rows:
+        if not printed or row.keys() != printed[-1].keys():
+            print(end="\n" if printed else "")
             _print_cells(row.keys())
             print("|---|" + "--:|" * (len(row) - 1))
         _print_cells(row.values())
-        rows.append(row)
-    write_json(json_path, rows)
+        printed.append(row)
+    return printed
 
 
 def _print_cells(cells: Iterable[str | int | float]) -> None:

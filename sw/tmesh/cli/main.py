@@ -28,6 +28,7 @@ from tmesh.cli.journal import journal
 from tmesh.cli.kernels import kernels
 from tmesh.cli.link import link
 from tmesh.cli.live import live
+from tmesh.cli.map import map
 from tmesh.cli.node import node
 from tmesh.cli.options import print_warning
 from tmesh.cli.oracles import oracles
@@ -72,7 +73,7 @@ COMMANDS: dict[Callable[..., object], str] = {
 
 #: The commands that examine T-MESH itself. Each also works without the name of its group.
 MEASUREMENTS: tuple[Callable[..., object], ...] = (
-    *(fusion, arena, swarms, exclusions, ties, scale, radio, votes, traces),
+    *(map, fusion, arena, swarms, exclusions, ties, scale, radio, votes, traces),
     *(live, overload, hops, outage, reality),
     *(kernels, bench, speedup, growth, start, accuracy, convergence, area, timing, boards, asic),
 )

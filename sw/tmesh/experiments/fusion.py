@@ -30,7 +30,7 @@ AGENTS, FAULTS = 64, 21
 ATTACKS = [(liars, lie) for liars in (9, FAULTS) for lie in (MUTE, *LINK_LIES)]
 
 
-def measure_honest(seeds: range) -> Iterator[Row]:
+def measure_honest(seeds: range, arithmetic: int = 1) -> Iterator[Row]:
     """Compare the error of fused frames with that of least squares, in swarms without liars.
 
     Yields the rows of a table. Three rows cover small, medium and large rings, fused with 16
@@ -42,13 +42,17 @@ def measure_honest(seeds: range) -> Iterator[Row]:
             for size in range(least, most + 1)
             for seed in seeds[::4]  # each size is a run already
         ]
-        yield _compare_honest(f"rings of {least} to {most}", rings, f=16)
+        yield _compare_honest(
+            f"rings of {least} to {most}", rings, CoreConfig(arithmetic=arithmetic)
+        )
     meshes = [draw_mesh(AGENTS, seed) for seed in seeds]
     for f in (16, 14, 12):
-        yield _compare_honest(f"geometric, {f} fraction bits", meshes, f)
+        yield _compare_honest(
+            f"geometric, {f} fraction bits", meshes, CoreConfig(f=f, arithmetic=arithmetic)
+        )
 
 
-def measure_frames(seeds: range, with_gtsam: bool = False) -> Iterator[Row]:
+def measure_frames(seeds: range, with_gtsam: bool = False, arithmetic: int = 1) -> Iterator[Row]:
     """Compare the error of fused frames with that of plain least squares, in swarms with liars.
 
     Yields a table row for each entry of `ATTACKS`: a number of colluding agents and their lie, such
@@ -58,16 +62,16 @@ def measure_frames(seeds: range, with_gtsam: bool = False) -> Iterator[Row]:
         errors: dict[str, list[FloatArray]] = defaultdict(list)
         for seed in seeds:
             mesh = draw_mesh(AGENTS, seed, liars, lie)
-            for method, frames in _solve_mesh(mesh, with_gtsam).items():
+            for method, frames in _solve_mesh(mesh, with_gtsam, arithmetic).items():
                 errors[method].append(frame_errors(frames, mesh.truth, mesh.honest))
         row: Row = {"colluders": f"{liars} {lie}"}
         for method, runs in errors.items():
-            row[f"{method}: error, °"] = float(np.median([_compute_rms(run) for run in runs]))
+            row[f"{method}: error, °"] = float(np.median([compute_rms(run) for run in runs]))
             row[f"{method}: runs off"] = sum(map(_is_off, runs))
         yield row
 
 
-def measure_warnings(seeds: range) -> Iterator[Row]:
+def measure_warnings(seeds: range, arithmetic: int = 1) -> Iterator[Row]:
     """Count for each attack on frames how often fusion flags its result as contested.
 
     Each row also counts wrong results without that flag, and honest agents left without a frame.
@@ -76,7 +80,7 @@ def measure_warnings(seeds: range) -> Iterator[Row]:
         contested = unnoticed = frameless = 0
         for seed in seeds:
             mesh = draw_mesh(AGENTS, seed, liars, lie)
-            fused = fuse(mesh.to_evidence())
+            fused = fuse(mesh.to_evidence(), arithmetic=arithmetic)
             errors = frame_errors(fused.value, mesh.truth, mesh.honest)
             contested += fused.contested
             unnoticed += _is_off(errors) and not fused.contested
@@ -106,15 +110,22 @@ def measure_attitude(seeds: range) -> Iterator[Row]:
         }
 
 
-def measure_cost(seeds: range, sizes: Sequence[int] = (64, 640)) -> Iterator[Row]:
+def measure_cost(
+    seeds: range, sizes: Sequence[int] = (64, 640), arithmetic: int = 1
+) -> Iterator[Row]:
     """Measure the time and memory of fusing frames on the software model of the core.
 
     Each swarm size runs without liars, and with 14 % of the agents inventing links.
     """
-    fuse(draw_mesh(AGENTS, 0).to_evidence())  # compiles the loops
+    fuse(
+        draw_mesh(AGENTS, 0, 9, "invent").to_evidence(), arithmetic=arithmetic
+    )  # compiles the loops
     for agents in sizes:
         for liars in (0, agents * 9 // 64):
-            runs = [_profile_collapse(draw_mesh(agents, seed, liars, "invent")) for seed in seeds]
+            runs = [
+                _profile_collapse(draw_mesh(agents, seed, liars, "invent"), arithmetic)
+                for seed in seeds
+            ]
             links, steps, seconds, peak_bytes = np.array(runs).T
             yield {
                 "swarm": f"{agents} agents, {liars} liars",
@@ -126,15 +137,15 @@ def measure_cost(seeds: range, sizes: Sequence[int] = (64, 640)) -> Iterator[Row
             }
 
 
-def _compare_honest(name: str, meshes: list[Mesh], f: int) -> Row:
-    device = open_device("model", CoreConfig(f=f))
+def _compare_honest(name: str, meshes: list[Mesh], config: CoreConfig) -> Row:
+    device = open_device("model", config)
     errors, contested = [], 0
     for mesh in meshes:
         fused = fuse(mesh.to_evidence(), device=device)
         contested += fused.contested
         solutions = fused.value, solvers.solve_least_squares(solvers.average_ends(mesh.links))
         errors.append(
-            [_compute_rms(frame_errors(frames, mesh.truth, mesh.honest)) for frames in solutions]
+            [compute_rms(frame_errors(frames, mesh.truth, mesh.honest)) for frames in solutions]
         )
     ours, least_squares = np.array(errors).T
     return {
@@ -148,14 +159,17 @@ def _compare_honest(name: str, meshes: list[Mesh], f: int) -> Row:
     }
 
 
-def _solve_mesh(mesh: Mesh, with_gtsam: bool) -> dict[str, dict[int, Rotation]]:
+def _solve_mesh(mesh: Mesh, with_gtsam: bool, arithmetic: int) -> dict[str, dict[int, Rotation]]:
     """Estimate a mesh's frames with T-MESH, plain least squares and optionally GTSAM.
 
     Returns a dict from each solver's name to its rotation for each agent.
     """
     links = solvers.average_ends(mesh.links)
     unchecked = solvers.solve_least_squares(links)
-    solutions = {"T-MESH": fuse(mesh.to_evidence()).value, "unchecked": unchecked}
+    solutions = {
+        "T-MESH": fuse(mesh.to_evidence(), arithmetic=arithmetic).value,
+        "unchecked": unchecked,
+    }
     if with_gtsam:
         tolerance = DEFAULT_TOLERANCE_DEGREES
         solutions["GTSAM"] = solvers.solve_gtsam(links, unchecked, NOISE_DEGREES, tolerance)
@@ -178,14 +192,19 @@ def _compare_attitude(lie_degrees: float, rng: np.random.Generator) -> FloatArra
     return np.degrees([(a * b.inv()).magnitude() for a, b in pairs])
 
 
-def _profile_collapse(mesh: Mesh) -> tuple[int, int, float, int]:
+def _profile_collapse(mesh: Mesh, arithmetic: int) -> tuple[int, int, float, int]:
     """Fuse the frames of `mesh` on the software model of the core, and measure the cost.
 
     Returns the number of links left after pruning, the number of gossip steps, the processor time
     in seconds, and the peak memory in bytes.
     """
     reports = {i: encode_evidence(evidence, i) for i, evidence in enumerate(mesh.to_evidence())}
-    arguments = reports, len(reports), (len(reports) - 1) // 3, open_device("model")
+    arguments = (
+        reports,
+        len(reports),
+        (len(reports) - 1) // 3,
+        open_device("model", CoreConfig(arithmetic=arithmetic)),
+    )
     start = time.process_time()
     fused = collapse(*arguments)
     seconds = time.process_time() - start
@@ -197,7 +216,8 @@ def _profile_collapse(mesh: Mesh) -> tuple[int, int, float, int]:
     return len(fused.links), fused.operations["partial_trace"], seconds, peak_bytes
 
 
-def _compute_rms(errors: FloatArray) -> float:
+def compute_rms(errors: FloatArray) -> float:
+    """Return the root mean square of `errors`."""
     return float(np.sqrt(np.mean(errors**2)))
 
 

@@ -4,6 +4,7 @@ They are baselines for T-MESH's fusion of frames, and share no code with it.
 """
 
 import math
+from typing import Any
 
 import numpy as np
 from scipy.spatial.transform import Rotation
@@ -64,6 +65,15 @@ def solve_least_squares(links: MeanLinks) -> dict[int, Rotation]:
     return dict(zip(agents.tolist(), frames, strict=True))
 
 
+def import_gtsam() -> Any:
+    """Return the module `gtsam`, or raise `NotSupported` if it is not installed."""
+    try:
+        import gtsam
+    except ModuleNotFoundError:
+        raise NotSupported(f"the comparison needs GTSAM: {suggest_install('gtsam')}") from None
+    return gtsam
+
+
 def solve_gtsam(
     links: MeanLinks, start: dict[int, Rotation], noise_degrees: float, tolerance_degrees: float
 ) -> dict[int, Rotation]:
@@ -73,11 +83,7 @@ def solve_gtsam(
     and counts links within the tolerance as inliers. Raises `NotSupported` if GTSAM is not
     installed.
     """
-    try:
-        import gtsam
-    except ModuleNotFoundError:
-        raise NotSupported(f"the comparison needs GTSAM: {suggest_install('gtsam')}") from None
-
+    gtsam = import_gtsam()
     sigma = math.radians(noise_degrees) / math.sqrt(3)
     noise = gtsam.noiseModel.Isotropic.Sigma(3, sigma)
     factors, poses = gtsam.NonlinearFactorGraph(), gtsam.Values()
