@@ -71,7 +71,7 @@ def encode_cases() -> dict[str, list[str]]:
     from tmesh.experiments.meshes import draw_mesh
     from tmesh.experiments.worlds import draw_world
 
-    from tests.sw.fusion.test_same_bits import EVIDENCE
+    from tests.sw.fusion.vectors import EVIDENCE
 
     measures = ("up", "position", "orientations")
     cases = {

@@ -33,7 +33,7 @@ _PATHS = {
 
 @dataclasses.dataclass(frozen=True)
 class Registration:
-    """For each of m sets of pairs of points, the motion that takes the second points to the first."""
+    """The motions that take the second points of m sets of pairs to the first."""
 
     rotations: FloatArray  #: (4, m)
     centroids: FloatArray  #: (2, 3, m): of the first points, and of the second
@@ -102,8 +102,10 @@ class CountingCore:
         return self._device.run_sweeps(qubits, links, couplings)
 
     def quantise(self, batch: FloatArray) -> IntArray:
-        """Round a batch of numbers from −1 to 1 to Q(2, f), and move its first axis to the end."""
-        return np.moveaxis(np.rint(batch * 2**self.f), 0, -1).astype(np.int64, order="C")
+        """Round a batch of numbers to Q(2, f) with clipping, and move its first axis last."""
+        limit = (2 << self.f) - 1
+        rounded = np.rint(batch * 2**self.f).clip(-limit, limit)
+        return np.moveaxis(rounded, 0, -1).astype(np.int64, order="C")
 
     def run_pauli_sweeps(
         self, axes: IntArray, links: ColouredLinks, couplings: IntArray

@@ -83,7 +83,7 @@ def fuse(
 def choose_config(
     is_map: bool, config: str | CoreConfig | None, arithmetic: int | None
 ) -> str | CoreConfig | None:
-    """Return the configuration that the arguments of `fuse` select; None for the device's default."""
+    """Return the configuration that `fuse` opens a device with; None for the device's default."""
     arithmetic = _check_arithmetic(is_map, arithmetic)
     if config is None and (is_map or arithmetic == 3):
         return MapKind.config

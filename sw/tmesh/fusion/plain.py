@@ -40,8 +40,8 @@ def describe_value(value: Value) -> dict[str, Any]:
 def describe_evidence(evidence: Evidence | None) -> dict[str, Any]:
     """Convert evidence to a JSON object, from which `parse_evidence` can rebuild it.
 
-    The key `evidence` holds the measurement, and other keys hold its kind and options. Evidence of no
-    other kind counts as a choice. Raises `InvalidInput` if that choice is invalid.
+    The key `evidence` holds the measurement, and other keys hold its kind and options. Evidence of
+    no other kind counts as a choice. Raises `InvalidInput` if that choice is invalid.
     """
     match evidence:
         case None:

@@ -4,7 +4,7 @@ import contextlib
 import dataclasses
 import statistics
 from collections import defaultdict
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING, Any
 
 from tmesh import checks
@@ -16,7 +16,7 @@ from tmesh.fusion.direction import Direction
 from tmesh.fusion.encoding import MAX_AGENTS
 from tmesh.fusion.frames import Frames
 from tmesh.fusion.kind import Diagnostics, Report, Testimony
-from tmesh.fusion.kinds import KINDS, check_device, has_arithmetic
+from tmesh.fusion.kinds import KINDS, Evidence, check_device, has_arithmetic
 from tmesh.fusion.maps.sightings import Sightings
 from tmesh.fusion.reports import Decoded, decode_report, encode_evidence
 from tmesh.fusion.value import NO_WITNESSES, Value
@@ -141,12 +141,13 @@ def warm_up(device: "Device") -> None:
 
     still, corners = Rotation.identity(), {"a": (1, 0, 0), "b": (0, 1, 0), "c": (0, 0, 1)}
     frames = [Frames({1 - author: still}) for author in range(2)]
-    for pair in (
+    pairs: list[Sequence[Evidence]] = [
         [Direction((1, 0, 0))] * 2,
         [Attitude(still)] * 2,
         frames,
         [Sightings(corners)] * 2,
-    ):
+    ]
+    for pair in pairs:
         reports = {author: encode_evidence(entry, author) for author, entry in enumerate(pair)}
         with contextlib.suppress(NotSupported):
             collapse(reports, 2, 0, device)

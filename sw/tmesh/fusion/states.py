@@ -81,9 +81,9 @@ def compute_entropy_limit(tolerance: int, size: int, f: int) -> int:
 
 
 def compute_scatter_entropies(squares: FloatArray, f: int) -> IntArray:
-    """Return the entropies in Q(2, f) of rotations that scatter evenly, with mean `squares` in rad².
+    """Return the entropies of rotations that scatter evenly, with mean `squares` in rad².
 
-    Each is at least `ENTROPY_FLOOR`.
+    They are in Q(2, f), and at least `ENTROPY_FLOOR`.
     """
     one = 1 << CordicFormat(f).fraction
     outside = (np.minimum(squares / 12, 0.25) * one).astype(np.int64)

@@ -75,7 +75,7 @@ def _blame_ends(links: Links, poses: Poses) -> FloatArray:
     """Blame both ends of each unexplained link, and once more the end that has more such links."""
     first, second = unexplained = links.ends[:, ~links.mark_explained(poses)]
     counts = np.bincount(unexplained.ravel(), minlength=links.agents)
-    blames = 1.0 * (counts > 0)
+    blames = (counts > 0).astype(np.float64)
     blames[np.where(counts[first] >= counts[second], first, second)] = 2
     return blames
 
@@ -83,7 +83,7 @@ def _blame_ends(links: Links, poses: Poses) -> FloatArray:
 def _match_ends(
     testimony: Testimony[RotationTable], one_sided: bool, core: CountingCore
 ) -> tuple[IntArray, Links, BoolArray]:
-    """Merge the statements of each link. Return the agents, the links, and a mask of those that count."""
+    """Merge each link's statements. Return agents, links, and a mask of the links that count."""
     tables = testimony.readings.values()
     authors = np.repeat(list(testimony.readings), [len(table) for table in tables])
     neighbours = np.fromiter(itertools.chain.from_iterable(tables), np.int64)

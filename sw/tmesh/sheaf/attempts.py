@@ -8,8 +8,10 @@ open has a false link, but does not show which. The search therefore makes sever
 import dataclasses
 import itertools
 from collections.abc import Callable, Sequence
+from typing import Any
 
 import numpy as np
+import numpy.typing as npt
 
 from tmesh.numeric import BoolArray, FloatArray, IntArray
 from tmesh.sheaf import motions
@@ -55,7 +57,7 @@ def search_poses(
     draws = _draw_fractions(ATTEMPTS_PER_PRIOR * len(priors) * links.agents)
     chances = np.square(draws).reshape(-1, links.agents)
     chances[0] = 1
-    attempts = []
+    attempts: list[tuple[FloatArray, Poses]] = []
     for chance, trust in zip(chances, itertools.cycle(trusts), strict=False):
         poses = join_groups(links, trust * chance[links.ends[0]] * chance[links.ends[1]])
         if not attempts and (explained := links.mark_explained(poses)).all():
@@ -122,9 +124,9 @@ def _draw_fractions(count: int) -> FloatArray:
     return ((hash_numbers(np.arange(count)) >> 11) + 1) / 2.0**53
 
 
-def hash_numbers(numbers: IntArray) -> IntArray:
+def hash_numbers(numbers: IntArray) -> npt.NDArray[np.uint64]:
     """Scramble integers into 64 bits without a sign, by SplitMix64 (Steele, Lea, Flood 2014)."""
-    bits = (numbers.astype(np.uint64) + 1) * 0x9E3779B97F4A7C15
+    bits: Any = (numbers.astype(np.uint64) + 1) * 0x9E3779B97F4A7C15
     bits = (bits ^ bits >> 30) * 0xBF58476D1CE4E5B9
     bits = (bits ^ bits >> 27) * 0x94D049BB133111EB
     return bits ^ bits >> 31

@@ -13,7 +13,7 @@ def weigh_doubt(
     """Tell whether doubt moves more than `faults` agents, and mark those that smaller doubts move.
 
     Doubt comes from `rivals` that explain a pruned link, and from a single kept link that stands
-    against a pruned one. One liar can always raise a small doubt, so that must not spoil the result.
+    against a pruned one. One liar can always raise a small doubt, so that must not spoil the value.
     """
     doubtful = np.zeros(links.agents, np.bool_)
     if kept.all():
@@ -41,7 +41,7 @@ def _rests_on_disputed_bridge(links: Links, kept: BoolArray, faults: int) -> boo
     labels = (hash_numbers(np.arange(len(links))) >> 28).astype(np.int64) + 1
 
     def sum_crossings(selected: BoolArray) -> IntArray:
-        """Sum labels with opposite signs at both ends, so that only links out of a subtree count."""
+        """Sum labels with opposite signs at both ends, so that links within a subtree cancel."""
         sums = np.zeros(links.agents, np.int64)
         selected = selected & inside[links.ends].all(axis=0)
         np.add.at(sums, links.ends[0, selected], labels[selected])
@@ -51,6 +51,6 @@ def _rests_on_disputed_bridge(links: Links, kept: BoolArray, faults: int) -> boo
     bridges = inside & (forest.parents >= 0) & (sum_crossings(kept) == labels[forest.links])
     if not bridges.any():
         return False
-    sizes = forest.sum_subtrees(inside)
+    sizes = forest.sum_subtrees(inside.astype(np.int64))
     held = np.minimum(sizes, np.count_nonzero(inside) - sizes)
     return bool((bridges & (held > faults) & (sum_crossings(~kept) != 0)).any())

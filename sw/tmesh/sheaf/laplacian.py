@@ -192,7 +192,7 @@ def _run_conjugate_gradients(
 ) -> float:
     """Solve for ``vectors[0]`` with the loads ``vectors[1]``, and return their scalar product.
 
-    Each of the `vectors` (5, 6n) holds six numbers for each node, and `slots` their place in a cell.
+    Each of the `vectors` (5, 6n) has six rows a node. `slots` holds each row's row in the cells.
     """
     twists, residual, guess = vectors[0], vectors[1], vectors[2]
     direction, pull = vectors[3], vectors[4]

@@ -121,7 +121,7 @@ def make_identities(count: int) -> FloatArray:
 
 
 def sum_groups(groups: IntArray, values: Parts, count: int) -> FloatArray:
-    """Sum the vectors `values` (k, m) within each of `count` groups, in the order of their index."""
+    """Sum the vectors `values` (k, m) within each of `count` groups, from left to right."""
     return np.array([np.bincount(groups, component, count) for component in values], np.float64)
 
 

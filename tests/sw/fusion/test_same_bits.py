@@ -1,36 +1,19 @@
 """The bits of a value depend on the reports and the format alone."""
 
-import itertools
+import json
 from collections import Counter
 
 import pytest
 from scipy.spatial.transform import Rotation
-from tmesh import Attitude, Device, Direction, Frames, NotSupported, Point, fuse, open_device
+from tmesh import Device, Frames, NotSupported, fuse, open_device
 from tmesh.config import ARITHMETICS, CoreConfig
 from tmesh.devices.model import ModelDevice
 from tmesh.fusion import ARITHMETIC, Value, check_device, collapse, encode_evidence
 from tmesh.isa.opcodes import SPECTRAL, Opcode
 
+from tests.sw.fusion.vectors import EVIDENCE, PATH
 
-def state_links() -> list[Frames]:
-    """Return a complete mesh of five with small errors, in which agents 1 and 3 lie."""
-    bodies = [Rotation.from_quat([i, 2 - i, i * i, 3]) for i in range(5)]
-    links = [{} for _ in bodies]
-    for i, j in itertools.permutations(range(5), 2):
-        links[i][j] = Rotation.from_quat([i, -j, 1, 300]) * bodies[i] * bodies[j].inv()
-    links[1][3] = links[3][1] = Rotation.identity()
-    return [Frames(stated) for stated in links]
-
-
-EVIDENCE = {
-    "choice": ["a", {"a": 1, "b": 2}, "b", None],
-    "point": [Point([i / 3, -i]) for i in range(4)],
-    "direction": [Direction([50, i**3, -20]) for i in range(4)],
-    "attitude": [Attitude(Rotation.from_quat([90, i**3, -40, 70])) for i in range(4)],
-    "frames": state_links(),
-}
-
-#: The first bytes of each digest, by version of the arithmetic. Swarms rely on these bits.
+#: The first bytes of the released versions' digests. Swarms rely on these bits.
 DIGESTS = {
     1: {
         "choice": "845afe69a18f4243",
@@ -50,23 +33,32 @@ DIGESTS = {
 
 
 @pytest.mark.parametrize("version", ARITHMETICS)
-@pytest.mark.parametrize("kind", EVIDENCE)
-def test_a_version_of_the_arithmetic_keeps_its_bits_in_any_order(kind: str, version: int) -> None:
-    config = "default" if version == ARITHMETIC else CoreConfig(arithmetic=version)
-    reports = [(i, encode_evidence(entry, i)) for i, entry in enumerate(EVIDENCE[kind])]
+@pytest.mark.parametrize("name", EVIDENCE)
+def test_the_published_vectors_keep_their_bits_in_any_order(name: str, version: int) -> None:
+    """A map has the bits of version 3 on a device of any version."""
+    vector = json.loads(PATH.read_bytes())[name]
+    expected = vector[f"arithmetic {3 if 'map' in name else version}"]
+    reports = [(i, encode_evidence(entry, i)) for i, entry in enumerate(EVIDENCE[name])]
+    assert [report.hex() for _, report in reports] == vector["reports"]
+    assert expected["digest"].startswith(DIGESTS.get(version, {}).get(name, ""))
+    device = open_device(
+        "model", "default" if version == ARITHMETIC else CoreConfig(arithmetic=version)
+    )
     for arrivals in (reports, reports[::-1]):
-        verdict = collapse(dict(arrivals), len(reports), 1, open_device("model", config)).verdict
-        assert verdict.digest.hex()[:16] == DIGESTS[version][kind]
+        verdict = collapse(dict(arrivals), len(reports), 1, device).verdict
+        assert {"value": verdict.encoded.hex(), "digest": verdict.digest.hex()} == expected
         assert {Value.decode(verdict.encoded)} == {verdict}
+    assert fuse(EVIDENCE[name], 1, device).verdict == verdict
 
 
 @pytest.mark.long_cases(config=["narrow"])
 @pytest.mark.slow
-@pytest.mark.parametrize("config", ["default", "narrow"])
+@pytest.mark.parametrize("config", ["default", "narrow", "ecpix5-map"])
 def test_the_verilated_core_gives_the_bits_of_the_model(config: str) -> None:
     one_sided = [Frames({1: Rotation.identity()}, one_sided=True), None]  # has an empty batch
     with open_device("verilator", config) as core, open_device("model", config) as model:
-        for evidence in (*EVIDENCE.values(), one_sided):
+        cases = [case for name, case in EVIDENCE.items() if "map" not in name or "map" in config]
+        for evidence in (*cases, one_sided):
             assert fuse(evidence, device=core) == fuse(evidence, device=model)
 
 

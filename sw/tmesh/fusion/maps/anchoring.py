@@ -20,7 +20,7 @@ _FITS = 3
 def fit_positions(
     layout: Layout, located: BoolArray, faults: int, core: CountingCore
 ) -> tuple[Poses, IntArray] | None:
-    """Return the motion from the map into the frame of the stated positions, and who contradicts it.
+    """Return the motion into the frame of the stated positions, and the authors it contradicts.
 
     Only the `located` nodes count. Returns None unless most of their positions fit the motion, and
     would fix it without any `faults` of them.

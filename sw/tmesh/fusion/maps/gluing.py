@@ -33,7 +33,7 @@ class Layout:
         self.poses = Poses(motions.make_identities(nodes), np.zeros((3, nodes)))
         self.vertical = np.zeros(3)  #: the direction of `up` in the map, or zero
         self.kept = np.zeros(survey.ends.shape[1], np.bool_)  #: the sightings that the map explains
-        self.suspects = np.zeros(survey.authors, np.bool_)  #: authors whom any other outvotes
+        self.suspects = np.zeros(survey.authors, np.bool_)  #: they lose each vote on a node
         self.set_placed(placed)
 
     def set_placed(self, placed: BoolArray) -> None:
@@ -82,7 +82,7 @@ class Layout:
             plumbs = Plumbs(np.zeros_like(poses.positions), rigid, np.zeros(3))
             poses, _ = relax_poses(poses, divide_cells(poses.positions), springs, plumbs)
         self.set_authors(poses)
-        upright = np.flatnonzero(self.survey.ups.any(axis=0) & self.placed[: links.agents])
+        upright = np.flatnonzero(self.survey.upright & self.placed[: links.agents])
         if 2 * len(upright) > np.count_nonzero(self.placed):
             ups = motions.rotate(poses.rotations[:, upright], self.survey.ups[:, upright])
             median = np.sort(ups)[:, (len(upright) - 1) // 2]
@@ -158,7 +158,7 @@ class Layout:
         if self.vertical.any():
             ups = np.array(motions.rotate(self.poses.rotations[:, :count], survey.ups))
             turns[:, :count], gaps = motions.cross(ups, self.vertical), ups - self.vertical[:, None]
-            weights = (survey.ups.any(axis=0) & self.placed[:count]) / np.square(survey.up_noise)
+            weights = (survey.upright & self.placed[:count]) / np.square(survey.up_noise)
             stiffness[:count] = weights * _weigh_misfits(dot(gaps, gaps) * weights, soft)
         return Plumbs(turns, stiffness, self.vertical)
 
@@ -167,4 +167,4 @@ def _weigh_misfits(misfits: FloatArray, soft: bool) -> FloatArray:
     """Weigh measurements by their χ²: as Geman and McClure do if `soft`, and else by 1 or 0."""
     if soft:
         return np.square(LINK_LIMIT / (LINK_LIMIT + misfits))
-    return 1.0 * (misfits <= SIGHTING_LIMIT)
+    return (misfits <= SIGHTING_LIMIT).astype(np.float64)

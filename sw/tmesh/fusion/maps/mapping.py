@@ -29,7 +29,7 @@ from tmesh.fusion.maps.suspicion import Judge, mark_disputed, mark_suspects
 from tmesh.fusion.maps.view import UNITS_PER_METRE, View
 from tmesh.numeric import BoolArray, IntArray
 from tmesh.sheaf import motions
-from tmesh.sheaf.attempts import search_poses
+from tmesh.sheaf.attempts import Finding, search_poses
 from tmesh.sheaf.doubt import weigh_doubt
 from tmesh.sheaf.links import Links, Poses
 
@@ -39,14 +39,9 @@ def build_map(testimony: Testimony[View], core: CountingCore) -> tuple[Atlas, Di
     survey, faults, trace = Survey.from_views(testimony.readings), testimony.faults, Trace()
     count = survey.authors
 
-    links, priors = find_links(survey, core)
+    layout, links, finding = search_layout(survey, core)
     if count > 1 and not len(links):
         return Atlas(), Diagnostics()
-    connected = links.mark_largest_part(np.ones(len(links), np.bool_))
-    links, priors = links.select(connected[links.ends[0]]), priors[:, connected[links.ends[0]]]
-
-    layout = Layout(survey, connected)
-    finding = search_poses(links, [*priors], Judge(layout).blame_authors, core.compose)
 
     trusted, course = links.select(finding.kept), trace if testimony.traced else None
     rotations = average_rotations(trusted, finding.poses.rotations, core, course)
@@ -55,16 +50,9 @@ def build_map(testimony: Testimony[View], core: CountingCore) -> tuple[Atlas, Di
     layout.settle(soft=True)
     explained = links.mark_explained(layout.poses)
     ambiguous, doubtful = weigh_doubt(links, explained, finding.rivals, faults)
-    pruned = layout.active & ~layout.kept
-    outvoted, suspects = mark_disputed(layout, pruned, faults), mark_suspects(layout, pruned)
-    if np.count_nonzero(suspects) <= faults:  # with more, honest authors are among them
-        layout.suspects = suspects
-    registered, unexplained = revise_placing(
-        layout, links.select(explained), doubtful | outvoted, core
+    registered, pruned, suspects = _finish_layout(
+        layout, links.select(explained), doubtful, faults, core
     )
-    layout.settle(soft=False)
-    pruned = np.where(layout.active, ~layout.kept, unexplained)
-    suspects = mark_suspects(layout, pruned) | outvoted | (layout.suspects & ~layout.placed[:count])
     kept = links.select(links.mark_explained(layout.poses) & layout.placed[links.ends].all(axis=0))
 
     linked = np.bincount(kept.ends.ravel(), minlength=count) > 0
@@ -98,6 +86,34 @@ def build_map(testimony: Testimony[View], core: CountingCore) -> tuple[Atlas, Di
     )
 
 
+def search_layout(survey: Survey, core: CountingCore) -> tuple[Layout, Links, Finding]:
+    """Link the authors, and search for rough poses in the largest part that the links connect."""
+    links, priors = find_links(survey, core)
+    connected = links.mark_largest_part(np.ones(len(links), np.bool_))
+    inside = connected[links.ends[0]]
+    links, layout = links.select(inside), Layout(survey, connected)
+    blame = Judge(layout).blame_authors
+    return layout, links, search_poses(links, [*priors[:, inside]], blame, core.compose)
+
+
+def _finish_layout(
+    layout: Layout, links: Links, doubtful: BoolArray, faults: int, core: CountingCore
+) -> tuple[BoolArray, BoolArray, BoolArray]:
+    """Revise who is placed, and take the last steps of the fit.
+
+    Returns masks of the authors placed without a link, the pruned sightings, and the suspects.
+    """
+    pruned = layout.active & ~layout.kept
+    outvoted, suspects = mark_disputed(layout, pruned, faults), mark_suspects(layout, pruned)
+    if np.count_nonzero(suspects) <= faults:  # with more, honest authors are among them
+        layout.suspects = suspects
+    registered, unexplained = revise_placing(layout, links, doubtful | outvoted, core)
+    layout.settle(soft=False)
+    pruned = np.where(layout.active, ~layout.kept, unexplained)
+    ousted = outvoted | (layout.suspects & ~layout.placed[: links.agents])
+    return registered, pruned, mark_suspects(layout, pruned) | ousted
+
+
 def _mark_backers(layout: Layout) -> BoolArray:
     """Mark the authors with a precise kept sighting, or whose whole pose such a sighting gives."""
     survey = layout.survey
@@ -116,18 +132,15 @@ def _compute_entropy_limits(links: Links, f: int) -> IntArray:
 def _round_layout(layout: Layout, motion: Poses, located: BoolArray, granted: BoolArray) -> Atlas:
     """Move the map by `motion`, and round the `located` nodes and the `granted` rotations."""
     survey, keys = layout.survey, layout.survey.keys
-    support = np.bincount(
-        survey.ends[1, layout.kept & survey.precise], minlength=len(keys)
-    ).tolist()
+    support = np.bincount(survey.ends[1, layout.kept & survey.precise], minlength=len(keys))
     metres = motion.positions + motions.rotate(motion.rotations, layout.poses.positions)
     metres = np.clip(metres, -MAX_POSITION_METRES, MAX_POSITION_METRES)
     units = np.rint(metres.T * UNITS_PER_METRE).astype(np.int64).tolist()
-    nodes = sorted(
-        np.flatnonzero(located).tolist(), key=lambda n: (isinstance(keys[n], str), keys[n])
-    )
+    nodes = np.flatnonzero(located).tolist()
+    nodes.sort(key=lambda node: (isinstance(keys[node], str), keys[node]))
     rotations = np.array(motions.multiply(motion.rotations, layout.poses.rotations[:, granted]))
-    placed = (keys[node] for node in np.flatnonzero(granted))
+    placed = (int(keys[node]) for node in np.flatnonzero(granted))
     return Atlas(
-        places={keys[node]: (tuple(units[node]), support[node]) for node in nodes},
+        places={keys[node]: (tuple(units[node]), int(support[node])) for node in nodes},
         rotations=dict(zip(placed, rays.quantise_rotations(rotations.T), strict=True)),
     )

@@ -24,7 +24,8 @@ def revise_placing(
     count = layout.survey.authors
     registered, unexplained = np.zeros(count, np.bool_), np.zeros_like(layout.kept)
     posed = np.isin(np.arange(count), layout.survey.ends[:, layout.survey.oriented])
-    usable = ~(barred | (layout.suspects & ~posed))[links.ends].any(axis=0)
+    reliable = ~(barred | (layout.suspects & ~posed))
+    usable = reliable[links.ends[0]] & reliable[links.ends[1]]
     held = links.mark_largest_part(usable) & layout.placed[:count] & ~barred
     if held.all():
         return registered, unexplained
@@ -77,7 +78,7 @@ def _match_points(layout: Layout) -> tuple[Matches, IntArray]:
 def _match_ups(layout: Layout) -> Matches:
     """Match each author's `up` with the map's vertical."""
     survey = layout.survey
-    upright = np.flatnonzero(survey.ups.any(axis=0) & layout.vertical.any())
+    upright = np.flatnonzero(survey.upright & layout.vertical.any())
     vectors = np.array(np.broadcast_arrays(layout.vertical[:, None], survey.ups[:, upright]))
     variances = 2 * np.square(survey.up_noise[upright])
     return Matches(upright, vectors, variances, variances)

@@ -47,16 +47,17 @@ def register_sets(
     count = ends.shape[1]
     kept = np.ones(len(points.sets), np.bool_)
     starts = np.searchsorted(points.sets, np.arange(count + 1))
-    _drop_stretched(starts, *points.vectors, points.peaks, kept, np.zeros(len(kept), np.int64))
+    first, second = points.vectors
+    _drop_stretched(starts, first, second, points.peaks, kept, np.zeros(len(kept), np.int64))
     fields = motions.make_identities(count), np.zeros((2, 3, count)), *np.ones((2, count))
     valid, pending = np.zeros(count, np.bool_), np.diff(starts) > 0
     for _ in range(MAX_FITS):
         if not pending.any():
             break
-        # Number the pending sets from 0.
-        numbers, rows = np.cumsum(pending) - 1, np.flatnonzero(kept & pending[points.sets])
+        rows = np.flatnonzero(kept & pending[points.sets])
         subset = points.select(rows), directions.select(np.flatnonzero(pending[directions.sets]))
-        subset = tuple(dataclasses.replace(part, sets=numbers[part.sets]) for part in subset)
+        for matches in subset:
+            matches.sets[:] = np.cumsum(pending)[matches.sets] - 1  # number the pending sets from 0
         fitted = _fit_motions(*subset, core)
         for field, values in zip(fields, fitted, strict=True):
             field[..., pending] = values
@@ -87,7 +88,7 @@ def _fit_motions(
     centres = (sums / totals).reshape(2, 3, count)
     arms = points.vectors - centres.take(points.sets, axis=2)
     # Each set fills the unit ball, or the core would lose bits. A direction becomes two opposite
-    # points on its surface; a greater radius keeps their weight in proportion to that of the points.
+    # points on its surface; a greater radius keeps their weight near that of the points.
     squares = np.maximum.reduceat(np.maximum(dot(arms[0], arms[0]), dot(arms[1], arms[1])), starts)
     turning = np.bincount(directions.sets, 1 / directions.variances, count)
     squares = np.maximum(squares, np.maximum(turning, 1) / totals)
@@ -140,7 +141,7 @@ def _drop_stretched(
         start, stop = starts[index], starts[index + 1]
         low, high, change = start, stop, 1
         while True:
-            # Count the conflicts of all points at first, and then take back those of the dropped one.
+            # Count all points' conflicts at first, and later take back those of a dropped one.
             for p in range(low, high):
                 for q in range(start, p if change > 0 else stop):
                     here = subtract(get_vector(first, p), get_vector(first, q))

@@ -17,6 +17,12 @@ PARTNERS = 12
 #: Of each point's observers, an author considers this many.
 MAX_OBSERVERS = 64
 
+#: The trust in a link if none, one or both of its ends see the other where the link has it.
+_GLANCE_TRUST = np.array([1 / 64, 1 / 8, 1])
+
+#: The variance of a rotation, that of 3°, at which the trust in a link begins to fall.
+_WEAK_VARIANCE = 0.003
+
 
 def find_links(survey: Survey, core: CountingCore) -> tuple[Links, FloatArray]:
     """Register the views of pairs of authors. Return the links, and two priors (2, m) of trust."""
@@ -26,27 +32,19 @@ def find_links(survey: Survey, core: CountingCore) -> tuple[Links, FloatArray]:
     oriented = np.append(survey.oriented, np.zeros(count, np.bool_))
     ends, sets, rows = _match_rows(authors, targets, oriented, count, len(survey.keys))
 
-    *vectors, means, peaks = np.hstack(
-        [[*survey.points, survey.means, survey.peaks], np.zeros((5, count))]
-    )
-    points = Matches(
-        sets,
-        np.array([np.take(vectors, side, axis=1) for side in rows]),
-        means[rows[0]] + means[rows[1]],
-        peaks[rows[0]] + peaks[rows[1]],
-    )
+    columns = np.hstack([[*survey.points, survey.means, survey.peaks], np.zeros((5, count))])
+    first, second = (columns.take(side, axis=1) for side in rows)
+    points = Matches(sets, np.array([first[:3], second[:3]]), *(first[3:] + second[3:]))
     posed = np.flatnonzero(oriented[rows].any(axis=0))
     directions = _match_directions(survey, ends, sets[posed], rows[:, posed])
     links, valid, kept = register_sets(count, ends, points, directions, core)
 
     # Liars can claim any points, but they cannot make an honest robot see them.
     is_origin = (rows >= sightings).any(axis=0)
-    glances, explained, common = motions.sum_groups(
-        sets, (kept & is_origin, kept, np.ones(len(sets))), len(links)
-    )
-    share = explained / np.maximum(common, 1)
-    trust = np.array([1 / 64, 1 / 8, 1])[glances.astype(np.int64)] * share * share
-    trust = np.square(trust / (1 + links.turn_variances / 0.003))[valid]
+    glances = np.bincount(sets[kept & is_origin], minlength=len(links))
+    explained, common = motions.sum_groups(sets, (kept, sets >= 0), len(links))
+    trust = _GLANCE_TRUST[glances] * np.square(explained / np.maximum(common, 1))
+    trust = np.square(trust / (1 + links.turn_variances / _WEAK_VARIANCE))[valid]
     # Nor can they make the same honest robots see both ends of an invented link.
     witnessed = np.square(_share_observers(authors, targets, count, ends[:, valid]) + 0.01)
     return links.select(valid), np.array([trust * witnessed * witnessed, trust])
@@ -57,9 +55,8 @@ def _share_observers(
 ) -> FloatArray:
     """Of the authors that see either end of each link, return the share that sees both."""
     order = np.lexsort((authors, targets))
-    order = order[
-        np.arange(len(order)) - np.searchsorted(targets[order], targets[order]) < MAX_OBSERVERS
-    ]
+    ranks = np.arange(len(order)) - np.searchsorted(targets[order], targets[order])
+    order = order[ranks < MAX_OBSERVERS]
     starts = np.searchsorted(targets[order], np.arange(count + 1))
     sets = _intersect_rows(starts, authors[order], np.zeros(len(order), np.bool_), ends)[0]
     both = np.bincount(sets, minlength=ends.shape[1])
@@ -109,11 +106,10 @@ def _match_directions(survey: Survey, ends: IntArray, sets: IntArray, rows: IntA
     axes = np.array(motions.rotate(survey.orientations[:, sighting, None], units))
     axes = np.where((sighting == rows[0])[:, None], [axes, units], [units, axes]).reshape(2, 3, -1)
     noise = np.repeat(survey.orientation_noise[survey.ends[0, sighting]], 3)
-    upright = np.flatnonzero(survey.ups.any(axis=0)[ends].all(axis=0))
+    upright = np.flatnonzero(survey.upright[ends].all(axis=0))
     first, second = survey.up_noise[ends[:, upright]]
-    variances = np.append(
-        2 * noise * noise, first * first + second * second
-    )  # two axes show a turn
+    # Any turn moves two of the three axes, so each axis gets half the weight.
+    variances = np.append(2 * noise * noise, first * first + second * second)
     vectors = np.concatenate([axes, survey.ups[:, ends[:, upright]].swapaxes(0, 1)], axis=2)
     sets = np.append(np.repeat(sets, 3), upright)
     return Matches(sets, vectors, variances, variances).select(np.argsort(sets, kind="stable"))
@@ -129,6 +125,7 @@ def _pick_partners(
     scratch: IntArray,
     partners: IntArray,
 ) -> None:
+    """Fill each author's row of `partners`: the authors it sees, then those with most in common."""
     common, candidates = scratch[0], scratch[1]
     for author in range(len(partners)):
         picked = found = 0
@@ -169,7 +166,7 @@ def _merge_lists(
         p, q = starts[i], starts[j]
         while p < starts[i + 1] and q < starts[j + 1]:
             here, there = keys[p], keys[q]
-            if here == there and (here == i or here == j or not (private[p] or private[q])):
+            if here == there and (here in (i, j) or not (private[p] or private[q])):
                 matches[0, found], matches[1, found], matches[2, found] = link, p, q
                 found += 1
             p += here <= there

@@ -130,8 +130,10 @@ class Sightings:
             if key not in seen:
                 raise InvalidInput(f"extra_metres has {name_key(key)}, which is not seen")
             extra[key] = _check_range(f"extra_metres of {name_key(key)}", metres, 0, MAX_METRES)
-        if up is not None and not (up := _check_point("up", up, np.inf)).any():
-            raise InvalidInput(f"up must have a length above zero, not {up.tolist()}")
+        if up is not None:
+            up = _check_point("up", up, np.inf)
+            if not up.any():
+                raise InvalidInput(f"up must have a length above zero, not {up.tolist()}")
         if position is not None:
             position = _check_point("position", position, MAX_POSITION_METRES)
         vars(self).update(seen=seen, sensor=sensor, up=up, position=position, extra_metres=extra)

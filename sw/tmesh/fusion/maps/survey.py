@@ -42,8 +42,8 @@ class Survey:
     ends: IntArray  #: (2, s): the author and the node that it sees, ascending by author
     points: FloatArray  #: (3, s): in the author's frame
     ranges: FloatArray  #: (s,): their lengths
-    #: (2, 4, s): for the author's sensor and the median one, the noise along the ray at the distance
-    #: 0 and for each metre, and likewise across the ray.
+    #: (2, 4, s): for the author's sensor and the median one, the noise along the ray at the
+    #: distance 0 and for each metre, and likewise across the ray.
     profiles: FloatArray
     extra_noise: FloatArray  #: (s,)
     has_range: bool  #: whether most sensors state how far they see
@@ -108,6 +108,11 @@ class Survey:
     def authors(self) -> int:
         """The number of authors, which are the first nodes."""
         return len(self.located)
+
+    @property
+    def upright(self) -> BoolArray:
+        """The authors (n,) that state `up`."""
+        return motions.dot(self.ups, self.ups) > 0
 
     @property
     def median_range(self) -> float:

@@ -40,7 +40,7 @@ class Judge:
         if survey.oriented.any():
             turns, stiffness = layout.measure_turns()
             wrong |= dot(turns, turns) * stiffness > LINK_LIMIT
-        return np.bincount(survey.ends[0], wrong & layout.active, survey.authors)
+        return sum_groups(survey.ends[0], [wrong & layout.active], survey.authors)[0]
 
     def _share_strangers(self, poses: Poses) -> FloatArray:
         """Of the robots near each author, return the share that it neither sees nor is seen by.
@@ -54,7 +54,7 @@ class Judge:
 
 
 def mark_disputed(layout: Layout, pruned: BoolArray, faults: int = 0) -> BoolArray:
-    """Mark the authors that a clear majority of their observers, and over `faults`, see elsewhere."""
+    """Mark the authors that a clear majority of observers, and over `faults`, see elsewhere."""
     survey = layout.survey
     against, kept = sum_groups(survey.ends[1], (pruned, layout.kept), len(survey.keys))
     return (against > np.maximum(kept + 1, faults))[: survey.authors]
