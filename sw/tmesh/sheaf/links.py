@@ -6,8 +6,10 @@ from typing import Self
 
 import numpy as np
 
+from tmesh.compiled import compiled
 from tmesh.numeric import BoolArray, FloatArray, IntArray
 from tmesh.sheaf import motions
+from tmesh.sheaf.motions import add, get_rotation, get_vector, put_vector, rotate
 from tmesh.sheaf.walks import Adjacency
 
 #: A link is pruned beyond six standard deviations.
@@ -26,8 +28,11 @@ class Poses:
 
     def to_common(self, agents: IntArray, points: FloatArray) -> FloatArray:
         """Move `points` (3, m) from the frames of `agents` (m,) into the common frame."""
-        turned = motions.rotate(self.rotations.take(agents, axis=1), points)
-        return self.positions.take(agents, axis=1) + turned
+        moved = np.empty((3, len(agents)))
+        _move_points(
+            *map(np.ascontiguousarray, (self.rotations, self.positions, agents, points)), moved
+        )
+        return moved
 
 
 @dataclasses.dataclass(frozen=True)
@@ -97,3 +102,16 @@ class Links:
             LINK_LIMIT / 2 * motions.sum_groups(closing, variances, len(self))
         )
         return explained | ((turns < turn_limits) & (shifts < shift_limits))
+
+
+@compiled
+def _move_points(
+    rotations: FloatArray,
+    positions: FloatArray,
+    agents: IntArray,
+    points: FloatArray,
+    moved: FloatArray,
+) -> None:
+    for index in range(len(agents)):
+        turned = rotate(get_rotation(rotations, agents[index]), get_vector(points, index))
+        put_vector(moved, index, add(get_vector(positions, agents[index]), turned))

@@ -1,9 +1,11 @@
 """Gluing: moves poses and landmarks until they fit the sightings, and prunes those that do not."""
 
 import dataclasses
+import functools
 
 import numpy as np
 
+from tmesh.fusion.maps.poll import Poll
 from tmesh.fusion.maps.survey import SIGHTING_LIMIT, Survey
 from tmesh.numeric import BoolArray, FloatArray, IntArray
 from tmesh.sheaf import motions
@@ -13,9 +15,6 @@ from tmesh.sheaf.motions import dot
 
 #: The most Gauss–Newton steps with soft weights, and with pruning.
 SOFT_STEPS, HARD_STEPS = 8, 8
-
-#: A sighting is compared with at most this many sightings of the same node.
-MAX_PEERS = 32
 
 #: The stiffness that keeps a node from turning, relative to the stiffest link.
 _RIGID = 1e12
@@ -42,7 +41,8 @@ class Layout:
         self.placed[: len(placed)] = placed
         self.active = self.placed[self.survey.ends[0]]  #: the sightings of the placed authors
         self.kept &= self.active
-        self._peers = self._pair_loose_sightings()
+        loose = self.active & ~self.placed[self.survey.ends[1]]
+        self._poll = Poll(self.survey, loose, self.suspects)
 
     def set_authors(self, poses: Poses) -> FloatArray:
         """Give the authors these poses, and locate the other nodes.
@@ -53,21 +53,7 @@ class Layout:
         self.poses.rotations[:, :count] = poses.rotations[:, :count]
         self.poses.positions[:, :count] = poses.positions[:, :count]
         points = poses.to_common(self.survey.ends[0], self.survey.points)
-        first, second = self._peers
-        if len(first):
-            targets, peaks = self.survey.ends[1], self.survey.peaks
-            gaps = points.take(first, axis=1) - points.take(second, axis=1)
-            agree = dot(gaps, gaps) <= SIGHTING_LIMIT * (peaks[first] + peaks[second])
-            votes = np.where(self.suspects, 1, MAX_PEERS)[self.survey.ends[0, second]]
-            # Of the sightings with most agreement, the last one of each node wins.
-            ranks, best = np.bincount(first, agree * votes, len(peaks)), np.zeros(len(self.placed))
-            ranks = ranks * len(peaks) + np.arange(len(peaks))
-            np.maximum.at(best, targets, ranks)
-            rows = second[agree & (ranks == best[targets])[first]]
-            sums = motions.sum_groups(
-                targets[rows], (*(points[:, rows] / peaks[rows]), 1 / peaks[rows]), len(best)
-            )
-            np.divide(sums[:3], sums[3], out=self.poses.positions, where=sums[3] > 0)
+        self._poll.locate_nodes(points, self.poses.positions)
         return points
 
     def solve_positions(self, links: Links, poses: Poses) -> None:
@@ -94,7 +80,7 @@ class Layout:
 
         `soft` steps only weaken a sighting that fits badly, so that a rough map can still reach it.
         """
-        cells, fall = divide_cells(self.poses.positions), np.inf
+        cells, fall = self._cells, np.inf
         enough = np.count_nonzero(self.active) / (4 if soft else 256)
         for remaining in reversed(range(1 + (SOFT_STEPS if soft else HARD_STEPS))):
             springs, misfits = self._linearise_sightings()
@@ -110,16 +96,10 @@ class Layout:
             )
             self.poses, fall = relax_poses(self.poses, cells, springs, self._linearise_ups(soft))
 
-    def _pair_loose_sightings(self) -> IntArray:
-        """Pair each active sighting of an unplaced node with itself and its next peers, (2, p)."""
-        targets = self.survey.ends[1]
-        rows = np.flatnonzero(self.active & ~self.placed[targets])
-        rows = rows[np.argsort(targets[rows], kind="stable")]
-        starts = np.searchsorted(targets[rows], targets[rows])
-        sizes = np.bincount(targets[rows])[targets[rows]]
-        first, offsets = np.nonzero(np.arange(MAX_PEERS) < sizes[:, None])
-        second = starts[first] + (first - starts[first] + offsets) % sizes[first]
-        return rows[np.array([first, second])]
+    @functools.cached_property
+    def _cells(self) -> IntArray:
+        """The solver's cells. They only speed it up, so those of the first step serve for all."""
+        return divide_cells(self.poses.positions)
 
     def _linearise_sightings(self) -> tuple[Springs, FloatArray]:
         """Return a spring for each sighting, and its χ²."""

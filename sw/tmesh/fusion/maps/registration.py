@@ -116,7 +116,7 @@ def _judge_fits(
 ) -> tuple[BoolArray, IntArray]:
     """Mark the sets whose motion explains all matches, and list the worst point of each other."""
     arms = points.vectors - anchors.take(points.sets, axis=2)
-    gaps = arms[0] - motions.rotate(rotations.take(points.sets, axis=1), arms[1])
+    gaps = arms[0] - Poses(rotations, np.zeros_like(anchors[0])).to_common(points.sets, arms[1])
     misfits = dot(gaps, gaps) / (points.peaks + 256 * _CORE_VARIANCE * dot(arms[0], arms[0]))
     worst = np.maximum.reduceat(misfits, np.searchsorted(points.sets, np.arange(anchors.shape[2])))
     valid = worst <= SIGHTING_LIMIT
