@@ -46,13 +46,18 @@ def average_rotations(
 
 
 def measure_entropies(links: Links, rotations: FloatArray, core: CountingCore) -> IntArray:
-    """Mix the rotations that each agent's neighbours predict for it. Return the entropies (n,)."""
+    """Mix the rotations that each agent's neighbours predict for it. Return the entropies (n,).
+
+    A prediction counts by its link's precision, so that a vague link cannot cost an agent its pose.
+    """
     agents, others = links.ends.ravel(), links.ends[::-1].ravel()
     turns = np.concatenate([motions.invert(links.rotations), links.rotations], axis=1)
     predictions = core.compose(rotations.take(others, axis=1), turns)
+    weights = np.tile(1 / links.turn_variances, 2)
+    weights /= np.bincount(agents, weights)[agents]
     rows, columns = np.triu_indices(4)
-    sums = motions.sum_groups(agents, predictions[rows] * predictions[columns], links.agents)
-    means = core.quantise(sums / np.maximum(np.bincount(agents, minlength=links.agents), 1))
+    terms = predictions[rows] * predictions[columns] * weights
+    means = core.quantise(motions.sum_groups(agents, terms, links.agents))
     mixtures = np.zeros((links.agents, 4, 4), np.int64)
     mixtures[:, rows, columns] = mixtures[:, columns, rows] = means
     return core.measure_entropies(states.to_complex(mixtures))

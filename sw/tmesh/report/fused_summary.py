@@ -107,7 +107,7 @@ def _list_facts(kind: str, record: Record) -> list[tuple[str, str]]:
             facts.append(("suspects", _list_briefly(value["suspects"])))
             facts.append(("anchored", "yes" if value["anchored"] else "no"))
             if value["anchored"]:
-                facts.append(("pruned positions", _list_briefly(record["spoofed"])))
+                facts.append(("spoofed positions", _list_briefly(record["spoofed"])))
     if kind == "frames":
         facts += [
             ("pruned links", _list_briefly(["–".join(link) for link in record["pruned"]])),

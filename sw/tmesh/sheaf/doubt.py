@@ -31,6 +31,11 @@ def weigh_doubt(
                 ambiguous = True
             else:
                 doubtful |= moved
+    if doubtful.any():
+        # Small doubts can add up, or cut others off. Then they are one large doubt.
+        firm = links.mark_largest_part(kept & ~doubtful[links.ends[0]] & ~doubtful[links.ends[1]])
+        if np.count_nonzero(inside & ~firm) > faults:
+            return True, np.zeros_like(doubtful)
     return ambiguous, doubtful
 
 

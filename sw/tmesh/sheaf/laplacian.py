@@ -22,6 +22,7 @@ from tmesh.sheaf.motions import (
     get_vector,
     multiply,
     normalise,
+    rotate,
     scale,
 )
 
@@ -92,18 +93,21 @@ def relax_poses(
     _weigh_edges(places, springs.ends, edges, stiffness, weights, vectors[1])
     _sum_blocks(springs.ends, cells, weights, blocks, coarse[0])
     for matrices in (blocks, coarse):
-        # A pivot far below the greatest stiffness of its kind, shift or turn, is rounding noise.
-        diagonals = np.diagonal(matrices, axis1=1, axis2=2).reshape(len(matrices), -1, 2, 3)
-        _invert_blocks(matrices, diagonals.max(axis=(1, 3)) * 1e-11)
+        # The matrices are singular. A trace of the greatest stiffness of each kind, shift or turn,
+        # keeps rounding noise out of the pivots. It only changes the preconditioner.
+        diagonals = np.einsum("kii->ki", matrices).reshape(len(matrices), -1, 2, 3)
+        diagonals += 1e-10 * diagonals.max(axis=(1, 3), keepdims=True)
+        _invert_blocks(matrices)
     slots = (6 * cells[:, None] + np.arange(6)).ravel()
     system = springs.ends, slots, weights, grounds.reshape(-1, 6), blocks.reshape(-1, 6), coarse[0]
     fall = _run_conjugate_gradients(*system, vectors.reshape(5, -1), np.zeros((2, size)))
     if not np.abs(vectors[0]).max() < _FAR:
         return poses, 0.0
     shifts, turns = vectors[0, :, :3].T, vectors[0, :, 3:].T
-    rotations = normalise(multiply((2.0, *turns), poses.rotations))
-    positions = np.clip(poses.positions + add(shifts, cross(turns, places)), -_FAR, _FAR)
-    return Poses(np.array(rotations), positions), fall
+    # By Cayley's formula, a twist that nodes share moves them rigidly, however large it is.
+    turn, moves = normalise((2.0, *turns)), shifts + cross(turns, places)
+    positions = np.clip(poses.positions + (moves + rotate(turn, moves)) / 2, -_FAR, _FAR)
+    return Poses(np.array(normalise(multiply(turn, poses.rotations))), positions), fall
 
 
 @compiled
@@ -158,16 +162,16 @@ def _sum_blocks(
 
 
 @compiled
-def _invert_blocks(blocks: FloatArray, floors: FloatArray) -> None:
+def _invert_blocks(blocks: FloatArray) -> None:
     """Invert positive semidefinite matrices in place, by Gauss–Jordan elimination.
 
-    A variable whose pivot does not exceed its floor is left out: it gets zeros as row and column.
+    A variable without stiffness gets zeros as its row and column.
     """
     size = blocks.shape[1]
     for index in range(len(blocks)):
         for k in range(size):
             source = blocks[index, k]
-            inverse = 1 / source[k] if source[k] > floors[index, k // 3 % 2] else 0.0
+            inverse = 1 / source[k] if source[k] > 0 else 0.0
             source[k] = 1.0
             for column in range(size):
                 source[column] *= inverse

@@ -29,9 +29,11 @@ class Poses:
     def to_common(self, agents: IntArray, points: FloatArray) -> FloatArray:
         """Move `points` (3, m) from the frames of `agents` (m,) into the common frame."""
         moved = np.empty((3, len(agents)))
-        _move_points(
-            *map(np.ascontiguousarray, (self.rotations, self.positions, agents, points)), moved
+        # One layout of each array keeps Numba from compiling the loop again.
+        rotations, positions, points = map(
+            np.ascontiguousarray, (self.rotations, self.positions, points)
         )
+        _move_points(rotations, positions, np.ascontiguousarray(agents), points, moved)
         return moved
 
 

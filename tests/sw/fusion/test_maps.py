@@ -1,5 +1,6 @@
 """Maps are right: against the truth, and against least squares by SciPy."""
 
+import dataclasses
 from pathlib import Path
 
 import numpy as np
@@ -78,6 +79,14 @@ def test_a_map_is_as_accurate_as_least_squares_from_the_truth(agents, sensor):
         assert not fused.contested
 
 
+def test_an_author_that_cannot_be_placed_costs_the_others_no_sighting():
+    pruned = 0
+    for seed in range(20):
+        evidence = draw_world(7, seed, "radio").evidence
+        pruned += len(fuse([*evidence, Sightings({}, evidence[0].sensor)]).pruned)
+    assert pruned <= 2  # of 700 sightings, noise alone prunes 0.3
+
+
 @pytest.mark.parametrize("lie", LIES)
 def test_nine_colluders_rarely_move_an_honest_robot_and_never_unnoticed(lie):
     off = 0
@@ -116,14 +125,14 @@ def test_two_common_points_fix_a_pose_only_with_up():
 
 
 @pytest.mark.parametrize("count", range(3, 12))
-def test_a_noisy_flat_swarm_stays_exactly_flat(count):
+def test_a_noisy_flat_swarm_stays_flat(count):
     truth, rng = draw_poses(count, flat=True), np.random.default_rng(0)
     marks = {name: [x, y, 0] for name, (x, y, _) in MARKS.items()}
     views = [sight(truth, author, marks=marks) for author in range(count)]
     noisy = [{k: rng.normal(p, [0.1, 0.1, 0]) for k, p in seen.items()} for seen in views]
     value = fuse([Sightings(seen, up=UP) for seen in noisy]).value
     assert_poses(value, truth, range(count), metres=0.4)
-    assert {point[2] for point in (*value.positions.values(), *value.landmarks.values())} == {0}
+    assert all(abs(z) < 0.001 for *_, z in (*value.positions.values(), *value.landmarks.values()))
 
 
 def test_the_majoritys_up_levels_the_map():
@@ -271,11 +280,70 @@ def test_positions_that_liars_could_turn_anchor_nothing(flaw):
     assert_poses(fused.value, truth, range(7))
 
 
-def test_a_trace_shows_the_gossip_lowering_the_entropy_and_changes_no_bit():
+def test_a_vague_position_far_away_does_not_disturb_the_anchoring():
+    truth = draw_poses()
+    evidence = locate(sight_all(truth), truth.translation)
+    evidence[3] = Sightings(evidence[3].seen, Sensor(position_metres=1e5), position=[3e4, 0, 0])
+    assert_poses(fuse(evidence).value, truth, range(7), RigidTransform.identity(), metres=0.005)
+
+
+@pytest.mark.parametrize("width", [0, 1], ids=["road", "square"])
+def test_up_keeps_an_anchored_map_level_against_noisy_and_spoofed_heights(width):
+    poses, rng = draw_poses(12), np.random.default_rng(0)
+    truth = RigidTransform.from_components(poses.translation * [4, width, 0], poses.rotation)
+    positions = rng.normal(truth.translation, 2) + np.outer(np.arange(12) < 3, [0, 0, 15])
+    ups = truth.rotation.inv().apply(UP)
+    fused = fuse([Sightings(sight(truth, i), None, ups[i], positions[i]) for i in range(12)])
+    places = np.array([*fused.value.positions.values()])
+    assert (fused.value.anchored, fused.spoofed) == (True, (0, 1, 2))
+    assert np.ptp(places[:, 2]) < 0.01
+    assert np.abs(places - truth.translation).max() < 3
+
+
+@pytest.mark.parametrize("lie", ["vague poses", "far landmarks"])
+def test_one_liar_with_extreme_noise_or_distances_costs_no_robot_its_place(lie):
+    for seed in range(3):
+        world, rng = draw_world(64, seed, "radio"), np.random.default_rng(0)
+        sensor = dataclasses.replace(world.evidence[0].sensor, max_range=None)
+        evidence = [Sightings(report.seen, sensor) for report in world.evidence]
+        before = fuse([*evidence[:-1], None]).value
+        if lie == "vague poses":
+            turns = Rotation.random(63, rng=rng)
+            poses = dict(enumerate(RigidTransform.from_rotation(turns)))
+            evidence[63] = Sightings(poses, Sensor(1e4, orientation_degrees=14.5))
+        else:
+            junk = {f"z{k}": rng.normal(9e4, 10, 3) for k in range(64 - len(evidence[63].seen))}
+            evidence[63] = Sightings(evidence[63].seen | junk, Sensor(0, 0, 0, 0))
+        fused = fuse(evidence)
+        assert fused.backed
+        assert before.poses.keys() <= fused.value.poses.keys()
+        assert world.measure_errors(fused.value).max() < 1.5 * world.measure_errors(before).max()
+
+
+def test_a_vague_sighting_cannot_win_a_landmark_for_an_accomplice():
+    truth = draw_poses()
+    evidence, false_pad = sight_all(truth), {"pad": np.add(MARKS["pad"], [0, 0, 10])}
+    evidence[5] = Sightings(sight(truth, 5, marks=MARKS | false_pad), Sensor(0, 0, 0, 0))
+    evidence[6] = Sightings(sight(truth, 6), extra_metres={"pad": 1000})
+    value = fuse(evidence).value
+    assert value.landmarks["pad"] == pytest.approx(sight(truth, 0)["pad"], abs=0.003)
+    assert value.support["pad"] == 5
+
+
+def test_robots_with_far_worse_sensors_are_placed_against_the_map():
+    truth = draw_poses()
+    sensors = [Sensor(0.01, 0, 0.01, 0)] * 4 + [Sensor(0.3, 0, 0.3, 0)] * 3
+    fused = fuse([Sightings(sight(truth, i), sensor) for i, sensor in enumerate(sensors)])
+    assert_poses(fused.value, truth, range(7))
+
+
+def test_a_trace_shows_the_entropy_settling_and_changes_no_bit():
     evidence = draw_world(32, 0, "radio").evidence
     traced = fuse(evidence, trace=True)
     assert traced.verdict == fuse(evidence).verdict
-    assert traced.trace[-1][1] < traced.trace[0][1]
+    sweeps, entropies = zip(*traced.trace, strict=True)
+    assert sweeps == tuple(range(len(sweeps)))
+    assert 0 < entropies[-1] < max(entropies)
 
 
 def find_data(name):

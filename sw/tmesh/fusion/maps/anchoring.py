@@ -4,17 +4,24 @@ import numpy as np
 
 from tmesh.fusion.core import CountingCore
 from tmesh.fusion.maps.gluing import Layout
-from tmesh.fusion.maps.registration import MAX_TURN_VARIANCE, Matches, register_sets, to_poses
+from tmesh.fusion.maps.registration import (
+    MAX_TURN_VARIANCE,
+    Matches,
+    mark_rigid,
+    register_sets,
+    to_poses,
+)
 from tmesh.fusion.maps.survey import SIGHTING_LIMIT
 from tmesh.numeric import BoolArray, FloatArray, IntArray
 from tmesh.sheaf import motions
 from tmesh.sheaf.links import Poses
-from tmesh.sheaf.motions import dot
+from tmesh.sheaf.motions import dot, sum_all
 
-#: At most this many positions enter the fit, and this many define the lines that are tried.
+#: At most this many positions enter a fit, and this many define the lines that are tried.
 _MAX_FITTED, _MAX_LINE_POINTS = 1024, 23
 
-_FITS = 3
+#: The fits of the best half of the positions, and then those of all that the motion explains.
+_TRIMMED_FITS, _FULL_FITS = 2, 2
 
 
 def fit_positions(
@@ -23,55 +30,84 @@ def fit_positions(
     """Return the motion into the frame of the stated positions, and the authors it contradicts.
 
     Only the `located` nodes count. Returns None unless most of their positions fit the motion, and
-    would fix it without any `faults` of them.
+    would fix it without any `faults` of them. If the map has a vertical, that becomes the z axis.
     """
-    survey = layout.survey
+    survey, vertical = layout.survey, layout.vertical
     authors = np.flatnonzero(survey.located & located[: survey.authors])
-    if len(authors) < faults + 3:
+    needed = max(len(authors) // 2 + 1, faults + (2 if vertical.any() else 3))
+    if len(authors) < needed:
         return None
     # The map errs by about as much as one sighting, which can be more than the receiver does.
     means = np.sort(survey.means[layout.kept])
-    variances = np.square(survey.position_noise[authors]) + means[len(means) // 2 :][:1].sum()
+    variances = np.square(survey.position_noise[authors]) + (
+        means[len(means) // 2] if len(means) else 0
+    )
     stated, mapped = survey.positions[:, authors], layout.poses.positions[:, authors]
     everyone = np.zeros_like(authors)
     matches = Matches(everyone, np.array([stated, mapped]), variances, variances)
-    fitting = np.arange(len(authors))
-    for _ in range(_FITS):
-        points, no_directions = (
-            matches.select(_thin(fitting, _MAX_FITTED)),
-            matches.select(everyone[:0]),
-        )
-        fit, _, _ = register_sets(1, np.zeros((2, 1), np.int64), points, no_directions, core)
-        motion = to_poses(fit)
+    fitting = _thin(np.arange(len(authors)), _MAX_FITTED)
+    fitting = fitting[mark_rigid(matches.select(fitting), 1)]
+    for fit in range(1 + _TRIMMED_FITS + _FULL_FITS):
+        points = matches.select(_thin(fitting, _MAX_FITTED))
+        motion = _fit_level(points, vertical) if vertical.any() else _fit_freely(points, core)
         gaps = stated - motion.to_common(everyone, mapped)
-        fitting = np.flatnonzero(dot(gaps, gaps) <= SIGHTING_LIMIT * variances)
-        if 2 * len(fitting) <= len(authors) or len(fitting) < faults + 3:
+        misfits = dot(gaps, gaps) / variances
+        limit = np.sort(misfits)[needed - 1] if fit < _TRIMMED_FITS else SIGHTING_LIMIT
+        if len(fitting := np.flatnonzero(misfits <= limit)) < needed:
             return None
-    if _lie_near_a_line(mapped[:, fitting], variances[fitting], faults):
+    if _lie_near_a_line(mapped[:, fitting], variances[fitting], vertical, faults):
         return None
     return motion, np.delete(authors, fitting)
 
 
 def level_frame(layout: Layout, author: int) -> Poses:
     """Return the motion from the map into the frame of `author`, tilted so that z points up."""
-    rotation = motions.invert(layout.poses.rotations[:, author, None])
+    rotation = np.array(motions.invert(layout.poses.rotations[:, author, None]))
     if layout.vertical.any():
-        x, y, z = motions.rotate(rotation, layout.vertical)
-        tilt = (1 + z, y, -x, 0.0) if z > -1 + 1e-9 else (0.0, 1.0, 0.0, 0.0)
-        rotation = motions.multiply(motions.normalise(tilt), rotation)
-    origin = motions.rotate(rotation, -layout.poses.positions[:, author, None])
-    return Poses(np.array(rotation), np.array(origin))
+        tilt = _find_tilt(np.ravel(motions.rotate(rotation, layout.vertical)))
+        rotation = np.array(motions.multiply(tilt, rotation))
+    return Poses(rotation, np.array(motions.rotate(rotation, -layout.poses.positions[:, author])))
 
 
-def _lie_near_a_line(points: FloatArray, variances: FloatArray, faults: int) -> bool:
-    """Tell whether all but `faults` of the `points` leave a turn about some line undetermined."""
-    sample = points[:, _thin(np.arange(len(variances)), _MAX_LINE_POINTS)]
+def _find_tilt(vertical: FloatArray) -> motions.Parts:
+    """Return the least rotation that turns the unit vector `vertical` to z."""
+    x, y, z = vertical
+    return motions.normalise((1 + z, y, -x, 0.0) if z > -1 + 1e-9 else (0.0, 1.0, 0.0, 0.0))
+
+
+def _fit_freely(points: Matches, core: CountingCore) -> Poses:
+    no_directions = points.select(points.sets[:0])
+    return to_poses(register_sets(1, np.zeros((2, 1), np.int64), points, no_directions, core)[0])
+
+
+def _fit_level(points: Matches, vertical: FloatArray) -> Poses:
+    """Fit a heading and a shift. Noisy heights would tilt a free fit by far more than `up` errs."""
+    tilt, weights = _find_tilt(vertical), 1 / points.variances
+    centres = sum_all(points.vectors * weights)[:, :, None] / sum_all(weights)
+    (x, y, _), mapped = points.vectors - centres
+    u, v, _ = motions.rotate(tilt, mapped)
+    cosine, sine = sum_all(np.array([u * x + v * y, u * y - v * x]) * weights)
+    length = np.sqrt(cosine * cosine + sine * sine)
+    heading = (
+        (length + cosine, 0.0, 0.0, sine) if length + cosine > 1e-12 * length else (0, 0, 0, 1.0)
+    )
+    rotation = np.array(motions.multiply(motions.normalise(heading), tilt))[:, None]
+    return Poses(rotation, centres[0] - motions.rotate(rotation, centres[1]))
+
+
+def _lie_near_a_line(
+    points: FloatArray, variances: FloatArray, vertical: FloatArray, faults: int
+) -> bool:
+    """Tell whether all but `faults` of the `points` leave a turn about some line undetermined.
+
+    In a map with a `vertical`, only vertical lines count.
+    """
+    sample = points[:, _thin(np.arange(len(variances)), _MAX_LINE_POINTS), None]
     for first in range(sample.shape[1] - 1):
-        lines = (sample[:, first + 1 :] - sample[:, first, None])[:, :, None]
-        arms = motions.cross(lines, (points - sample[:, first, None])[:, None])
-        inertia = motions.sum_all(
-            np.sort(dot(arms, arms) / variances)[:, : len(variances) - faults]
-        )
+        origin = sample[:, first, None]
+        lines = vertical[:, None, None] if vertical.any() else sample[:, first + 1 :] - origin
+        arms = motions.cross(lines, points[:, None] - origin)
+        inertia = sum_all(np.sort(dot(arms, arms) / variances)[:, : len(variances) - faults])
         if (inertia * MAX_TURN_VARIANCE < dot(lines, lines)[:, 0]).any():
             return True
     return not np.ptp(sample, axis=1).any()

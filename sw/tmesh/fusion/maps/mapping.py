@@ -125,8 +125,8 @@ def _mark_backers(layout: Layout) -> BoolArray:
 def _compute_entropy_limits(links: Links, f: int) -> IntArray:
     """Return each agent's limit: the entropy of predictions that scatter by four deviations."""
     agents, variances = links.ends.ravel(), np.tile(links.turn_variances, 2)
-    sums, degrees = motions.sum_groups(agents, (variances, variances > 0), links.agents)
-    return states.compute_scatter_entropies(SIGHTING_LIMIT * sums / np.maximum(degrees, 1), f)
+    weights, degrees = motions.sum_groups(agents, (1 / variances, variances > 0), links.agents)
+    return states.compute_scatter_entropies(SIGHTING_LIMIT * degrees / np.maximum(weights, 1), f)
 
 
 def _round_layout(layout: Layout, motion: Poses, located: BoolArray, granted: BoolArray) -> Atlas:

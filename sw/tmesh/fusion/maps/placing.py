@@ -17,14 +17,13 @@ def revise_placing(
 ) -> tuple[BoolArray, BoolArray]:
     """Take out the `barred` authors, and try against the map those that `links` do not hold.
 
-    The links of a suspect hold nobody, unless it has seen poses, which points cannot replace.
+    The links of a suspect hold nobody, unless the swarm sees poses, which points cannot replace.
 
     Returns masks of the authors that were placed so, and of the sightings that no motion explains.
     """
     count = layout.survey.authors
     registered, unexplained = np.zeros(count, np.bool_), np.zeros_like(layout.kept)
-    posed = np.isin(np.arange(count), layout.survey.ends[:, layout.survey.oriented])
-    reliable = ~(barred | (layout.suspects & ~posed))
+    reliable = ~barred if layout.survey.has_poses else ~barred & ~layout.suspects
     usable = reliable[links.ends[0]] & reliable[links.ends[1]]
     held = links.mark_largest_part(usable) & layout.placed[:count] & ~barred
     if held.all():
@@ -47,8 +46,7 @@ def revise_placing(
         registered |= fixed
         layout.set_placed(held | registered)
     layout.set_authors(layout.poses)
-    if registered.any():
-        layout.settle(soft=True)
+    layout.settle(soft=True)  # the poll has put the landmarks back at rough places
     return registered, unexplained
 
 
@@ -61,7 +59,7 @@ def _match_points(layout: Layout) -> tuple[Matches, IntArray]:
     authors, targets = survey.ends
     # A node is known at least as well as its most precise sighting.
     known = np.full(len(survey.keys), np.inf)
-    credible = active & ~layout.suspects[authors]
+    credible = active & survey.precise & ~layout.suspects[authors]
     for nodes in (authors, targets):
         np.minimum.at(known, nodes[credible], survey.peaks[credible])
     rows = np.flatnonzero(~active & (known[targets] < np.inf))

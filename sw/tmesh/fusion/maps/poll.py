@@ -26,7 +26,8 @@ class Poll:
         starts, sizes = self._starts[self._groups[first]], sizes[self._groups[first]]
         second = starts + (first - starts + offsets) % sizes
         self._first, self._second, self._peaks = first, second, survey.peaks[rows]
-        self._limits = SIGHTING_LIMIT * (self._peaks[first] + self._peaks[second])
+        # Each peer judges by its own noise, or a vague sighting would win by agreeing with all.
+        self._limits = 2 * SIGHTING_LIMIT * self._peaks[second]
         self._votes = np.where(suspects[survey.ends[0, rows]], 1.0, MAX_PEERS)[second]
 
     def locate_nodes(self, points: FloatArray, positions: FloatArray) -> None:

@@ -45,12 +45,10 @@ def register_sets(
     Returns all m links, a mask of those that are well defined, and a mask of the kept `points`.
     """
     count = ends.shape[1]
-    kept = np.ones(len(points.sets), np.bool_)
-    starts = np.searchsorted(points.sets, np.arange(count + 1))
-    first, second = points.vectors
-    _drop_stretched(starts, first, second, points.peaks, kept, np.zeros(len(kept), np.int64))
+    kept = mark_rigid(points, count)
+    sizes = np.bincount(points.sets, minlength=count)
     fields = motions.make_identities(count), np.zeros((2, 3, count)), *np.ones((2, count))
-    valid, pending = np.zeros(count, np.bool_), np.diff(starts) > 0
+    valid, pending = np.zeros(count, np.bool_), sizes > 0
     for _ in range(MAX_FITS):
         if not pending.any():
             break
@@ -66,8 +64,16 @@ def register_sets(
         pending &= ~valid & (np.bincount(points.sets[kept], minlength=count) > 0)
     links = Links(agents, ends, *fields)
     # Among many points, a few fit some motion by chance.
-    valid &= 2 * np.bincount(points.sets[kept], minlength=count) > np.diff(starts)
+    valid &= 2 * np.bincount(points.sets[kept], minlength=count) > sizes
     return links, valid & (links.turn_variances <= MAX_TURN_VARIANCE), kept
+
+
+def mark_rigid(points: Matches, count: int) -> BoolArray:
+    """In each of `count` sets, mark points whose distances are the same in both frames."""
+    kept, (first, second) = np.ones(len(points.sets), np.bool_), points.vectors
+    starts = np.searchsorted(points.sets, np.arange(count + 1))
+    _drop_stretched(starts, first, second, points.peaks, kept, np.zeros(len(kept), np.int64))
+    return kept
 
 
 def to_poses(links: Links) -> Poses:

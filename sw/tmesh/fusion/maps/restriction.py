@@ -30,7 +30,11 @@ def find_links(survey: Survey, core: CountingCore) -> tuple[Links, FloatArray]:
     # Each author also has its own origin, without noise. These rows follow those of the sightings.
     authors, targets = np.concatenate([survey.ends, np.tile(np.arange(count), (2, 1))], axis=1)
     oriented = np.append(survey.oriented, np.zeros(count, np.bool_))
-    ends, sets, rows = _match_rows(authors, targets, oriented, count, len(survey.keys))
+    used = np.flatnonzero(np.append(survey.precise, np.ones(count, np.bool_)))
+    ends, sets, rows = _match_rows(
+        authors[used], targets[used], oriented[used], count, len(survey.keys)
+    )
+    rows = used[rows]
 
     columns = np.hstack([[*survey.points, survey.means, survey.peaks], np.zeros((5, count))])
     first, second = (columns.take(side, axis=1) for side in rows)

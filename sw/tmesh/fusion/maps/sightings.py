@@ -94,7 +94,7 @@ class Sightings:
         The direction against gravity, if the robot knows it. It passes (0, 0, 1) on a flat floor.
     position
         The robot's place in a right-handed frame that all users share, such as east, north and up
-        from GPS.
+        from GPS. If the robots state `up`, that frame's z must point up.
     extra_metres
         Further noise of single sightings, by their keys. A sighting that odometry has carried
         forward needs some.

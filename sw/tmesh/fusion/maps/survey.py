@@ -22,7 +22,8 @@ SIGHTING_LIMIT = 18.0
 #: No author counts as more precise than this share of the median noise.
 LEAST_NOISE_SHARE = 0.5
 
-#: A sighting with more than this many times the median noise gives no support or backing.
+#: A sighting with more than this many times the median noise is *vague*: it makes no link, and
+#: gives no support or backing.
 VAGUE_RATIO = 10
 
 _RADIANS_PER_DEGREE = math.pi / 180
@@ -52,7 +53,7 @@ class Survey:
     orientation_noise: FloatArray  #: (n,)
     ups: FloatArray  #: (3, n): unit vectors, or zero
     up_noise: FloatArray  #: (n,)
-    located: BoolArray  #: (n,): the authors that state a position
+    located: BoolArray  #: (n,): the authors that state a position, and not a vague one
     positions: FloatArray  #: (3, n)
     position_noise: FloatArray  #: (n,)
 
@@ -85,6 +86,7 @@ class Survey:
         reach = median[4] + math.sqrt(SIGHTING_LIMIT) * (median[0] + median[1] * median[4])
         used = np.flatnonzero((targets >= 0) & (ranges <= reach))
         ups = np.array([view.up or (0, 0, 0) for view in views.values()], np.float64).T
+        located = np.array([view.position is not None for view in views.values()])
         positions = np.array([view.position or (0, 0, 0) for view in views.values()]).T
         return cls(
             keys=keys,
@@ -99,7 +101,7 @@ class Survey:
             orientation_noise=np.maximum(angles[0], _LEAST_RADIANS),
             ups=ups / np.maximum(np.sqrt(motions.dot(ups, ups)), 1),
             up_noise=np.maximum(angles[1], _LEAST_RADIANS),
-            located=np.array([view.position is not None for view in views.values()]),
+            located=located & (sensors[7] <= VAGUE_RATIO * np.maximum(median[7], _LEAST_METRES)),
             positions=positions / UNITS_PER_METRE,
             position_noise=np.maximum(angles[2], _LEAST_METRES),
         )
@@ -113,6 +115,11 @@ class Survey:
     def upright(self) -> BoolArray:
         """The authors (n,) that state `up`."""
         return motions.dot(self.ups, self.ups) > 0
+
+    @property
+    def has_poses(self) -> bool:
+        """Whether most authors see whole poses."""
+        return 2 * len(np.unique(self.ends[0, self.oriented])) > self.authors
 
     @property
     def median_range(self) -> float:
@@ -132,7 +139,7 @@ class Survey:
 
     @functools.cached_property
     def precise(self) -> BoolArray:
-        """The sightings (s,) that can give support."""
+        """The sightings (s,) that are not vague."""
         median = self.profiles[1, 0::2] + self.profiles[1, 1::2] * self.ranges
         limits = VAGUE_RATIO * np.maximum(median.max(axis=0), _LEAST_METRES)
         return self.peaks <= limits * limits
