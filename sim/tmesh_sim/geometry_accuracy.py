@@ -69,7 +69,7 @@ def measure_align(rng: np.random.Generator, sets: int, q: Q) -> tuple[float, flo
         value_error = max(value_error, np.abs(reply.values[k] - spectrum / q.lsb).max())
         # SciPy warns of sets that do not fix a rotation.
         if (gap := 2 * (s2 + s3)) > 1e-6:
-            found = Rotation.from_quat(reply.rotation[k], scalar_first=True)
-            angle = (found.inv() * Rotation.align_vectors(a, b, w)[0]).magnitude()
+            fitted = Rotation.from_quat(reply.rotation[k], scalar_first=True)
+            angle = (fitted.inv() * Rotation.align_vectors(a, b, w)[0]).magnitude()
             rotation_error = max(rotation_error, angle * gap / q.lsb)
     return float(value_error), float(rotation_error)

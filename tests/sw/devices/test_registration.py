@@ -18,14 +18,14 @@ def test_noisy_weighted_sets_in_any_unit_get_scipys_motion(name, unit, offset) -
     rng = np.random.default_rng(0)
     b, weights = rng.normal(size=(30, 12, 3)), rng.uniform(0.2, 5, (30, 12))
     a = b @ Rotation.random(30, rng=rng).as_matrix() + rng.normal(size=b.shape) / 10 + 7
-    found = open_device(name).align_points(unit * (a + offset), unit * (b - offset), weights)
+    fit = open_device(name).align_points(unit * (a + offset), unit * (b - offset), weights)
     for k, w in enumerate(weights):
         centre_a, centre_b = (np.average(points[k], axis=0, weights=w) for points in (a, b))
         rotation, distance = Rotation.align_vectors(a[k] - centre_a, b[k] - centre_b, w)
-        assert (found.transform[k].rotation * rotation.inv()).magnitude() < TOLERANCES[name]
-        moved = found.transform[k].apply(unit * (centre_b - offset))
+        assert (fit.transform[k].rotation * rotation.inv()).magnitude() < TOLERANCES[name]
+        moved = fit.transform[k].apply(unit * (centre_b - offset))
         np.testing.assert_allclose(moved / unit - offset, centre_a, atol=1e-8)
-        assert found.rms[k] / unit == pytest.approx(distance / w.sum() ** 0.5, rel=1e-4)
+        assert fit.rms[k] / unit == pytest.approx(distance / w.sum() ** 0.5, rel=1e-4)
 
 
 def test_leading_axes_broadcast_and_a_weight_of_zero_leaves_a_pair_out(name) -> None:
@@ -33,17 +33,17 @@ def test_leading_axes_broadcast_and_a_weight_of_zero_leaves_a_pair_out(name) -> 
     assert device.align_points(a, CUBE).transform.single
     assert len(device.align_points(np.zeros((0, 8, 3)), CUBE).transform) == 0
     a[0] = 1e12
-    found = device.align_points(np.broadcast_to(a, (2, 5, 8, 3)), CUBE, np.arange(8))
-    assert found.rms.shape == found.gap.shape == (2, 5)
-    assert np.abs(found.transform.as_matrix() - MOTION.as_matrix()).max() < TOLERANCES[name]
+    fit = device.align_points(np.broadcast_to(a, (2, 5, 8, 3)), CUBE, np.arange(8))
+    assert fit.rms.shape == fit.gap.shape == (2, 5)
+    assert np.abs(fit.transform.as_matrix() - MOTION.as_matrix()).max() < TOLERANCES[name]
 
 
 @pytest.mark.parametrize(("dimensions", "gap"), [(3, 2 / 3), (2, 1 / 2), (1, 0), (0, 0)])
 def test_the_gap_tells_how_well_the_points_fix_the_rotation(name, dimensions, gap) -> None:
     b = CUBE * (np.arange(3) < dimensions)
-    found = open_device(name).align_points(MOTION.apply(b), b)
-    assert found.gap == pytest.approx(gap, abs=1e-4)
-    assert found.rms < 2 * TOLERANCES[name]
+    fit = open_device(name).align_points(MOTION.apply(b), b)
+    assert fit.gap == pytest.approx(gap, abs=1e-4)
+    assert fit.rms < 2 * TOLERANCES[name]
 
 
 @pytest.mark.parametrize(
