@@ -10,6 +10,9 @@ from scipy.spatial.transform import RigidTransform, Rotation
 from tmesh import Sensor, Sightings, fuse
 from tmesh.experiments.public_maps import LEAST_COSTS, compute_cost, count_right, read_scene
 from tmesh.experiments.worlds import LIES, draw_world
+from tmesh.sheaf.doubt import weigh_doubt
+from tmesh.sheaf.links import Links, Poses
+from tmesh.sheaf.motions import make_identities
 from tmesh.swarm.least_squares import fit_least_squares
 from tmesh.tables import read_evidence
 
@@ -248,6 +251,23 @@ def test_two_contradictory_links_spoil_a_map_only_if_they_move_over_f_agents(spl
     assert tmesh.fusion.Value.decode(fused.verdict.encoded).ambiguous == ambiguous
     if not ambiguous:
         assert_poses(fused.value, truth, range(9))
+
+
+def test_small_doubts_that_add_up_make_a_ring_ambiguous_and_unplace_nobody():
+    """Each rival moves three agents of twelve, which alone f = 3 would allow."""
+    ends = np.array([[*range(12), 0, 6], [*range(1, 12), 0, 3, 9]])
+    anchors = np.zeros((2, 3, 14))
+    anchors[0, 0, 12:] = 9  # two false chords
+    links = Links(12, ends, make_identities(14), anchors, *np.full((2, 14), 1e-4))
+    rivals = [
+        Poses(make_identities(12), np.outer([9.0, 0, 0], np.isin(np.arange(12), moved)))
+        for moved in ([2, 3, 4], [8, 9, 10])
+    ]
+    kept = np.arange(14) < 12
+    ambiguous, doubtful = weigh_doubt(links, kept, rivals[:1], faults=3)
+    assert (ambiguous, np.flatnonzero(doubtful).tolist()) == (False, [2, 3, 4])
+    ambiguous, doubtful = weigh_doubt(links, kept, rivals, faults=3)
+    assert (ambiguous, doubtful.any()) == (True, False)
 
 
 def locate(evidence, positions):
