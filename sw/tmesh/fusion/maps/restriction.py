@@ -132,7 +132,7 @@ def _pick_partners(
     """Fill each author's row of `partners`: the authors it sees, then those with most in common."""
     common, candidates = scratch[0], scratch[1]
     for author in range(len(partners)):
-        picked = found = 0
+        picked = listed = 0
         for row in range(starts[author], starts[author + 1]):
             first, count = observer_starts[targets[row]], 0
             if not oriented[row]:
@@ -140,8 +140,8 @@ def _pick_partners(
             for offset in range(min(count, MAX_OBSERVERS)):
                 other = observers[first + (author + offset) % count]
                 if common[other] == 0:
-                    candidates[found] = other
-                    found += 1
+                    candidates[listed] = other
+                    listed += 1
                 common[other] += 1
         for row in range(starts[author], starts[author + 1]):
             if targets[row] < len(partners):
@@ -151,12 +151,12 @@ def _pick_partners(
                     picked += 1
         for place in range(picked, PARTNERS):
             most = 1
-            for index in range(found):
+            for index in range(listed):
                 if common[candidates[index]] > most:
                     partners[author, place], most = candidates[index], common[candidates[index]]
             if most > 1:
                 common[partners[author, place]] = 0
-        for index in range(found):
+        for index in range(listed):
             common[candidates[index]] = 0
 
 
@@ -164,15 +164,15 @@ def _pick_partners(
 def _merge_lists(
     starts: IntArray, keys: IntArray, private: BoolArray, ends: IntArray, matches: IntArray
 ) -> int:
-    found = 0
+    matched = 0
     for link in range(ends.shape[1]):
         i, j = ends[0, link], ends[1, link]
         p, q = starts[i], starts[j]
         while p < starts[i + 1] and q < starts[j + 1]:
             here, there = keys[p], keys[q]
             if here == there and (here in (i, j) or not (private[p] or private[q])):
-                matches[0, found], matches[1, found], matches[2, found] = link, p, q
-                found += 1
+                matches[0, matched], matches[1, matched], matches[2, matched] = link, p, q
+                matched += 1
             p += here <= there
             q += there <= here
-    return found
+    return matched
