@@ -134,19 +134,19 @@ mutants: $(VENV)/.mutants
 
 # Every schedule of four and five agents with a liar, planted bugs, and 100,000 random schedules.
 finality: setup
-	$(BIN)/python tests/sw/finality/model_checker.py
-	$(BIN)/python tests/sw/finality/random_schedules.py
-	$(BIN)/python -m tests.sw.finality.proposal_checker
+	$(BIN)/python tests/sw/consensus/finality/model_checker.py
+	$(BIN)/python tests/sw/consensus/finality/random_schedules.py
+	$(BIN)/python -m tests.sw.consensus.finality.proposal_checker
 
 # Agents of sections under an adversarial scheduler: SEEDS schedules, from the seed FIRST on.
 .PHONY: sections
 sections: setup
-	$(BIN)/python -m tests.sw.sections.schedules $(or $(SEEDS),10000) $(FIRST)
+	$(BIN)/python -m tests.sw.consensus.sections.schedules $(or $(SEEDS),10000) $(FIRST)
 
 # Agents under an adversarial scheduler, SCHEDULES of them with every kind of Byzantine agent.
 SCHEDULES ?= 20000
 schedules: setup
-	$(BIN)/python tests/sw/agent/schedules.py $(SCHEDULES)
+	$(BIN)/python tests/sw/legacy/rounds/agent/schedules.py $(SCHEDULES)
 
 # Nodes that are killed, cut off, copied and out of disk: SWARMS runs in simulated time.
 SWARMS ?= 1000
@@ -157,7 +157,7 @@ perturbations: setup
 ROUNDS ?= 3
 LATE ?= 1
 exploration: setup
-	$(BIN)/python tests/sw/agent/exploration.py $(ROUNDS) $(LATE)
+	$(BIN)/python tests/sw/legacy/rounds/agent/exploration.py $(ROUNDS) $(LATE)
 
 # Every parser of bytes or files from outside, RUNS inputs of each: with 60,000 over a million in all.
 RUNS ?= 60000

@@ -9,18 +9,20 @@ from pathlib import Path
 from typing import Any
 
 from pydantic.fields import FieldInfo
-from tmesh.cli import app
-from tmesh.genesis import SectionRules, SwarmRules
-from tmesh.network import Partition, Topology
-from tmesh.network.channel import GilbertElliott
-from tmesh.node.home import NodeSettings
-from tmesh.settings import Settings
-from tmesh.swarm.conflict_sets import Subset
-from tmesh.swarm.question import Question
-from tmesh.swarm.scenario import Scenario
-from tmesh.swarm.studies.measures import QUESTION_METRICS
-from tmesh.swarm.studies.study import METRICS, Study
 from typer.main import get_command
+
+from tmesh.cli import app
+from tmesh.consensus.genesis import SectionRules
+from tmesh.legacy.rounds.rules import SwarmRules
+from tmesh.legacy.rounds.swarm.conflict_sets import Subset
+from tmesh.node.home import NodeSettings
+from tmesh.simulation.network import Partition, Topology
+from tmesh.simulation.network.channel import GilbertElliott
+from tmesh.simulation.studies.measures import QUESTION_METRICS
+from tmesh.simulation.studies.study import METRICS, Study
+from tmesh.simulation.swarm.question import Question
+from tmesh.simulation.swarm.scenario import Scenario
+from tmesh.support.settings import Settings
 
 #: Tables of a scenario file by the titles of their sections.
 TABLES = {
@@ -41,9 +43,9 @@ def commands() -> Iterator[str]:
     yield "Each command exits with 0 on success and with 2 on bad input, after one line of reason."
     yield "`--help` prints the same text."
     found = list[tuple[str, Any]]()
-    for name, command in get_command(app).commands.items():  # type: ignore[attr-defined]
-        if command.hidden:
-            continue
+    root: Any = get_command(app)
+    for name in root.list_commands(None):
+        command = root.commands[name]
         group = getattr(command, "commands", {})
         found += [(f"{name} {one}", each) for one, each in group.items()] or [(name, command)]
     for name, command in found:

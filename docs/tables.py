@@ -17,8 +17,8 @@ from collections.abc import Collection, Iterator, Sequence
 from pathlib import Path
 
 from tmesh.cli.entry import guarded
-from tmesh.errors import InvalidInput, ToolError
-from tmesh.files import write_text
+from tmesh.support.errors import InvalidInput, ToolError
+from tmesh.support.files import write_text
 
 DOCS = Path(__file__).parent
 STORE = "tables.json"

@@ -1,8 +1,9 @@
 """Five robots on a floor fuse their sightings into one map, although one lies about the pad."""
 
 import numpy as np
-import tmesh
 from scipy.spatial.transform import RigidTransform, Rotation
+
+import tmesh
 
 # The truth, which no robot knows.
 places = {0: [0, 0, 0], 1: [8, 1, 0], 2: [9, 7, 0], 3: [1, 9, 0], 4: [-4, 4, 0], "pad": [4, 4, 0]}

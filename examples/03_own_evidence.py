@@ -4,6 +4,7 @@ import tempfile
 from pathlib import Path
 
 import numpy as np
+
 import tmesh
 
 rng = np.random.default_rng(0)

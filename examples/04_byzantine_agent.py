@@ -3,7 +3,7 @@
 import dataclasses
 
 import tmesh
-from tmesh.adversaries import Byzantine
+from tmesh.legacy.rounds.adversaries import Byzantine
 
 
 class Turncoat(Byzantine):

@@ -1,7 +1,7 @@
 """Check a certificate offline, with the public keys and the expected decision."""
 
 import tmesh
-from tmesh.finality import Certificate
+from tmesh.consensus.finality import Certificate
 
 scenario = tmesh.Scenario(agents=7, topology={"kind": "complete"})
 with tmesh.open_device("model") as device:

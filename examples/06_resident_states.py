@@ -1,6 +1,7 @@
 """A thousand states on the core: each averages eight others, and the spread falls."""
 
 import numpy as np
+
 import tmesh
 
 rng = np.random.default_rng(0)

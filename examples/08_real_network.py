@@ -6,7 +6,7 @@ from concurrent.futures import ProcessPoolExecutor
 from pathlib import Path
 
 import tmesh
-from tmesh.finality import Certificate
+from tmesh.consensus.finality import Certificate
 from tmesh.node.members import Swarm
 from tmesh.node.testnet import folders
 

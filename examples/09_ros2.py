@@ -12,13 +12,13 @@ import time
 from pathlib import Path
 
 import tmesh
-from tmesh.errors import TMeshError
-from tmesh.extras import suggest_install
 from tmesh.node.testnet import folders, running
+from tmesh.support.errors import TMeshError
+from tmesh.support.extras import suggest_install
 
 try:
-    from tmesh.ros.dds import Participant, take_messages
-    from tmesh.ros.messages import Header, Point, PointStamped, Time, UInt32
+    from tmesh.node.ros.dds import Participant, take_messages
+    from tmesh.node.ros.messages import Header, Point, PointStamped, Time, UInt32
 except ModuleNotFoundError as error:
     sys.exit(f"this example needs {error.name}: {suggest_install('ros')}")
 

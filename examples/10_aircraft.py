@@ -12,6 +12,7 @@ from importlib.metadata import distribution
 from pathlib import Path
 
 import numpy as np
+
 import tmesh
 
 #: Ten minutes from 2018-08-01 12:30 UTC, in steps of 30 s; the range of a radio in km.

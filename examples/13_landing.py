@@ -12,14 +12,15 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import numpy as np
-import tmesh
 from scipy.spatial.transform import Rotation
-from tmesh.errors import TMeshError
-from tmesh.extras import suggest_install
-from tmesh.finality import Certificate
+
+import tmesh
+from tmesh.consensus.finality import Certificate
+from tmesh.consensus.genesis import SectionRules
 from tmesh.fusion import Evidence
-from tmesh.genesis import SectionRules
 from tmesh.node.testnet import folders, running
+from tmesh.support.errors import TMeshError
+from tmesh.support.extras import suggest_install
 
 try:
     from flight.picture import draw_flights

@@ -1,6 +1,7 @@
 """Density matrices on the core: opposite states cancel, equal states are purified."""
 
 import numpy as np
+
 import tmesh
 
 up, down, tilted = tmesh.density([[0, 0, 1], [0, 0, -1], [0.6, 0, 0.5]])

@@ -14,7 +14,7 @@ from importlib.metadata import version
 from pathlib import Path
 
 from tmesh import open_device
-from tmesh.config import ARITHMETICS, CoreConfig
+from tmesh.core.config import ARITHMETICS, CoreConfig
 from tmesh.fusion import collapse, encode_evidence
 
 ROOT = Path(__file__).resolve().parents[1]
@@ -68,10 +68,9 @@ def encode_cases() -> dict[str, list[str]]:
 
     Only this side encodes, as evidence that is computed with libm may differ between processors.
     """
-    from tmesh.experiments.meshes import draw_mesh
-    from tmesh.experiments.worlds import draw_world
-
     from tests.sw.fusion.vectors import EVIDENCE
+    from tmesh_lab.experiments.meshes import draw_mesh
+    from tmesh_lab.experiments.worlds import draw_world
 
     measures = ("up", "position", "orientations")
     cases = {

@@ -7,12 +7,13 @@ import runpy
 from pathlib import Path
 
 import pytest
-from tmesh.adversaries import Byzantine
-from tmesh.cli import app
-from tmesh.errors import InvalidInput
-from tmesh.protocols import PROTOCOLS
 from typer.main import get_command
 from typer.testing import CliRunner
+
+from tmesh.cli import app
+from tmesh.legacy.rounds.adversaries import Byzantine
+from tmesh.support.errors import InvalidInput
+from tmesh_lab.protocols import PROTOCOLS
 
 ROOT = Path(__file__).parents[1]
 PAGES = [*sorted(ROOT.glob("*.md")), *sorted((ROOT / "docs").rglob("*.md"))]

@@ -77,7 +77,9 @@ def test_no_module_imports_a_higher_layer(graph) -> None:
         if other != "tmesh" and find_layer(other) > find_layer(name)
     }
     # A scenario is an entry point: it accepts the keys of earlier releases.
-    assert upwards == {("tmesh.swarm.scenario", "tmesh.compat.scenario_keys")}
+    assert upwards == {
+        ("tmesh.simulation.swarm.scenario", "tmesh.legacy.first_release.scenario_keys")
+    }
 
 
 HEAVY = "numba networkx pydantic cryptography matplotlib scipy amaranth"
@@ -88,7 +90,7 @@ HEAVY = "numba networkx pydantic cryptography matplotlib scipy amaranth"
     [
         ("tmesh", f"numpy {HEAVY}"),
         ("tmesh.cli", f"numpy {HEAVY}"),
-        ("tmesh.isa.commands, tmesh.config, tmesh.numeric", HEAVY),
+        ("tmesh.core.isa.commands, tmesh.core.config, tmesh.core.numeric", HEAVY),
     ],
 )
 def test_light_modules_load_no_heavy_packages(modules: str, unwanted: str) -> None:

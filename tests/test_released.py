@@ -23,24 +23,25 @@ from pathlib import Path
 from typing import Any, get_args
 
 import pytest
-import tmesh
-from tmesh.campaigns import Store
-from tmesh.cli import app
-from tmesh.finality import Certificate
-from tmesh.genesis import SwarmRules
-from tmesh.network import GilbertElliott
-from tmesh.node.control import Control
-from tmesh.node.home import NodeSettings
-from tmesh.node.members import Member, Swarm
-from tmesh.report.tidy import load_runs
-from tmesh.swarm.studies.study import Study
-from tmesh.swarm.studies.variation import Steps
 from typer.main import get_command
 from typer.testing import CliRunner
 
+import tmesh
+from tmesh.cli import app
+from tmesh.consensus.finality import Certificate
+from tmesh.formats.tidy import load_runs
+from tmesh.legacy.rounds.rules import SwarmRules
+from tmesh.node.control import Control
+from tmesh.node.home import NodeSettings
+from tmesh.node.members import Member, Swarm
+from tmesh.simulation.campaigns import Store
+from tmesh.simulation.network import GilbertElliott
+from tmesh.simulation.studies.study import Study
+from tmesh.simulation.studies.variation import Steps
+
 ROOT = Path(__file__).parents[1]
 
-pytestmark = pytest.mark.filterwarnings("ignore::tmesh.compat.deprecation.Deprecated")
+pytestmark = pytest.mark.filterwarnings("ignore::tmesh.support.deprecation.Deprecated")
 
 #: The class that reads each kind of table in surface.json.
 SETTINGS = {

@@ -16,18 +16,9 @@ from typing import Any
 
 import numpy as np
 import pytest
-import tmesh
-from tmesh.campaigns import Store
-from tmesh.cli import app
-from tmesh.finality import Certificate
-from tmesh.node.home import NodeSettings
-from tmesh.node.members import Swarm
-from tmesh.report.tidy import load_runs
-from tmesh.swarm.studies.study import Study
-from tmesh.swarm.studies.variation import Steps
-from tmesh.tables import read_evidence
 from typer.main import get_command
 
+import tmesh
 from tests.test_released import (
     ROOT,
     accepts_key,
@@ -40,8 +31,17 @@ from tests.test_released import (
     run_nodes,
     run_tmesh,
 )
+from tmesh.cli import app
+from tmesh.consensus.finality import Certificate
+from tmesh.formats import read_evidence
+from tmesh.formats.tidy import load_runs
+from tmesh.node.home import NodeSettings
+from tmesh.node.members import Swarm
+from tmesh.simulation.campaigns import Store
+from tmesh.simulation.studies.study import Study
+from tmesh.simulation.studies.variation import Steps
 
-pytestmark = pytest.mark.filterwarnings("ignore::tmesh.compat.deprecation.Deprecated")
+pytestmark = pytest.mark.filterwarnings("ignore::tmesh.support.deprecation.Deprecated")
 
 RECORD = ROOT / "tests" / "released" / "c4705b8"
 SURFACE = json.loads((RECORD / "surface.json").read_bytes())

@@ -5,9 +5,9 @@ import json
 from collections.abc import Callable
 from typing import TYPE_CHECKING, Any
 
-from tmesh import checks
-from tmesh.config import CoreConfig
-from tmesh.errors import InvalidInput
+from tmesh.core.config import CoreConfig
+from tmesh.support import checks
+from tmesh.support.errors import InvalidInput
 
 if TYPE_CHECKING:
     from amaranth.lib import wiring
@@ -17,9 +17,9 @@ def blocks() -> dict[str, "Callable[..., wiring.Component]"]:
     """Return the constructor of each block by name. The first call is slow: it imports them."""
     from tmesh_hw.blocks import ComplexMultiply, Cordic, Normalise, Quotient, SquareRoot
     from tmesh_hw.eigen import TriangleJacobi
+    from tmesh_hw.legacy.resident import PatientLane
+    from tmesh_hw.legacy.rounds import Auditor
     from tmesh_hw.matrix import Kronecker, OperatorMac, PartialTrace, TwoBodyDatapath
-    from tmesh_hw.resident import PatientLane
-    from tmesh_hw.rounds import Auditor
 
     def datapath(*, f: int = 16, lanes: int = 1) -> "wiring.Component":
         return TwoBodyDatapath(config=CoreConfig(f=f, lanes=lanes))

@@ -5,8 +5,8 @@ from importlib.metadata import version
 from importlib.resources import files
 from pathlib import Path
 
-from tmesh.config import CoreConfig
-from tmesh.files import digest_sources
+from tmesh.core.config import CoreConfig
+from tmesh.support.files import digest_sources
 
 #: Packages whose version may change the Verilog.
 TOOLS = ("amaranth", "pyosys")
@@ -14,10 +14,10 @@ TOOLS = ("amaranth", "pyosys")
 #: The sources that the gateware reads. Others can change without a new build.
 SOURCES = (
     "tmesh_hw",
-    "tmesh/isa",
-    "tmesh/golden",
-    "tmesh/numeric",
-    "tmesh/config.py",
+    "tmesh/core/isa",
+    "tmesh/core/golden",
+    "tmesh/core/numeric",
+    "tmesh/core/config.py",
 )
 
 

@@ -2,7 +2,8 @@
 
 from amaranth import signed
 from amaranth.lib import data
-from tmesh.isa import packets
+
+from tmesh.core.isa import packets
 
 #: Bits of a tag.
 TAG = 8 * packets.HEADER["tag"].itemsize
@@ -14,7 +15,7 @@ def word_layout(link: int) -> data.StructLayout:
 
 
 def reply_layout() -> data.StructLayout:
-    """Return the layout of `tmesh.isa.packets.REPLY`, with the body as four integers."""
+    """Return the layout of `tmesh.core.isa.packets.REPLY`, with the body as four integers."""
     fields = {name: 8 * packets.REPLY[name].itemsize for name in packets.REPLY.names or ()}
     return data.StructLayout({**fields, "body": data.ArrayLayout(signed(packets.INTEGER), 4)})
 

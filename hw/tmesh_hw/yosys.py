@@ -8,8 +8,8 @@ import sys
 import tempfile
 from pathlib import Path
 
-from tmesh.errors import NotSupported, ToolError
-from tmesh.extras import suggest_install
+from tmesh.support.errors import NotSupported, ToolError
+from tmesh.support.extras import suggest_install
 
 _RUN = """
 import sys

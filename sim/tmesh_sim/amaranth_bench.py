@@ -5,9 +5,9 @@ from typing import Any
 
 import numpy as np
 from amaranth.sim import Simulator
-from tmesh.errors import SimulationError
-from tmesh.numeric import IntArray
 
+from tmesh.core.numeric import IntArray
+from tmesh.support.errors import SimulationError
 from tmesh_sim.payload_rows import fields, pack, unpack
 
 

@@ -21,7 +21,7 @@ class BadNetwork:
     Each of these faults hits a datagram with probability `rate`. `hertz` is the board's clock rate,
     and `now` the simulated time in seconds. `faults` counts the faults by kind. `sent` and
     `received` list the datagrams that the host wrote and read. The class implements
-    `tmesh.link.Transport`.
+    `tmesh.core.link.Transport`.
     """
 
     def __init__(

@@ -8,16 +8,16 @@ from collections.abc import Callable, Sequence
 
 import numpy as np
 import numpy.typing as npt
-from tmesh.config import core_config
-from tmesh.devices import Device, open_device
-from tmesh.devices.link import LinkDevice
-from tmesh.link import Link
+
+from tmesh.core.config import core_config
+from tmesh.core.devices import Device, open_device
+from tmesh.core.devices.link import LinkDevice
+from tmesh.core.link import Link
 from tmesh_hw.digest import build_digest
 from tmesh_hw.export import simulation_verilog
 from tmesh_hw.link import LinkedEngine
 from tmesh_hw.synthesis.netlist import netlist
 from tmesh_hw.vendor import Vendor
-
 from tmesh_sim.board import VerilatedBytes
 from tmesh_sim.cells import with_models
 from tmesh_sim.harness import Source
@@ -25,7 +25,7 @@ from tmesh_sim.loopback import Loopback
 
 
 class BadWire:
-    """A test `tmesh.link.Transport` to a simulated board, which corrupts bytes in both directions.
+    """A test `link.Transport` to a simulated board, which corrupts bytes in both directions.
 
     Four faults can hit a byte, each with probability `rate`: a flipped bit, loss, an inserted byte,
     and a delay. The attributes `there` and `back` count the bytes sent to and from the board.

@@ -4,13 +4,13 @@ import math
 from typing import Any
 
 import numpy as np
-from tmesh.isa.commands import Command
-from tmesh.isa.opcodes import Opcode
-from tmesh.isa.packets import INTEGER, Counter
-from tmesh.numeric import IntArray
+
+from tmesh.core.isa.commands import Command
+from tmesh.core.isa.opcodes import Opcode
+from tmesh.core.isa.packets import INTEGER, Counter
+from tmesh.core.numeric import IntArray
 from tmesh_hw.blocks import Timed
 from tmesh_hw.export import simulation_verilog
-
 from tmesh_sim.engine_packets import packet
 from tmesh_sim.harness import PATIENCE, Source, VerilatedCore
 from tmesh_sim.payload_rows import ports

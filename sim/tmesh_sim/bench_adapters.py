@@ -6,8 +6,9 @@ import numpy as np
 from amaranth import Array, Module, Mux, Signal
 from amaranth.lib import data, stream, wiring
 from amaranth.lib.wiring import In, Out
-from tmesh.config import CoreConfig
-from tmesh.numeric import IntArray
+
+from tmesh.core.config import CoreConfig
+from tmesh.core.numeric import IntArray
 from tmesh_hw.blocks import Queue
 from tmesh_hw.engine.spectra_port import SpectraPort
 from tmesh_hw.matrix import EntrywisePartialTrace

@@ -11,13 +11,13 @@ from types import TracebackType
 from typing import Self
 
 import numpy as np
-from tmesh.config import CoreConfig, core_config
-from tmesh.errors import InvalidInput
+
+from tmesh.core.config import CoreConfig, core_config
+from tmesh.support.errors import InvalidInput
 from tmesh_hw.boards import BOARDS
 from tmesh_hw.digest import build_digest
 from tmesh_hw.export import pins_verilog
 from tmesh_hw.link import SerialEngine
-
 from tmesh_sim.harness import Source, shared_library
 
 _DRIVER = Path(__file__).with_name("bytes.cpp")

@@ -11,13 +11,12 @@ import time
 from collections.abc import Callable
 from typing import TypeVar
 
-from tmesh.config import CoreConfig
-from tmesh.devices import Device
-from tmesh.devices.link import DatagramDevice
-from tmesh.devices.requests import Words
-from tmesh.link import Transport, UdpTransport
-from tmesh.numeric import BoolArray
-
+from tmesh.core.config import CoreConfig
+from tmesh.core.devices import Device
+from tmesh.core.devices.link import DatagramDevice
+from tmesh.core.devices.requests import Words
+from tmesh.core.link import Transport, UdpTransport
+from tmesh.core.numeric import BoolArray
 from tmesh_sim.bad_network import BadNetwork
 from tmesh_sim.ethernet_board import SimulatedEthernetBoard
 

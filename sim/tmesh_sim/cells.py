@@ -1,7 +1,6 @@
 """Models of vendor cells, so that netlists can be simulated."""
 
 from tmesh_hw.vendor import Vendor
-
 from tmesh_sim.harness import Source
 
 

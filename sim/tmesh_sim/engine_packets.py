@@ -5,15 +5,16 @@ from collections.abc import Iterator
 
 import numpy as np
 import numpy.typing as npt
-from tmesh.config import CoreConfig
-from tmesh.golden import fixed, fractions, pauli
-from tmesh.golden.engine import EngineModel, Words
-from tmesh.isa import packets
-from tmesh.isa.commands import ROUNDS, Command, Unit
-from tmesh.isa.identity import PARTS
-from tmesh.isa.opcodes import Opcode
-from tmesh.isa.packets import Counter
-from tmesh.numeric import IntArray
+
+from tmesh.core.config import CoreConfig
+from tmesh.core.golden import fixed, fractions, pauli
+from tmesh.core.golden.engine import EngineModel, Words
+from tmesh.core.isa import packets
+from tmesh.core.isa.commands import ROUNDS, Command, Unit
+from tmesh.core.isa.identity import PARTS
+from tmesh.core.isa.opcodes import Opcode
+from tmesh.core.isa.packets import Counter
+from tmesh.core.numeric import IntArray
 
 #: An arbitrary 128-bit build digest for the engines under test.
 DIGEST = 0xFEDCBA98_76543210_00112233_DEADBEEF

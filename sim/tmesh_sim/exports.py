@@ -11,14 +11,14 @@ from functools import partial
 from pathlib import Path
 
 from amaranth.hdl import UnusedElaboratable
-from tmesh.config import CONFIGS
+
+from tmesh.core.config import CONFIGS
 from tmesh_hw import yosys
 from tmesh_hw.catalogue import block
 from tmesh_hw.eigen import HermitianJacobi
 from tmesh_hw.engine import component
 from tmesh_hw.export import verilog
 from tmesh_hw.ip import block_design, package
-
 from tmesh_sim.toolchain import verilator_environment, verilator_program
 from tmesh_sim.vectors import build, cases
 

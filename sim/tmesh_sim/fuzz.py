@@ -6,10 +6,10 @@ import zlib
 
 import numpy as np
 from cobs import cobs
-from tmesh.isa import frames
-from tmesh.isa.frames import Kind
-from tmesh.link import Frame, Link, decode, encode
 
+from tmesh.core.isa import frames
+from tmesh.core.isa.frames import Kind
+from tmesh.core.link import Frame, Link, decode, encode
 from tmesh_sim.bad_wire import loopback_board, looped_back, packets
 from tmesh_sim.board import VerilatedBytes
 
@@ -82,8 +82,8 @@ def _encode_unknown_kind(frame: Frame) -> bytes:
 class Noise:
     """A test connection to a simulated board. It inserts bad frames before each good one.
 
-    It implements `tmesh.link.Transport`. The list `inputs` holds two counts: the bad frames sent to
-    the board, and those sent to the host.
+    It implements `tmesh.core.link.Transport`. The list `inputs` holds two counts: the bad frames
+    sent to the board, and those sent to the host.
     """
 
     def __init__(self, board: VerilatedBytes, seed: int) -> None:

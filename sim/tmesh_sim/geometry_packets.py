@@ -3,14 +3,14 @@
 from collections.abc import Iterator
 
 import numpy as np
-from tmesh.config import CoreConfig
-from tmesh.golden.engine import EngineModel
-from tmesh.golden.spectra import pack_records
-from tmesh.isa.commands import Command
-from tmesh.isa.opcodes import Opcode
-from tmesh.isa.packets import Counter
-from tmesh.numeric import FloatArray, IntArray, Q
 
+from tmesh.core.config import CoreConfig
+from tmesh.core.golden.engine import EngineModel
+from tmesh.core.golden.spectra import pack_records
+from tmesh.core.isa.commands import Command
+from tmesh.core.isa.opcodes import Opcode
+from tmesh.core.isa.packets import Counter
+from tmesh.core.numeric import FloatArray, IntArray, Q
 from tmesh_sim.engine_packets import DIGEST, packet
 
 #: A command, its argument and its body.

@@ -16,11 +16,11 @@ from pathlib import Path
 from typing import Any, Self
 
 import numpy as np
-from tmesh import checks
-from tmesh.errors import InvalidInput, SimulationError, ToolError
-from tmesh.files import cache_folder
-from tmesh.numeric import IntArray
 
+from tmesh.core.numeric import IntArray
+from tmesh.support import checks
+from tmesh.support.errors import InvalidInput, SimulationError, ToolError
+from tmesh.support.files import cache_folder
 from tmesh_sim.payload_rows import Field, fields
 from tmesh_sim.toolchain import (
     RUNTIME_FLAGS,

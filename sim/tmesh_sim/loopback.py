@@ -5,6 +5,7 @@ from typing import Any
 from amaranth import Module, ResetInserter
 from amaranth.lib import stream, wiring
 from amaranth.lib.wiring import In, Out
+
 from tmesh_hw.blocks import Queue
 from tmesh_hw.ethernet import DatagramLink
 from tmesh_hw.ethernet.layouts import SOCKET

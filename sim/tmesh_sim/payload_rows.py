@@ -10,7 +10,8 @@ from typing import Any
 import numpy as np
 from amaranth.hdl import Shape
 from amaranth.lib import data
-from tmesh.numeric import IntArray
+
+from tmesh.core.numeric import IntArray
 
 #: Bits of the widest leaf that is one column, and of the columns of wider ones.
 WIDEST, PART = 62, 32

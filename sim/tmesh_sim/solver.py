@@ -11,7 +11,8 @@ from typing import Any
 
 from amaranth.back import rtlil
 from amaranth.hdl import Elaboratable
-from tmesh.errors import SimulationError, ToolError
+
+from tmesh.support.errors import SimulationError, ToolError
 from tmesh_hw import yosys
 
 #: Messages of ABC, each with its verdict. The second one comes if `scorr` has left nothing of the

@@ -3,12 +3,12 @@
 from collections.abc import Iterator
 
 import numpy as np
-from tmesh.config import CoreConfig
-from tmesh.golden.spectra import Records, pack_records, unpack_records
-from tmesh.isa import spectra
-from tmesh.isa.packets import INTEGER
-from tmesh.numeric import IntArray
 
+from tmesh.core.config import CoreConfig
+from tmesh.core.golden.spectra import Records, pack_records, unpack_records
+from tmesh.core.isa import spectra
+from tmesh.core.isa.packets import INTEGER
+from tmesh.core.numeric import IntArray
 from tmesh_sim.bench_adapters import EchoedSpectra
 
 #: The numbers of a matrix.

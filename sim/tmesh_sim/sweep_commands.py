@@ -6,12 +6,12 @@ They include valid commands with many pipeline hazards, extreme operands, and in
 from collections.abc import Iterator
 
 import numpy as np
-from tmesh.config import CoreConfig
-from tmesh.golden.sweep_unit import SweepUnitModel, count_window_bits
-from tmesh.isa.commands import SWEEPS, Command
-from tmesh.isa.packets import AXES, COUPLINGS
-from tmesh.numeric import FloatArray, IntArray
 
+from tmesh.core.config import CoreConfig
+from tmesh.core.golden.sweep_unit import SweepUnitModel, count_window_bits
+from tmesh.core.isa.commands import SWEEPS, Command
+from tmesh.core.isa.packets import AXES, COUPLINGS
+from tmesh.core.numeric import FloatArray, IntArray
 from tmesh_sim.payload_rows import rows
 
 #: A command, its argument and its body.
@@ -64,7 +64,7 @@ def draw_requests(config: CoreConfig, rng: np.random.Generator, scene: int) -> I
 
 
 def draw_rows(config: CoreConfig, rng: np.random.Generator, n: int) -> tuple[IntArray, IntArray]:
-    """Draw about `n` test commands for a `tmesh_hw.sweeps.SweepUnit`, and the expected replies.
+    """Draw about `n` test commands for a `sweeps.SweepUnit`, and the expected replies.
 
     Returns two integer arrays, each with one row for each command.
     """

@@ -11,10 +11,11 @@ from typing import Any
 
 import numpy as np
 from amaranth.lib import data
-from tmesh.config import CoreConfig
-from tmesh.golden import align, fixed, jacobi, pauli, reference
-from tmesh.isa.opcodes import SPECTRAL, Opcode
-from tmesh.numeric import ComplexArray, FloatArray, IntArray, Q
+
+from tmesh.core.config import CoreConfig
+from tmesh.core.golden import align, fixed, jacobi, pauli, reference
+from tmesh.core.isa.opcodes import SPECTRAL, Opcode
+from tmesh.core.numeric import ComplexArray, FloatArray, IntArray, Q
 from tmesh_hw.blocks import (
     ComplexMultiply,
     Cordic,
@@ -30,6 +31,10 @@ from tmesh_hw.eigen.entropy import Entropy
 from tmesh_hw.eigen.solver import HermitianJacobi
 from tmesh_hw.engine import Engine
 from tmesh_hw.geometry import Align, Compose
+from tmesh_hw.legacy.microcode import MicrocodedEngine
+from tmesh_hw.legacy.resident import PatientLane
+from tmesh_hw.legacy.rounds.auditor import MOST, Auditor
+from tmesh_hw.legacy.sweeps import SweepUnit
 from tmesh_hw.matrix import (
     Core,
     EntrywiseMac,
@@ -38,12 +43,7 @@ from tmesh_hw.matrix import (
     PartialTrace,
     TwoBodyDatapath,
 )
-from tmesh_hw.microcode import MicrocodedEngine
 from tmesh_hw.numbers import matrix
-from tmesh_hw.resident import PatientLane
-from tmesh_hw.rounds.auditor import MOST, Auditor
-from tmesh_hw.sweeps import SweepUnit
-
 from tmesh_sim import geometry_packets, spectra_packets
 from tmesh_sim.bench_adapters import EchoedSpectra, WholeTraces
 from tmesh_sim.engine_packets import DIGEST, engine_config, sections

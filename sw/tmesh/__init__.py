@@ -4,14 +4,15 @@ Public names are imported when they are first used, so that `import tmesh` is fa
 """
 
 import importlib
+import importlib.util
 from typing import TYPE_CHECKING
 
-from tmesh.compat.importer import serve_old_names
+from tmesh.legacy.importer import serve_old_paths
 
 if TYPE_CHECKING:
-    from tmesh.config import CoreConfig
-    from tmesh.devices import Device, DeviceInfo, open_device
-    from tmesh.errors import InvalidInput, LinkError, NotSupported, TMeshError
+    from tmesh.core.config import CoreConfig
+    from tmesh.core.devices import Device, DeviceInfo, open_device
+    from tmesh.core.numeric.states import bloch, density
     from tmesh.fusion import (
         Attitude,
         Choice,
@@ -25,11 +26,12 @@ if TYPE_CHECKING:
         Sightings,
         fuse,
     )
+    from tmesh.legacy.rounds.swarm.result import Result
     from tmesh.node.client import Client
     from tmesh.node.node import Node
-    from tmesh.numeric.states import bloch, density
-    from tmesh.swarm import Result, Scenario
-    from tmesh.swarm import run as run
+    from tmesh.simulation.swarm import Scenario
+    from tmesh.simulation.swarm import run as run
+    from tmesh.support.errors import InvalidInput, LinkError, NotSupported, TMeshError
 
 __all__ = [
     "Attitude",
@@ -60,27 +62,31 @@ __all__ = [
     "run",
 ]
 
-#: The modules that have the public names.
-_MODULES = (
-    "errors",
-    "config",
-    "numeric.states",
-    "devices",
-    "fusion",
-    "swarm",
-    "node.node",
-    "node.client",
-)
+#: The module of each public name.
+_MODULES = {
+    name: module
+    for module, names in {
+        "support.errors": "InvalidInput LinkError NotSupported TMeshError",
+        "core.config": "CoreConfig",
+        "core.devices": "Device DeviceInfo open_device",
+        "core.numeric.states": "bloch density",
+        "fusion": "Attitude Choice Direction Evidence Frames Fused Map Point Sensor Sightings fuse",
+        "node.client": "Client",
+        "node.node": "Node",
+        "simulation.swarm": "Scenario run",
+        "legacy.rounds.swarm.result": "Result",
+    }.items()
+    for name in names.split()
+}
 
 
 def __getattr__(name: str) -> object:
-    """Import a public name on first use (PEP 562)."""
-    if name in __all__:
-        for module in _MODULES:
-            attribute = getattr(importlib.import_module(f"tmesh.{module}"), name, None)
-            if attribute is not None:
-                globals()[name] = attribute
-                return attribute
+    """Import a public name, a room or an old module on first use (PEP 562)."""
+    if name in _MODULES:
+        globals()[name] = getattr(importlib.import_module(f"tmesh.{_MODULES[name]}"), name)
+        return globals()[name]
+    if name.isidentifier() and name[0] != "_" and importlib.util.find_spec(f"tmesh.{name}"):
+        return importlib.import_module(f"tmesh.{name}")
     raise AttributeError(f"module 'tmesh' has no attribute {name!r}")
 
 
@@ -88,4 +94,4 @@ def __dir__() -> list[str]:
     return sorted({*globals(), *__all__})
 
 
-serve_old_names()
+serve_old_paths()

@@ -20,12 +20,13 @@ TOPS = [OLD / top for top in ("sw", "hw", "sim")]
 sys.path[:0] = map(str, TOPS)
 
 import numpy as np  # noqa: E402
+from typer.main import get_command  # noqa: E402
+from typer.testing import CliRunner  # noqa: E402
+
 import tmesh  # noqa: E402
 from tmesh import finality, ledger, network  # noqa: E402
 from tmesh.adversaries import names  # noqa: E402
 from tmesh.cli import app  # noqa: E402
-from typer.main import get_command  # noqa: E402
-from typer.testing import CliRunner  # noqa: E402
 
 FOLDER = Path(__file__).with_name("e2e02b9")
 PAGES = {

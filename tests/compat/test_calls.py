@@ -7,24 +7,27 @@ from pathlib import Path
 
 import numpy as np
 import pytest
-import tmesh
 from amaranth import Module, Signal, signed
 from amaranth.sim import Simulator
+
+import tmesh
 from tmesh import finality
-from tmesh.compat.adversaries import Adversary
-from tmesh.compat.deprecation import Deprecated
-from tmesh.compat.scenario_keys import ADVICE
-from tmesh.errors import InvalidInput
-from tmesh.finality import Act, Decision, Vote, Voter
-from tmesh.isa.opcodes import Opcode
-from tmesh.ledger import Journal, KeySet
-from tmesh.network import Channel, Mesh, Topology
-from tmesh.swarm import Result, Scenario
+from tmesh.consensus.finality import Act, Decision, Vote
+from tmesh.core.isa.opcodes import Opcode
+from tmesh.legacy.first_release.adversaries import Adversary
+from tmesh.legacy.first_release.scenario_keys import ADVICE
+from tmesh.legacy.ledger import Journal, KeySet
+from tmesh.legacy.rounds.swarm.result import Result
+from tmesh.legacy.rounds.voter import Voter
+from tmesh.simulation.network import Channel, Mesh, Topology
+from tmesh.simulation.swarm import Scenario
+from tmesh.support.deprecation import Deprecated
+from tmesh.support.errors import InvalidInput
 from tmesh_hw import export, numbers, vendor
 from tmesh_hw.blocks import StreamRegister
-from tmesh_hw.resident import PauliLane
+from tmesh_hw.legacy.resident import PauliLane
 
-pytestmark = pytest.mark.filterwarnings("ignore::tmesh.compat.deprecation.Deprecated")
+pytestmark = pytest.mark.filterwarnings("ignore::tmesh.support.deprecation.Deprecated")
 
 KEYS, SIGNERS = KeySet.simulated(4, seed=5)
 SMALL = {"agents": 7, "topology": {"kind": "complete"}, "device": "model", "majority": 1.0}

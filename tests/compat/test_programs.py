@@ -7,11 +7,11 @@ from pathlib import Path
 
 import cbor2
 import pytest
-from tmesh.cli import main
 
 from tests.test_released import list_json_keys
+from tmesh.cli import main
 
-pytestmark = pytest.mark.filterwarnings("ignore::tmesh.compat.deprecation.Deprecated")
+pytestmark = pytest.mark.filterwarnings("ignore::tmesh.support.deprecation.Deprecated")
 
 TEXT = (Path(__file__).with_name("e2e02b9") / "blocks.txt").read_text(encoding="utf-8")
 BLOCKS = re.findall(r"## (\S+)\n\n```python\n(.*?)```", TEXT, re.DOTALL)

@@ -8,14 +8,16 @@ from pathlib import Path
 
 import cbor2
 import pytest
-from tmesh.agent.proof import Proof
-from tmesh.errors import CorruptJournal, InvalidCertificate, InvalidInput, UnknownVersion
-from tmesh.finality import Act, Certificate, Decision, Vote, Voter
-from tmesh.genesis import Genesis
-from tmesh.ledger import Equivocation, Event, InvalidSignature, Journal, KeySet, Kind, Ledger
-from tmesh.node.archive import Archive
-from tmesh.node.seal import Seal
-from tmesh.sections import SlotCertificate
+
+from tmesh.consensus.finality import Act, Certificate, Decision, Vote
+from tmesh.consensus.genesis import Genesis
+from tmesh.consensus.sections import SlotCertificate
+from tmesh.legacy.ledger import Equivocation, Event, InvalidSignature, Journal, KeySet, Kind, Ledger
+from tmesh.legacy.rounds.agent.proof import Proof
+from tmesh.legacy.rounds.voter import Voter
+from tmesh.node.handover.seal import Seal
+from tmesh.node.storage.archive import Archive
+from tmesh.support.errors import CorruptJournal, InvalidCertificate, InvalidInput, UnknownVersion
 
 KEYS, SIGNERS = KeySet.simulated(4, seed=5)
 OTHER_KEYS, _ = KeySet.simulated(4, seed=6)

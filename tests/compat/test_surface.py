@@ -1,7 +1,7 @@
 """All that the release e2e02b9 exported, or named on its pages, exists and takes its arguments."""
 
 import importlib
-import itertools
+import inspect
 import os
 import pkgutil
 import re
@@ -11,14 +11,14 @@ import warnings
 from pathlib import Path
 
 import pytest
+
 import tmesh
-from tmesh.compat.deprecation import Deprecated
-from tmesh.compat.moved import MOVED, SCRIPTS
-from tmesh.network import Channel, Topology
-
 from tests.test_released import ROOT, check_commands, check_make_targets, keeps_name
+from tmesh.legacy.old_paths import MOVED, SCRIPTS
+from tmesh.simulation.network import Channel, Topology
+from tmesh.support.deprecation import Deprecated
 
-pytestmark = pytest.mark.filterwarnings("ignore::tmesh.compat.deprecation.Deprecated")
+pytestmark = pytest.mark.filterwarnings("ignore::tmesh.support.deprecation.Deprecated")
 
 #: These show today's signature but take the old arguments too. test_calls.py calls each.
 TRANSLATED = {
@@ -111,9 +111,11 @@ def test_a_row_leads_to_a_present_place_with_a_warning(old, new):
     with warnings.catch_warnings(action="error", category=Deprecated):  # no row leads to another
         target = pkgutil.resolve_name(new)
     if ":" not in old:
-        for child in itertools.islice(pkgutil.iter_modules(getattr(target, "__path__", [])), 1):
-            importlib.import_module(f"{new}.{child.name}")  # a package may export nothing itself
-        name = next(name for name in vars(target) if name[0] != "_")
+        names = [name for name, value in vars(target).items() if not inspect.ismodule(value)]
+        name = next((name for name in names if name[0] != "_"), None)
+        if name is None:  # a package that exports nothing itself
+            assert importlib.import_module(old).__path__ == []
+            return
         old, target = f"{old}:{name}", getattr(target, name)
     with pytest.warns(Deprecated, match=re.escape(old.replace(":", ".")) + " is deprecated: use"):
         assert pkgutil.resolve_name(old) is target

@@ -10,7 +10,7 @@ from pathlib import Path
 import numpy as np
 import pytest
 
-from ..sw.ros.ports import find_free_domain, find_free_ports
+from tests.sw.node.ros.ports import find_free_domain, find_free_ports
 
 pytestmark = pytest.mark.slow
 

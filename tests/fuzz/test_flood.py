@@ -11,13 +11,13 @@ from collections.abc import Iterator, Sequence
 from pathlib import Path
 from unittest import mock
 
-from tmesh.errors import LinkError
 from tmesh.node.client import Client
-from tmesh.node.exchange import Datagram
+from tmesh.node.network.exchange import Datagram
+from tmesh.node.network.session import DATAGRAM_BYTES
+from tmesh.node.network.udp import UdpWire
 from tmesh.node.node import Node
-from tmesh.node.session import DATAGRAM_BYTES
 from tmesh.node.testnet import folders
-from tmesh.node.udp import UdpWire
+from tmesh.support.errors import LinkError
 
 from .test_parsers import RUNS
 

@@ -7,6 +7,7 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 from scipy.spatial.transform import Rotation
+
 from tmesh import Attitude, Direction, Frames, InvalidInput, Point, open_device
 from tmesh.fusion import Value, check_report, collapse, early_value, encode_evidence
 

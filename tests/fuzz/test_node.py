@@ -10,31 +10,32 @@ from unittest import mock
 
 import cbor2
 import pytest
-import tmesh
 from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
-from tmesh.agent.message import VERSION
-from tmesh.errors import InvalidInput, TMeshError
-from tmesh.finality import Certificate
+
+import tmesh
+from tests.sw.node.handover.test_handover import certify_offline
+from tests.sw.node.handover.test_hostile_handover import sign_approvals, sign_rounds_lock
+from tests.sw.node.swarms import InlineClock, make_swarm
+from tmesh.consensus.finality import Certificate
+from tmesh.consensus.genesis import SectionRules, Team
+from tmesh.consensus.sections import Slot, SlotCertificate
+from tmesh.consensus.sections.frame import encode_frames
+from tmesh.consensus.sections.items import OPENINGS, Form, Topic, sign_item
+from tmesh.consensus.sections.message import Gossip
+from tmesh.consensus.wire.reconciliation import Reconciler
 from tmesh.fusion import encode_evidence
 from tmesh.fusion.plain import parse_evidence
-from tmesh.genesis import SectionRules, Team
-from tmesh.node import multicast
+from tmesh.legacy.rounds.agent.message import VERSION
 from tmesh.node.control import Control
-from tmesh.node.envelope import Envelope, Subject
+from tmesh.node.handover.seal import Seal
 from tmesh.node.home import SETTINGS, Home
 from tmesh.node.members import RULES, Swarm
-from tmesh.node.seal import Seal
-from tmesh.node.sender_keys import SenderKeys
-from tmesh.sections import Slot, SlotCertificate
-from tmesh.sections.frame import encode_frames
-from tmesh.sections.items import OPENINGS, Form, Topic, sign_item
-from tmesh.sections.message import Gossip
-from tmesh.wire.reconciliation import Reconciler
+from tmesh.node.network import multicast
+from tmesh.node.network.envelope import Envelope, Subject
+from tmesh.node.network.sender_keys import SenderKeys
+from tmesh.support.errors import InvalidInput, TMeshError
 
-from ..sw.node.swarms import InlineClock, make_swarm
-from ..sw.node.test_handover import certify_offline
-from ..sw.node.test_hostile_handover import sign_approvals, sign_rounds_lock
 from .test_parsers import BOMBS, RUNS, inputs, limited
 
 #: `make fuzz` sets the number of inputs. Without it, a few keep this file working.

@@ -7,11 +7,12 @@ from pathlib import Path
 import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
-from tmesh.compat.library_files import describe_library_journal, verify_library_file
-from tmesh.compat.states_file import read_bloch_vectors
-from tmesh.errors import InvalidInput
-from tmesh.storage import Journal
-from tmesh.storage.journal import stored
+
+from tmesh.legacy.first_release.library_files import describe_library_journal, verify_library_file
+from tmesh.legacy.first_release.states_file import read_bloch_vectors
+from tmesh.node.storage import Journal
+from tmesh.node.storage.journal import stored
+from tmesh.support.errors import InvalidInput
 
 #: Inputs of each format; `make fuzz` sets it.
 RUNS = int(os.environ.get("TMESH_FUZZ", "30"))

@@ -25,7 +25,20 @@ import numpy as np
 import pytest
 from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
-from tmesh.agent import (
+
+from tmesh.consensus.finality import Act, Certificate, Decision, Vote
+from tmesh.consensus.genesis import Genesis
+from tmesh.consensus.wire import KeySet
+from tmesh.consensus.wire.reconciliation import Reconciler
+from tmesh.core.config import CONFIGS
+from tmesh.core.devices.client import EngineClient
+from tmesh.core.isa import packets
+from tmesh.core.isa.frames import Kind as FrameKind
+from tmesh.core.link import Decoder, Frame, encode
+from tmesh.core.link.framing import Header, append_crc
+from tmesh.core.link.udp import decode_datagram, encode_datagrams
+from tmesh.legacy.ledger import Equivocation, Event, Kind, Ledger
+from tmesh.legacy.rounds.agent import (
     Agent,
     Compute,
     Effect,
@@ -37,29 +50,19 @@ from tmesh.agent import (
     evaluate,
     message,
 )
-from tmesh.agent.opinion import Opinions
-from tmesh.agent.proof import Kind as Fraud
-from tmesh.agent.records import Record, RecordKind
-from tmesh.campaigns import Store
-from tmesh.config import CONFIGS
-from tmesh.devices.client import EngineClient
-from tmesh.errors import FileError, InvalidInput, InvalidMessage, TMeshError
-from tmesh.finality import Act, Certificate, Decision, Summary, Vote, Voter, pack, unpack
-from tmesh.genesis import Genesis, SwarmRules
-from tmesh.isa import packets
-from tmesh.isa.frames import Kind as FrameKind
-from tmesh.ledger import Equivocation, Event, Kind, Ledger
-from tmesh.link import Decoder, Frame, encode
-from tmesh.link.framing import Header, append_crc
-from tmesh.link.udp import decode_datagram, encode_datagrams
-from tmesh.node.exchange import Exchange
+from tmesh.legacy.rounds.agent.opinion import Opinions
+from tmesh.legacy.rounds.agent.proof import Kind as Fraud
+from tmesh.legacy.rounds.agent.records import Record, RecordKind
+from tmesh.legacy.rounds.rules import SwarmRules
+from tmesh.legacy.rounds.voter import Summary, Voter, pack, unpack
 from tmesh.node.members import Member, Swarm, link_key
-from tmesh.node.parts import WHOLE, Receiver, Sender
-from tmesh.storage import Journal
-from tmesh.swarm import Scenario, tables
-from tmesh.swarm.studies.study import Study
-from tmesh.wire import KeySet
-from tmesh.wire.reconciliation import Reconciler
+from tmesh.node.network.exchange import Exchange
+from tmesh.node.network.parts import WHOLE, Receiver, Sender
+from tmesh.node.storage import Journal
+from tmesh.simulation.campaigns import Store
+from tmesh.simulation.studies.study import Study
+from tmesh.simulation.swarm import Scenario, tables
+from tmesh.support.errors import FileError, InvalidInput, InvalidMessage, TMeshError
 
 #: Inputs of each parser; `make fuzz` sets it.
 RUNS = int(os.environ.get("TMESH_FUZZ", "150"))

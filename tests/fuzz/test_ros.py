@@ -8,14 +8,15 @@ from typing import Any
 import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
+
 from tmesh import InvalidInput
 from tmesh.fusion import encode_evidence
-from tmesh.ros.settings import BridgeSettings
+from tmesh.node.ros.settings import BridgeSettings
 
 pytest.importorskip("cyclonedds", reason="`make robots` installs cyclonedds")
 
-from tmesh.ros import messages as msg
-from tmesh.ros.translator import Translator
+from tmesh.node.ros import messages as msg
+from tmesh.node.ros.translator import Translator
 
 #: `make fuzz` sets the number of inputs, and a seed.
 FUZZ = settings(

@@ -6,21 +6,22 @@ from collections.abc import Callable
 
 import pytest
 from hypothesis import HealthCheck, given, settings
-from tmesh.errors import InvalidInput
-from tmesh.fusion import Point
-from tmesh.genesis import Genesis
-from tmesh.sections import SlotCertificate
-from tmesh.sections.fragments import Reassembly, split_frame
-from tmesh.sections.frame import decode_frame, encode_frames
-from tmesh.sections.items import OPENINGS, Form, Topic, prove_fraud
-from tmesh.sections.message import Gossip
-from tmesh.sections.notes import Aggregate, Tally, decode_note
-from tmesh.sections.proposal import decode_proposal, encode_proposal, find_proposer
-from tmesh.sections.records import JournalEntry
-from tmesh.wire.reconciliation import Reconciler
-from tmesh.wire.vote_keys import load_bls
 
-from ..sw.sections.harness import PAD, RadioSwarm, Swarm
+from tests.sw.consensus.sections.harness import PAD, RadioSwarm, Swarm
+from tmesh.consensus.genesis import Genesis
+from tmesh.consensus.sections import SlotCertificate
+from tmesh.consensus.sections.fragments import Reassembly, split_frame
+from tmesh.consensus.sections.frame import decode_frame, encode_frames
+from tmesh.consensus.sections.items import OPENINGS, Form, Topic, prove_fraud
+from tmesh.consensus.sections.message import Gossip
+from tmesh.consensus.sections.notes import Aggregate, Tally, decode_note
+from tmesh.consensus.sections.proposal import decode_proposal, encode_proposal, find_proposer
+from tmesh.consensus.sections.records import JournalEntry
+from tmesh.consensus.wire.reconciliation import Reconciler
+from tmesh.consensus.wire.vote_keys import load_bls
+from tmesh.fusion import Point
+from tmesh.support.errors import InvalidInput
+
 from .test_parsers import BOMBS, RUNS, inputs, limited
 
 LIAR, VICTIM, *OTHERS = (find_proposer(PAD, 0b1111, epoch) for epoch in range(2, 6))

@@ -14,12 +14,13 @@ import numpy as np
 import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
-from tmesh.errors import InvalidInput
+
+from tmesh.formats import EdgeOptions, ReadOptions, read_edges, read_questions
+from tmesh.formats.beliefs import parse_beliefs
+from tmesh.formats.k7 import read_delivery
+from tmesh.formats.text import read_text
 from tmesh.fusion import check_report, encode_evidence
-from tmesh.tables import EdgeOptions, ReadOptions, read_edges, read_questions
-from tmesh.tables.beliefs import parse_beliefs
-from tmesh.tables.k7 import read_delivery
-from tmesh.tables.text import read_text
+from tmesh.support.errors import InvalidInput
 
 #: Inputs of each format; `make fuzz` sets it.
 RUNS = int(os.environ.get("TMESH_FUZZ", "50"))

@@ -6,14 +6,12 @@ from pathlib import Path
 import tmesh_hw
 from tmesh_hw.digest import SOURCES
 
-#: Modules that change no circuit: texts of errors, files and pictures.
-ELSEWHERE = {"tmesh/errors", "tmesh/extras", "tmesh/files", "tmesh/checks", "tmesh/figures"}
-
 
 def test_the_digest_has_all_that_the_gateware_imports() -> None:
-    covered = {source.removesuffix(".py") for source in SOURCES} | ELSEWHERE
+    covered = {source.removesuffix(".py") for source in SOURCES}
     for path in Path(str(tmesh_hw.__file__)).parent.rglob("*.py"):
         for node in ast.walk(ast.parse(path.read_text(encoding="utf-8"))):
             if isinstance(node, ast.ImportFrom) and (node.module or "").startswith("tmesh."):
-                part = "/".join((node.module or "").split(".")[:2])
-                assert part in covered, f"{path.name}: {node.module}"
+                part = "/".join((node.module or "").split(".")[:3])
+                # The helpers change no circuit, only texts of errors, files and pictures.
+                assert part in covered or part.startswith("tmesh/support"), (path.name, part)

@@ -21,8 +21,9 @@ from amaranth.asserts import AnySeq
 from amaranth.back import rtlil
 from amaranth.hdl import Assert
 from equivalent import judged
-from tmesh.errors import SimulationError, ToolError
-from tmesh.link import LinkError
+
+from tmesh.core.link import LinkError
+from tmesh.support.errors import SimulationError, ToolError
 from tmesh_hw import ip, yosys
 from tmesh_hw.export import TOP, StreamTop, convert, to_rtlil
 from tmesh_sim.bad_wire import KNOWN, carry

@@ -4,7 +4,7 @@ ran the tests before, so a mutated function might not be called at all."""
 import functools
 import gc
 
-from tmesh.wire import keys
+from tmesh.consensus.wire import keys
 
 
 def pytest_sessionstart() -> None:

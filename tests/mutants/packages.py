@@ -17,7 +17,8 @@ from pathlib import Path
 
 from equivalent import judged
 from mutmut.stats import status_by_exit_code
-from tmesh.errors import ToolError
+
+from tmesh.support.errors import ToolError
 
 ROOT = Path(__file__).parents[2]
 BUILD = ROOT / "build" / "mutants"
@@ -61,33 +62,51 @@ NODE_TESTS = (
 )
 
 PACKAGES = {
-    "finality": Package("tmesh/finality/*", ("tests/sw/finality",), ("tests/sw/agent",)),
-    "ledger": Package("tmesh/ledger/*", ("tests/sw/ledger",)),
-    "wire": Package("tmesh/wire/*", ("tests/sw/wire", "tests/sw/ledger"), ("tests/sw/finality",)),
-    "storage": Package("tmesh/storage/*", ("tests/sw/storage",), ("tests/sw/ledger",)),
-    "genesis": Package("tmesh/genesis/*", ("tests/sw/genesis",), ("tests/sw/agent",)),
-    "agent": Package("tmesh/agent/*", ("tests/sw/agent",)),
-    "sheaf": Package("tmesh/sheaf/*", ("tests/sw/sheaf", "tests/sw/fusion/test_frames.py")),
-    "transport": Package("tmesh/link/*", ("tests/sw/link/test_link.py",)),
+    "finality": Package(
+        "tmesh/consensus/finality/*",
+        ("tests/sw/consensus/finality",),
+        ("tests/sw/legacy/rounds/agent",),
+    ),
+    "ledger": Package("tmesh/legacy/ledger/*", ("tests/sw/legacy/ledger",)),
+    "wire": Package(
+        "tmesh/consensus/wire/*",
+        ("tests/sw/consensus/wire", "tests/sw/legacy/ledger"),
+        ("tests/sw/consensus/finality",),
+    ),
+    "storage": Package(
+        "tmesh/node/storage/*", ("tests/sw/node/storage",), ("tests/sw/legacy/ledger",)
+    ),
+    "genesis": Package(
+        "tmesh/consensus/genesis/*",
+        ("tests/sw/consensus/genesis",),
+        ("tests/sw/legacy/rounds/agent",),
+    ),
+    "agent": Package("tmesh/legacy/rounds/agent/*", ("tests/sw/legacy/rounds/agent",)),
+    "sheaf": Package(
+        "tmesh/legacy/sheaf/*", ("tests/sw/fusion/sheaf", "tests/sw/fusion/test_frames.py")
+    ),
+    "transport": Package("tmesh/core/link/*", ("tests/sw/core/link/test_link.py",)),
     "golden": Package(
-        "tmesh/golden/*",
+        "tmesh/core/golden/*",
         (
             "tests/hw/blocks/test_blocks.py",
-            "tests/sw/golden",
-            "tests/sw/devices/test_resident.py",
+            "tests/sw/core/golden",
+            "tests/sw/core/devices/test_resident.py",
             "tests/sw/fusion/test_same_bits.py",
         ),
         (
             "tests/sw/fusion/test_frames.py",
             "tests/sw/fusion/test_interference.py",
-            "tests/sw/devices/test_devices.py",
+            "tests/sw/core/devices/test_devices.py",
             "tests/hw/eigen/test_eigen.py",
-            "tests/sim/test_accuracy.py",
+            "tests/lab/test_accuracy.py",
         ),
         skipped=("verilated_core_gives_the_bits_of_the_model",),
     ),
-    "numeric": Package("tmesh/numeric/*", ("tests/sw/numeric",)),
-    "sections": Package("tmesh/sections/*", ("tests/sw/sections",), skipped=("test_schedules",)),
+    "numeric": Package("tmesh/core/numeric/*", ("tests/sw/core/numeric",)),
+    "sections": Package(
+        "tmesh/consensus/sections/*", ("tests/sw/consensus/sections",), skipped=("test_schedules",)
+    ),
     "fusion": Package(
         "tmesh/fusion/*",
         ("tests/sw/fusion",),
@@ -107,7 +126,7 @@ PACKAGES = {
             "neighbours_relay_along_a_line",
             "strangers_inherit_a_value",
         ),
-        spared=("tmesh/node/zenoh.py", "tmesh/node/testnet.py"),
+        spared=("tmesh/node/network/zenoh.py", "tmesh/node/testnet.py"),
     ),
 }
 

@@ -15,9 +15,10 @@ from pathlib import Path
 
 import blocks
 import packages
+
 from tmesh.cli.entry import guarded
-from tmesh.errors import InvalidInput
-from tmesh.files import write_text
+from tmesh.support.errors import InvalidInput
+from tmesh.support.files import write_text
 
 
 def measured(

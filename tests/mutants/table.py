@@ -11,7 +11,8 @@ from typing import Any
 
 from blocks import BLOCKS
 from equivalent import judged
-from tmesh.files import write_text
+
+from tmesh.support.files import write_text
 
 ROOT = Path(__file__).parents[2]
 KEPT, PAGE = ROOT / "docs" / "mutants.json", ROOT / "docs" / "verification.md"

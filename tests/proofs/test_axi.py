@@ -12,7 +12,8 @@ from amaranth.asserts import AnySeq
 from amaranth.hdl import Assert
 from amaranth.lib import data, stream, wiring
 from amaranth.lib.wiring import In, Out
-from tmesh.config import CoreConfig
+
+from tmesh.core.config import CoreConfig
 from tmesh_hw.engine import Engine
 from tmesh_hw.export import AxiStreamTop, Packets
 from tmesh_hw.ip import IpTop

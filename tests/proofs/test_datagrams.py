@@ -13,7 +13,8 @@ from amaranth.asserts import AnySeq
 from amaranth.hdl import Assert, Elaboratable
 from amaranth.lib import crc, data, wiring
 from amaranth.lib.wiring import In, Out
-from tmesh.isa import datagrams, frames
+
+from tmesh.core.isa import datagrams, frames
 from tmesh_hw.ethernet import batcher, link, receiver, sender
 from tmesh_hw.link.queues import CommitQueue
 from tmesh_sim.solver import proven

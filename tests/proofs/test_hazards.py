@@ -8,13 +8,14 @@ from amaranth.asserts import AnySeq
 from amaranth.hdl import Assert, Elaboratable
 from amaranth.lib import wiring
 from amaranth.sim import Simulator
-from tmesh.config import CoreConfig
-from tmesh_hw.resident import Resident
-from tmesh_hw.resident.resident import WRITE_LATENCY, read_latency
-from tmesh_hw.rounds import completion, operand_fetch, rounds
-from tmesh_hw.rounds.operand_fetch import OperandFetch
-from tmesh_hw.rounds.rounds import Rounds
-from tmesh_hw.rounds.scoreboard import Scoreboard
+
+from tmesh.core.config import CoreConfig
+from tmesh_hw.legacy.resident import Resident
+from tmesh_hw.legacy.resident.resident import WRITE_LATENCY, read_latency
+from tmesh_hw.legacy.rounds import completion, operand_fetch, rounds
+from tmesh_hw.legacy.rounds.operand_fetch import OperandFetch
+from tmesh_hw.legacy.rounds.rounds import Rounds
+from tmesh_hw.legacy.rounds.scoreboard import Scoreboard
 from tmesh_sim.solver import proven
 
 #: With several lanes, memory takes longer.

@@ -14,8 +14,9 @@ from amaranth.asserts import AnyConst, AnySeq
 from amaranth.hdl import Assert, Elaboratable
 from amaranth.lib import wiring
 from amaranth.sim import Simulator
+
 from tmesh_hw.blocks import BlockMemory
-from tmesh_hw.resident import (
+from tmesh_hw.legacy.resident import (
     DoubleSplitter,
     Interlock,
     LastWriterTable,

@@ -11,10 +11,11 @@ from amaranth import ClockDomain, Module, Signal
 from amaranth.asserts import AnySeq
 from amaranth.hdl import Assert, Elaboratable
 from amaranth.lib import wiring
-from tmesh.config import CoreConfig
+
+from tmesh.core.config import CoreConfig
 from tmesh_hw.engine import Engine, engine
-from tmesh_hw.resident import Resident
-from tmesh_hw.rounds.rounds import Rounds
+from tmesh_hw.legacy.resident import Resident
+from tmesh_hw.legacy.rounds.rounds import Rounds
 from tmesh_sim.solver import proven
 
 pytestmark = pytest.mark.slow

@@ -8,8 +8,9 @@ from amaranth import Cat, ClockDomain, Module, Mux, Signal
 from amaranth.asserts import AnySeq
 from amaranth.hdl import Assert, Elaboratable
 from amaranth.lib import stream, wiring
-from tmesh.config import CoreConfig
-from tmesh.isa import spectra
+
+from tmesh.core.config import CoreConfig
+from tmesh.core.isa import spectra
 from tmesh_hw.engine.spectra_port import SpectraPort
 from tmesh_sim.solver import proven
 

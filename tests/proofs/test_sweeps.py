@@ -12,9 +12,10 @@ from amaranth import Cat, ClockDomain, Module, Mux, Signal
 from amaranth.asserts import AnySeq
 from amaranth.hdl import Assert, Elaboratable
 from amaranth.sim import Simulator
-from tmesh_hw.sweeps.formats import LINK_CYCLES
-from tmesh_hw.sweeps.sequencer import SweepSequencer
-from tmesh_hw.sweeps.unit import build_sequencer
+
+from tmesh_hw.legacy.sweeps.formats import LINK_CYCLES
+from tmesh_hw.legacy.sweeps.sequencer import SweepSequencer
+from tmesh_hw.legacy.sweeps.unit import build_sequencer
 from tmesh_sim.solver import proven
 
 #: Enough agents for two links that need not wait for each other.

@@ -6,7 +6,8 @@ import numpy as np
 import pytest
 from amaranth import Module
 from amaranth.lib import data, stream, wiring
-from tmesh.errors import SimulationError
+
+from tmesh.support.errors import SimulationError
 from tmesh_sim.amaranth_bench import run
 
 STREAM = stream.Signature(data.StructLayout({"count": 8}))

@@ -14,19 +14,20 @@ from pathlib import Path
 import numpy as np
 import pytest
 import serial
+from typer.testing import CliRunner
+
 import tmesh
 from tmesh.cli import app, main
-from tmesh.devices.link import SerialDevice
-from tmesh.errors import EngineError
-from tmesh.isa.frames import Kind
-from tmesh.isa.packets import VERSION
-from tmesh.link import Decoder, Frame, encode
+from tmesh.core.devices.link import SerialDevice
+from tmesh.core.isa.frames import Kind
+from tmesh.core.isa.packets import VERSION
+from tmesh.core.link import Decoder, Frame, encode
 from tmesh.node.home import SETTINGS, SWARM
 from tmesh.node.members import RULES, Swarm
 from tmesh.node.testnet import folders
+from tmesh.support.errors import EngineError
 from tmesh_sim import bad_wire
 from tmesh_sim.board import SimulatedBoard
-from typer.testing import CliRunner
 
 pytestmark = pytest.mark.slow
 

@@ -8,8 +8,9 @@ from amaranth import Cat, Module
 from amaranth.lib import data, stream, wiring
 from amaranth.lib.memory import Memory
 from amaranth.lib.wiring import In, Out
-from tmesh.errors import SimulationError, ToolError
-from tmesh.numeric import IntArray
+
+from tmesh.core.numeric import IntArray
+from tmesh.support.errors import SimulationError, ToolError
 from tmesh_hw.export import simulation_verilog
 from tmesh_hw.synthesis.netlist import netlist
 from tmesh_hw.vendor import Ecp5

@@ -2,11 +2,12 @@
 
 import numpy as np
 import pytest
+
 import tmesh
-from tmesh.config import CoreConfig
-from tmesh.devices.link import UdpDevice
-from tmesh.golden.reference import partial_swap
-from tmesh.link import UdpTransport
+from tmesh.core.config import CoreConfig
+from tmesh.core.devices.link import UdpDevice
+from tmesh.core.golden.reference import partial_swap
+from tmesh.core.link import UdpTransport
 from tmesh_sim.ethernet_board import SimulatedEthernetBoard
 
 pytestmark = pytest.mark.slow

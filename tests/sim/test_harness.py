@@ -4,8 +4,9 @@ from pathlib import Path
 
 import numpy as np
 import pytest
-from tmesh.errors import SimulationError, ToolError
-from tmesh.files import cache_folder
+
+from tmesh.support.errors import SimulationError, ToolError
+from tmesh.support.files import cache_folder
 from tmesh_hw.blocks import ComplexMultiply
 from tmesh_hw.export import simulation_verilog
 from tmesh_hw.vendor import Ecp5, Simulation

@@ -1,8 +1,9 @@
 """The smallest board, complete: serial line, link and microcoded engine, as a host sees it."""
 
 import numpy as np
+
 import tmesh
-from tmesh.golden.reference import partial_swap
+from tmesh.core.golden.reference import partial_swap
 from tmesh_hw.boards import BOARDS
 from tmesh_sim.board import SimulatedBoard
 

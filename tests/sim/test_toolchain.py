@@ -7,7 +7,8 @@ import sys
 from pathlib import Path
 
 import pytest
-from tmesh.errors import FileError, ToolError
+
+from tmesh.support.errors import FileError, ToolError
 from tmesh_sim import toolchain
 from tmesh_sim.toolchain import building, run_tool, tool_versions
 

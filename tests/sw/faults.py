@@ -16,7 +16,8 @@ from pathlib import Path
 from typing import Any, Generic, TypeVar
 
 import pytest
-from tmesh.storage import Journal
+
+from tmesh.node.storage import Journal
 
 Agent = TypeVar("Agent")
 

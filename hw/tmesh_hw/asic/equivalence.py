@@ -5,8 +5,7 @@ import subprocess
 import tempfile
 from pathlib import Path
 
-from tmesh.errors import SimulationError, ToolError
-
+from tmesh.support.errors import SimulationError, ToolError
 from tmesh_hw import yosys
 from tmesh_hw.export import TOP
 from tmesh_hw.vendor.sg13g2 import liberty

@@ -3,8 +3,8 @@
 from collections.abc import Iterator
 
 import numpy as np
-from tmesh.numeric import FloatArray, IntArray
 
+from tmesh.core.numeric import FloatArray, IntArray
 from tmesh_hw.asic.netlist import BUFFER, Cell, Netlist
 
 #: The most loads of a net.

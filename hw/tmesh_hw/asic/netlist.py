@@ -8,8 +8,8 @@ from typing import NamedTuple
 
 import numpy as np
 from amaranth.lib import wiring
-from tmesh.numeric import FloatArray, IntArray
 
+from tmesh.core.numeric import FloatArray, IntArray
 from tmesh_hw import yosys
 from tmesh_hw.asic.library import library
 from tmesh_hw.export import TOP, to_rtlil

@@ -3,19 +3,19 @@
 from typing import Any, NamedTuple
 
 import numpy as np
-from tmesh.golden import fixed, pauli
-from tmesh.golden.reference import partial_swap
-from tmesh.isa.opcodes import Opcode
-from tmesh.numeric import IntArray, Q
-from tmesh_sim.payload_rows import fields, rows
-from tmesh_sim.vectors import operators, spectra, states
 
+from tmesh.core.golden import fixed, pauli
+from tmesh.core.golden.reference import partial_swap
+from tmesh.core.isa.opcodes import Opcode
+from tmesh.core.numeric import IntArray, Q
 from tmesh_hw.blocks import ComplexMultiply, Cordic
 from tmesh_hw.eigen import TriangleJacobi
 from tmesh_hw.ip.pace import OPINIONS, SQUARINGS, pace
+from tmesh_hw.legacy.resident import PatientLane
+from tmesh_hw.legacy.rounds import Auditor
 from tmesh_hw.matrix import TwoBodyDatapath
-from tmesh_hw.resident import PatientLane
-from tmesh_hw.rounds import Auditor
+from tmesh_sim.payload_rows import fields, rows
+from tmesh_sim.vectors import operators, spectra, states
 
 
 class Workload(NamedTuple):

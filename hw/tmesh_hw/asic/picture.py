@@ -6,9 +6,9 @@ import matplotlib.pyplot as plt
 import numpy as np
 from matplotlib.collections import PolyCollection
 from matplotlib.patches import Patch
-from tmesh.figures import write
-from tmesh.numeric import FloatArray
 
+from tmesh.core.numeric import FloatArray
+from tmesh.support.figures import write
 from tmesh_hw.asic.netlist import BUFFER, Netlist
 from tmesh_hw.asic.placement import ROW
 

@@ -7,10 +7,10 @@ from collections.abc import Iterator
 from importlib.util import find_spec
 
 import numpy as np
-from tmesh.errors import ToolError
-from tmesh.extras import suggest_install
-from tmesh.numeric import FloatArray
 
+from tmesh.core.numeric import FloatArray
+from tmesh.support.errors import ToolError
+from tmesh.support.extras import suggest_install
 from tmesh_hw.asic.netlist import Netlist
 
 #: Height of a row of cells and the grid across it, in µm.

@@ -11,17 +11,16 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
-from tmesh.errors import SimulationError, ToolError
-from tmesh.numeric import FloatArray
-from tmesh_sim.harness import VerilatedCore
-from tmesh_sim.payload_rows import fields, pack, ports
-
+from tmesh.core.numeric import FloatArray
+from tmesh.support.errors import SimulationError, ToolError
 from tmesh_hw.asic.library import SUPPLY, library
 from tmesh_hw.asic.netlist import Netlist
 from tmesh_hw.asic.operands import Workload
 from tmesh_hw.asic.timing import CAPACITANCE
 from tmesh_hw.export import TOP, simulation_verilog
 from tmesh_hw.vendor import Sg13g2
+from tmesh_sim.harness import VerilatedCore
+from tmesh_sim.payload_rows import fields, pack, ports
 
 #: Cycles before the first operand, and the fewest that are traced.
 START, WINDOW = 10, 64

@@ -6,8 +6,7 @@ from collections.abc import Iterator, Sequence
 from pathlib import Path
 from typing import Any
 
-from tmesh.files import write_text
-
+from tmesh.support.files import write_text
 from tmesh_hw.asic.equivalence import proven
 from tmesh_hw.asic.fan_out import buffered
 from tmesh_hw.asic.netlist import gates, read

@@ -6,9 +6,8 @@ import subprocess
 import tempfile
 from pathlib import Path
 
-from tmesh.errors import ToolError
-from tmesh.numeric import FloatArray
-
+from tmesh.core.numeric import FloatArray
+from tmesh.support.errors import ToolError
 from tmesh_hw.asic.netlist import Net, Netlist
 from tmesh_hw.export import TOP
 from tmesh_hw.vendor.sg13g2 import liberty

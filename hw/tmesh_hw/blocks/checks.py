@@ -3,8 +3,8 @@
 import operator
 from collections.abc import Iterable
 
-from tmesh.errors import InvalidInput
-from tmesh.numeric import MULTIPLIER_WIDTH
+from tmesh.core.numeric import MULTIPLIER_WIDTH
+from tmesh.support.errors import InvalidInput
 
 
 def check_fraction(f: int) -> int:

@@ -6,10 +6,10 @@ from amaranth import Array, C, Cat, Module, Mux, Signal, Value, signed
 from amaranth.hdl import ValueLike
 from amaranth.lib import data, stream, wiring
 from amaranth.lib.wiring import In, Out
-from tmesh.golden import cordic
-from tmesh.golden.cordic import GUARD, HALF, CordicFormat
-from tmesh.numeric import IntArray
 
+from tmesh.core.golden import cordic
+from tmesh.core.golden.cordic import GUARD, HALF, CordicFormat
+from tmesh.core.numeric import IntArray
 from tmesh_hw.vendor import vendor_of
 
 

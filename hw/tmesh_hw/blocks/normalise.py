@@ -7,11 +7,11 @@ from amaranth import Cat, Module, Mux, Signal, Value, signed
 from amaranth.hdl import ValueLike
 from amaranth.lib import data, stream, wiring
 from amaranth.lib.wiring import In, Out
-from tmesh.errors import InvalidInput
-from tmesh.golden import fixed
-from tmesh.isa.packets import WEIGHT_BITS
-from tmesh.numeric import IntArray
 
+from tmesh.core.golden import fixed
+from tmesh.core.isa.packets import WEIGHT_BITS
+from tmesh.core.numeric import IntArray
+from tmesh.support.errors import InvalidInput
 from tmesh_hw.blocks.checks import check_fraction
 from tmesh_hw.blocks.reciprocal import Reciprocal
 from tmesh_hw.blocks.stream_register import StreamRegister

@@ -8,10 +8,10 @@ from amaranth import Cat, Module, Mux, Signal, unsigned
 from amaranth.hdl import ShapeLike
 from amaranth.lib import data, stream, wiring
 from amaranth.lib.wiring import In, Out
-from tmesh.errors import InvalidInput
-from tmesh.golden import fixed
-from tmesh.numeric import IntArray
 
+from tmesh.core.golden import fixed
+from tmesh.core.numeric import IntArray
+from tmesh.support.errors import InvalidInput
 from tmesh_hw.blocks.checks import check_fraction
 
 

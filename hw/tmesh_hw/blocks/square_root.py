@@ -5,9 +5,10 @@ from typing import Any
 from amaranth import Cat, Module, Mux, Signal, unsigned
 from amaranth.lib import data, stream, wiring
 from amaranth.lib.wiring import In, Out
-from tmesh.errors import InvalidInput
-from tmesh.golden import fractions
-from tmesh.numeric import IntArray
+
+from tmesh.core.golden import fractions
+from tmesh.core.numeric import IntArray
+from tmesh.support.errors import InvalidInput
 
 
 class SquareRoot(wiring.Component):

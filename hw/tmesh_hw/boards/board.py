@@ -6,10 +6,10 @@ from typing import Any
 
 from amaranth import Elaboratable, Module, Signal
 from amaranth.lib import io, wiring
-from tmesh import checks
-from tmesh.config import CONFIGS, CoreConfig
-from tmesh.isa import frames
 
+from tmesh.core.config import CONFIGS, CoreConfig
+from tmesh.core.isa import frames
+from tmesh.support import checks
 from tmesh_hw.boards.clock import add_clock
 from tmesh_hw.ethernet import DatagramEngine, UdpCore, udp_core
 from tmesh_hw.link import SerialEngine

@@ -15,8 +15,8 @@ from pathlib import Path
 from typing import Any
 
 from amaranth.build.run import BuildPlan
-from tmesh.errors import ToolError
 
+from tmesh.support.errors import ToolError
 from tmesh_hw import yosys
 from tmesh_hw.boards.board import Board, BoardTop
 from tmesh_hw.ethernet.udp_core import RGMII_CLOCK

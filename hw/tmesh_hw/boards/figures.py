@@ -13,12 +13,12 @@ from typing import Any
 
 import matplotlib.pyplot as plt
 import numpy as np
-import tmesh
-from tmesh.errors import ToolError
-from tmesh.figures import write
-from tmesh.files import write_text
-from tmesh.golden.reference import partial_swap
 
+import tmesh
+from tmesh.core.golden.reference import partial_swap
+from tmesh.support.errors import ToolError
+from tmesh.support.figures import write
+from tmesh.support.files import write_text
 from tmesh_hw.boards.board import BOARDS, Board, board
 from tmesh_hw.boards.build import Bitstream, build, route
 

@@ -5,9 +5,9 @@ from typing import Any
 from amaranth import Module, Mux, Signal, signed
 from amaranth.lib import data, stream, wiring
 from amaranth.lib.wiring import In, Out
-from tmesh.config import CoreConfig
-from tmesh.isa.opcodes import OPCODE_BITS, Opcode
 
+from tmesh.core.config import CoreConfig
+from tmesh.core.isa.opcodes import OPCODE_BITS, Opcode
 from tmesh_hw.blocks import Queue, StreamRegister
 from tmesh_hw.eigen.entropy import Entropy
 from tmesh_hw.eigen.solver import HermitianJacobi

@@ -7,9 +7,10 @@ from amaranth.hdl import ShapeLike, ValueLike
 from amaranth.lib import data, stream, wiring
 from amaranth.lib.memory import Memory
 from amaranth.lib.wiring import In, Out
-from tmesh.golden import entropy
-from tmesh.golden.cordic import CordicFormat
-from tmesh.golden.entropy import (
+
+from tmesh.core.golden import entropy
+from tmesh.core.golden.cordic import CordicFormat
+from tmesh.core.golden.entropy import (
     FACTOR,
     LOG_FRACTION,
     MANTISSA,
@@ -17,8 +18,7 @@ from tmesh.golden.entropy import (
     SEGMENT_BITS,
     SUM_FRACTION,
 )
-from tmesh.numeric import IntArray
-
+from tmesh.core.numeric import IntArray
 from tmesh_hw.blocks.checks import check_choice
 from tmesh_hw.numbers import round_shift
 from tmesh_hw.numbers.pipeline import add_delays

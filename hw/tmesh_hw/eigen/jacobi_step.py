@@ -8,9 +8,9 @@ from typing import Any
 
 from amaranth import C, Cat, Module, Mux, Signal, Value, signed
 from amaranth.hdl import ValueLike
-from tmesh.golden import jacobi
-from tmesh.golden.cordic import CordicFormat
 
+from tmesh.core.golden import jacobi
+from tmesh.core.golden.cordic import CordicFormat
 from tmesh_hw.blocks.cordic import Cordic
 from tmesh_hw.eigen.ring_control import RingControl
 from tmesh_hw.eigen.schedule import Operation, Schedule
@@ -27,7 +27,7 @@ Key = tuple[str, int, int]
 
 
 class JacobiStep:
-    """Builds the circuit of one step of the Jacobi eigenvalue algorithm (`tmesh.golden.jacobi`).
+    """Builds the circuit of one step of the Jacobi eigenvalue algorithm (`golden.jacobi`).
 
     A step rotates the matrix so that the 2×2 blocks on its diagonal become diagonal. CORDIC units
     do the rotations, on a fixed schedule. Call `operate` first to connect those units, and then
@@ -105,7 +105,7 @@ class JacobiStep:
         """Return a flag that is high if the Jacobi rotation for the entry `pivot` is to be skipped.
 
         A rotation serves to zero that off-diagonal entry, and is skipped if the entry is already
-        tiny. `tmesh.golden.jacobi.SPARED` sets the threshold.
+        tiny. `tmesh.core.golden.jacobi.SPARED` sets the threshold.
         """
         step = self._control.token_at(pivot.time).step
         alone: Any = C(0)

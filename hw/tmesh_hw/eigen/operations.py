@@ -1,13 +1,14 @@
 """Records the CORDIC and adder operations of the eigensolver, so that they can be scheduled.
 
-The algorithm is `tmesh.golden.real_jacobi`. It is recorded once, when the gateware is generated.
+The algorithm is `tmesh.core.golden.real_jacobi`. It is recorded once, when the gateware is
+generated.
 """
 
 import dataclasses
 from collections.abc import Sequence
 from typing import Self
 
-from tmesh.golden import real_jacobi
+from tmesh.core.golden import real_jacobi
 
 
 @dataclasses.dataclass(frozen=True)
@@ -46,8 +47,8 @@ class UnitOperation:
 class Recording:
     """The list of CORDIC and adder operations that diagonalise one n×n matrix.
 
-    The constructor runs the algorithm `tmesh.golden.real_jacobi` with this object in place of the
-    arithmetic units. Each call to a unit is recorded instead of computed.
+    The constructor runs the algorithm `tmesh.core.golden.real_jacobi` with this object in place of
+    the arithmetic units. Each call to a unit is recorded instead of computed.
 
     Attributes
     ----------

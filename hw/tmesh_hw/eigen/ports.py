@@ -4,8 +4,8 @@ from amaranth import signed
 from amaranth.hdl import ShapeLike
 from amaranth.lib import data, stream
 from amaranth.lib.wiring import In, Member, Out
-from tmesh.golden.cordic import CordicFormat
 
+from tmesh.core.golden.cordic import CordicFormat
 from tmesh_hw.numbers import matrix
 
 

@@ -6,9 +6,9 @@ from typing import Any
 from amaranth import C, Module, Mux, Signal, signed
 from amaranth.lib import data, stream, wiring
 from amaranth.lib.wiring import In, Out
-from tmesh.golden import jacobi
-from tmesh.golden.cordic import CordicFormat
 
+from tmesh.core.golden import jacobi
+from tmesh.core.golden.cordic import CordicFormat
 from tmesh_hw.blocks.cordic import Cordic
 from tmesh_hw.eigen.jacobi_step import JacobiStep, Key
 from tmesh_hw.eigen.ring_control import RingControl
@@ -19,7 +19,7 @@ from tmesh_hw.numbers import matrix
 
 
 class JacobiRing(wiring.Component):
-    """Diagonalises Hermitian n×n matrices like `tmesh.golden.jacobi`, with unsorted eigenvalues.
+    """Diagonalises Hermitian n×n matrices like `golden.jacobi`, with unsorted eigenvalues.
 
     It is a pipeline for one Jacobi step whose output feeds its input, so a matrix loops until it is
     done. The pipeline never stalls, so the caller must have room for each result. ``i.ready`` is

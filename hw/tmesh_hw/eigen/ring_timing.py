@@ -2,8 +2,7 @@
 
 import dataclasses
 
-from tmesh.golden import jacobi
-
+from tmesh.core.golden import jacobi
 from tmesh_hw.eigen.schedule import Schedule
 
 

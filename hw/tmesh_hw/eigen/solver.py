@@ -8,11 +8,11 @@ from amaranth import Array, C, Cat, Module, Mux, Signal, Value, signed
 from amaranth.hdl import ShapeLike, ValueLike
 from amaranth.lib import wiring
 from amaranth.lib.memory import Memory
-from tmesh.errors import InvalidInput, NotSupported
-from tmesh.golden import jacobi
-from tmesh.golden.cordic import CordicFormat
-from tmesh.numeric import IntArray
 
+from tmesh.core.golden import jacobi
+from tmesh.core.golden.cordic import CordicFormat
+from tmesh.core.numeric import IntArray
+from tmesh.support.errors import InvalidInput, NotSupported
 from tmesh_hw.blocks.checks import check_choice
 from tmesh_hw.eigen.ports import solver_ports
 from tmesh_hw.eigen.real_lane import RealLane

@@ -9,7 +9,8 @@ from typing import Any
 from amaranth import Cat, Module, Mux, Signal, Value
 from amaranth.hdl import ValueLike
 from amaranth.lib.memory import Memory
-from tmesh.errors import InvalidInput
+
+from tmesh.support.errors import InvalidInput
 
 
 class Timeline:

@@ -7,8 +7,8 @@ from amaranth import Module, signed
 from amaranth.hdl import ShapeLike
 from amaranth.lib import data, stream, wiring
 from amaranth.lib.wiring import In, Out
-from tmesh.numeric import IntArray
 
+from tmesh.core.numeric import IntArray
 from tmesh_hw.eigen.solver import HermitianJacobi
 
 

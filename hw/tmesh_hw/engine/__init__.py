@@ -2,10 +2,9 @@
 
 from typing import Any
 
-from tmesh.config import CoreConfig
-
+from tmesh.core.config import CoreConfig
+from tmesh_hw.legacy.microcode import MicrocodedEngine
 from tmesh_hw.matrix import Core
-from tmesh_hw.microcode import MicrocodedEngine
 
 from .engine import Engine
 

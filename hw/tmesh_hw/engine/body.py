@@ -6,10 +6,10 @@ from amaranth import Cat, Module, Signal, Value, signed
 from amaranth.hdl import ValueLike
 from amaranth.lib import data, stream, wiring
 from amaranth.lib.wiring import In, Out
-from tmesh.config import CoreConfig
-from tmesh.isa.commands import Command
-from tmesh.isa.packets import INTEGER
 
+from tmesh.core.config import CoreConfig
+from tmesh.core.isa.commands import Command
+from tmesh.core.isa.packets import INTEGER
 from tmesh_hw.layouts import word_layout
 from tmesh_hw.vendor import vendor_of
 

@@ -5,8 +5,8 @@ from typing import Any
 from amaranth import Module, Signal
 from amaranth.lib import data, wiring
 from amaranth.lib.wiring import In, Out
-from tmesh.isa.packets import INTEGER, Counter
 
+from tmesh.core.isa.packets import INTEGER, Counter
 from tmesh_hw.numbers.onehot_mux import onehot_mux
 
 #: Bits of a step: up to three lanes, a round and a matrix may count at once.
@@ -14,7 +14,7 @@ STEP = 3
 
 
 class Counters(wiring.Component):
-    """The engine's 64-bit performance counters, one for each `tmesh.isa.packets.Counter`.
+    """The engine's 64-bit performance counters, one for each `tmesh.core.isa.packets.Counter`.
 
     Members
     -------

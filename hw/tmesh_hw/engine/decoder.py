@@ -6,11 +6,11 @@ from amaranth import Cat, Const, Module, Mux, Signal
 from amaranth.hdl import ValueLike
 from amaranth.lib import data, stream, wiring
 from amaranth.lib.wiring import In, Out
-from tmesh.config import CoreConfig
-from tmesh.isa import packets
-from tmesh.isa.commands import Command
-from tmesh.isa.packets import INTEGER, Status
 
+from tmesh.core.config import CoreConfig
+from tmesh.core.isa import packets
+from tmesh.core.isa.commands import Command
+from tmesh.core.isa.packets import INTEGER, Status
 from tmesh_hw.blocks import Queue
 from tmesh_hw.layouts import word_layout
 from tmesh_hw.numbers import onehot_mux

@@ -7,15 +7,15 @@ from typing import Any
 from amaranth import Array, Cat, Const, Module, Mux, Signal, Value
 from amaranth.lib import data, stream, wiring
 from amaranth.lib.wiring import In, Out
-from tmesh.config import CoreConfig
-from tmesh.errors import InvalidInput
-from tmesh.isa import packets
-from tmesh.isa.commands import GEOMETRY, ROUNDS, SWEEPS, Command, Unit
-from tmesh.isa.identity import identity
-from tmesh.isa.opcodes import Opcode
-from tmesh.isa.packets import INTEGER, Counter, Status
-from tmesh.isa.spectra import TRIANGLE
 
+from tmesh.core.config import CoreConfig
+from tmesh.core.isa import packets
+from tmesh.core.isa.commands import GEOMETRY, ROUNDS, SWEEPS, Command, Unit
+from tmesh.core.isa.identity import identity
+from tmesh.core.isa.opcodes import Opcode
+from tmesh.core.isa.packets import INTEGER, Counter, Status
+from tmesh.core.isa.spectra import TRIANGLE
+from tmesh.support.errors import InvalidInput
 from tmesh_hw.engine.body import BodyReader
 from tmesh_hw.engine.counters import Counters
 from tmesh_hw.engine.decoder import Decoder
@@ -26,12 +26,12 @@ from tmesh_hw.engine.packet_io import BundleReader, ReplyWriter
 from tmesh_hw.engine.spectra_port import SpectraPort
 from tmesh_hw.geometry import PauliSweeps
 from tmesh_hw.layouts import word_layout
+from tmesh_hw.legacy.resident import Resident
+from tmesh_hw.legacy.resident.resident import read_latency
+from tmesh_hw.legacy.rounds.rounds import Rounds
+from tmesh_hw.legacy.sweeps import SweepUnit
+from tmesh_hw.legacy.sweeps.formats import QUBIT
 from tmesh_hw.numbers import onehot_mux
-from tmesh_hw.resident import Resident
-from tmesh_hw.resident.resident import read_latency
-from tmesh_hw.rounds.rounds import Rounds
-from tmesh_hw.sweeps import SweepUnit
-from tmesh_hw.sweeps.formats import QUBIT
 from tmesh_hw.vendor import vendor_of
 
 
@@ -82,7 +82,7 @@ class Parts:
 
 
 class Engine(wiring.Component):
-    """The hardware that executes the host's command packets (`tmesh.isa`), and replies in order.
+    """The hardware that executes the host's command packets (`isa`), and replies in order.
 
     A GOSSIP command combines stored states, at one bundle per cycle if the input words are wide
     enough. Its reply follows when the last result is stored. A GOSSIP that uses a different

@@ -6,24 +6,24 @@ from amaranth import Cat, Module, Signal, Value
 from amaranth.lib import stream, wiring
 from amaranth.lib.fifo import SyncFIFOBuffered
 from amaranth.lib.wiring import In, Out
-from tmesh.config import CoreConfig
-from tmesh.isa.commands import GEOMETRY
-from tmesh.isa.packets import Status
-from tmesh.isa.spectra import BATCH, count_words
 
+from tmesh.core.config import CoreConfig
+from tmesh.core.isa.commands import GEOMETRY
+from tmesh.core.isa.packets import Status
+from tmesh.core.isa.spectra import BATCH, count_words
 from tmesh_hw.blocks import Queue
 from tmesh_hw.engine.record_reader import ORDER, RecordReader
 from tmesh_hw.geometry import Align, Compose, PauliSweeps, pauli_sweeps
 from tmesh_hw.layouts import word_layout
+from tmesh_hw.legacy.sweeps.formats import pulses
 from tmesh_hw.numbers import onehot_mux
-from tmesh_hw.sweeps.formats import pulses
 
 #: More replies than the engine can hold before this unit.
 MAX_REPLIES = 32
 
 
 class GeometryPort(wiring.Component):
-    """Executes the commands of `tmesh.isa.commands.GEOMETRY`, whose bodies are batches of records.
+    """Executes the commands of `isa.commands.GEOMETRY`, whose bodies are batches of records.
 
     The records wait in a FIFO until the whole packet is checked, so a bad packet changes nothing.
     They then stream through their datapath, whose results are appended to the reply. The next

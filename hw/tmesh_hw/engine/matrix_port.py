@@ -5,13 +5,13 @@ from typing import Any
 from amaranth import Cat, Module, Mux, Signal, signed
 from amaranth.lib import data, stream, wiring
 from amaranth.lib.wiring import In, Out
-from tmesh.config import CoreConfig
-from tmesh.golden import fixed
-from tmesh.isa import packets
-from tmesh.isa.opcodes import Opcode
-from tmesh.isa.packets import SATURATED, Status
-from tmesh.numeric import IntArray
 
+from tmesh.core.config import CoreConfig
+from tmesh.core.golden import fixed
+from tmesh.core.isa import packets
+from tmesh.core.isa.opcodes import Opcode
+from tmesh.core.isa.packets import SATURATED, Status
+from tmesh.core.numeric import IntArray
 from tmesh_hw.blocks import Queue, StreamRegister
 from tmesh_hw.layouts import TAG, reply_layout
 from tmesh_hw.matrix.core import Core, core_layouts

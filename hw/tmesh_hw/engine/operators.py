@@ -6,9 +6,9 @@ from amaranth import Array, Cat, Module, Mux, Signal, Value, signed
 from amaranth.hdl import ValueLike
 from amaranth.lib import data, wiring
 from amaranth.lib.wiring import In, Out
-from tmesh.config import CoreConfig
-from tmesh.isa import packets
 
+from tmesh.core.config import CoreConfig
+from tmesh.core.isa import packets
 from tmesh_hw.blocks import BlockMemory
 
 #: Coefficients of an operator that the lanes take: all but the weights.

@@ -5,9 +5,9 @@ from typing import Any
 from amaranth import C, Cat, Module, Mux, Signal, Value, signed
 from amaranth.lib import data, stream, wiring
 from amaranth.lib.wiring import In, Out
-from tmesh.isa import packets
-from tmesh.isa.packets import Status
 
+from tmesh.core.isa import packets
+from tmesh.core.isa.packets import Status
 from tmesh_hw.blocks import Queue
 from tmesh_hw.blocks.stream_register import PART
 from tmesh_hw.layouts import reply_layout, slot_layout, word_layout

@@ -5,22 +5,22 @@ from typing import Any
 from amaranth import Cat, Module, Mux, Signal, Value
 from amaranth.lib import data, stream, wiring
 from amaranth.lib.wiring import In, Out
-from tmesh.config import CoreConfig
-from tmesh.isa.commands import GEOMETRY
-from tmesh.isa.packets import Status
-from tmesh.isa.spectra import BATCH, count_words
 
+from tmesh.core.config import CoreConfig
+from tmesh.core.isa.commands import GEOMETRY
+from tmesh.core.isa.packets import Status
+from tmesh.core.isa.spectra import BATCH, count_words
 from tmesh_hw.geometry.formats import kind_layout, numbers
 from tmesh_hw.layouts import word_layout
+from tmesh_hw.legacy.sweeps.formats import pulses
 from tmesh_hw.numbers import onehot_mux
-from tmesh_hw.sweeps.formats import pulses
 
 #: The announcement of a packet: its command, one-hot, and the number of its records minus one.
 ORDER = data.StructLayout({"kind": kind_layout(GEOMETRY), "last": range(BATCH)})
 
 
 class RecordReader(wiring.Component):
-    """Assembles the records of a packet of `tmesh.isa.commands.GEOMETRY`, and checks them.
+    """Assembles the records of a packet of `tmesh.core.isa.commands.GEOMETRY`, and checks them.
 
     It takes a word in each cycle, and reads the packet to its end, whatever its length.
 

@@ -6,10 +6,10 @@ from amaranth import Module, Signal, Value, signed
 from amaranth.lib import data, stream, wiring
 from amaranth.lib.fifo import SyncFIFOBuffered
 from amaranth.lib.wiring import In, Out
-from tmesh import checks
-from tmesh.config import CoreConfig
-from tmesh.isa import spectra
 
+from tmesh.core.config import CoreConfig
+from tmesh.core.isa import spectra
+from tmesh.support import checks
 from tmesh_hw.blocks import Queue, StreamRegister
 from tmesh_hw.layouts import word_layout
 

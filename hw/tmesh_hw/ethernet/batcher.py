@@ -5,7 +5,8 @@ from typing import Any
 from amaranth import Cat, Module, Mux, Signal
 from amaranth.lib import wiring
 from amaranth.lib.wiring import In, Out
-from tmesh.isa.datagrams import POSITION_BITS
+
+from tmesh.core.isa.datagrams import POSITION_BITS
 
 #: Cycles for which a word or an acknowledgement waits for more words: 68 µs at 60 MHz.
 LINGER = 4096

@@ -2,7 +2,8 @@
 
 from amaranth.lib import data, stream, wiring
 from amaranth.lib.wiring import In, Out
-from tmesh.isa import datagrams, frames
+
+from tmesh.core.isa import datagrams, frames
 
 #: Bits of a beat.
 BEAT_BITS = 32

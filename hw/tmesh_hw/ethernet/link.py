@@ -8,13 +8,13 @@ from typing import Any
 from amaranth import Cat, Module, Mux, ResetInserter, Signal, Value
 from amaranth.lib import stream, wiring
 from amaranth.lib.wiring import In, Out
-from tmesh import checks
-from tmesh.config import CoreConfig
-from tmesh.errors import InvalidInput
-from tmesh.isa import datagrams, frames
-from tmesh.isa.datagrams import POSITION_BITS
-from tmesh.isa.frames import Kind
 
+from tmesh.core.config import CoreConfig
+from tmesh.core.isa import datagrams, frames
+from tmesh.core.isa.datagrams import POSITION_BITS
+from tmesh.core.isa.frames import Kind
+from tmesh.support import checks
+from tmesh.support.errors import InvalidInput
 from tmesh_hw.engine import component
 from tmesh_hw.ethernet import batcher
 from tmesh_hw.ethernet.layouts import PEER, SOCKET
@@ -33,8 +33,8 @@ class DatagramLink(wiring.Component):
     It tolerates lost, repeated and reordered datagrams, and ignores damaged ones. A host opens a
     session with a RESET datagram. Replies then go to that host's address and port, and datagrams of
     other sessions are ignored. Any host can take over the link, with a RESET that quotes the
-    current session's number. The answer to every RESET gives that number. `tmesh.isa.datagrams`
-    defines the protocol.
+    current session's number. The answer to every RESET gives that number.
+    `tmesh.core.isa.datagrams` defines the protocol.
 
     Parameters
     ----------

@@ -6,8 +6,8 @@ from amaranth import Module, Signal
 from amaranth.lib import crc, stream, wiring
 from amaranth.lib.crc.catalog import CRC32_ISO_HDLC
 from amaranth.lib.wiring import In, Out
-from tmesh.isa import datagrams, frames
 
+from tmesh.core.isa import datagrams, frames
 from tmesh_hw.ethernet.layouts import BEAT, BEAT_BITS, HEADER, HEADER_BEATS
 from tmesh_hw.layouts import word_layout
 

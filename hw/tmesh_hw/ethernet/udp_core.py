@@ -10,10 +10,10 @@ from typing import Any
 from amaranth import ClockSignal, Const, Instance, Module
 from amaranth.lib import wiring
 from amaranth.lib.wiring import In
-from tmesh.errors import InvalidInput, NotSupported
-from tmesh.extras import suggest_install
-from tmesh.isa import datagrams
 
+from tmesh.core.isa import datagrams
+from tmesh.support.errors import InvalidInput, NotSupported
+from tmesh.support.extras import suggest_install
 from tmesh_hw.ethernet.layouts import BEAT_BITS, SOCKET
 
 #: The name of LiteEth's Verilog module.

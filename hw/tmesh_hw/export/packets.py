@@ -8,8 +8,8 @@ from amaranth.hdl import Shape
 from amaranth.lib import data, stream, wiring
 from amaranth.lib.fifo import SyncFIFOBuffered
 from amaranth.lib.wiring import In, Out
-from tmesh.errors import InvalidInput
 
+from tmesh.support.errors import InvalidInput
 from tmesh_hw.numbers import saturate
 
 #: Bits of a word, and of the beats that can carry some.

@@ -3,8 +3,7 @@
 import itertools
 import re
 
-from tmesh.errors import InvalidInput
-
+from tmesh.support.errors import InvalidInput
 from tmesh_hw import yosys
 
 #: Flat, so that no module of it can share a name with another one's, and without unread signals.

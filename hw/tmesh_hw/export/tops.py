@@ -4,8 +4,8 @@ from typing import Any
 
 from amaranth import Cat, ClockDomain, Elaboratable, Module, Signal, Value
 from amaranth.lib import wiring
-from tmesh.errors import InvalidInput
 
+from tmesh.support.errors import InvalidInput
 from tmesh_hw.axi import add_axi_reset
 from tmesh_hw.blocks import Queue
 from tmesh_hw.export.packets import Packets

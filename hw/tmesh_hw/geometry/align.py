@@ -17,7 +17,7 @@ DEPTH = 32
 
 
 class Align(wiring.Component):
-    """Finds the rotation and the centroids of each set of pairs, like `tmesh.golden.align.align`.
+    """Finds the rotation and the centroids of each set of pairs, like `golden.align.align`.
 
     It takes a pair in each cycle, and pauses for 18 cycles between sets. The solver limits it to a
     set in `interval` cycles. It has 25 multipliers and one CORDIC.

@@ -5,14 +5,14 @@ from typing import Any
 from amaranth import Cat, Module, Mux, Signal
 from amaranth.lib import data, stream, wiring
 from amaranth.lib.wiring import In, Out
-from tmesh.golden import compose
-from tmesh.numeric import BoolArray, IntArray
 
+from tmesh.core.golden import compose
+from tmesh.core.numeric import BoolArray, IntArray
 from tmesh_hw.blocks import Queue
 from tmesh_hw.geometry.formats import numbers
 from tmesh_hw.geometry.vector_mac import VectorMac
+from tmesh_hw.legacy.sweeps.formats import delay_pulse, hold
 from tmesh_hw.numbers import onehot_mux, saturate
-from tmesh_hw.sweeps.formats import delay_pulse, hold
 
 #: The components of a and b in the terms of each row of Hamilton's product. The fourth term is
 #: subtracted. The row of w has three negative terms, so this table gives −w.

@@ -5,9 +5,9 @@ from typing import Any
 
 from amaranth import Cat, Module, Value, signed
 from amaranth.lib import data
-from tmesh.isa.commands import Command
 
-from tmesh_hw.sweeps.formats import exceeds
+from tmesh.core.isa.commands import Command
+from tmesh_hw.legacy.sweeps.formats import exceeds
 
 
 def numbers(f: int, *shape: int) -> Any:

@@ -5,21 +5,21 @@ from typing import Any
 from amaranth import Cat, Module, Mux, Signal
 from amaranth.lib import data, stream, wiring
 from amaranth.lib.wiring import In, Out
-from tmesh.golden import align
 
+from tmesh.core.golden import align
 from tmesh_hw.blocks import Cordic
 from tmesh_hw.eigen.operations import Operand, Recording
 from tmesh_hw.eigen.program import Program, size_banks
 from tmesh_hw.eigen.real_datapath import RealDatapath
 from tmesh_hw.eigen.real_lane import build_microcode
 from tmesh_hw.geometry.formats import numbers
+from tmesh_hw.legacy.sweeps.formats import exceeds, pulses
 from tmesh_hw.numbers import round_shift
-from tmesh_hw.sweeps.formats import exceeds, pulses
 from tmesh_hw.vendor import vendor_of
 
 
 class _HornRecording(Recording):
-    """The operations of `tmesh.golden.align.solve_horn`."""
+    """The operations of `tmesh.core.golden.align.solve_horn`."""
 
     def __init__(self) -> None:
         self.operations = []
@@ -31,8 +31,8 @@ class _HornRecording(Recording):
 class HornSolver(wiring.Component):
     """Finds the rotation and the spectrum that belong to a 3×3 covariance matrix.
 
-    It runs the microcode of `tmesh.golden.align.solve_horn` on the eigensolver's datapath, with one
-    CORDIC. A matrix enters every `interval` cycles. The solver never stalls.
+    It runs the microcode of `tmesh.core.golden.align.solve_horn` on the eigensolver's datapath,
+    with one CORDIC. A matrix enters every `interval` cycles. The solver never stalls.
 
     Members
     -------

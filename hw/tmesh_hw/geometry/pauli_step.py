@@ -20,7 +20,7 @@ _RETURNED = _MIXED + VectorMac.latency
 
 
 class PauliStep(wiring.Component):
-    """Computes one `tmesh.golden.pauli_sweeps.step` in each cycle, with 30 multipliers.
+    """Computes one `tmesh.core.golden.pauli_sweeps.step` in each cycle, with 30 multipliers.
 
         b̃ = R b,    d = w₀ (b̃ − a) + w₁ (b̃ × a),    a′ = a + d,    b′ = b − Rᵀ d
 

@@ -5,16 +5,16 @@ from typing import Any
 from amaranth import Module, Signal, Value
 from amaranth.lib import data, stream, wiring
 from amaranth.lib.wiring import In, Out
-from tmesh.isa.commands import Command
-from tmesh.isa.packets import AXES
 
+from tmesh.core.isa.commands import Command
+from tmesh.core.isa.packets import AXES
 from tmesh_hw.geometry.axes_memory import AxesMemory
 from tmesh_hw.geometry.formats import kind_layout, narrow, numbers
 from tmesh_hw.geometry.link_scheduler import LinkScheduler
 from tmesh_hw.geometry.pauli_step import PauliStep
 from tmesh_hw.geometry.rotation_matrix import RotationMatrix
+from tmesh_hw.legacy.sweeps.formats import delay_pulse, hold
 from tmesh_hw.numbers import round_shift
-from tmesh_hw.sweeps.formats import delay_pulse, hold
 from tmesh_hw.vendor import vendor_of
 
 #: The commands whose records this unit takes.
@@ -29,7 +29,7 @@ class PauliSweeps(wiring.Component):
 
     A link that shares an agent with one of the last few waits for its results. A link at which a
     number overflows is skipped. The unit has 102 multipliers, and the bits of
-    `tmesh.golden.geometry_unit.GeometryModel`.
+    `tmesh.core.golden.geometry_unit.GeometryModel`.
 
     Parameters
     ----------

@@ -14,7 +14,7 @@ from tmesh_hw.vendor.vendor import MULTIPLY_LATENCY
 
 
 class RotationMatrix(wiring.Component):
-    """Converts a quaternion in each cycle, like `tmesh.golden.pauli_sweeps.to_matrices`.
+    """Converts a quaternion in each cycle, like `tmesh.core.golden.pauli_sweeps.to_matrices`.
 
     Its ten multipliers halve the memory of links, which would otherwise hold matrices.
 

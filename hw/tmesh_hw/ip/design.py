@@ -7,8 +7,8 @@ from collections.abc import Callable, Iterator, Sequence
 from pathlib import Path
 
 from amaranth.lib.wiring import Component
-from tmesh.files import write_text
 
+from tmesh.support.files import write_text
 from tmesh_hw.export import Packets
 from tmesh_hw.export.packets import WORD, Number
 from tmesh_hw.ip.names import flatten_description, name_python_class, spell_in_vhdl

@@ -2,11 +2,11 @@
 
 from typing import Any, NamedTuple
 
+from tmesh_hw.legacy.rounds import Auditor
 from tmesh_hw.matrix import OperatorMac
-from tmesh_hw.rounds import Auditor
 
 #: The auditor's typical workload: opinions per statement, and squarings of their mean. These are
-#: the numbers of `tmesh.genesis.SwarmRules`.
+#: the numbers of `tmesh.legacy.rounds.rules.SwarmRules`.
 OPINIONS, SQUARINGS = 9, 2
 
 

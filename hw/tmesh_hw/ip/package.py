@@ -8,9 +8,8 @@ import hashlib
 import re
 from pathlib import Path
 
-from tmesh.config import CONFIGS, CoreConfig, core_config
-from tmesh.errors import InvalidInput
-
+from tmesh.core.config import CONFIGS, CoreConfig, core_config
+from tmesh.support.errors import InvalidInput
 from tmesh_hw.digest import build_digest
 from tmesh_hw.engine import Engine, component
 from tmesh_hw.export import TOP, convert
@@ -18,7 +17,7 @@ from tmesh_hw.export.portable_verilog import portable_verilog
 from tmesh_hw.ip import design
 from tmesh_hw.ip.registers import REGISTERS
 from tmesh_hw.ip.top import IpTop, ports
-from tmesh_hw.microcode import MicrocodedEngine
+from tmesh_hw.legacy.microcode import MicrocodedEngine
 
 
 def module_name(config: str | CoreConfig) -> str:

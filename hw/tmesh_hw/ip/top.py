@@ -4,14 +4,14 @@ from typing import Any
 
 from amaranth import Const, Elaboratable, Module, Mux, ResetInserter, Signal
 from amaranth.lib.wiring import In
-from tmesh.config import CoreConfig
-from tmesh.isa import packets
 
+from tmesh.core.config import CoreConfig
+from tmesh.core.isa import packets
 from tmesh_hw.axi import add_axi_reset
 from tmesh_hw.engine import Engine
 from tmesh_hw.ip.design import Port
 from tmesh_hw.ip.registers import ADDRESS_BITS, MAGIC, AxiLiteRegisters
-from tmesh_hw.microcode import MicrocodedEngine
+from tmesh_hw.legacy.microcode import MicrocodedEngine
 
 
 def ports(config: CoreConfig) -> list[Port]:
@@ -56,8 +56,8 @@ def ports(config: CoreConfig) -> list[Port]:
 class IpTop(Elaboratable):
     """The top module of the exported engine, with AXI ports.
 
-    Command packets (`tmesh.isa.packets`) enter on ``s_axis_*``, and replies leave on ``m_axis_*``.
-    The control and status registers are on ``s_axil_*``.
+    Command packets (`tmesh.core.isa.packets`) enter on ``s_axis_*``, and replies leave on
+    ``m_axis_*``. The control and status registers are on ``s_axil_*``.
 
     Software can hold the engine in reset through the control register. Incoming words are then
     discarded. AXI forbids withdrawing a word, so a word that is already on ``m_axis_*`` stays

@@ -5,7 +5,8 @@ from typing import Any
 from amaranth import Cat, Module, Mux, Signal
 from amaranth.lib import data, stream, wiring
 from amaranth.lib.wiring import In, Out
-from tmesh.isa.frames import Kind
+
+from tmesh.core.isa.frames import Kind
 
 #: Cycles from deciding to update `ReplayQueue` until its output is stable.
 SETTLES = 6

@@ -6,9 +6,9 @@ from amaranth import Cat, Module, Signal
 from amaranth.hdl import ValueLike
 from amaranth.lib import stream, wiring
 from amaranth.lib.wiring import In, Out
-from tmesh.isa import frames
-from tmesh.isa.frames import POSITION_BITS
 
+from tmesh.core.isa import frames
+from tmesh.core.isa.frames import POSITION_BITS
 from tmesh_hw.layouts import word_layout
 from tmesh_hw.link.frame_scheduler import FrameScheduler
 from tmesh_hw.link.queues import CommitQueue, ReplayQueue
@@ -23,7 +23,7 @@ class Link(wiring.Component):
     It delivers the host's commands in order and exactly once, and keeps each reply until the host
     acknowledges it. Damaged frames are discarded. The link has no timer: it resends words when the
     host asks. It asks the host to resend when a frame is damaged or reveals a gap.
-    `tmesh.isa.frames` defines the protocol.
+    `tmesh.core.isa.frames` defines the protocol.
 
     Parameters
     ----------

@@ -5,9 +5,9 @@ from typing import Any
 from amaranth import Module, ResetInserter, Signal
 from amaranth.lib import stream, wiring
 from amaranth.lib.wiring import In, Out
-from tmesh.config import CoreConfig
-from tmesh.errors import InvalidInput
 
+from tmesh.core.config import CoreConfig
+from tmesh.support.errors import InvalidInput
 from tmesh_hw.blocks import StreamRegister
 from tmesh_hw.engine import component
 from tmesh_hw.link.link import Link

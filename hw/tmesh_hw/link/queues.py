@@ -12,9 +12,9 @@ from amaranth import Cat, Module, Mux, Signal
 from amaranth.lib import stream, wiring
 from amaranth.lib.memory import Memory
 from amaranth.lib.wiring import In, Out
-from tmesh.errors import InvalidInput
-from tmesh.isa.frames import POSITION_BITS
 
+from tmesh.core.isa.frames import POSITION_BITS
+from tmesh.support.errors import InvalidInput
 from tmesh_hw.layouts import word_layout
 
 #: The largest queue depth for which wrapping positions can still be ordered.

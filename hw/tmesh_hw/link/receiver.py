@@ -6,8 +6,8 @@ from amaranth import Cat, Const, Module, Signal, Value
 from amaranth.lib import crc, data, stream, wiring
 from amaranth.lib.crc.catalog import CRC32_ISO_HDLC
 from amaranth.lib.wiring import In, Out
-from tmesh.isa import frames
 
+from tmesh.core.isa import frames
 from tmesh_hw.layouts import word_layout
 from tmesh_hw.link.cobs import CobsDecoder
 from tmesh_hw.link.wire import BYTE

@@ -5,8 +5,8 @@ from typing import Any
 from amaranth import Module, Signal
 from amaranth.lib import stream, wiring
 from amaranth.lib.wiring import In, Out
-from tmesh.isa.frames import POSITION_BITS, Kind
 
+from tmesh.core.isa.frames import POSITION_BITS, Kind
 from tmesh_hw.layouts import word_layout
 from tmesh_hw.link.receiver import FrameReceiver, fits, header_layout
 from tmesh_hw.link.wire import BYTE

@@ -7,8 +7,8 @@ from amaranth import Cat, Module, Mux, Signal
 from amaranth.lib import stream, wiring
 from amaranth.lib.cdc import FFSynchronizer
 from amaranth.lib.wiring import In, Out
-from tmesh.errors import InvalidInput
 
+from tmesh.support.errors import InvalidInput
 from tmesh_hw.link.wire import BYTE
 
 #: The fewest clock cycles per bit with which the receiver can sample mid-bit.

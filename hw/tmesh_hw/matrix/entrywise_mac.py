@@ -7,9 +7,9 @@ from amaranth import Array, C, Cat, Module, Mux, Signal, Value, signed
 from amaranth.hdl import ShapeLike, ValueLike
 from amaranth.lib import data, stream, wiring
 from amaranth.lib.wiring import In, Out
-from tmesh.golden import fixed
-from tmesh.numeric import BoolArray, IntArray
 
+from tmesh.core.golden import fixed
+from tmesh.core.numeric import BoolArray, IntArray
 from tmesh_hw.blocks.checks import check_choice, check_fraction
 from tmesh_hw.blocks.complex_multiply import ComplexMultiply
 from tmesh_hw.matrix.mac_scheduler import MacScheduler

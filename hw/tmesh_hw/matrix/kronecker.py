@@ -5,9 +5,9 @@ from typing import Any
 from amaranth import Array, Cat, Module, Mux, Signal
 from amaranth.lib import data, stream, wiring
 from amaranth.lib.wiring import In, Out
-from tmesh.golden import fixed
-from tmesh.numeric import BoolArray, IntArray
 
+from tmesh.core.golden import fixed
+from tmesh.core.numeric import BoolArray, IntArray
 from tmesh_hw.blocks.checks import check_choice, check_fraction
 from tmesh_hw.blocks.rounded_product import RoundedProduct
 from tmesh_hw.numbers import matrix

@@ -7,8 +7,8 @@ from amaranth import Array, C, Cat, Module, Mux, Signal, Value
 from amaranth.hdl import ValueLike
 from amaranth.lib import data, stream, wiring
 from amaranth.lib.wiring import In, Out
-from tmesh.isa.opcodes import OPCODE_BITS, Opcode
 
+from tmesh.core.isa.opcodes import OPCODE_BITS, Opcode
 from tmesh_hw.blocks import RoundedProduct
 from tmesh_hw.numbers import Complex, matrix
 

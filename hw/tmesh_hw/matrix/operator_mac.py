@@ -7,8 +7,8 @@ from amaranth.hdl import ShapeLike
 from amaranth.lib import data, stream, wiring
 from amaranth.lib.fifo import SyncFIFO
 from amaranth.lib.wiring import In, Out
-from tmesh.numeric import BoolArray, IntArray
 
+from tmesh.core.numeric import BoolArray, IntArray
 from tmesh_hw.matrix.entrywise_mac import ORDER, EntrywiseMac
 from tmesh_hw.numbers import matrix
 

@@ -5,9 +5,9 @@ from typing import Any
 from amaranth import Module, Signal
 from amaranth.lib import data, stream, wiring
 from amaranth.lib.wiring import In, Out
-from tmesh.golden import fixed
-from tmesh.numeric import IntArray
 
+from tmesh.core.golden import fixed
+from tmesh.core.numeric import IntArray
 from tmesh_hw.blocks.checks import check_choice
 from tmesh_hw.numbers import matrix
 

@@ -6,11 +6,11 @@ from amaranth import Module, Mux, Signal
 from amaranth.hdl import ValueLike
 from amaranth.lib import data, stream, wiring
 from amaranth.lib.wiring import In, Out
-from tmesh.config import CoreConfig
-from tmesh.golden import fixed
-from tmesh.isa.opcodes import Opcode
-from tmesh.numeric import IntArray
 
+from tmesh.core.config import CoreConfig
+from tmesh.core.golden import fixed
+from tmesh.core.isa.opcodes import Opcode
+from tmesh.core.numeric import IntArray
 from tmesh_hw.blocks import Normalise, RoundedProduct, StreamRegister
 from tmesh_hw.matrix.entrywise_mac import EntrywiseMac
 from tmesh_hw.matrix.entrywise_partial_trace import EntrywisePartialTrace
@@ -32,7 +32,8 @@ class TwoBodyDatapath(wiring.Component):
         PARTIAL_TRACE  both partial traces of X
 
     One transfer on a port carries a whole command or reply, and replies keep the commands' order.
-    Inside, matrices move entry by entry, without stalls, in the formats of `tmesh.golden.fixed`.
+    Inside, matrices move entry by entry, without stalls, in the formats of
+    `tmesh.core.golden.fixed`.
 
     With 1, 4 or 16 complex multipliers for the matrix products (``config.lanes``), an EVOLVE can
     start every 104, 26 or 7 cycles. The Kronecker stage needs 4 real multipliers for each entry

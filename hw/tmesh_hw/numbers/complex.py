@@ -4,7 +4,8 @@ import operator
 
 from amaranth import signed
 from amaranth.lib import data
-from tmesh.errors import InvalidInput
+
+from tmesh.support.errors import InvalidInput
 
 
 class Complex(data.StructLayout):

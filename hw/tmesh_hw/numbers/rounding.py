@@ -1,4 +1,4 @@
-"""Rounding and saturation as gates, equal to `tmesh.numeric.formats` bit for bit.
+"""Rounding and saturation as gates, equal to `tmesh.core.numeric.formats` bit for bit.
 
 Slices and ``Cat`` of signed values are unsigned in Amaranth, so everything here shifts and casts
 explicitly; use these functions instead of slicing.
@@ -8,7 +8,8 @@ from collections.abc import Callable
 from typing import Any
 
 from amaranth import Cat, Const, Mux, Value
-from tmesh.errors import InvalidInput
+
+from tmesh.support.errors import InvalidInput
 
 
 def round_shift(value: Value, shift: int) -> Value:
@@ -29,7 +30,8 @@ def round_shift(value: Value, shift: int) -> Value:
 def saturate(value: Value, width: int, slack: int = 0) -> tuple[Value, Value]:
     """Clip a signed `value` to ``signed(width)``; returns it with the overflow flag.
 
-    The flag stays low for values at most `slack` beyond the range: see `tmesh.numeric.saturate`.
+    The flag stays low for values at most `slack` beyond the range: see
+    `tmesh.core.numeric.saturate`.
     """
     value, terms = clip(value, width, slack)
     return value, terms.any()

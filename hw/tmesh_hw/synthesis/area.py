@@ -6,8 +6,8 @@ from collections.abc import Iterator
 from typing import Any
 
 from amaranth.lib import wiring
-from tmesh.config import CONFIGS, CoreConfig
 
+from tmesh.core.config import CONFIGS, CoreConfig
 from tmesh_hw import yosys
 from tmesh_hw.engine import component
 from tmesh_hw.export import to_rtlil

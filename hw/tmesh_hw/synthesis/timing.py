@@ -17,15 +17,15 @@ import matplotlib.pyplot as plt
 from amaranth import Cat, ClockDomain, Elaboratable, Module, Signal
 from amaranth.back import rtlil
 from amaranth.lib import wiring
-from tmesh.config import CoreConfig
-from tmesh.errors import ToolError
-from tmesh.figures import write
-from tmesh.files import write_text
 
+from tmesh.core.config import CoreConfig
+from tmesh.support.errors import ToolError
+from tmesh.support.figures import write
+from tmesh.support.files import write_text
 from tmesh_hw import yosys
 from tmesh_hw.eigen import HermitianJacobi
 from tmesh_hw.engine import Engine
-from tmesh_hw.resident import distance
+from tmesh_hw.legacy.resident import distance
 from tmesh_hw.tools import tool
 from tmesh_hw.vendor import Ecp5
 from tmesh_hw.vendor.ecp5.ecp5 import ROUTER

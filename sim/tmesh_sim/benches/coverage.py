@@ -3,9 +3,9 @@
 from typing import Any
 
 import numpy as np
-from tmesh.isa.commands import Command
-from tmesh.numeric import IntArray
 
+from tmesh.core.isa.commands import Command
+from tmesh.core.numeric import IntArray
 from tmesh_sim.payload_rows import Field, fields
 
 

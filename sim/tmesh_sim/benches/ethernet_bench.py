@@ -19,10 +19,10 @@ from cocotb.simtime import get_sim_time
 from cocotb.task import bridge, resume
 from cocotb.triggers import Timer, with_timeout
 from cocotbext.eth import GmiiFrame, RgmiiSink, RgmiiSource
-from tmesh.isa import datagrams
-from tmesh.link import DatagramLink
-from tmesh_hw.ethernet.udp_core import TX_DELAY
 
+from tmesh.core.isa import datagrams
+from tmesh.core.link import DatagramLink
+from tmesh_hw.ethernet.udp_core import TX_DELAY
 from tmesh_sim.bad_wire import looped_back, packets
 from tmesh_sim.benches.ethernet_top import ADDRESS, CONFIG
 
@@ -34,7 +34,7 @@ HOST_MAC, HOST_PORT = bytes.fromhex("020000000007"), 40_123
 
 
 class Host:
-    """A simulated computer on the board's Ethernet cable; a `tmesh.link.Transport` of datagrams.
+    """A simulated computer on the board's Ethernet cable; a `link.Transport` of datagrams.
 
     `damaged` holds the serial numbers of the outgoing datagrams to corrupt. One bit of each is
     flipped after its Ethernet checksum has been computed.

@@ -9,10 +9,10 @@ from typing import Any
 from amaranth import Module, ResetSignal
 from amaranth.lib import wiring
 from amaranth.lib.wiring import In, Out
-from tmesh.config import CONFIGS
+
+from tmesh.core.config import CONFIGS
 from tmesh_hw.ethernet import UdpCore, udp_core
 from tmesh_hw.export import pins_verilog
-
 from tmesh_sim.loopback import DatagramLoopback
 
 #: The board's address in the simulation; no datagram leaves the simulator.

@@ -18,11 +18,11 @@ import cocotb
 import numpy as np
 from cocotb.clock import Clock
 from cocotb.triggers import ClockCycles, RisingEdge, with_timeout
-from tmesh.isa import packets
-from tmesh.isa.commands import Command
+
+from tmesh.core.isa import packets
+from tmesh.core.isa.commands import Command
 from tmesh_hw.ip import REGISTERS
 from tmesh_hw.ip.registers import ADDRESS_BITS
-
 from tmesh_sim.benches.axi_rules import (
     Channel,
     count_waits,

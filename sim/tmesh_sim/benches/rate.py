@@ -7,18 +7,18 @@ from typing import Any
 
 import numpy as np
 import numpy.typing as npt
-from tmesh.config import CoreConfig
-from tmesh.devices.client import EngineClient
-from tmesh.devices.requests import Words
-from tmesh.golden.engine import EngineModel
-from tmesh.numeric import IntArray
+
+from tmesh.core.config import CoreConfig
+from tmesh.core.devices.client import EngineClient
+from tmesh.core.devices.requests import Words
+from tmesh.core.golden.engine import EngineModel
+from tmesh.core.numeric import IntArray
 from tmesh_hw.digest import build_digest
 from tmesh_hw.engine import Engine
 from tmesh_hw.export import TOP
 from tmesh_hw.ip import package, ports
 from tmesh_hw.layouts import word_layout
-from tmesh_hw.resident import distance
-
+from tmesh_hw.legacy.resident import distance
 from tmesh_sim.benches.runner import payloads, simulate
 from tmesh_sim.harness import CXXFLAGS
 from tmesh_sim.payload_rows import fields

@@ -10,11 +10,11 @@ from typing import Any
 import numpy as np
 from cocotb_tools.check_results import get_results
 from cocotb_tools.runner import Runner, get_runner
-from tmesh.config import CoreConfig
-from tmesh.numeric import IntArray
+
+from tmesh.core.config import CoreConfig
+from tmesh.core.numeric import IntArray
 from tmesh_hw.export import TOP, verilog
 from tmesh_hw.ip import package, ports
-
 from tmesh_sim.benches import ethernet_top
 from tmesh_sim.benches.axi_rules import WAITS
 from tmesh_sim.benches.coverage import covered

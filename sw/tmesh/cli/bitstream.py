@@ -6,7 +6,7 @@ from typing import Annotated
 
 import typer
 
-from tmesh.errors import InvalidInput
+from tmesh.support.errors import InvalidInput
 
 
 def bitstream(

@@ -8,8 +8,8 @@ import typer
 from tmesh.cli.entry import Interrupted
 from tmesh.cli.options import JsonPath, Seed, notes, print_file_notes, print_warning, write_json
 from tmesh.cli.outputs import check_files
-from tmesh.errors import InvalidInput
-from tmesh.files import named
+from tmesh.support.errors import InvalidInput
+from tmesh.support.files import named
 
 
 def campaign(
@@ -47,10 +47,10 @@ def campaign(
     """
     import dataclasses
 
-    from tmesh.campaigns import Store
-    from tmesh.report.tidy import check_runs, load_runs, write_runs
-    from tmesh.report.watch import counted, peak_memory
-    from tmesh.swarm.studies.study import Runs, Study
+    from tmesh.cli.report.watch import counted, peak_memory
+    from tmesh.formats.tidy import check_runs, load_runs, write_runs
+    from tmesh.simulation.campaigns import Store
+    from tmesh.simulation.studies.study import Runs, Study
 
     plan, kept = Study.load(study), study.with_suffix(".jsonl")
     results = output or study.with_suffix(".csv")
@@ -60,8 +60,8 @@ def campaign(
     if output is None:
         _check_holds_results(results)
     if picture is not None:
-        from tmesh.figures import write
-        from tmesh.report.bands import check_picture, plot
+        from tmesh.cli.report.bands import check_picture, plot
+        from tmesh.support.figures import write
 
         metric = metric or ("error" if plan.list_question_columns() else "rounds")
         check_picture(plan, metric, picture)

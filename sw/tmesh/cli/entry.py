@@ -16,10 +16,10 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Any, TextIO
 
-from tmesh.errors import TMeshError
-from tmesh.extras import explain_missing_module
-from tmesh.plugins import blame_plugin, list_loaded_plugins
-from tmesh.text import escape_controls
+from tmesh.support.errors import TMeshError
+from tmesh.support.extras import explain_missing_module
+from tmesh.support.plugins import blame_plugin, list_loaded_plugins
+from tmesh.support.text import escape_controls
 
 #: Exit statuses: bad input, a bug, Ctrl-C (128 + SIGINT) and a closed pipe (128 + SIGPIPE).
 BAD_INPUT, BUG, INTERRUPTED, CLOSED = 2, 1, 130, 141

@@ -9,14 +9,14 @@ import typer
 from tmesh.cli.options import JsonPath, console, notes, write_json
 from tmesh.cli.outputs import check_files
 from tmesh.cli.sighting_options import SensorFields, Up, parse_sensor, parse_vector
-from tmesh.errors import InvalidInput
-from tmesh.extras import require_package
-from tmesh.files import write_text
+from tmesh.support.errors import InvalidInput
+from tmesh.support.extras import require_package
+from tmesh.support.files import write_text
 
 if TYPE_CHECKING:
-    from tmesh.config import CoreConfig
+    from tmesh.core.config import CoreConfig
+    from tmesh.formats import EvidenceTable, ReadOptions
     from tmesh.fusion import Fused
-    from tmesh.tables import EvidenceTable, ReadOptions
 
 #: The values of an option that may be given several times.
 Repeated = list[str] | None
@@ -107,10 +107,10 @@ def fuse(
     ] = None,
 ) -> None:
     """Fuse the sightings, links, attitudes, directions, points or labels in a file, offline."""
+    from tmesh.cli.report.fused_records import build_record, format_csv, name_components
+    from tmesh.cli.report.fused_summary import format_summary, state_result
+    from tmesh.formats import ReadOptions, read_questions
     from tmesh.fusion.offline import choose_config
-    from tmesh.report.fused_records import build_record, format_csv, name_components
-    from tmesh.report.fused_summary import format_summary, state_result
-    from tmesh.tables import ReadOptions, read_questions
 
     options = ReadOptions(
         kind=kind,
@@ -142,7 +142,7 @@ def fuse(
     if output is not None:
         write_text(output, format_csv(kind, components, records))
     if picture is not None:
-        from tmesh.report.map_picture import save_map
+        from tmesh.cli.report.map_picture import save_map
 
         title = state_result(kind, components, records[0]["value"])
         save_map(results[0], questions[0].names, title, picture)
@@ -155,7 +155,7 @@ def _check_picture(path: Path, questions: Sequence["EvidenceTable"]) -> None:
     if len(questions) > 1:
         raise InvalidInput("--picture draws one map; pick it with --where in place of --by")
     require_package("matplotlib", "plot", "--picture")
-    from tmesh.figures import check_suffix
+    from tmesh.support.figures import check_suffix
 
     check_suffix(path)
 
@@ -168,9 +168,9 @@ def _fuse_questions(
     config: "str | CoreConfig | None",
 ) -> list["Fused"]:
     from tmesh import fusion
-    from tmesh.devices import open_device
-    from tmesh.report.watch import watched
-    from tmesh.tables.messages import blame_line
+    from tmesh.cli.report.watch import watched
+    from tmesh.core.devices import open_device
+    from tmesh.formats.messages import blame_line
 
     results = []
     with open_device(device_name, config) as device, watched("questions", len(questions)) as show:

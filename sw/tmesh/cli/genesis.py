@@ -49,11 +49,11 @@ def genesis(
     ] = None,
 ) -> None:
     """Make the swarm file from the members' cards, or propose a change of members."""
-    from tmesh.errors import InvalidInput
     from tmesh.node.drafting import draft_swarm
     from tmesh.node.home import NEXT, SECRET, SWARM
     from tmesh.node.members import Member, Swarm
-    from tmesh.text import escape_controls
+    from tmesh.support.errors import InvalidInput
+    from tmesh.support.text import escape_controls
 
     if replaces is None and without:
         raise InvalidInput("without: it needs --replaces")

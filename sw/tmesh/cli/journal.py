@@ -21,10 +21,10 @@ def show(
 
     The node may run meanwhile.
     """
-    from tmesh.compat.library_files import describe_library_journal
+    from tmesh.legacy.first_release.library_files import describe_library_journal
     from tmesh.node.home import Home
-    from tmesh.node.journal_reader import describe_journal
-    from tmesh.text import escape_controls
+    from tmesh.node.storage.journal_reader import describe_journal
+    from tmesh.support.text import escape_controls
 
     path = Home(folder).journal if folder.is_dir() else folder
     for line in describe_library_journal(path) or describe_journal(path):

@@ -4,56 +4,25 @@ from collections.abc import Callable, Sequence
 
 import typer
 
-from tmesh.cli.accuracy import accuracy
-from tmesh.cli.area import area
-from tmesh.cli.arena import arena
-from tmesh.cli.asic import asic
-from tmesh.cli.bench import bench
 from tmesh.cli.bitstream import bitstream
 from tmesh.cli.board import board
-from tmesh.cli.boards import boards
 from tmesh.cli.campaign import campaign
-from tmesh.cli.claims import claims
-from tmesh.cli.convergence import convergence
 from tmesh.cli.doctor import doctor
 from tmesh.cli.entry import BAD_INPUT, INTERRUPTED, guarded
-from tmesh.cli.exclusions import exclusions
-from tmesh.cli.exports import exports
 from tmesh.cli.fuse import fuse
-from tmesh.cli.fusion import fusion
 from tmesh.cli.genesis import genesis
-from tmesh.cli.growth import growth
-from tmesh.cli.hops import hops
 from tmesh.cli.journal import journal
-from tmesh.cli.kernels import kernels
-from tmesh.cli.link import link
-from tmesh.cli.live import live
-from tmesh.cli.map import map
+from tmesh.cli.lab import LabGroup, RootGroup
 from tmesh.cli.node import node
 from tmesh.cli.options import print_warning
-from tmesh.cli.oracles import oracles
-from tmesh.cli.outage import outage
-from tmesh.cli.overload import overload
 from tmesh.cli.protocols import protocols
-from tmesh.cli.radio import radio
-from tmesh.cli.reality import reality
 from tmesh.cli.ros import ros
 from tmesh.cli.run import run
-from tmesh.cli.scale import scale
-from tmesh.cli.sim import sim
-from tmesh.cli.speedup import speedup
-from tmesh.cli.start import start
-from tmesh.cli.swarms import swarms
 from tmesh.cli.testnet import testnet
-from tmesh.cli.ties import ties
-from tmesh.cli.timing import timing
-from tmesh.cli.traces import traces
-from tmesh.cli.vectors import vectors
 from tmesh.cli.verify import verify
 from tmesh.cli.verilog import verilog
-from tmesh.cli.votes import votes
-from tmesh.compat.deprecation import report_deprecations
-from tmesh.errors import InvalidInput
+from tmesh.support.deprecation import report_deprecations
+from tmesh.support.errors import InvalidInput
 
 #: The commands for users, each with its line in `tmesh --help`.
 COMMANDS: dict[Callable[..., object], str] = {
@@ -71,29 +40,14 @@ COMMANDS: dict[Callable[..., object], str] = {
     doctor: "List the installed and the missing tools.",
 }
 
-#: The commands that examine T-MESH itself. Each also works without the name of its group.
-MEASUREMENTS: tuple[Callable[..., object], ...] = (
-    *(map, fusion, arena, swarms, exclusions, ties, scale, radio, votes, traces),
-    *(live, overload, hops, outage, reality),
-    *(kernels, bench, speedup, growth, start, accuracy, convergence, area, timing, boards, asic),
-)
-CHECKS: tuple[Callable[..., object], ...] = (sim, exports, link, oracles, claims, vectors)
-
 # Plain help is half as long as Rich's, and prints the brackets of `[question]`.
 app = typer.Typer(
+    cls=RootGroup,
     add_completion=False,
     no_args_is_help=True,
     pretty_exceptions_enable=False,
     rich_markup_mode=None,
 )
-
-
-def _group_with_aliases(commands: Sequence[Callable[..., object]]) -> typer.Typer:
-    group = typer.Typer(no_args_is_help=True)
-    for command in commands:
-        group.command()(command)
-        app.command(hidden=True)(command)
-    return group
 
 
 def _add_group(name: str, summary: str, group: typer.Typer) -> None:
@@ -110,8 +64,11 @@ for command, summary in COMMANDS.items():
     app.command(short_help=summary)(command)
 _add_group("node", "Set up, start and ask a robot's node.", node)
 _add_group("journal", "Read the records of a node.", journal)
-_add_group("measure", "Repeat the measurements of the manual.", _group_with_aliases(MEASUREMENTS))
-_add_group("check", "Check T-MESH against its oracles.", _group_with_aliases(CHECKS))
+for name, summary in {
+    "measure": "Repeat the measurements of the manual.",
+    "check": "Check T-MESH against its oracles.",
+}.items():
+    _add_group(name, summary, typer.Typer(cls=LabGroup, no_args_is_help=True))
 
 #: Typer raises this for options that it refuses, and exports only a subclass.
 UsageError: type[Exception] = typer.BadParameter.__bases__[0]

@@ -8,7 +8,7 @@ import typer
 
 from tmesh.cli.options import AsJson
 from tmesh.cli.sighting_options import SensorFields, Up, parse_view_options
-from tmesh.text import escape_controls, format_json
+from tmesh.support.text import escape_controls, format_json
 
 Folder = Annotated[Path, typer.Argument(help="The node's folder.")]
 Resource = Annotated[
@@ -160,11 +160,11 @@ def decide(
     as_json: AsJson = False,
 ) -> None:
     """Open a decision with this node's evidence, and wait for the certificate."""
-    from tmesh import checks
     from tmesh.cli.node_text import explain_delay, parse_words, print_notes, print_result
     from tmesh.cli.options import check_outputs
-    from tmesh.files import replacing
     from tmesh.node.client import Client
+    from tmesh.support import checks
+    from tmesh.support.files import replacing
 
     check_outputs(certificate)
     view = parse_view_options(sensor, up, position)
@@ -204,9 +204,9 @@ def amend(
     timeout: Timeout = None,
 ) -> None:
     """Approve a proposed change of the swarm's members, and wait until a quorum has approved it."""
-    from tmesh import checks
     from tmesh.node.client import Client
     from tmesh.node.members import Swarm
+    from tmesh.support import checks
 
     proposal = Swarm.load(swarm).model_dump_json()
     client = Client(folder, None if timeout is None else checks.positive("timeout", timeout))

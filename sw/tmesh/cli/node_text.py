@@ -8,18 +8,18 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import Any
 
-from tmesh.errors import InvalidInput
-from tmesh.files import read_at_most
-from tmesh.finality import Certificate, ValueCertificate
-from tmesh.finality.encoding import BYTES
+from tmesh.consensus.finality import Certificate, ValueCertificate
+from tmesh.consensus.sections import Provisional
+from tmesh.consensus.wire.bitmasks import BYTES
 from tmesh.fusion import Evidence, Sightings
 from tmesh.fusion.plain import parse_evidence
 from tmesh.node.client import Client
 from tmesh.node.own_frame import get_frames_digest
 from tmesh.node.replies import describe_result
-from tmesh.sections import Provisional
-from tmesh.settings import within
-from tmesh.text import escape_controls
+from tmesh.support.errors import InvalidInput
+from tmesh.support.files import read_at_most
+from tmesh.support.settings import within
+from tmesh.support.text import escape_controls
 
 #: The form of a word of evidence, for the kinds that name their numbers.
 _PAIR_FORMS = {

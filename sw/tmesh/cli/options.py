@@ -10,11 +10,11 @@ from rich.console import Console
 
 from tmesh.cli.entry import Interrupted
 from tmesh.cli.outputs import check_files
-from tmesh.files import write_text
-from tmesh.text import escape_controls, format_json
+from tmesh.support.files import write_text
+from tmesh.support.text import escape_controls, format_json
 
 if TYPE_CHECKING:
-    from tmesh.swarm import Scenario
+    from tmesh.simulation.swarm import Scenario
 
 # Rich would take `[b]` and `:a:` in a user's text for commands, and break a long path into lines.
 console = Console(markup=False, emoji=False, highlight=False, soft_wrap=True)
@@ -54,7 +54,7 @@ def print_warning(message: str) -> None:
 
 def warn_of_unused_settings(scenario: "Scenario") -> None:
     """Print a warning for each key of a scenario file that has no effect."""
-    from tmesh.swarm.unused import describe_unused, find_unused_settings
+    from tmesh.simulation.swarm.unused import describe_unused, find_unused_settings
 
     for warning in describe_unused(find_unused_settings(scenario)):
         print_warning(warning)

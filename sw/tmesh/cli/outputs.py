@@ -4,9 +4,9 @@ import os
 from collections.abc import Container, Iterable, Mapping
 from pathlib import Path
 
-from tmesh.compat.deprecation import converted_files
-from tmesh.errors import InvalidInput
-from tmesh.files import check_writable
+from tmesh.support.deprecation import converted_files
+from tmesh.support.errors import InvalidInput
+from tmesh.support.files import check_writable
 
 #: The files of a node beside its secret key. A node that loses its journal may sign twice.
 _NODE_FILES = (

@@ -14,10 +14,10 @@ from tmesh.cli.options import (
     write_json,
 )
 from tmesh.cli.outputs import check_files
-from tmesh.errors import InvalidInput
+from tmesh.support.errors import InvalidInput
 
 if TYPE_CHECKING:
-    from tmesh.swarm import Scenario
+    from tmesh.simulation.swarm import Scenario
 
 
 def protocols(
@@ -66,12 +66,12 @@ def protocols(
     """
     import dataclasses
 
-    from tmesh.experiments import protocols as report
-    from tmesh.network import Topology
-    from tmesh.report.tidy import check_runs, write_runs
-    from tmesh.swarm import Scenario
-    from tmesh.swarm.limits import check_message_limits
-    from tmesh.swarm.studies.cells import list_inputs
+    from tmesh.formats.tidy import check_runs, write_runs
+    from tmesh.simulation.network import Topology
+    from tmesh.simulation.studies.cells import list_inputs
+    from tmesh.simulation.swarm import Scenario
+    from tmesh.simulation.swarm.limits import check_message_limits
+    from tmesh_lab.experiments import protocols as report
 
     chosen = None if scenario is None else Scenario.find(scenario)
     outputs = {"--output": output, "--json": json_path, "--picture": picture}
@@ -112,12 +112,12 @@ def _refuse_options(context: typer.Context, *names: str) -> None:
 
 
 def _compare_errors(scenario: "Scenario", seeds: int, output: Path, json_path: Path | None) -> None:
-    from tmesh.campaigns import Store
-    from tmesh.experiments.protocols import RUNS
-    from tmesh.experiments.questions import plan_comparison
-    from tmesh.report.error_table import format_errors
-    from tmesh.report.tidy import write_runs
-    from tmesh.report.watch import counted
+    from tmesh.cli.report.error_table import format_errors
+    from tmesh.cli.report.watch import counted
+    from tmesh.formats.tidy import write_runs
+    from tmesh.simulation.campaigns import Store
+    from tmesh_lab.experiments.protocols import RUNS
+    from tmesh_lab.experiments.questions import plan_comparison
 
     with resumable(RUNS), Store(RUNS) as store:
         campaign = plan_comparison(scenario, seeds, store)

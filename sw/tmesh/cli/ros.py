@@ -5,7 +5,7 @@ from typing import Annotated
 
 import typer
 
-from tmesh.text import start_logging
+from tmesh.support.text import start_logging
 
 
 def ros(
@@ -52,18 +52,18 @@ def ros(
     import logging
     import signal
 
-    from tmesh.extras import require_package
     from tmesh.node.client import Client
+    from tmesh.node.ros.settings import BridgeSettings, parse_kinds
     from tmesh.node.service import list_stop_signals
-    from tmesh.ros.settings import BridgeSettings, parse_kinds
+    from tmesh.support.extras import require_package
 
     kinds = parse_kinds(resources)
     settings = BridgeSettings(
         kinds, namespace, world_frame, agent_frame, tolerance, max_age, allow_unbacked
     )
     require_package("cyclonedds", "ros", "the bridge to ROS 2")
-    from tmesh.ros.bridge import Bridge
-    from tmesh.ros.dds import Participant
+    from tmesh.node.ros.bridge import Bridge
+    from tmesh.node.ros.dds import Participant
 
     client = Client(folder)
     agent = client.status()["agent"]  # without a node, this fails before DDS starts

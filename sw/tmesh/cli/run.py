@@ -22,12 +22,13 @@ from tmesh.cli.options import (
     write_json,
 )
 from tmesh.cli.outputs import check_files
-from tmesh.compat.flags import OldGenesis
-from tmesh.extras import diagnose_verilator, require_package
-from tmesh.text import escape_controls
+from tmesh.legacy.first_release.flags import OldGenesis
+from tmesh.support.extras import diagnose_verilator, require_package
+from tmesh.support.text import escape_controls
 
 if TYPE_CHECKING:
-    from tmesh.swarm import Result, Scenario, SectionResult
+    from tmesh.legacy.rounds.swarm.result import Result
+    from tmesh.simulation.swarm import Scenario, SectionResult
 
 
 def run(
@@ -74,13 +75,13 @@ def run(
     genesis: OldGenesis = None,
 ) -> None:
     """Run a swarm until every honest agent holds its certificates."""
-    from tmesh import swarm
-    from tmesh.devices import choose_config, open_device
-    from tmesh.report.plurals import format_count
-    from tmesh.report.section_summary import format_run
-    from tmesh.report.table import summary
-    from tmesh.report.watch import run_note, watched
-    from tmesh.swarm.studies.cells import list_inputs
+    from tmesh.cli.report.plurals import format_count
+    from tmesh.cli.report.run_summary import format_run
+    from tmesh.cli.report.watch import run_note, watched
+    from tmesh.core.devices import choose_config, open_device
+    from tmesh.legacy.rounds.report.table import summary
+    from tmesh.simulation import swarm
+    from tmesh.simulation.studies.cells import list_inputs
 
     if report is not None and _is_folder(report):
         report /= "index.html"
@@ -138,7 +139,7 @@ def _choose_scenario(path: Path | None, device: str | None, config: str | None) 
     If Verilator is missing and no device was given, a shipped scenario falls back to the software
     model.
     """
-    from tmesh.swarm.scenario import Scenario, is_shipped
+    from tmesh.simulation.swarm.scenario import Scenario, is_shipped
 
     scenario = Scenario.default() if path is None else Scenario.find(path)
     may_fall_back = device is None and (path is None or is_shipped(path))
@@ -159,14 +160,15 @@ def _check_drawing(scenario: "Scenario", picture: Path | None, page: Path | None
         require_package("matplotlib" if scenario.question else "plotly", "plot", "--report")
     if picture is not None:
         require_package("matplotlib", "plot", "--picture")
-        from tmesh.figures import check_suffix  # Matplotlib writes to the home folder
+        from tmesh.support.figures import check_suffix  # Matplotlib writes to the home folder
 
         check_suffix(picture)
 
 
 def _save_picture(result: "Result | SectionResult", path: Path) -> None:
-    from tmesh.report import picture, section_picture
-    from tmesh.swarm import Result
+    from tmesh.cli.report import run_picture as section_picture
+    from tmesh.legacy.rounds.report import picture
+    from tmesh.legacy.rounds.swarm.result import Result
 
     if isinstance(result, Result):
         picture.save(result, path)
@@ -175,14 +177,14 @@ def _save_picture(result: "Result | SectionResult", path: Path) -> None:
 
 
 def _save_page(result: "Result | SectionResult", scenario: "Scenario", path: Path) -> None:
-    from tmesh.swarm import Result
+    from tmesh.legacy.rounds.swarm.result import Result
 
     if isinstance(result, Result):
-        from tmesh.report.page import save
+        from tmesh.legacy.rounds.report.page import save
 
         save(result, scenario, path)
     else:
-        from tmesh.report.section_page import save_page
+        from tmesh.cli.report.run_page import save_page
 
         save_page(result, scenario, path)
 
@@ -211,9 +213,9 @@ def _catch_first_interrupt() -> Iterator[Callable[[], bool]]:
 
 
 def _run_linear_baseline(seed: int, json_path: Path | None) -> None:
-    from tmesh import swarm
+    from tmesh.legacy.rounds.swarm.linear import linear
 
-    result = swarm.linear(seed=seed)
+    result = linear(seed=seed)
     write_json(json_path, dataclasses.asdict(result))
     console.print(
         f"linear baseline, {result.seeds} seeds: coherence {result.coherence_before:.3f} before, "

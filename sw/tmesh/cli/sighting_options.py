@@ -4,7 +4,7 @@ from typing import TYPE_CHECKING, Annotated, Any
 
 import typer
 
-from tmesh.errors import InvalidInput
+from tmesh.support.errors import InvalidInput
 
 if TYPE_CHECKING:
     from tmesh.fusion import Sensor

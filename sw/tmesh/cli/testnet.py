@@ -6,7 +6,7 @@ from typing import Annotated
 import typer
 
 from tmesh.cli.options import console
-from tmesh.text import escape_controls
+from tmesh.support.text import escape_controls
 
 
 def testnet(
@@ -25,9 +25,9 @@ def testnet(
     import signal
     import tempfile
 
-    from tmesh.errors import InvalidInput
     from tmesh.node.service import list_stop_signals
     from tmesh.node.testnet import find_members, folders, running, watch
+    from tmesh.support.errors import InvalidInput
 
     for number in list_stop_signals():  # scripts start it with Ctrl-C ignored
         signal.signal(number, signal.default_int_handler)

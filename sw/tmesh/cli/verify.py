@@ -25,10 +25,10 @@ def verify(
 ) -> None:
     """Check a certificate with the swarm file alone, and print the outcome."""
     from tmesh.cli.node_text import print_notes, print_result, read_certificate
-    from tmesh.compat.library_files import is_of_first_release, verify_library_file
-    from tmesh.errors import InvalidCertificate, InvalidInput
+    from tmesh.legacy.first_release.library_files import is_of_first_release, verify_library_file
     from tmesh.node.members import Swarm
-    from tmesh.text import escape_controls
+    from tmesh.support.errors import InvalidCertificate, InvalidInput
+    from tmesh.support.text import escape_controls
 
     if keys is not None or is_of_first_release(certificate):
         for finding in verify_library_file(certificate, keys):

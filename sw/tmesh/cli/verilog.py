@@ -5,8 +5,8 @@ from typing import Annotated
 
 import typer
 
-from tmesh.errors import InvalidInput
-from tmesh.text import escape_controls
+from tmesh.support.errors import InvalidInput
+from tmesh.support.text import escape_controls
 
 
 def verilog(

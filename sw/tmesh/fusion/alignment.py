@@ -17,15 +17,15 @@ from collections.abc import Mapping
 
 import numpy as np
 
+from tmesh.core.golden import quaternions
+from tmesh.core.numeric import IntArray
 from tmesh.fusion import rays, states
 from tmesh.fusion.core import CountingCore
 from tmesh.fusion.gossip import Gossip, measure_disagreement
 from tmesh.fusion.kind import Diagnostics, Link, Testimony
 from tmesh.fusion.rays import Ray
-from tmesh.golden import quaternions
-from tmesh.numeric import IntArray
-from tmesh.sheaf.cocycle import Cocycle, match_ends
-from tmesh.sheaf.cycles import check_cycles
+from tmesh.fusion.sheaf.cocycle import Cocycle, match_ends
+from tmesh.fusion.sheaf.cycles import check_cycles
 
 MAX_PASSES = 4
 

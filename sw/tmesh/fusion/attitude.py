@@ -5,11 +5,11 @@ from typing import TYPE_CHECKING
 
 import numpy as np
 
+from tmesh.core.golden import quaternions
+from tmesh.core.isa.opcodes import Opcode
+from tmesh.core.numeric import IntArray
 from tmesh.fusion import rays, states
 from tmesh.fusion.interference import FramesValue, Mean, PureStateKind, check_frames
-from tmesh.golden import quaternions
-from tmesh.isa.opcodes import Opcode
-from tmesh.numeric import IntArray
 
 if TYPE_CHECKING:
     from scipy.spatial.transform import Rotation

@@ -7,15 +7,15 @@ the agents' frames into the common one.
 
 import numpy as np
 
+from tmesh.core.golden.sweeps import ColouredLinks
+from tmesh.core.isa.packets import AXES
+from tmesh.core.numeric import FloatArray, IntArray
 from tmesh.fusion import states
 from tmesh.fusion.core import CountingCore
 from tmesh.fusion.schedule import SWEEPS_PER_PROJECTION, plan_couplings
-from tmesh.golden.sweeps import ColouredLinks
-from tmesh.isa.packets import AXES
-from tmesh.numeric import FloatArray, IntArray
-from tmesh.sheaf import motions
-from tmesh.sheaf.graph import Graph
-from tmesh.sheaf.links import Links
+from tmesh.fusion.sheaf import motions
+from tmesh.fusion.sheaf.graph import Graph
+from tmesh.fusion.sheaf.links import Links
 
 #: The mean entropy in nat after each projection, by the number of sweeps.
 Trace = list[tuple[int, float]]

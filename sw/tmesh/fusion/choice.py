@@ -10,11 +10,11 @@ import reprlib
 from collections import Counter
 from collections.abc import Iterable, Mapping
 
-from tmesh import checks
-from tmesh.errors import InvalidInput
 from tmesh.fusion.core import CountingCore
 from tmesh.fusion.encoding import Reader, encode_label, encode_varint, normalise_label, read_label
 from tmesh.fusion.kind import Diagnostics, Kind, Report, Testimony
+from tmesh.support import checks
+from tmesh.support.errors import InvalidInput
 
 MAX_LABELS = 1024
 

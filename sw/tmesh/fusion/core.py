@@ -8,15 +8,15 @@ from typing import TYPE_CHECKING
 
 import numpy as np
 
+from tmesh.core.golden import fixed, quaternions
+from tmesh.core.golden.sweeps import ColouredLinks
+from tmesh.core.isa.opcodes import Opcode
+from tmesh.core.numeric import FloatArray, IntArray, round_shift
 from tmesh.fusion import states
-from tmesh.golden import fixed, quaternions
-from tmesh.golden.sweeps import ColouredLinks
-from tmesh.isa.opcodes import Opcode
-from tmesh.numeric import FloatArray, IntArray, round_shift
-from tmesh.sheaf import motions
+from tmesh.fusion.sheaf import motions
 
 if TYPE_CHECKING:
-    from tmesh.devices import Device
+    from tmesh.core.devices import Device
 
 BLOCKS = ("kronecker", "mac", "partial_trace", "jacobi", "entropy")
 
@@ -46,8 +46,8 @@ class CountingCore:
 
     `operations` holds how often each hardware block was used, such as the Kronecker product or the
     eigensolver. Matrices and entropies are integers in Q(2, f). Rotations are integer quaternions,
-    in the format of `tmesh.golden.quaternions`. Only `compose` and `align` take and return the
-    float64 batches of `tmesh.sheaf.motions`.
+    in the format of `tmesh.core.golden.quaternions`. Only `compose` and `align` take and return the
+    float64 batches of `tmesh.fusion.sheaf.motions`.
     """
 
     def __init__(self, device: "Device") -> None:
@@ -57,7 +57,7 @@ class CountingCore:
 
     def open_model(self) -> "CountingCore":
         """Return a bit-identical software core, for diagnostics that must not use the device."""
-        from tmesh.devices import open_device
+        from tmesh.core.devices import open_device
 
         return CountingCore(open_device("model", self._device.config))
 

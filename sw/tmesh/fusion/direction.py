@@ -5,13 +5,13 @@ import dataclasses
 import numpy as np
 import numpy.typing as npt
 
-from tmesh import checks
-from tmesh.errors import InvalidInput
+from tmesh.core.golden import quaternions, series
+from tmesh.core.isa.opcodes import Opcode
+from tmesh.core.numeric import FloatArray, IntArray
 from tmesh.fusion import rays, states
 from tmesh.fusion.interference import FramesValue, Mean, PureStateKind, check_frames
-from tmesh.golden import quaternions, series
-from tmesh.isa.opcodes import Opcode
-from tmesh.numeric import FloatArray, IntArray
+from tmesh.support import checks
+from tmesh.support.errors import InvalidInput
 
 
 @dataclasses.dataclass(frozen=True, init=False)

@@ -7,7 +7,7 @@ import functools
 import reprlib
 import unicodedata
 
-from tmesh.errors import InvalidInput
+from tmesh.support.errors import InvalidInput
 
 #: Agents are numbered below this.
 MAX_AGENTS = 1 << 16

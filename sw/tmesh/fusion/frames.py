@@ -10,16 +10,16 @@ from typing import TYPE_CHECKING
 
 import numpy as np
 
-from tmesh import checks
-from tmesh.errors import InvalidInput
+from tmesh.core.isa.opcodes import Opcode
+from tmesh.core.numeric import FloatArray, IntArray
 from tmesh.fusion import rays
 from tmesh.fusion.alignment import Alignment, RotationTable, align_frames
 from tmesh.fusion.core import CountingCore
 from tmesh.fusion.encoding import MAX_AGENTS, Reader, encode_varint
 from tmesh.fusion.kind import Diagnostics, Kind, Link, Report, Testimony
 from tmesh.fusion.synchronisation import synchronise_frames
-from tmesh.isa.opcodes import Opcode
-from tmesh.numeric import FloatArray, IntArray
+from tmesh.support import checks
+from tmesh.support.errors import InvalidInput
 
 if TYPE_CHECKING:
     from scipy.spatial.transform import Rotation

@@ -7,14 +7,14 @@ loop of the mesh evenly over the loop's links. Finally, one rotation is fitted t
 
 import numpy as np
 
+from tmesh.core.golden import quaternions
+from tmesh.core.golden.sweeps import ColouredLinks
+from tmesh.core.isa.packets import AXES
+from tmesh.core.numeric import IntArray, round_shift
 from tmesh.fusion import states
 from tmesh.fusion.core import CountingCore
 from tmesh.fusion.schedule import SWEEPS_PER_PROJECTION, plan_couplings
-from tmesh.golden import quaternions
-from tmesh.golden.sweeps import ColouredLinks
-from tmesh.isa.packets import AXES
-from tmesh.numeric import IntArray, round_shift
-from tmesh.sheaf.cocycle import Cocycle
+from tmesh.fusion.sheaf.cocycle import Cocycle
 
 _UNIT_AXES = np.eye(AXES, dtype=np.int64) * quaternions.ONE
 

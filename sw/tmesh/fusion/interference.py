@@ -15,14 +15,14 @@ from typing import ClassVar, Protocol, runtime_checkable
 
 import numpy as np
 
-from tmesh.errors import InvalidInput
+from tmesh.core.golden import quaternions
+from tmesh.core.numeric import BoolArray, IntArray
 from tmesh.fusion import rays, states
 from tmesh.fusion.core import CountingCore
 from tmesh.fusion.encoding import DIGEST_BYTES, Reader
 from tmesh.fusion.kind import Diagnostics, EvidenceT, Kind, Report, Testimony
 from tmesh.fusion.rays import Ray
-from tmesh.golden import quaternions
-from tmesh.numeric import BoolArray, IntArray
+from tmesh.support.errors import InvalidInput
 
 
 @runtime_checkable
@@ -71,7 +71,7 @@ class PureStateKind(Kind[EvidenceT, Ray, Mean]):
 
     A direction is a unit vector with k = 3 components, and an attitude a unit quaternion with k =
     4. Subclasses supply the geometry: conversions, closeness and rotation. They work on fixed-point
-    arrays (m, k) with `tmesh.golden.quaternions.BITS` fraction bits.
+    arrays (m, k) with `tmesh.core.golden.quaternions.BITS` fraction bits.
     """
 
     components: ClassVar[int]  #: k

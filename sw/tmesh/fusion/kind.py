@@ -16,11 +16,11 @@ import dataclasses
 from collections.abc import Mapping, Sequence
 from typing import Any, ClassVar, Generic, TypeVar
 
-from tmesh.errors import InvalidInput
+from tmesh.core.isa.opcodes import Opcode
+from tmesh.core.numeric import IntArray
 from tmesh.fusion.core import CountingCore
 from tmesh.fusion.encoding import Reader
-from tmesh.isa.opcodes import Opcode
-from tmesh.numeric import IntArray
+from tmesh.support.errors import InvalidInput
 
 EvidenceT = TypeVar("EvidenceT")
 ReadingT = TypeVar("ReadingT")

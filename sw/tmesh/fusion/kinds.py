@@ -3,9 +3,7 @@
 from collections.abc import Mapping
 from typing import TYPE_CHECKING, Any, TypeAlias
 
-from tmesh import checks
-from tmesh.config import core_config
-from tmesh.errors import InvalidInput, NotSupported
+from tmesh.core.config import core_config
 from tmesh.fusion.attitude import Attitude, AttitudeKind
 from tmesh.fusion.choice import Choice, ChoiceKind
 from tmesh.fusion.direction import Direction, DirectionKind
@@ -15,9 +13,11 @@ from tmesh.fusion.kind import Kind
 from tmesh.fusion.maps.kind import MapKind
 from tmesh.fusion.maps.sightings import Sightings
 from tmesh.fusion.point import Point, PointKind
+from tmesh.support import checks
+from tmesh.support.errors import InvalidInput, NotSupported
 
 if TYPE_CHECKING:
-    from tmesh.devices import Device
+    from tmesh.core.devices import Device
 
 #: One agent's measurement. A plain mapping or label is a `Choice`.
 Evidence: TypeAlias = (

@@ -4,16 +4,16 @@ import contextlib
 from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
-from tmesh import checks
-from tmesh.config import ARITHMETICS, CoreConfig, core_config
-from tmesh.errors import InvalidInput, NotSupported
+from tmesh.core.config import ARITHMETICS, CoreConfig, core_config
 from tmesh.fusion.kinds import Evidence, check_device
 from tmesh.fusion.maps.kind import MapKind
 from tmesh.fusion.reports import round_evidence
 from tmesh.fusion.section import Fused, check_swarm, collapse_decoded
+from tmesh.support import checks
+from tmesh.support.errors import InvalidInput, NotSupported
 
 if TYPE_CHECKING:
-    from tmesh.devices import Device
+    from tmesh.core.devices import Device
 
 
 def fuse(
@@ -59,7 +59,7 @@ def fuse(
     >>> fuse(["east", {"east": 0.7, "west": 0.3}, None, "west"]).value
     'east'
     """
-    from tmesh.devices import Device, open_device
+    from tmesh.core.devices import Device, open_device
 
     entries = checks.items("evidence", evidence)
     if not entries:

@@ -5,8 +5,6 @@ from typing import Any
 
 import numpy as np
 
-from tmesh import checks
-from tmesh.errors import InvalidInput
 from tmesh.fusion.attitude import Attitude
 from tmesh.fusion.choice import Choice
 from tmesh.fusion.direction import Direction
@@ -18,6 +16,8 @@ from tmesh.fusion.maps.sightings import Sightings
 from tmesh.fusion.point import Point
 from tmesh.fusion.rays import DEFAULT_TOLERANCE_DEGREES, describe_rotation, parse_rotation
 from tmesh.fusion.value import Value
+from tmesh.support import checks
+from tmesh.support.errors import InvalidInput
 
 
 def to_plain(result: Any) -> Any:

@@ -11,12 +11,12 @@ import struct
 import numpy as np
 import numpy.typing as npt
 
-from tmesh import checks
-from tmesh.errors import InvalidInput
+from tmesh.core.numeric import FloatArray
 from tmesh.fusion.core import CountingCore
 from tmesh.fusion.encoding import Reader
 from tmesh.fusion.kind import Diagnostics, Kind, Report, Testimony
-from tmesh.numeric import FloatArray
+from tmesh.support import checks
+from tmesh.support.errors import InvalidInput
 
 MAX_DIMENSION = 8
 

@@ -15,12 +15,12 @@ from typing import TYPE_CHECKING
 
 import numpy as np
 
-from tmesh import checks
-from tmesh.errors import InvalidInput
+from tmesh.core.golden import quaternions
+from tmesh.core.golden.series import DEGREE, HALF_TURN
+from tmesh.core.numeric import FloatArray, IntArray
 from tmesh.fusion.encoding import Reader
-from tmesh.golden import quaternions
-from tmesh.golden.series import DEGREE, HALF_TURN
-from tmesh.numeric import FloatArray, IntArray
+from tmesh.support import checks
+from tmesh.support.errors import InvalidInput
 
 if TYPE_CHECKING:
     from scipy.spatial.transform import Rotation

@@ -6,12 +6,12 @@ from collections import Counter
 from collections.abc import Collection, Mapping, Sequence
 from typing import Any
 
-from tmesh import checks
-from tmesh.errors import InvalidInput
 from tmesh.fusion.choice import Choice
 from tmesh.fusion.encoding import MAX_AGENTS, Reader
 from tmesh.fusion.kind import Report
 from tmesh.fusion.kinds import KINDS, AnyKind, Evidence, read_kind
+from tmesh.support import checks
+from tmesh.support.errors import InvalidInput
 
 #: Reports with their kinds, by author.
 Decoded = dict[int, tuple[AnyKind, Report[Any]]]

@@ -8,10 +8,10 @@ import math
 
 import numpy as np
 
-from tmesh.golden import quaternions, series
-from tmesh.isa.packets import AXES
-from tmesh.numeric import IntArray, round_shift
-from tmesh.sheaf.graph import Graph
+from tmesh.core.golden import quaternions, series
+from tmesh.core.isa.packets import AXES
+from tmesh.core.numeric import IntArray, round_shift
+from tmesh.fusion.sheaf.graph import Graph
 
 #: Sweeps for each link of the diameter, before the division by the agents' degree.
 SWEEPS_PER_HOP = 32

@@ -7,8 +7,6 @@ from collections import defaultdict
 from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING, Any
 
-from tmesh import checks
-from tmesh.errors import InvalidInput, NotSupported
 from tmesh.fusion.attitude import Attitude
 from tmesh.fusion.choice import count_favourites
 from tmesh.fusion.core import BLOCKS, CountingCore
@@ -20,12 +18,14 @@ from tmesh.fusion.kinds import KINDS, Evidence, check_device, has_arithmetic
 from tmesh.fusion.maps.sightings import Sightings
 from tmesh.fusion.reports import Decoded, decode_report, encode_evidence
 from tmesh.fusion.value import NO_WITNESSES, Value
+from tmesh.support import checks
+from tmesh.support.errors import InvalidInput, NotSupported
 
 if TYPE_CHECKING:
-    from tmesh.devices import Device
+    from tmesh.core.devices import Device
 
 #: The default version of the formats and the arithmetic. Any change to the bits of a value needs
-#: another version in `tmesh.config.ARITHMETICS`. The device of a collapse sets the version.
+#: another version in `tmesh.core.config.ARITHMETICS`. The device of a collapse sets the version.
 ARITHMETIC = 1
 
 
@@ -106,7 +106,7 @@ def collapse(
 
 def collapse_decoded(reports: Decoded, faults: int, device: "Device", trace: bool) -> Fused:
     """Do the work of `collapse`, for well-formed reports by ascending author."""
-    from tmesh.devices import open_device
+    from tmesh.core.devices import open_device
 
     questions = _group_by_question(reports)
     if not questions:

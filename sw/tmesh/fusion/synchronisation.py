@@ -8,17 +8,17 @@ import itertools
 
 import numpy as np
 
+from tmesh.core.golden import quaternions
+from tmesh.core.numeric import BoolArray, FloatArray, IntArray
 from tmesh.fusion import rays, states
 from tmesh.fusion.alignment import MAX_PASSES, Alignment, RotationTable
 from tmesh.fusion.averaging import Trace, average_rotations, measure_entropies
 from tmesh.fusion.core import CountingCore
 from tmesh.fusion.kind import Diagnostics, Link, Testimony
-from tmesh.golden import quaternions
-from tmesh.numeric import BoolArray, FloatArray, IntArray
-from tmesh.sheaf import motions
-from tmesh.sheaf.attempts import search_poses
-from tmesh.sheaf.doubt import weigh_doubt
-from tmesh.sheaf.links import LINK_LIMIT, Links, Poses
+from tmesh.fusion.sheaf import motions
+from tmesh.fusion.sheaf.attempts import search_poses
+from tmesh.fusion.sheaf.doubt import weigh_doubt
+from tmesh.fusion.sheaf.links import LINK_LIMIT, Links, Poses
 
 
 def synchronise_frames(

@@ -5,12 +5,12 @@ import functools
 import hashlib
 from typing import Any, Self
 
-from tmesh import checks
-from tmesh.errors import InvalidInput
+from tmesh.core.numeric import IntArray
 from tmesh.fusion.encoding import Reader
 from tmesh.fusion.interference import check_frames
 from tmesh.fusion.kinds import KINDS, AnyKind, read_kind
-from tmesh.numeric import IntArray
+from tmesh.support import checks
+from tmesh.support.errors import InvalidInput
 
 #: The encoded value of a section without witnesses.
 NO_WITNESSES = b"\0"

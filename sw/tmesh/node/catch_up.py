@@ -1,7 +1,8 @@
 """The protocol by which a node fetches missed certificates from other nodes. It does no I/O.
 
-Two nodes compare the ids of their final decisions (`tmesh.wire.reconciliation`), and each asks for
-the certificates that it lacks. A message is the CBOR array of its version, its kind and a body.
+Two nodes compare the ids of their final decisions (`tmesh.consensus.wire.reconciliation`), and each
+asks for the certificates that it lacks. A message is the CBOR array of its version, its kind and a
+body.
 """
 
 import enum
@@ -9,11 +10,11 @@ from collections.abc import Callable, Iterator
 
 import cbor2
 
-from tmesh.agent.message import LARGEST, VERSION
-from tmesh.errors import InvalidInput
-from tmesh.finality import Certificate
-from tmesh.node.archive import Archive
-from tmesh.wire.encoding import array, loaded, number, octets, shown
+from tmesh.consensus.finality import Certificate
+from tmesh.consensus.wire.encoding import array, loaded, number, octets, shown
+from tmesh.legacy.rounds.agent.message import LARGEST, VERSION
+from tmesh.node.storage.archive import Archive
+from tmesh.support.errors import InvalidInput
 
 #: The most certificates in one request, and the most bytes of certificates in one answer.
 WANTED, BYTES = 512, 1 << 18

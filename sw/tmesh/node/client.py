@@ -9,15 +9,15 @@ from collections.abc import Generator, Iterator
 from pathlib import Path
 from typing import Any
 
-from tmesh import checks
-from tmesh.errors import InvalidInput, LinkError
-from tmesh.finality import Certificate
+from tmesh.consensus.finality import Certificate
+from tmesh.consensus.sections import Provisional
 from tmesh.fusion import Evidence
 from tmesh.fusion.plain import describe_evidence
-from tmesh.node.beliefs import uses_agent_numbers
 from tmesh.node.inquiry import Inquiry
 from tmesh.node.replies import parse_certificate, parse_provisional
-from tmesh.sections import Provisional
+from tmesh.node.storage.beliefs import uses_agent_numbers
+from tmesh.support import checks
+from tmesh.support.errors import InvalidInput, LinkError
 
 #: The node's socket, in its folder.
 CONTROL = "control.sock"

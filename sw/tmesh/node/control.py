@@ -15,12 +15,12 @@ from collections.abc import AsyncGenerator
 from pathlib import Path
 from typing import Any, Self
 
-from tmesh.errors import FileError, InvalidInput, LinkError, TMeshError
 from tmesh.fusion.plain import parse_evidence
 from tmesh.node.client import CONTROL, open_socket_address
 from tmesh.node.members import Swarm
 from tmesh.node.node import Node
 from tmesh.node.replies import describe_result
+from tmesh.support.errors import FileError, InvalidInput, LinkError, TMeshError
 
 #: The most bytes of a line.
 LARGEST = 1 << 20

@@ -1,7 +1,7 @@
 """The directory of a swarm's nodes, numbered by stations that outlast changes of members."""
 
-from tmesh.errors import InvalidInput
 from tmesh.node.members import Swarm
+from tmesh.support.errors import InvalidInput
 
 
 class Directory:

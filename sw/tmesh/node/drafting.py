@@ -4,12 +4,13 @@ from collections.abc import Collection, Sequence
 from pathlib import Path
 from typing import Any
 
-from tmesh import checks
-from tmesh.config import ARITHMETICS
-from tmesh.errors import InvalidInput
-from tmesh.genesis import SectionRules, SwarmRules
+from tmesh.consensus.genesis import SectionRules
+from tmesh.core.config import ARITHMETICS
+from tmesh.legacy.rounds.rules import SwarmRules
 from tmesh.node.members import RULES, Member, Swarm, seat_members
-from tmesh.settings import read_toml, within
+from tmesh.support import checks
+from tmesh.support.errors import InvalidInput
+from tmesh.support.settings import read_toml, within
 
 _ROUNDS_ONLY = SwarmRules.model_fields.keys() - SectionRules.model_fields.keys()
 

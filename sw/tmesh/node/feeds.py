@@ -5,7 +5,7 @@ import contextlib
 from collections.abc import AsyncGenerator, Hashable, Iterable, Iterator
 from typing import Generic, TypeVar
 
-from tmesh.errors import LinkError
+from tmesh.support.errors import LinkError
 
 EventT = TypeVar("EventT")
 

@@ -9,18 +9,18 @@ from typing import Annotated, Any, Self
 
 from pydantic import AfterValidator, Field, SerializeAsAny, model_validator
 
-from tmesh.config import core_config
-from tmesh.devices import device_name
-from tmesh.errors import FileError, InvalidInput
-from tmesh.files import named, read_at_most, replacing, sync_folder, write_text
-from tmesh.genesis import Genesis
-from tmesh.network.channel import Channel
-from tmesh.node.addresses import check_reachable, checked_address, split_address
+from tmesh.consensus.genesis import Genesis
+from tmesh.consensus.wire import Signer
+from tmesh.consensus.wire.keys import KEY_BYTES
+from tmesh.core.config import core_config
+from tmesh.core.devices import device_name
 from tmesh.node.directory import Directory
 from tmesh.node.members import Member, Swarm
-from tmesh.settings import Settings, read_toml, within
-from tmesh.wire import Signer
-from tmesh.wire.keys import KEY_BYTES
+from tmesh.node.network.addresses import check_reachable, checked_address, split_address
+from tmesh.simulation.network.channel import Channel
+from tmesh.support.errors import FileError, InvalidInput
+from tmesh.support.files import named, read_at_most, replacing, sync_folder, write_text
+from tmesh.support.settings import Settings, read_toml, within
 
 #: Files of a node's folder.
 SECRET, CARD, SETTINGS, SWARM, NEXT = (

@@ -11,22 +11,22 @@ from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 from typing import Any
 
-from tmesh.devices import Device, choose_config, open_device
-from tmesh.errors import FileError, InvalidInput, TMeshError
-from tmesh.finality import Certificate, Decision
-from tmesh.finality.slot import Slot
+from tmesh.consensus.finality import Certificate, Decision
+from tmesh.consensus.finality.slot import Slot
+from tmesh.consensus.seam import Machine, Persist, Send, SetTimer
+from tmesh.core.devices import Device, choose_config, open_device
 from tmesh.fusion import Evidence
-from tmesh.node.archive import Archive
-from tmesh.node.beliefs import Beliefs
 from tmesh.node.catch_up import CatchUp
 from tmesh.node.feeds import Feed
 from tmesh.node.home import BELIEFS, SWARM, Home
 from tmesh.node.members import Swarm
-from tmesh.node.records import Records
-from tmesh.node.transport import Messenger
-from tmesh.seam import Machine, Persist, Send, SetTimer
-from tmesh.storage.journal import Journal
-from tmesh.text import escape_controls
+from tmesh.node.network.transport import Messenger
+from tmesh.node.storage.archive import Archive
+from tmesh.node.storage.beliefs import Beliefs
+from tmesh.node.storage.journal import Journal
+from tmesh.node.storage.records import Records
+from tmesh.support.errors import FileError, InvalidInput, TMeshError
+from tmesh.support.text import escape_controls
 
 log = logging.getLogger("tmesh.node")
 

@@ -3,7 +3,7 @@
 import dataclasses
 from collections.abc import Mapping
 
-from tmesh.finality.slot import Slot
+from tmesh.consensus.finality.slot import Slot
 from tmesh.fusion.encoding import MAX_AGENTS
 from tmesh.fusion.reports import decode_report
 

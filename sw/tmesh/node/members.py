@@ -12,17 +12,18 @@ import cbor2
 from cryptography.hazmat.primitives.asymmetric.x25519 import X25519PrivateKey, X25519PublicKey
 from pydantic import AfterValidator, Field, SerializerFunctionWrapHandler, model_serializer
 
-from tmesh.errors import InvalidCertificate, InvalidInput
-from tmesh.files import write_text
-from tmesh.finality import Certificate, Decision, ValueCertificate, tolerated
-from tmesh.finality.slot import SUCCESSION, Slot
-from tmesh.genesis import Genesis, SectionRules, SwarmRules
-from tmesh.node.addresses import check_distinct, check_reachable, checked_address
-from tmesh.settings import Settings, read_json, within
-from tmesh.wire import KeySet, Signer
-from tmesh.wire.bls import BLS_KEY_BYTES, BLS_SIGNATURE_BYTES
-from tmesh.wire.keys import NO_SWARM
-from tmesh.wire.vote_keys import VoteKey, VoteKeys, VoteSigner
+from tmesh.consensus.finality import Certificate, Decision, ValueCertificate, tolerated
+from tmesh.consensus.finality.slot import SUCCESSION, Slot
+from tmesh.consensus.genesis import Genesis, SectionRules
+from tmesh.consensus.wire import KeySet, Signer
+from tmesh.consensus.wire.bls import BLS_KEY_BYTES, BLS_SIGNATURE_BYTES
+from tmesh.consensus.wire.keys import NO_SWARM
+from tmesh.consensus.wire.vote_keys import VoteKey, VoteKeys, VoteSigner
+from tmesh.legacy.rounds.rules import SwarmRules
+from tmesh.node.network.addresses import check_distinct, check_reachable, checked_address
+from tmesh.support.errors import InvalidCertificate, InvalidInput
+from tmesh.support.files import write_text
+from tmesh.support.settings import Settings, read_json, within
 
 log = logging.getLogger("tmesh.node")
 

@@ -10,18 +10,18 @@ from typing import Any, NoReturn
 
 import cbor2
 
-from tmesh.errors import InvalidInput
-from tmesh.finality import Certificate, Decision, ValueCertificate
+from tmesh.consensus.finality import Certificate, Decision, ValueCertificate
+from tmesh.consensus.wire.encoding import array, loaded
 from tmesh.fusion import Evidence
 from tmesh.node.directory import Directory
-from tmesh.node.envelope import Envelope, Subject
+from tmesh.node.handover.membership import Letter, Membership
 from tmesh.node.home import Home
 from tmesh.node.host import Host, find_case_clash
 from tmesh.node.members import Swarm
-from tmesh.node.membership import Letter, Membership
-from tmesh.node.parts import LARGEST
-from tmesh.node.reach import Reach
-from tmesh.wire.encoding import array, loaded
+from tmesh.node.network.envelope import Envelope, Subject
+from tmesh.node.network.parts import LARGEST
+from tmesh.node.network.reach import Reach
+from tmesh.support.errors import InvalidInput
 
 log = logging.getLogger("tmesh.node")
 

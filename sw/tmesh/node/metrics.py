@@ -4,9 +4,9 @@ import math
 from collections.abc import Callable, Iterator
 from typing import Any
 
-from tmesh.errors import LinkError, ToolError
-from tmesh.extras import suggest_install
-from tmesh.node.addresses import split_address
+from tmesh.node.network.addresses import split_address
+from tmesh.support.errors import LinkError, ToolError
+from tmesh.support.extras import suggest_install
 
 try:
     from prometheus_client import CollectorRegistry, start_http_server

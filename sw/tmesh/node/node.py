@@ -10,24 +10,24 @@ from collections.abc import AsyncGenerator, Iterable, Mapping
 from pathlib import Path
 from typing import Any, Self
 
-from tmesh.errors import InvalidInput, NotSupported
-from tmesh.finality import Certificate, Decision
-from tmesh.finality.slot import SUCCESSION, Slot
+from tmesh.consensus.finality import Certificate, Decision
+from tmesh.consensus.finality.slot import SUCCESSION, Slot
+from tmesh.consensus.sections import Provisional
 from tmesh.fusion import Choice, Evidence
 from tmesh.fusion.plain import read_weights
-from tmesh.node.exchange import Exchange
-from tmesh.node.heritage import check_not_sealed
+from tmesh.legacy.rounds.host import MOVE_HINT, RoundsHost
+from tmesh.node.handover.heritage import check_not_sealed
 from tmesh.node.home import Home
 from tmesh.node.host import Host
 from tmesh.node.inquiry import Inquiry
 from tmesh.node.members import Swarm, link_key
 from tmesh.node.mesh_host import MeshHost, refuse_leaver
-from tmesh.node.rounds_host import MOVE_HINT, RoundsHost
+from tmesh.node.network.exchange import Exchange
+from tmesh.node.network.transport import Messenger, Wire
+from tmesh.node.network.udp import UdpWire
 from tmesh.node.sections_host import SectionsHost
-from tmesh.node.transport import Messenger, Wire
-from tmesh.node.udp import UdpWire
 from tmesh.node.warm_up import compile_fusion
-from tmesh.sections import Provisional
+from tmesh.support.errors import InvalidInput, NotSupported
 
 log = logging.getLogger("tmesh.node")
 
@@ -167,8 +167,8 @@ class Node:
         -------
         Certificate
             `label` is the winner of a choice, and `value` the result of any kind. On *sections* it
-            is a `tmesh.finality.ValueCertificate`. Its flag `late` is true if this call's evidence
-            came too late to be signed, and so did not count.
+            is a `tmesh.consensus.finality.ValueCertificate`. Its flag `late` is true if this call's
+            evidence came too late to be signed, and so did not count.
 
         Raises
         ------
@@ -278,7 +278,7 @@ class Node:
         home = self._home
         if home.settings.zenoh is None:
             return UdpWire(home.settings.listen, home.addresses)
-        from tmesh.node.zenoh import ZenohWire
+        from tmesh.node.network.zenoh import ZenohWire
 
         return ZenohWire(home.directory.network_id, home.settings.zenoh)
 

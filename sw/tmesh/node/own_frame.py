@@ -3,12 +3,12 @@
 import contextlib
 import dataclasses
 
-from tmesh.errors import InvalidInput
-from tmesh.finality import ValueCertificate
+from tmesh.consensus.finality import ValueCertificate
 from tmesh.fusion import Evidence, Value
 from tmesh.fusion.plain import describe_evidence
-from tmesh.node.archive import Archive
 from tmesh.node.members import Swarm
+from tmesh.node.storage.archive import Archive
+from tmesh.support.errors import InvalidInput
 
 
 class OwnFrame:

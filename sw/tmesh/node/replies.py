@@ -6,12 +6,12 @@ from typing import Any
 
 import numpy as np
 
-from tmesh.finality import Certificate, ValueCertificate
-from tmesh.finality.slot import Slot
+from tmesh.consensus.finality import Certificate, ValueCertificate
+from tmesh.consensus.finality.slot import Slot
+from tmesh.consensus.sections import Provisional
 from tmesh.fusion import Value
 from tmesh.fusion.plain import describe_value, to_plain
 from tmesh.fusion.rays import parse_rotation
-from tmesh.sections import Provisional
 
 
 def describe_result(result: Certificate | Provisional) -> dict[str, Any]:

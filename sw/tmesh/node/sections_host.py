@@ -6,34 +6,10 @@ import logging
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Any
 
-from tmesh.devices import Device
-from tmesh.errors import InvalidInput, NotSupported
-from tmesh.finality import Certificate, Decision, ValueCertificate
-from tmesh.finality.encoding import bitmap
-from tmesh.finality.slot import Slot
-from tmesh.fusion import (
-    KINDS,
-    Evidence,
-    Value,
-    check_device,
-    check_report,
-    collapse,
-    encode_evidence,
-)
-from tmesh.node.archive import Archive
-from tmesh.node.broadcaster import AGENT_FRAME_BYTES, Broadcaster
-from tmesh.node.envelope import Subject
-from tmesh.node.feeds import Feed
-from tmesh.node.home import Home
-from tmesh.node.host import warn_of_case
-from tmesh.node.inquiry import Inquiry
-from tmesh.node.members import Swarm
-from tmesh.node.mesh_host import MeshHost
-from tmesh.node.multicast import Multicast
-from tmesh.node.own_frame import OwnFrame, find_mismatch
-from tmesh.node.warm_up import open_model
-from tmesh.seam import Broadcast, Persist, Send
-from tmesh.sections import (
+from tmesh.consensus.finality import Certificate, Decision, ValueCertificate
+from tmesh.consensus.finality.slot import Slot
+from tmesh.consensus.seam import Broadcast, Persist, Send
+from tmesh.consensus.sections import (
     Asked,
     Collapse,
     Excluded,
@@ -43,7 +19,31 @@ from tmesh.sections import (
     SectionAgent,
     SlotCertificate,
 )
-from tmesh.sections.records import Content
+from tmesh.consensus.sections.records import Content
+from tmesh.consensus.wire.bitmasks import bitmap
+from tmesh.core.devices import Device
+from tmesh.fusion import (
+    KINDS,
+    Evidence,
+    Value,
+    check_device,
+    check_report,
+    collapse,
+    encode_evidence,
+)
+from tmesh.node.feeds import Feed
+from tmesh.node.home import Home
+from tmesh.node.host import warn_of_case
+from tmesh.node.inquiry import Inquiry
+from tmesh.node.members import Swarm
+from tmesh.node.mesh_host import MeshHost
+from tmesh.node.network.broadcaster import AGENT_FRAME_BYTES, Broadcaster
+from tmesh.node.network.envelope import Subject
+from tmesh.node.network.multicast import Multicast
+from tmesh.node.own_frame import OwnFrame, find_mismatch
+from tmesh.node.storage.archive import Archive
+from tmesh.node.warm_up import open_model
+from tmesh.support.errors import InvalidInput, NotSupported
 
 log = logging.getLogger("tmesh.node")
 
@@ -214,7 +214,9 @@ class SectionsHost(MeshHost):
             return SectionAgent(
                 genesis, signer, **stores, mandate=self._membership, frame_bytes=size
             )
-        from tmesh.adversaries.lone import build_sections_adversary  # honest nodes never load it
+        from tmesh.simulation.adversaries.lone import (
+            build_sections_adversary,  # honest nodes never load it
+        )
 
         return build_sections_adversary(kind, genesis, signer, size)
 

@@ -13,7 +13,7 @@ from tmesh.node.control import Control
 from tmesh.node.home import Home
 from tmesh.node.node import Node
 from tmesh.node.warm_up import compile_fusion
-from tmesh.text import start_logging
+from tmesh.support.text import start_logging
 
 log = logging.getLogger("tmesh.node")
 

@@ -12,13 +12,14 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from functools import partial
 from pathlib import Path
 
-from tmesh.errors import InvalidInput, LinkError
-from tmesh.files import named
-from tmesh.genesis import SectionRules, SwarmRules
+from tmesh.consensus.genesis import SectionRules
+from tmesh.legacy.rounds.rules import SwarmRules
 from tmesh.node.client import Client
 from tmesh.node.home import CARD, SECRET, SWARM, Home
 from tmesh.node.members import Member, Swarm
 from tmesh.node.service import LIFELINE
+from tmesh.support.errors import InvalidInput, LinkError
+from tmesh.support.files import named
 
 #: Beat of a swarm on one machine, in seconds, up to `FEW` nodes. More of them share its cores, and
 #: each has more messages, so it grows with the square of their number.

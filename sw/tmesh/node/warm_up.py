@@ -8,12 +8,12 @@ import logging
 import time
 from collections.abc import Iterator
 
-from tmesh.config import CoreConfig
-from tmesh.devices import Device, open_device
-from tmesh.errors import FileError
-from tmesh.files import cache_folder
+from tmesh.consensus.genesis import SectionRules
+from tmesh.core.config import CoreConfig
+from tmesh.core.devices import Device, open_device
 from tmesh.fusion.section import warm_up
-from tmesh.genesis import SectionRules
+from tmesh.support.errors import FileError
+from tmesh.support.files import cache_folder
 
 log = logging.getLogger("tmesh.node")
 

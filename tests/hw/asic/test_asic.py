@@ -13,7 +13,8 @@ from amaranth import Module
 from amaranth.lib import stream, wiring
 from amaranth.lib.memory import Memory
 from amaranth.lib.wiring import In, Out
-from tmesh.errors import NotSupported, SimulationError
+
+from tmesh.support.errors import NotSupported, SimulationError
 from tmesh_hw.asic.equivalence import proven
 from tmesh_hw.asic.fan_out import MOST, buffered
 from tmesh_hw.asic.netlist import Cell, Netlist, gates, read
@@ -25,7 +26,7 @@ from tmesh_hw.asic.timing import rate
 from tmesh_hw.blocks import Cordic
 from tmesh_hw.export import TOP, simulation_verilog, to_rtlil
 from tmesh_hw.export.portable_verilog import portable_verilog
-from tmesh_hw.resident import PatientLane
+from tmesh_hw.legacy.resident import PatientLane
 from tmesh_hw.synthesis.netlist import netlist
 from tmesh_hw.vendor import Sg13g2
 from tmesh_hw.vendor.sg13g2 import liberty

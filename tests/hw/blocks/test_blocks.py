@@ -2,9 +2,10 @@
 
 import numpy as np
 import pytest
-from tmesh.isa.commands import Command
-from tmesh.isa.opcodes import Opcode
-from tmesh.numeric import IntArray
+
+from tmesh.core.isa.commands import Command
+from tmesh.core.isa.opcodes import Opcode
+from tmesh.core.numeric import IntArray
 from tmesh_hw.blocks import Normalise, Reciprocal, RoundedProduct
 from tmesh_hw.matrix import EntrywisePartialTrace, Kronecker, OperatorMac, PartialTrace
 from tmesh_sim.amaranth_bench import run

@@ -13,7 +13,8 @@ from amaranth import Elaboratable, Module
 from amaranth.build import Clock
 from amaranth.lib import wiring
 from amaranth.lib.wiring import In, Out
-from tmesh.errors import ToolError
+
+from tmesh.support.errors import ToolError
 from tmesh_hw.boards import BOARDS, build, figures
 from tmesh_hw.boards.clock import add_clock
 from tmesh_hw.ethernet import udp_core

@@ -4,7 +4,8 @@ from collections.abc import Callable
 
 import numpy as np
 import pytest
-from tmesh.golden import jacobi
+
+from tmesh.core.golden import jacobi
 from tmesh_hw.eigen import HermitianJacobi
 from tmesh_hw.eigen.schedule import Schedule, operations
 from tmesh_sim.batches import check, check_clocks, verilated

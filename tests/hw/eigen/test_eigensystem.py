@@ -5,10 +5,11 @@ from typing import Any
 import numpy as np
 import pytest
 from amaranth.sim import Simulator
-from tmesh.config import CoreConfig
-from tmesh.golden import fixed
-from tmesh.isa.opcodes import Opcode
-from tmesh.numeric import IntArray
+
+from tmesh.core.config import CoreConfig
+from tmesh.core.golden import fixed
+from tmesh.core.isa.opcodes import Opcode
+from tmesh.core.numeric import IntArray
 from tmesh_hw.eigen.eigensystem import Eigensystem
 from tmesh_sim.payload_rows import fields, pack, unpack
 

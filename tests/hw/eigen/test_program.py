@@ -3,6 +3,7 @@
 import itertools
 
 import pytest
+
 from tmesh_hw.eigen import HermitianJacobi
 from tmesh_hw.eigen.operations import Recording
 from tmesh_hw.eigen.program import BANKS, READ, schedule_program, size_banks

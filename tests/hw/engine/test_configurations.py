@@ -2,8 +2,9 @@
 
 import numpy as np
 import pytest
+
 import tmesh
-from tmesh.config import CONFIGS
+from tmesh.core.config import CONFIGS
 from tmesh_hw.engine import component
 from tmesh_hw.synthesis.area import ecp5_cells
 from tmesh_hw.vendor import Ecp5
@@ -26,7 +27,7 @@ MACROS = (
 
 #: The most used configuration with matrices. `ulx3s-85f` differs in its pipelined CORDIC, which
 #: tests/hw/eigen has. tests/sim/test_board.py simulates `board`, and
-#: tests/sw/devices/test_resident.py simulates configurations without matrices.
+#: tests/sw/core/devices/test_resident.py simulates configurations without matrices.
 MATRIX = ["default"]
 #: The configurations of the ULX3S boards, and two that differ most from them. `make area`
 #: synthesises all.

@@ -4,7 +4,8 @@ from typing import Any
 
 from amaranth.hdl import Fragment
 from amaranth.sim import Simulator
-from tmesh.isa.packets import INTEGER, Counter
+
+from tmesh.core.isa.packets import INTEGER, Counter
 from tmesh_hw.engine.counters import Counters
 
 

@@ -5,17 +5,18 @@ from collections.abc import Iterator
 
 import numpy as np
 import pytest
+
 from tmesh import CoreConfig, Device, open_device
-from tmesh.config import CONFIGS
-from tmesh.devices.client import EngineClient
-from tmesh.devices.core import CoreDevice
-from tmesh.devices.engine import EngineDevice
-from tmesh.golden.engine import EngineModel
-from tmesh.golden.spectra import pack_records
-from tmesh.golden.sweeps import ColouredLinks
-from tmesh.isa.commands import GEOMETRY, Command
-from tmesh.isa.packets import Status
-from tmesh.isa.spectra import BATCH
+from tmesh.core.config import CONFIGS
+from tmesh.core.devices.client import EngineClient
+from tmesh.core.devices.core import CoreDevice
+from tmesh.core.devices.engine import EngineDevice
+from tmesh.core.golden.engine import EngineModel
+from tmesh.core.golden.spectra import pack_records
+from tmesh.core.golden.sweeps import ColouredLinks
+from tmesh.core.isa.commands import GEOMETRY, Command
+from tmesh.core.isa.packets import Status
+from tmesh.core.isa.spectra import BATCH
 from tmesh_sim.batches import STALLS
 from tmesh_sim.engine_packets import list_refused, packet
 from tmesh_sim.ethernet_board import SimulatedEthernetBoard

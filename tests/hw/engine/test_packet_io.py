@@ -4,8 +4,9 @@ from typing import Any
 
 import pytest
 from amaranth.sim import Simulator
-from tmesh.isa import packets
-from tmesh.isa.packets import Status
+
+from tmesh.core.isa import packets
+from tmesh.core.isa.packets import Status
 from tmesh_hw.engine.packet_io import BundleReader
 
 

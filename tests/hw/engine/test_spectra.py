@@ -2,14 +2,15 @@
 
 import numpy as np
 import pytest
+
 from tmesh import InvalidInput, open_device
-from tmesh.config import CONFIGS
-from tmesh.golden.engine import EngineModel
-from tmesh.golden.spectra import pack_records
-from tmesh.isa.commands import Command
-from tmesh.isa.opcodes import Opcode
-from tmesh.isa.packets import Counter
-from tmesh.isa.spectra import BATCH, TRIANGLE
+from tmesh.core.config import CONFIGS
+from tmesh.core.golden.engine import EngineModel
+from tmesh.core.golden.spectra import pack_records
+from tmesh.core.isa.commands import Command
+from tmesh.core.isa.opcodes import Opcode
+from tmesh.core.isa.packets import Counter
+from tmesh.core.isa.spectra import BATCH, TRIANGLE
 from tmesh_sim.batches import STALLS
 from tmesh_sim.engine_packets import packet
 from tmesh_sim.spectra_packets import draw_bodies

@@ -6,15 +6,16 @@ from collections.abc import Iterator
 import numpy as np
 import pytest
 from scipy.spatial.transform import Rotation
+
 from tmesh import CoreConfig, Device, density, open_device
-from tmesh.config import CONFIGS
-from tmesh.devices.client import EngineClient
-from tmesh.devices.engine import EngineDevice
-from tmesh.golden.engine import EngineModel
-from tmesh.golden.sweeps import ColouredLinks
-from tmesh.isa.commands import Command
-from tmesh.isa.packets import COUPLINGS
-from tmesh.sheaf.graph import Graph
+from tmesh.core.config import CONFIGS
+from tmesh.core.devices.client import EngineClient
+from tmesh.core.devices.engine import EngineDevice
+from tmesh.core.golden.engine import EngineModel
+from tmesh.core.golden.sweeps import ColouredLinks
+from tmesh.core.isa.commands import Command
+from tmesh.core.isa.packets import COUPLINGS
+from tmesh.fusion.sheaf.graph import Graph
 from tmesh_sim.engine_packets import list_refused, packet
 from tmesh_sim.sweep_commands import draw_requests
 

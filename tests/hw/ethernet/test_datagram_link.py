@@ -5,12 +5,13 @@ import random
 
 import numpy as np
 import pytest
-from tmesh.errors import LinkError
-from tmesh.isa import datagrams
-from tmesh.isa.frames import Kind
-from tmesh.link import DatagramLink
-from tmesh.link.framing import Header, append_crc
-from tmesh.link.udp import decode_datagram, encode_datagrams
+
+from tmesh.core.isa import datagrams
+from tmesh.core.isa.frames import Kind
+from tmesh.core.link import DatagramLink
+from tmesh.core.link.framing import Header, append_crc
+from tmesh.core.link.udp import decode_datagram, encode_datagrams
+from tmesh.support.errors import LinkError
 from tmesh_hw.export import pins_verilog
 from tmesh_sim.bad_network import HOST, BadNetwork
 from tmesh_sim.bad_wire import looped_back, packets

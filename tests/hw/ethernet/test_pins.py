@@ -1,6 +1,7 @@
 """LiteEth and the link, driven at the RGMII pins by `tmesh_sim.benches.ethernet_bench`."""
 
 import pytest
+
 from tmesh_sim.benches import runner
 
 pytestmark = pytest.mark.slow

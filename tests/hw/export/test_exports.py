@@ -6,7 +6,8 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from tmesh.config import CONFIGS, CoreConfig
+
+from tmesh.core.config import CONFIGS, CoreConfig
 from tmesh_hw.blocks import Queue
 from tmesh_hw.catalogue import block
 from tmesh_hw.eigen import HermitianJacobi
@@ -14,7 +15,7 @@ from tmesh_hw.engine import component
 from tmesh_hw.export import simulation_verilog, verilog
 from tmesh_hw.export.portable_verilog import WAIVED
 from tmesh_hw.ip import block_design, package
-from tmesh_hw.resident import PauliLane
+from tmesh_hw.legacy.resident import PauliLane
 from tmesh_sim.exports import exports, findings, icarus, lint, paths
 from tmesh_sim.vectors import build
 

@@ -3,8 +3,9 @@
 import numpy as np
 import pytest
 from amaranth.sim import Simulator
-from tmesh.errors import InvalidInput
-from tmesh.numeric import IntArray
+
+from tmesh.core.numeric import IntArray
+from tmesh.support.errors import InvalidInput
 from tmesh_hw.catalogue import block as named_block
 from tmesh_hw.eigen import HermitianJacobi, TriangleJacobi
 from tmesh_hw.export import Packets, simulation_verilog

@@ -8,6 +8,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
+
 from tmesh_hw.export import verilog
 from tmesh_sim.payload_rows import fields, pack, ports
 from tmesh_sim.vectors import build, vectors

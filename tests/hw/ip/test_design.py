@@ -7,7 +7,8 @@ from pathlib import Path
 
 import pytest
 from systemrdl import RDLCompiler
-from tmesh.genesis import SwarmRules
+
+from tmesh.legacy.rounds.rules import SwarmRules
 from tmesh_hw.catalogue import block, blocks
 from tmesh_hw.export import Packets
 from tmesh_hw.ip import block_design, package, write

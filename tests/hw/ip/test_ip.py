@@ -15,7 +15,8 @@ from amaranth import Cat, Module, Signal
 from amaranth.lib import stream, wiring
 from amaranth.lib.wiring import In, Out
 from amaranth.sim import Simulator
-from tmesh.config import CONFIGS, CoreConfig
+
+from tmesh.core.config import CONFIGS, CoreConfig
 from tmesh_hw.engine import Engine
 from tmesh_hw.ip import REGISTERS, package, ports
 from tmesh_hw.ip.top import IpTop

@@ -5,6 +5,7 @@ import subprocess
 import sys
 
 import pytest
+
 from tmesh_hw.ip import package
 
 #: A user's SoC. Its only master is a Wishbone port, which the testbench drives.

@@ -4,6 +4,7 @@ import ast
 
 import pytest
 import yaml
+
 from tmesh_hw.ip.design import Design, write
 
 

@@ -6,6 +6,7 @@ from typing import Any
 import numpy as np
 import pytest
 from amaranth.sim import Simulator
+
 from tmesh_hw.catalogue import block
 from tmesh_hw.export import Packets
 from tmesh_hw.export.tops import AxiStreamTop

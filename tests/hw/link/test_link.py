@@ -11,9 +11,10 @@ from amaranth.lib import stream, wiring
 from amaranth.lib.wiring import In, Out
 from amaranth.sim import Simulator
 from cobs import cobs
-from tmesh.errors import NotSupported
-from tmesh.isa.frames import POSITION_BITS, Kind
-from tmesh.link import Frame, encode
+
+from tmesh.core.isa.frames import POSITION_BITS, Kind
+from tmesh.core.link import Frame, encode
+from tmesh.support.errors import NotSupported
 from tmesh_hw.link import (
     CobsDecoder,
     CobsEncoder,

@@ -7,7 +7,8 @@ import numpy as np
 import pytest
 from amaranth import Module, Signal, signed
 from amaranth.sim import Simulator
-from tmesh.numeric import saturate as model_saturate
+
+from tmesh.core.numeric import saturate as model_saturate
 from tmesh_hw.numbers import round_shift, saturate
 
 

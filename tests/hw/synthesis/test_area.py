@@ -7,6 +7,7 @@ from amaranth import Cat, Module
 from amaranth.back import rtlil
 from amaranth.lib import wiring
 from amaranth.lib.wiring import In, Out
+
 from tmesh_hw import yosys
 from tmesh_hw.blocks import ComplexMultiply
 from tmesh_hw.synthesis.area import ecp5_cells

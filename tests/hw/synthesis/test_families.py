@@ -1,6 +1,7 @@
 """Blocks on the FPGAs of several makers."""
 
 import pytest
+
 from tmesh_hw.catalogue import block
 from tmesh_hw.synthesis.families import FAMILIES, cells
 

@@ -9,21 +9,26 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import pytest
+
 from tmesh.cli import main
-from tmesh.report.tidy import load_runs
-from tmesh.swarm.studies.study import Study
+from tmesh.formats.tidy import load_runs
+from tmesh.simulation.studies.study import Study
 
 BASE = "agents = 5\ndevice = 'model'\nchannel = 'wifi'\nseconds = 5.0\n"
 COMPLETE = BASE + "topology.kind = 'complete'\n"
 RING = "0,1\n1,2\n2,3\n3,4\n4,0\n"
-PLUGIN = "from tmesh.adversaries import kind\n\n\nclass Shy(kind('mute')):\n    pass\n"
+PLUGIN = (
+    "from tmesh.legacy.rounds.adversaries import kind\n\n\nclass Shy(kind('mute')):\n    pass\n"
+)
 
 
 @pytest.fixture(autouse=True)
 def threads_in_a_new_folder(tmp_path, monkeypatch):
     """Spare each test the seconds that worker processes take to start."""
     monkeypatch.chdir(tmp_path)
-    monkeypatch.setattr("tmesh.campaigns.campaign.open_processes", lambda _: ThreadPoolExecutor(1))
+    monkeypatch.setattr(
+        "tmesh.simulation.campaigns.campaign.open_processes", lambda _: ThreadPoolExecutor(1)
+    )
 
 
 def write_study(vary, scenario=COMPLETE, head="", path="study.toml"):

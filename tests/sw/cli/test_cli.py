@@ -5,10 +5,11 @@ import shlex
 from pathlib import Path
 
 import pytest
-from tmesh.cli import app, main
-from tmesh.devices import DEVICES
-from tmesh.swarm import Scenario
 from typer.testing import CliRunner
+
+from tmesh.cli import app, main
+from tmesh.core.devices import DEVICES
+from tmesh.simulation.swarm import Scenario
 
 
 @pytest.mark.slow_cases(given=["new", "old.1"])

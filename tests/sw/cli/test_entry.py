@@ -10,10 +10,11 @@ from collections.abc import Callable
 from pathlib import Path
 
 import pytest
+
 from tmesh.cli import main
 from tmesh.cli.entry import BAD_INPUT, BUG, CLOSED, INTERRUPTED, Interrupted, guarded
-from tmesh.errors import InvalidInput
-from tmesh.experiments.arena import Arena
+from tmesh.support.errors import InvalidInput
+from tmesh_lab.experiments.arena import Arena
 
 TMESH = str(Path(sys.executable).with_name("tmesh"))
 
@@ -38,7 +39,9 @@ def test_a_bug_is_a_line_and_a_file(
     capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch, tmp_path: Path
 ) -> None:
     monkeypatch.setattr("tempfile.tempdir", str(tmp_path))
-    monkeypatch.setattr("tmesh.plugins._user_modules", set())  # earlier tests may have loaded some
+    monkeypatch.setattr(
+        "tmesh.support.plugins._user_modules", set()
+    )  # earlier tests may have loaded some
     assert fails(KeyError("missing")) == BUG
     shown = capsys.readouterr().err
     [report] = tmp_path.iterdir()
@@ -163,7 +166,7 @@ def test_ctrl_c_reaches_the_command_line(
     def interrupted(seed: int) -> None:
         raise KeyboardInterrupt
 
-    monkeypatch.setattr("tmesh.swarm.linear", interrupted)
+    monkeypatch.setattr("tmesh.legacy.rounds.swarm.linear.linear", interrupted)
     assert main(["run", "--linear"]) == INTERRUPTED
     assert capsys.readouterr().err.count("\n") == 1
 

@@ -7,6 +7,7 @@ import shlex
 from pathlib import Path
 
 import pytest
+
 from tmesh.cli import main
 
 EXAMPLES = Path(__file__).parents[3] / "examples"

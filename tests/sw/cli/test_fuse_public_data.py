@@ -12,6 +12,7 @@ import numpy as np
 import pandas as pd
 import pytest
 from scipy.spatial.transform import Rotation
+
 from tmesh.cli import main
 
 DATA = Path(__file__).parents[4] / "shared" / "data"

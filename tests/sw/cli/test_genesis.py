@@ -4,10 +4,11 @@ import json
 from pathlib import Path
 
 import pytest
-from tmesh.cli import app
-from tmesh.errors import InvalidInput
-from tmesh.node.members import Member
 from typer.testing import CliRunner
+
+from tmesh.cli import app
+from tmesh.node.members import Member
+from tmesh.support.errors import InvalidInput
 
 FOUR = "1.json 2.json 3.json 4.json"
 REPLACE = "--replaces swarm.json"

@@ -1,8 +1,9 @@
 """The help shows users their commands first."""
 
 import pytest
-from tmesh.cli import app, main
 from typer.main import get_command
+
+from tmesh.cli import app, main
 
 
 def test_the_help_fits_a_terminal_of_24_lines(capsys):

@@ -11,16 +11,17 @@ import sys
 from pathlib import Path
 
 import pytest
-import tmesh
 from scipy.spatial.transform import Rotation
+from typer.testing import CliRunner
+
+import tmesh
 from tmesh.cli import app, main
 from tmesh.cli.node_text import print_notes, print_result
-from tmesh.errors import InvalidInput
-from tmesh.experiments.live import DELAY, Case
-from tmesh.finality import Act, Decision, ValueCertificate, Vote
+from tmesh.consensus.finality import Act, Decision, ValueCertificate, Vote
 from tmesh.node.members import RULES
 from tmesh.node.testnet import folders
-from typer.testing import CliRunner
+from tmesh.support.errors import InvalidInput
+from tmesh_lab.experiments.live import DELAY, Case
 
 TMESH = [sys.executable, "-m", "tmesh"]
 
@@ -103,7 +104,7 @@ def test_live_measures_honest_and_byzantine_swarms(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     cases = (Case(nodes=4, loss=0.1), Case(nodes=4, byzantine="loud", rounds=True))
-    monkeypatch.setattr("tmesh.experiments.live.CASES", cases)
+    monkeypatch.setattr("tmesh_lab.experiments.live.CASES", cases)
     call("live", "--decisions", 2, "--json", tmp_path / "live.json")
     lossy, loud, *_ = json.loads((tmp_path / "live.json").read_text())
     assert (lossy["excluded"], loud["excluded"]) == (0, 1)

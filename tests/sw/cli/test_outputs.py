@@ -4,10 +4,11 @@ import os
 from pathlib import Path
 
 import pytest
+
 from tmesh.cli import main
 from tmesh.cli.outputs import check_files
-from tmesh.errors import InvalidInput
 from tmesh.node.testnet import folders
+from tmesh.support.errors import InvalidInput
 
 
 @pytest.fixture(autouse=True)

@@ -6,9 +6,10 @@ from pathlib import Path
 
 import numpy as np
 import pytest
+
 from tmesh.cli import main
-from tmesh.network import Mesh
-from tmesh.swarm import Scenario
+from tmesh.simulation.network import Mesh
+from tmesh.simulation.swarm import Scenario
 
 ALL_PAIRS = list(itertools.combinations(range(5), 2))
 

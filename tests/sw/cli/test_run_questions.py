@@ -10,16 +10,17 @@ from pathlib import Path
 import numpy as np
 import pandas as pd
 import pytest
-import tmesh
 from matplotlib.figure import Figure
+
+import tmesh
 from tmesh.cli import main
-from tmesh.experiments.protocols import Comparison, play
-from tmesh.experiments.questions import compare_errors
-from tmesh.report.section_arrows import aim_arrows
-from tmesh.report.section_picture import PANEL_INCHES, apply_style, draw_progress
-from tmesh.swarm import Scenario
-from tmesh.swarm.studies.cells import encode_cell
-from tmesh.swarm.studies.study import Study
+from tmesh.cli.report.run_arrows import aim_arrows
+from tmesh.cli.report.run_picture import PANEL_INCHES, apply_style, draw_progress
+from tmesh.simulation.studies.cells import encode_cell
+from tmesh.simulation.studies.study import Study
+from tmesh.simulation.swarm import Scenario
+from tmesh_lab.experiments.protocols import Comparison, play
+from tmesh_lab.experiments.questions import compare_errors
 
 CHAIN = 'question = {kind = "frames", then = {kind = "direction"}}'
 
@@ -217,7 +218,7 @@ def test_a_missing_extra_is_reported_before_the_run(
     option: str, run_command: Command, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setitem(sys.modules, "matplotlib", None)
-    monkeypatch.delattr(tmesh.swarm, "run")
+    monkeypatch.delattr(tmesh.simulation.swarm, "run")
     output = run_command(f"run frames {option}", 2)
     assert re.search(r"needs matplotlib: .*pip install -e '/.*\[plot\]'", output)
 

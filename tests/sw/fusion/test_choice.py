@@ -6,6 +6,7 @@ import numpy as np
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
+
 from tmesh import Point, fuse, open_device
 from tmesh.fusion import collapse, early_value, encode_evidence
 

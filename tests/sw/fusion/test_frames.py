@@ -6,13 +6,14 @@ import networkx as nx
 import numpy as np
 import pytest
 from scipy.spatial.transform import Rotation
+
 from tmesh import CoreConfig, Frames, fuse, open_device
-from tmesh.experiments.meshes import Mesh, draw_mesh, measure_graph
-from tmesh.experiments.solvers import average_ends, solve_least_squares
 from tmesh.fusion import Value
 from tmesh.fusion.schedule import plan_couplings
-from tmesh.sheaf.graph import Graph
-from tmesh.swarm.sensors import frame_errors
+from tmesh.fusion.sheaf.graph import Graph
+from tmesh.simulation.swarm.sensors import frame_errors
+from tmesh_lab.experiments.meshes import Mesh, draw_mesh, measure_graph
+from tmesh_lab.experiments.solvers import average_ends, solve_least_squares
 
 
 def turn_about_z(degrees: float) -> Rotation:

@@ -4,9 +4,10 @@ import numpy as np
 import pytest
 from scipy.spatial.transform import Rotation
 from scipy.stats import entropy
+
 from tmesh import Attitude, Direction, Frames, InvalidInput, fuse, open_device
 from tmesh.fusion.states import compute_entropy_limit
-from tmesh.swarm.sensors import draw_noise
+from tmesh.simulation.swarm.sensors import draw_noise
 
 EAST = np.array([1.0, 0, 0])
 

@@ -5,13 +5,13 @@ import json
 import numpy as np
 import pytest
 from scipy.spatial.transform import RigidTransform, Rotation
+
+from tests.sw.fusion.vectors import EVIDENCE
 from tmesh import InvalidInput, NotSupported, Sensor, Sightings, fuse, open_device
 from tmesh.fusion import Value, check_report, collapse, encode_evidence
 from tmesh.fusion.encoding import Reader
 from tmesh.fusion.maps.view import encode_view, read_view
 from tmesh.fusion.plain import describe_evidence, describe_value, parse_evidence
-
-from tests.sw.fusion.vectors import EVIDENCE
 
 POINT, POSE = (1, 2, 3), RigidTransform.identity()
 

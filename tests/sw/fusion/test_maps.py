@@ -5,16 +5,17 @@ from pathlib import Path
 
 import numpy as np
 import pytest
-import tmesh
 from scipy.spatial.transform import RigidTransform, Rotation
+
+import tmesh
 from tmesh import Sensor, Sightings, fuse
-from tmesh.experiments.public_maps import LEAST_COSTS, compute_cost, count_right, read_scene
-from tmesh.experiments.worlds import LIES, draw_world
-from tmesh.sheaf.doubt import weigh_doubt
-from tmesh.sheaf.links import Links, Poses
-from tmesh.sheaf.motions import make_identities
-from tmesh.swarm.least_squares import fit_least_squares
-from tmesh.tables import read_evidence
+from tmesh.formats import read_evidence
+from tmesh.fusion.sheaf.doubt import weigh_doubt
+from tmesh.fusion.sheaf.links import Links, Poses
+from tmesh.fusion.sheaf.motions import make_identities
+from tmesh.simulation.swarm.least_squares import fit_least_squares
+from tmesh_lab.experiments.public_maps import LEAST_COSTS, compute_cost, count_right, read_scene
+from tmesh_lab.experiments.worlds import LIES, draw_world
 
 DATA = Path(__file__).parents[4] / "shared" / "data"
 MARKS = {"pad": [4.0, 3.0, 0.0], "mast": [-6.0, 8.0, 5.0], "gate": [9.0, -7.0, 1.0]}

@@ -1,8 +1,9 @@
 """Rotations in evidence that comes as JSON."""
 
 import pytest
-from tmesh.errors import InvalidInput
+
 from tmesh.fusion.plain import parse_evidence
+from tmesh.support.errors import InvalidInput
 
 
 def test_a_quaternion_with_two_decimals_has_its_scalar_first() -> None:

@@ -3,6 +3,7 @@
 import numpy as np
 from hypothesis import given
 from hypothesis import strategies as st
+
 from tmesh import Point, fuse
 
 NUMBERS = st.floats(allow_nan=False, allow_infinity=False)

@@ -7,6 +7,7 @@ from collections.abc import Callable
 import numpy as np
 import pytest
 from scipy.spatial.transform import Rotation
+
 from tmesh import Attitude, Choice, Direction, Frames, InvalidInput, Point, fuse, open_device
 from tmesh.fusion import Value, check_report, collapse, encode_evidence
 
@@ -114,6 +115,6 @@ def test_the_question_of_most_witnesses_wins_and_a_tie_ignores_the_order() -> No
 
 
 def test_the_package_loads_no_device_scipy_or_numba() -> None:
-    heavy = {"scipy", "numba", "tmesh.devices"}
+    heavy = {"scipy", "numba", "tmesh.core.devices"}
     program = f"import sys, tmesh.fusion; assert not {heavy} & set(sys.modules)"
     subprocess.run([sys.executable, "-c", program], check=True)

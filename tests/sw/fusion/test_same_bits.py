@@ -5,13 +5,13 @@ from collections import Counter
 
 import pytest
 from scipy.spatial.transform import Rotation
-from tmesh import Device, Frames, NotSupported, fuse, open_device
-from tmesh.config import ARITHMETICS, CoreConfig
-from tmesh.devices.model import ModelDevice
-from tmesh.fusion import ARITHMETIC, Value, check_device, collapse, encode_evidence
-from tmesh.isa.opcodes import SPECTRAL, Opcode
 
 from tests.sw.fusion.vectors import EVIDENCE, PATH
+from tmesh import Device, Frames, NotSupported, fuse, open_device
+from tmesh.core.config import ARITHMETICS, CoreConfig
+from tmesh.core.devices.model import ModelDevice
+from tmesh.core.isa.opcodes import SPECTRAL, Opcode
+from tmesh.fusion import ARITHMETIC, Value, check_device, collapse, encode_evidence
 
 #: The first bytes of the released versions' digests. Swarms rely on these bits.
 DIGESTS = {

@@ -4,14 +4,15 @@ import networkx as nx
 import numpy as np
 import pytest
 from scipy.spatial.transform import Rotation
+
 from tmesh import Frames, fuse, open_device
-from tmesh.experiments.meshes import draw_mesh, measure_graph
-from tmesh.experiments.solvers import average_ends, solve_least_squares
 from tmesh.fusion import Value
 from tmesh.fusion.averaging import average_rotations
 from tmesh.fusion.core import CountingCore
-from tmesh.sheaf.links import Links
-from tmesh.swarm.sensors import frame_errors
+from tmesh.fusion.sheaf.links import Links
+from tmesh.simulation.swarm.sensors import frame_errors
+from tmesh_lab.experiments.meshes import draw_mesh, measure_graph
+from tmesh_lab.experiments.solvers import average_ends, solve_least_squares
 
 
 def fuse_headings(headings, links, false_link=None, faults=None):

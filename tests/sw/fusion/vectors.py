@@ -6,8 +6,9 @@ from pathlib import Path
 
 import numpy as np
 from scipy.spatial.transform import RigidTransform, Rotation
+
 from tmesh import Attitude, Direction, Frames, Point, Sightings, open_device
-from tmesh.config import ARITHMETICS, CoreConfig
+from tmesh.core.config import ARITHMETICS, CoreConfig
 from tmesh.fusion import collapse, encode_evidence
 
 PATH = Path(__file__).parents[3] / "docs/fusion-vectors.json"

@@ -6,7 +6,8 @@ from collections.abc import Coroutine
 from typing import Any
 
 from cryptography.hazmat.primitives.asymmetric.x25519 import X25519PrivateKey
-from tmesh.node.exchange import Exchange
+
+from tmesh.node.network.exchange import Exchange
 
 from .perturbations import Clock
 

@@ -27,19 +27,20 @@ from typing import Any, ClassVar
 from unittest import mock
 
 import numpy as np
-from tmesh.agent import Agent
-from tmesh.agent.message import parts
-from tmesh.errors import InvalidInput, LinkError
-from tmesh.finality import ValueCertificate
+
+from tmesh.consensus.finality import ValueCertificate
+from tmesh.consensus.genesis import SectionRules, Team
+from tmesh.consensus.sections import SectionAgent
+from tmesh.consensus.wire import Signer
 from tmesh.fusion import Point
-from tmesh.genesis import SectionRules, Team
-from tmesh.network import GilbertElliott, Medium
+from tmesh.legacy.rounds.agent import Agent
+from tmesh.legacy.rounds.agent.message import parts
 from tmesh.node.home import CARD, SETTINGS, SWARM, Home
 from tmesh.node.members import RULES, Member, Swarm
 from tmesh.node.node import Node
-from tmesh.sections import SectionAgent
-from tmesh.storage.journal import Journal
-from tmesh.wire import Signer
+from tmesh.node.storage.journal import Journal
+from tmesh.simulation.network import GilbertElliott, Medium
+from tmesh.support.errors import InvalidInput, LinkError
 
 from .slot_oracle import Council, SlotOracle
 

@@ -8,11 +8,11 @@ import socket
 from typing import ClassVar
 from unittest import mock
 
-from tmesh.genesis import SectionRules
-from tmesh.network import GilbertElliott
+from tmesh.consensus.genesis import SectionRules
 from tmesh.node.home import CARD, SETTINGS, SWARM, Home
 from tmesh.node.members import Member, Swarm
 from tmesh.node.node import Node
+from tmesh.simulation.network import GilbertElliott
 
 from .perturbations import Clock
 

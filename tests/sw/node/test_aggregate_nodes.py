@@ -3,18 +3,23 @@
 from unittest import mock
 
 import pytest
+
 import tmesh
+from tests.sw.node.handover.test_handover import (
+    certify_offline,
+    change_members,
+    commit_without_certificate,
+)
 from tmesh.cli import main
-from tmesh.errors import InvalidCertificate, InvalidInput, NotSupported
-from tmesh.finality import Certificate
-from tmesh.genesis import Genesis, SectionRules, Team
+from tmesh.consensus.finality import Certificate
+from tmesh.consensus.genesis import Genesis, SectionRules, Team
+from tmesh.consensus.wire import vote_keys
 from tmesh.node.drafting import draft_swarm
 from tmesh.node.home import SWARM, Home
 from tmesh.node.members import Member, Swarm
-from tmesh.wire import vote_keys
+from tmesh.support.errors import InvalidCertificate, InvalidInput, NotSupported
 
 from .swarms import EAST, WEST, decide_all, make_folders, make_swarm, read_cards, running, simulated
-from .test_handover import certify_offline, change_members, commit_without_certificate
 
 AGGREGATE = SectionRules(aggregate=True)
 

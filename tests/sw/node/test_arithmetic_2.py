@@ -4,14 +4,15 @@ import dataclasses
 
 import numpy as np
 import pytest
-import tmesh
 from scipy.spatial.transform import Rotation
-from tmesh.config import CONFIGS, CoreConfig
-from tmesh.devices.client import EngineClient
-from tmesh.errors import EngineError
-from tmesh.golden.engine import EngineModel
+
+import tmesh
+from tmesh.core.config import CONFIGS, CoreConfig
+from tmesh.core.devices.client import EngineClient
+from tmesh.core.golden.engine import EngineModel
 from tmesh.node.home import SETTINGS
-from tmesh.swarm import Scenario
+from tmesh.simulation.swarm import Scenario
+from tmesh.support.errors import EngineError
 from tmesh_sim.board import SimulatedBoard
 
 from .swarms import make_swarm, running, simulated

@@ -13,12 +13,13 @@ from pathlib import Path
 
 import numpy as np
 import pytest
+
 import tmesh
 from tmesh.cli import main
-from tmesh.errors import FileError, InvalidInput, LinkError
-from tmesh.genesis import SectionRules
+from tmesh.consensus.genesis import SectionRules
 from tmesh.node import service
 from tmesh.node.home import SETTINGS, Home
+from tmesh.support.errors import FileError, InvalidInput, LinkError
 
 from .swarms import EAST, WEST, Air, make_swarm, running, simulated
 

@@ -6,16 +6,17 @@ from pathlib import Path
 
 import cbor2
 import pytest
-from tmesh.agent import Agent, Decided, Persist
-from tmesh.agent.message import VERSION, Bundle
-from tmesh.errors import InvalidInput
-from tmesh.finality import Act, Certificate, Decision, Vote
-from tmesh.node.archive import Archive
+
+from tmesh.consensus.finality import Act, Certificate, Decision, Vote
+from tmesh.legacy.rounds.agent import Agent, Decided, Persist
+from tmesh.legacy.rounds.agent.message import VERSION, Bundle
 from tmesh.node.catch_up import Kind
 from tmesh.node.home import SWARM, Home
 from tmesh.node.node import Node
-from tmesh.node.records import Records
-from tmesh.storage.journal import Journal
+from tmesh.node.storage.archive import Archive
+from tmesh.node.storage.journal import Journal
+from tmesh.node.storage.records import Records
+from tmesh.support.errors import InvalidInput
 
 from .test_node import EAST, running, swarm
 

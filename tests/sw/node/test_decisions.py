@@ -6,15 +6,16 @@ import unicodedata
 
 import numpy as np
 import pytest
-import tmesh
 from scipy.spatial.transform import Rotation
-from tmesh.errors import InvalidCertificate, InvalidInput, NotSupported
-from tmesh.finality import Certificate
-from tmesh.finality.slot import Slot
-from tmesh.genesis import Team
+
+import tmesh
+from tmesh.consensus.finality import Certificate
+from tmesh.consensus.finality.slot import Slot
+from tmesh.consensus.genesis import Team
 from tmesh.node.home import Home
 from tmesh.node.inquiry import Inquiry
 from tmesh.node.members import RULES
+from tmesh.support.errors import InvalidCertificate, InvalidInput, NotSupported
 
 from .swarms import EAST, WEST, Air, decide_all, make_swarm, now, running, simulated, split
 

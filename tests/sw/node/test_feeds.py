@@ -4,9 +4,10 @@ import asyncio
 import weakref
 
 import pytest
-from tmesh.errors import LinkError
+
 from tmesh.node import feeds
 from tmesh.node.feeds import Feed, Subscription
+from tmesh.support.errors import LinkError
 
 from .swarms import simulated
 

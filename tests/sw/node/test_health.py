@@ -9,8 +9,9 @@ from unittest import mock
 from urllib.request import ProxyHandler, build_opener
 
 import pytest
-from tmesh.node.exchange import Datagram, Exchange
-from tmesh.node.transport import Messenger, Receiver
+
+from tmesh.node.network.exchange import Datagram, Exchange
+from tmesh.node.network.transport import Messenger, Receiver
 
 from .links import FIRST, SECOND, find_free_port, make_exchange, run_simulated
 

@@ -5,16 +5,18 @@ import contextlib
 import socket
 
 import pytest
+
 import tmesh
-from tmesh.errors import InvalidInput
-from tmesh.finality import Act, Certificate, Decision, Vote
-from tmesh.genesis import SectionRules
-from tmesh.node import control, host, successors
-from tmesh.node.archive import Archive
-from tmesh.node.heritage import Heritage
+from tmesh.consensus.finality import Act, Certificate, Decision, Vote
+from tmesh.consensus.genesis import SectionRules
+from tmesh.node import control, host
+from tmesh.node.handover import successors
+from tmesh.node.handover.heritage import Heritage
 from tmesh.node.home import SETTINGS, Home
 from tmesh.node.members import RULES
 from tmesh.node.node import Node
+from tmesh.node.storage.archive import Archive
+from tmesh.support.errors import InvalidInput
 
 from .swarms import make_swarm, simulated
 

@@ -7,18 +7,19 @@ import shlex
 
 import numpy as np
 import pytest
-import tmesh
 from scipy.spatial.transform import RigidTransform, Rotation
+
+import tmesh
+from tests.sw.node.handover.test_handover import change_members
 from tmesh.cli import main
-from tmesh.errors import InvalidInput
 from tmesh.fusion import collapse
 from tmesh.node.home import SETTINGS, SWARM
 from tmesh.node.members import RULES, Swarm
-from tmesh.ros.settings import BridgeSettings
+from tmesh.node.ros.settings import BridgeSettings
+from tmesh.support.errors import InvalidInput
 
 from .swarms import decide_all, make_folders, make_swarm, running, simulated
 from .test_control import serving
-from .test_handover import change_members
 
 
 class World:

@@ -4,12 +4,13 @@ import json
 from pathlib import Path
 
 import pytest
-from tmesh.errors import FileError, InvalidCertificate, InvalidInput
-from tmesh.finality import Act, Certificate, Decision, Vote
-from tmesh.node.addresses import split_address
+
+from tmesh.consensus.finality import Act, Certificate, Decision, Vote
+from tmesh.consensus.wire import Signer
 from tmesh.node.home import Home
 from tmesh.node.members import Member, Swarm, _signed, succession
-from tmesh.wire import Signer
+from tmesh.node.network.addresses import split_address
+from tmesh.support.errors import FileError, InvalidCertificate, InvalidInput
 
 SECRETS = [bytes([number]) * 32 for number in range(4)]
 CARDS = [Member.of(secret, f"10.0.0.{number}:7400") for number, secret in enumerate(SECRETS)]

@@ -8,12 +8,13 @@ from pathlib import Path
 from urllib.request import urlopen
 
 import pytest
-from tmesh.errors import InvalidInput, LinkError
-from tmesh.genesis import SwarmRules
+
+from tmesh.legacy.rounds.rules import SwarmRules
 from tmesh.node.home import CARD, SETTINGS, SWARM, Home
 from tmesh.node.members import Member, Swarm
 from tmesh.node.node import Node
-from tmesh.storage.journal import Journal
+from tmesh.node.storage.journal import Journal
+from tmesh.support.errors import InvalidInput, LinkError
 
 EAST, WEST = {"east": 0.8, "west": 0.2}, {"east": 0.2, "west": 0.8}
 
@@ -225,11 +226,11 @@ def test_a_node_that_was_killed_before_it_changed_its_members_does_so_later(
         (new,) = swarm(tmp_path / "b", 1)
         present = Home(folder).swarm
         proposal = present.successor([*present.members, Member.load(new / CARD)])
-        monkeypatch.setattr("tmesh.node.rounds_host.FAREWELL", 1e6)
+        monkeypatch.setattr("tmesh.legacy.rounds.host.FAREWELL", 1e6)
         async with running([folder]) as (node,):
             assert (await node.amend(proposal)).label == "yes"
         assert len(Home(folder).swarm.members) == 1
-        monkeypatch.setattr("tmesh.node.rounds_host.FAREWELL", 1)
+        monkeypatch.setattr("tmesh.legacy.rounds.host.FAREWELL", 1)
         async with running([folder]) as (node,):
             await node.wait()
         assert len(Home(folder).swarm.members) == 2

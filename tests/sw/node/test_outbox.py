@@ -5,9 +5,9 @@ import errno
 import os
 from unittest import mock
 
-from tmesh.node.records import stored
-from tmesh.seam import Persist, Send
-from tmesh.storage import journal
+from tmesh.consensus.seam import Persist, Send
+from tmesh.node.storage import journal
+from tmesh.node.storage.records import stored
 
 from .swarms import make_swarm, running, simulated
 

@@ -1,9 +1,10 @@
 """A few of the runs that `make perturbations` tries, and faults planted for its oracle."""
 
 import pytest
+
 from tmesh.fusion import point
-from tmesh.node.heritage import Heritage
-from tmesh.node.membership import Membership
+from tmesh.node.handover.heritage import Heritage
+from tmesh.node.handover.membership import Membership
 
 from .perturbations import play_run
 

@@ -12,8 +12,9 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
-from tmesh.errors import LinkError
+
 from tmesh.node.testnet import LOG, folders, running
+from tmesh.support.errors import LinkError
 
 from .links import find_free_port
 

@@ -8,7 +8,8 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import pytest
-from tmesh.config import CoreConfig
+
+from tmesh.core.config import CoreConfig
 from tmesh.node import warm_up
 from tmesh.node.testnet import folders
 
@@ -20,7 +21,7 @@ EXAMPLES = Path(__file__).parents[3] / "examples"
 PROGRAM = """
 import asyncio, gc, pathlib, sys, tmesh
 from numba.core.dispatcher import Dispatcher
-from tmesh.tables import read_evidence
+from tmesh.formats import read_evidence
 
 def count_compiled():
     return sum(len(f.overloads) for f in gc.get_objects() if issubclass(type(f), Dispatcher))

@@ -2,6 +2,7 @@
 
 import numpy as np
 
+from tmesh.core.numeric import BoolArray, FloatArray, IntArray
 from tmesh.fusion.core import CountingCore
 from tmesh.fusion.maps.gluing import Layout
 from tmesh.fusion.maps.registration import (
@@ -12,10 +13,9 @@ from tmesh.fusion.maps.registration import (
     to_poses,
 )
 from tmesh.fusion.maps.survey import SIGHTING_LIMIT
-from tmesh.numeric import BoolArray, FloatArray, IntArray
-from tmesh.sheaf import motions
-from tmesh.sheaf.links import Poses
-from tmesh.sheaf.motions import dot, sum_all
+from tmesh.fusion.sheaf import motions
+from tmesh.fusion.sheaf.links import Poses
+from tmesh.fusion.sheaf.motions import dot, sum_all
 
 #: At most this many positions enter a fit, and this many define the lines that are tried.
 _MAX_FITTED, _MAX_LINE_POINTS = 1024, 23

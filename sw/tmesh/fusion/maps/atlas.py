@@ -6,8 +6,7 @@ from typing import TYPE_CHECKING
 
 import numpy as np
 
-from tmesh import checks
-from tmesh.errors import InvalidInput
+from tmesh.core.numeric import FloatArray
 from tmesh.fusion import rays
 from tmesh.fusion.encoding import MAX_AGENTS, Reader, encode_label, encode_varint, read_label
 from tmesh.fusion.maps.sightings import Key
@@ -19,7 +18,8 @@ from tmesh.fusion.maps.view import (
     read_place,
 )
 from tmesh.fusion.rays import Ray
-from tmesh.numeric import FloatArray
+from tmesh.support import checks
+from tmesh.support.errors import InvalidInput
 
 if TYPE_CHECKING:
     from scipy.spatial.transform import RigidTransform

@@ -5,13 +5,13 @@ import functools
 
 import numpy as np
 
+from tmesh.core.numeric import BoolArray, FloatArray, IntArray
 from tmesh.fusion.maps.poll import Poll
 from tmesh.fusion.maps.survey import SIGHTING_LIMIT, Survey
-from tmesh.numeric import BoolArray, FloatArray, IntArray
-from tmesh.sheaf import motions
-from tmesh.sheaf.laplacian import Plumbs, Springs, divide_cells, relax_poses
-from tmesh.sheaf.links import LINK_LIMIT, Links, Poses
-from tmesh.sheaf.motions import dot
+from tmesh.fusion.sheaf import motions
+from tmesh.fusion.sheaf.laplacian import Plumbs, Springs, divide_cells, relax_poses
+from tmesh.fusion.sheaf.links import LINK_LIMIT, Links, Poses
+from tmesh.fusion.sheaf.motions import dot
 
 #: The most Gauss–Newton steps with soft weights, and with pruning.
 SOFT_STEPS, HARD_STEPS = 8, 8

@@ -2,8 +2,7 @@
 
 from collections.abc import Sequence
 
-from tmesh import checks
-from tmesh.errors import InvalidInput
+from tmesh.core.isa.opcodes import Opcode
 from tmesh.fusion.core import CountingCore
 from tmesh.fusion.encoding import Reader
 from tmesh.fusion.kind import Diagnostics, Kind, Report, Testimony
@@ -11,7 +10,8 @@ from tmesh.fusion.maps.atlas import Atlas, Map, encode_atlas, read_atlas
 from tmesh.fusion.maps.mapping import build_map
 from tmesh.fusion.maps.sightings import Sightings
 from tmesh.fusion.maps.view import View, encode_view, read_view, round_sightings
-from tmesh.isa.opcodes import Opcode
+from tmesh.support import checks
+from tmesh.support.errors import InvalidInput
 
 
 class MapKind(Kind[Sightings, View, Atlas]):

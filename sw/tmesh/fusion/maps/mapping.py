@@ -14,6 +14,7 @@ import dataclasses
 
 import numpy as np
 
+from tmesh.core.numeric import BoolArray, IntArray
 from tmesh.fusion import rays, states
 from tmesh.fusion.averaging import Trace, average_rotations, measure_entropies
 from tmesh.fusion.core import CountingCore
@@ -27,11 +28,10 @@ from tmesh.fusion.maps.sightings import MAX_POSITION_METRES
 from tmesh.fusion.maps.survey import SIGHTING_LIMIT, Survey
 from tmesh.fusion.maps.suspicion import Judge, mark_disputed, mark_suspects
 from tmesh.fusion.maps.view import UNITS_PER_METRE, View
-from tmesh.numeric import BoolArray, IntArray
-from tmesh.sheaf import motions
-from tmesh.sheaf.attempts import Finding, search_poses
-from tmesh.sheaf.doubt import weigh_doubt
-from tmesh.sheaf.links import Links, Poses
+from tmesh.fusion.sheaf import motions
+from tmesh.fusion.sheaf.attempts import Finding, search_poses
+from tmesh.fusion.sheaf.doubt import weigh_doubt
+from tmesh.fusion.sheaf.links import Links, Poses
 
 
 def build_map(testimony: Testimony[View], core: CountingCore) -> tuple[Atlas, Diagnostics]:

@@ -2,11 +2,11 @@
 
 import numpy as np
 
+from tmesh.core.numeric import BoolArray, IntArray
 from tmesh.fusion.core import CountingCore
 from tmesh.fusion.maps.gluing import Layout
 from tmesh.fusion.maps.registration import Matches, register_sets, to_poses
-from tmesh.numeric import BoolArray, IntArray
-from tmesh.sheaf.links import Links
+from tmesh.fusion.sheaf.links import Links
 
 #: How often the remaining authors are tried against the growing map, at most.
 PLACING_ROUNDS = 4

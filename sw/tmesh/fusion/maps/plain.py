@@ -11,11 +11,11 @@ from typing import Any
 
 import numpy as np
 
-from tmesh import checks
-from tmesh.errors import InvalidInput
 from tmesh.fusion import rays
 from tmesh.fusion.maps.atlas import Map
 from tmesh.fusion.maps.sightings import SENSOR_LIMITS, Key, Sensor, Sightings, name_key
+from tmesh.support import checks
+from tmesh.support.errors import InvalidInput
 
 _PARTS = ("agents", "landmarks")
 

@@ -2,9 +2,9 @@
 
 import numpy as np
 
+from tmesh.core.numeric import BoolArray, FloatArray
 from tmesh.fusion.maps.survey import SIGHTING_LIMIT, Survey
-from tmesh.numeric import BoolArray, FloatArray
-from tmesh.sheaf.motions import sum_groups
+from tmesh.fusion.sheaf.motions import sum_groups
 
 #: A sighting is compared with at most this many sightings of the same node.
 MAX_PEERS = 32

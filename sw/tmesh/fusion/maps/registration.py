@@ -5,13 +5,13 @@ from typing import Self
 
 import numpy as np
 
-from tmesh.compiled import compiled
+from tmesh.core.numeric import BoolArray, FloatArray, IntArray
 from tmesh.fusion.core import CountingCore
 from tmesh.fusion.maps.survey import SIGHTING_LIMIT
-from tmesh.numeric import BoolArray, FloatArray, IntArray
-from tmesh.sheaf import motions
-from tmesh.sheaf.links import Links, Poses
-from tmesh.sheaf.motions import dot, get_vector, subtract
+from tmesh.fusion.sheaf import motions
+from tmesh.fusion.sheaf.links import Links, Poses
+from tmesh.fusion.sheaf.motions import dot, get_vector, subtract
+from tmesh.support.compiled import compiled
 
 #: A motion is of no use if its rotation has a greater variance, in rad². It is that of 15°.
 MAX_TURN_VARIANCE = 0.0685

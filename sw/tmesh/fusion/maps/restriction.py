@@ -2,14 +2,14 @@
 
 import numpy as np
 
-from tmesh.compiled import compiled
+from tmesh.core.numeric import BoolArray, FloatArray, IntArray
 from tmesh.fusion.core import CountingCore
 from tmesh.fusion.maps.registration import Matches, register_sets
 from tmesh.fusion.maps.sightings import MAX_SIGHTINGS
 from tmesh.fusion.maps.survey import Survey
-from tmesh.numeric import BoolArray, FloatArray, IntArray
-from tmesh.sheaf import motions
-from tmesh.sheaf.links import Links
+from tmesh.fusion.sheaf import motions
+from tmesh.fusion.sheaf.links import Links
+from tmesh.support.compiled import compiled
 
 #: An author picks every author that it sees, and fills up to this number by common points.
 PARTNERS = 12

@@ -8,10 +8,10 @@ from typing import TYPE_CHECKING, Any, TypeAlias
 import numpy as np
 import numpy.typing as npt
 
-from tmesh import checks
-from tmesh.errors import InvalidInput
+from tmesh.core.numeric import FloatArray
 from tmesh.fusion.encoding import MAX_AGENTS, normalise_label
-from tmesh.numeric import FloatArray
+from tmesh.support import checks
+from tmesh.support.errors import InvalidInput
 
 if TYPE_CHECKING:
     from scipy.spatial.transform import RigidTransform

@@ -10,11 +10,11 @@ from typing import Self
 
 import numpy as np
 
+from tmesh.core.numeric import BoolArray, FloatArray, IntArray
 from tmesh.fusion.maps.atlas import MAX_LANDMARKS
 from tmesh.fusion.maps.sightings import SENSOR_LIMITS, Key
 from tmesh.fusion.maps.view import UNITS_PER_METRE, View
-from tmesh.numeric import BoolArray, FloatArray, IntArray
-from tmesh.sheaf import motions
+from tmesh.fusion.sheaf import motions
 
 #: A sighting is pruned beyond this χ², about four standard deviations.
 SIGHTING_LIMIT = 18.0

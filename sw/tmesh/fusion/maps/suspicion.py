@@ -2,10 +2,10 @@
 
 import numpy as np
 
+from tmesh.core.numeric import BoolArray, FloatArray
 from tmesh.fusion.maps.gluing import Layout
-from tmesh.numeric import BoolArray, FloatArray
-from tmesh.sheaf.links import LINK_LIMIT, Poses
-from tmesh.sheaf.motions import dot, sum_groups
+from tmesh.fusion.sheaf.links import LINK_LIMIT, Poses
+from tmesh.fusion.sheaf.motions import dot, sum_groups
 
 #: This many authors stand for all in the count of near strangers, which keeps the work linear.
 MAX_PROBES = 256

@@ -8,7 +8,6 @@ from collections.abc import Sequence
 
 import numpy as np
 
-from tmesh.errors import InvalidInput
 from tmesh.fusion import rays
 from tmesh.fusion.encoding import Reader, encode_label, read_label
 from tmesh.fusion.maps.sightings import (
@@ -21,6 +20,7 @@ from tmesh.fusion.maps.sightings import (
     Sightings,
 )
 from tmesh.fusion.rays import Ray
+from tmesh.support.errors import InvalidInput
 
 #: Coordinates travel as multiples of 0.1 mm.
 UNITS_PER_METRE = 10_000

@@ -1,0 +1,1 @@
+"""The units that only the configurations of earlier releases use."""

@@ -1,0 +1,1 @@
+"""The commands under `tmesh measure` and `tmesh check`, one in each file."""

@@ -1,0 +1,13 @@
+"""`tmesh measure exclusions`: how fast a fraud proof reaches all honest agents."""
+
+from pathlib import Path
+
+from tmesh.cli.options import JsonPath, check_outputs, write_json
+
+
+def exclusions(json_path: JsonPath = Path("build/exclusions.json")) -> None:
+    """Measure how many hops a fraud proof takes to reach all honest agents."""
+    from tmesh_lab.experiments.exclusions import report
+
+    check_outputs(json_path)
+    write_json(json_path, report())

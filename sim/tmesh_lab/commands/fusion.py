@@ -1,0 +1,68 @@
+"""`tmesh measure fusion`: accuracy and cost of fusing evidence."""
+
+import functools
+from collections.abc import Callable, Iterable
+from typing import TYPE_CHECKING, Annotated
+
+import typer
+
+from tmesh.cli.options import JsonPath, Seed, check_outputs, write_json
+from tmesh.support.errors import InvalidInput
+
+if TYPE_CHECKING:
+    from tmesh_lab.experiments.fusion import Row
+
+
+def fusion(
+    table: Annotated[
+        str, typer.Argument(help="The table: frames, warnings, honest, attitude or cost.")
+    ] = "frames",
+    runs: Annotated[
+        int, typer.Option(min=1, help="Runs for each row of the table, each with another seed.")
+    ] = 40,
+    seed: Seed = 0,
+    gtsam: Annotated[
+        bool, typer.Option("--gtsam", help="Add GTSAM's robust solver to the table frames.")
+    ] = False,
+    json_path: JsonPath = None,
+    arithmetic: Annotated[int, typer.Option(help="The version of the arithmetic for frames.")] = 1,
+) -> None:
+    """Measure the accuracy and cost of fusion, and compare it with standard estimators.
+
+    These are least squares, SciPy's mean of rotations, and GTSAM's robust solver.
+    """
+    from tmesh.support import checks
+    from tmesh_lab.experiments import fusion as experiments
+
+    tables: dict[str, Callable[[range], Iterable[Row]]] = {
+        "frames": functools.partial(
+            experiments.measure_frames, with_gtsam=gtsam, arithmetic=arithmetic
+        ),
+        "warnings": functools.partial(experiments.measure_warnings, arithmetic=arithmetic),
+        "honest": functools.partial(experiments.measure_honest, arithmetic=arithmetic),
+        "attitude": experiments.measure_attitude,
+        "cost": functools.partial(experiments.measure_cost, arithmetic=arithmetic),
+    }
+    measure_rows = tables[checks.choice("table", table, list(tables))]
+    if gtsam and table != "frames":
+        raise InvalidInput(f"--gtsam applies to the table frames, not {table}")
+    check_outputs(json_path)
+    write_json(json_path, print_tables(measure_rows(range(seed, seed + runs))))
+
+
+def print_tables(rows: Iterable["Row"]) -> list["Row"]:
+    """Print each row as it comes, and return all. A row with other titles starts a new table."""
+    printed: list[Row] = []
+    for row in rows:
+        if not printed or row.keys() != printed[-1].keys():
+            print(end="\n" if printed else "")
+            _print_cells(row.keys())
+            print("|---|" + "--:|" * (len(row) - 1))
+        _print_cells(row.values())
+        printed.append(row)
+    return printed
+
+
+def _print_cells(cells: Iterable[str | int | float]) -> None:
+    formats = {str: "", int: ",", float: ".3f"}
+    print("|", " | ".join(format(cell, formats[type(cell)]) for cell in cells), "|", flush=True)

@@ -1,0 +1,13 @@
+"""`tmesh measure ties`: the epochs that an evenly split swarm needs to decide."""
+
+from pathlib import Path
+
+from tmesh.cli.options import JsonPath, check_outputs, write_json
+
+
+def ties(json_path: JsonPath = Path("build/ties.json")) -> None:
+    """Count the epochs that a swarm needs for a certificate when it starts evenly split."""
+    from tmesh_lab.experiments.ties import report
+
+    check_outputs(json_path)
+    write_json(json_path, report())

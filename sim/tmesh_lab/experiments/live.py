@@ -1,0 +1,241 @@
+"""`tmesh measure live`: times decisions of real nodes over UDP, beside writes to etcd.
+
+The nodes run on one machine, and each delays or drops its outgoing datagrams to imitate a network.
+Everything else is real.
+"""
+
+import contextlib
+import dataclasses
+import signal
+import tempfile
+import threading
+import time
+from collections.abc import Iterator, Sequence
+from pathlib import Path
+from typing import Any, NamedTuple
+
+import numpy as np
+
+from tmesh.fusion import Attitude, Direction, Evidence, Frames, Point
+from tmesh.node.client import Client
+from tmesh.node.members import RULES
+from tmesh.node.testnet import BEAT, Process, folders, running
+from tmesh.simulation.swarm.sensors import draw_noise, measure_links
+from tmesh.support import checks
+from tmesh_lab.experiments import etcd, raft
+
+#: Nodes of a swarm, if its case says nothing else.
+NODES = 7
+
+#: Seconds that a datagram takes.
+DELAY = 0.005
+
+#: Probabilities of "yes", node by node: most of the swarm prefers it.
+EVIDENCE = (0.8, 0.7, 0.4, 0.9, 0.3, 0.6, 0.75)
+
+#: Kinds of Byzantine agents.
+KINDS = ("mute", "equivocate", "stubborn", "black-hole")
+
+#: The rules of a case that runs *rounds*.
+ROUNDS_RULES = RULES.model_copy(update={"beat": BEAT})
+
+#: Ports of the first node of each swarm; a system may keep one for a moment.
+PORTS = range(20_000, 30_000, 200)
+
+
+class Pauses(NamedTuple):
+    """A duty cycle for a process: the seconds that it runs, and then the seconds that it stops."""
+
+    runs: float
+    stops: float
+
+
+@dataclasses.dataclass(frozen=True)
+class Case:
+    """The setup of one swarm of real nodes whose decisions are timed.
+
+    - loss: the share of datagrams that are lost.
+    - delay: the seconds by which each node delays its outgoing datagrams.
+    - byzantine: the name of the attack that the last ⌊(nodes − 1)/3⌋ nodes run, or empty for none.
+    - far: if set, it replaces `delay` for the last node, to imitate a distant robot.
+    - pauses: if set, the last node's process is suspended periodically, to imitate a slow robot.
+    - kind: the kind of evidence, such as "choice".
+    - rounds: whether the swarm runs the protocol *rounds* instead of *sections*.
+    """
+
+    nodes: int = NODES
+    loss: float = 0.0
+    byzantine: str = ""
+    delay: float = DELAY
+    far: float | None = None
+    pauses: Pauses | None = None
+    kind: str = "choice"
+    rounds: bool = False
+
+    @property
+    def honest(self) -> int:
+        """The number of honest nodes. They have lower numbers than the Byzantine ones."""
+        return self.nodes - (self.nodes - 1) // 3 if self.byzantine else self.nodes
+
+    def list_evidence(self) -> list[Evidence]:
+        """Generate test evidence of this case's `kind`, with one entry for each node.
+
+        Points get Gaussian noise with a standard deviation of 2 in each coordinate. Directions and
+        rotations get 2° of noise.
+        """
+        rng, nodes = np.random.default_rng(0), np.arange(self.nodes)
+        match self.kind:
+            case "point":
+                return [Point(row) for row in rng.normal(50, 2, (self.nodes, 3))]
+            case "direction":
+                return [Direction(row) for row in draw_noise(self.nodes, 2, rng).apply([1, 0, 0])]
+            case "attitude":
+                return [Attitude(turn) for turn in draw_noise(self.nodes, 2, rng)]
+            case "frames":
+                bodies, others = draw_noise(self.nodes, 90, rng), [nodes[nodes != n] for n in nodes]
+                return [Frames(links) for links in measure_links(bodies, others, 2, rng)]
+        return [{"no": 1 - yes, "yes": yes} for yes in np.resize(EVIDENCE, self.nodes).tolist()]
+
+    def __str__(self) -> str:
+        parts = [f"{100 * self.loss:.0f} % lost"]
+        if self.rounds or self.kind != "choice":
+            parts.append("rounds" if self.rounds else self.kind)
+        if self.nodes != NODES:
+            parts.append(f"{self.nodes} nodes")
+        if self.byzantine:
+            parts.append(f"Byzantine: {self.byzantine}")
+        if self.far is not None:
+            parts.append(f"one behind {1000 * self.far:.0f} ms")
+        if self.pauses is not None:
+            parts.append(f"one runs {self.pauses.runs:g} s, stops {self.pauses.stops:g} s")
+        return ", ".join(parts)
+
+
+CASES = (
+    *(Case(loss=loss) for loss in (0.0, 0.08, 0.2)),
+    Case(rounds=True),
+    *(Case(kind=kind) for kind in ("point", "direction", "attitude", "frames")),
+    *(Case(byzantine=kind) for kind in KINDS),
+    Case(far=0.1),
+    Case(pauses=Pauses(3, 1)),
+    Case(pauses=Pauses(0.01, 0.09)),  # a tenth of a core
+    *(Case(nodes=nodes) for nodes in (16, 32, 64)),
+)
+
+
+def report(decisions: int, only: str) -> list[dict[str, Any]]:
+    """Time the decisions of swarms of real nodes, print a table, and return its rows.
+
+    The regular expression `only` selects the setups to measure, by their names in the table.
+    `decisions` is the number of decisions for a swarm of seven nodes; larger swarms make
+    proportionally fewer.
+    """
+    print("| channel and agents | certificate, ms, p50 | p99 | kB sent | CPU, ms | memory, MB |")
+    print("|---|--:|--:|--:|--:|--:|")
+    rows = []
+    peers = {"etcd, writes": etcd, "PySyncObj, writes": raft}
+    names = checks.matching("only", only, [*map(str, CASES), *peers])
+    cases = [case for case in CASES if str(case) in names]
+    for case, port in zip(cases, PORTS, strict=False):
+        rows.append(row := measure(case, decisions * NODES // case.nodes or 1, port))
+        costs = f"{row['kb_sent']:.1f} | {row['cpu_ms']:.1f} | {row['memory_mb']:.0f}"
+        print(f"| {case} | {_times(row)} | {costs} |", flush=True)
+    for (name, peer), port in zip(peers.items(), PORTS[len(cases) :], strict=False):
+        if name in names and peer.found():
+            rows.append({"case": name, "seconds": peer.writes(NODES, decisions, DELAY, port)})
+            print(f"| {name} | {_times(rows[-1])} | – | – | – |")
+    return rows
+
+
+def measure(case: Case, decisions: int, port: int) -> dict[str, Any]:
+    """Run real nodes as `case` describes, and time `decisions` decisions.
+
+    Returns the latency of each decision, and a node's mean traffic and processor time per decision.
+    """
+    evidence, slow = case.list_evidence(), case.far is not None or case.pauses is not None
+    with run_case(case, port) as (swarm, last_process):
+        asked = swarm[: case.honest - slow]
+        if case.kind != "choice":  # the first collapse loads compiled code
+            Client(swarm[0]).decide("slot", evidence[0], decisions)
+        before = read_costs(asked)
+        with _pausing(last_process, case.pauses):
+            seconds = list(_decide(asked, evidence, decisions))
+        costs = np.subtract(read_costs(asked), before).mean(axis=0) / decisions
+        status = Client(swarm[0]).status()
+    return {
+        "case": str(case),
+        "seconds": seconds,
+        "kb_sent": costs[0] / 1e3,
+        "cpu_ms": costs[1] * 1e3,
+        "statements": costs[2],
+        "memory_mb": status["memory_bytes"] / 1e6,
+        "excluded": len(status["excluded"]),
+    }
+
+
+@contextlib.contextmanager
+def run_case(case: Case, port: int) -> Iterator[tuple[list[Path], Process]]:
+    """Run a swarm of real nodes as `case` describes, for the duration of a `with` block.
+
+    Each node gets its evidence in advance. Yields the nodes' folders, and the last node's process
+    so that the caller can suspend it.
+    """
+    with tempfile.TemporaryDirectory() as place:
+        swarm = folders(Path(place), case.nodes, port, rules=ROUNDS_RULES if case.rounds else None)
+        for number, folder in enumerate(swarm):
+            delay = case.far if case.far is not None and number == case.nodes - 1 else case.delay
+            channel = f'{{delay = "fixed", minimum = {delay}, spread = 0.0, loss = {case.loss}}}'
+            with (folder / "node.toml").open("a", encoding="utf-8") as settings:
+                settings.write(f"\nchannel = {channel}\n")
+                if number >= case.honest:
+                    settings.write(f'byzantine = "{case.byzantine}"\n')
+        with running(swarm) as started:
+            for folder, evidence in zip(swarm, case.list_evidence(), strict=True):
+                # "slot" is only the name of the resource.
+                Client(folder).believe("slot", evidence)
+            yield swarm, started[swarm[-1]]
+
+
+def _decide(swarm: Sequence[Path], evidence: Sequence[Evidence], decisions: int) -> Iterator[float]:
+    """Run `decisions` decisions one after another, and yield the seconds that each one takes.
+
+    `swarm` has the nodes' folders. The nodes take turns to start a decision.
+    """
+    for number in range(decisions):
+        node, start = number % len(swarm), time.perf_counter()
+        Client(swarm[node]).decide("slot", evidence[node], number)
+        yield time.perf_counter() - start
+
+
+@contextlib.contextmanager
+def _pausing(process: Process, pauses: Pauses | None) -> Iterator[None]:
+    """Suspend a process periodically during a `with` block, to imitate a slow node.
+
+    `pauses` gives the seconds that it runs and stops in turn. With None, it is never suspended.
+    """
+    ended = threading.Event()
+
+    def work() -> None:
+        while pauses is not None and not ended.wait(pauses.runs):
+            process.send_signal(signal.SIGSTOP)
+            ended.wait(pauses.stops)
+            process.send_signal(signal.SIGCONT)
+
+    thread = threading.Thread(target=work)
+    thread.start()
+    try:
+        yield
+    finally:
+        ended.set()
+        thread.join()
+
+
+def read_costs(swarm: Sequence[Path]) -> list[tuple[float, float, int]]:
+    """Return each node's bytes sent, processor seconds and number of statements so far."""
+    states = [Client(folder).status() for folder in swarm]
+    return [(state["sent_bytes"], state["cpu_seconds"], state["statements"]) for state in states]
+
+
+def _times(row: dict[str, Any]) -> str:
+    p50, p99 = np.quantile(row["seconds"], [0.5, 0.99]) * 1e3
+    return f"{p50:.0f} | {p99:.0f}"

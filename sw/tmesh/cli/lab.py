@@ -1,0 +1,54 @@
+"""The commands that examine T-MESH itself. Each is loaded from `tmesh_lab` when it is called."""
+
+import pkgutil
+from collections import UserDict
+from typing import Any
+
+import typer
+from typer.core import TyperGroup
+
+#: The commands of each group. `tmesh_lab.commands` has a module and a function of each name.
+GROUPS = {
+    "measure": (
+        *("map", "fusion", "arena", "swarms", "exclusions", "ties", "scale", "radio", "votes"),
+        *("traces", "live", "overload", "hops", "outage", "reality", "kernels", "bench", "speedup"),
+        *("growth", "start", "accuracy", "convergence", "area", "timing", "boards", "asic"),
+    ),
+    "check": ("sim", "exports", "link", "oracles", "claims", "vectors"),
+}
+
+
+class LabGroup(TyperGroup):
+    """The group `measure` or `check`."""
+
+    def __init__(self, **options: Any) -> None:
+        super().__init__(**options)
+        self.commands = _Commands(dict.fromkeys(GROUPS[options["name"]]))
+
+    def list_commands(self, ctx: Any) -> list[str]:
+        return list(self.commands)
+
+
+class RootGroup(TyperGroup):
+    """The command `tmesh`, under which the lab's commands also work, unlisted."""
+
+    def __init__(self, **options: Any) -> None:
+        super().__init__(**options)
+        self._listed = list(self.commands)
+        unlisted = dict.fromkeys(name for names in GROUPS.values() for name in names)
+        self.commands = _Commands({**self.commands, **unlisted})
+
+    def list_commands(self, ctx: Any) -> list[str]:
+        return self._listed
+
+
+class _Commands(UserDict[str, Any]):
+    """Commands by name. None stands for one of the lab that is not loaded yet."""
+
+    def __getitem__(self, name: str) -> Any:
+        if self.data[name] is None:
+            function = pkgutil.resolve_name(f"tmesh_lab.commands.{name}:{name}")
+            single = typer.Typer(add_completion=False, rich_markup_mode=None)
+            single.command(short_help=(function.__doc__ or "").partition("\n\n")[0])(function)
+            self.data[name] = typer.main.get_command(single)
+        return self.data[name]

@@ -1,0 +1,131 @@
+"""The results of `tmesh fuse` for programs: records for JSON, and rows for CSV."""
+
+import csv
+import io
+from collections.abc import Iterable, Iterator, Sequence
+from typing import Any
+
+from tmesh.formats import EvidenceTable
+from tmesh.fusion import Fused, Map
+from tmesh.fusion.plain import to_plain
+from tmesh.support.text import protect_cell
+
+#: One question's result in plain types, with agents under their ids. docs/files.md has the keys.
+Record = dict[str, Any]
+
+#: The keys of a record that follow the value in each row of a CSV file.
+_CSV_KEYS = ("backed", "contested", "witnesses", "pruned", "entropy", "digest", "ambiguous")
+
+_QUATERNION = ("qw", "qx", "qy", "qz")
+
+
+def build_record(question: EvidenceTable, fused: Fused) -> Record:
+    """Convert a fused result to a JSON record, naming agents by their ids in the user's file."""
+    names = question.names
+    record = {
+        "group": dict(question.group),
+        "value": convert_value(question, fused.value),
+        "backed": fused.backed,
+        "contested": fused.contested,
+        "ambiguous": fused.ambiguous,
+        "agents": len(names),
+        "witnesses": fused.witnesses,
+        "entropy": fused.entropy,
+        "digest": fused.verdict.digest.hex(),
+    }
+    if question.kind == "map":
+        for key, ends in (("links", fused.links), ("pruned", fused.pruned)):
+            record[key] = [[names[i], j if isinstance(j, str) else names[j]] for i, j in ends]
+        return record | {"spoofed": [names[agent] for agent in fused.spoofed]}
+    if question.kind != "frames":
+        return record | {"pruned": [names[agent] for agent in fused.pruned]}
+    links = {"links": fused.links, "pruned": fused.pruned, "unmatched": fused.unmatched}
+    return record | {key: [[names[i], names[j]] for i, j in pairs] for key, pairs in links.items()}
+
+
+def convert_value(question: EvidenceTable, value: Any) -> object:
+    """Convert a fused value to JSON types; a rotation becomes a quaternion [w, x, y, z].
+
+    `question` is the table of evidence that was fused. Frames become a dict with a rotation, or
+    None, for each agent id in that table. A map likewise has an entry for each agent id.
+    """
+    if value is None or question.kind == "choice":
+        return value
+    if question.kind == "map":
+        return _convert_map(question.names, value)
+    if question.kind == "attitude":
+        return to_plain(value)
+    if question.kind == "frames":
+        return {
+            name: to_plain(value[agent]) if agent in value else None
+            for agent, name in enumerate(question.names)
+        }
+    return value.tolist()
+
+
+def _convert_map(names: Sequence[str], value: Map) -> dict[str, Any]:
+    fields = to_plain(value)
+    for table, default in ((fields, None), (fields["support"], 0)):
+        by_number = table["agents"]
+        table["agents"] = {name: by_number.get(str(n), default) for n, name in enumerate(names)}
+    return fields | {"suspects": [names[agent] for agent in value.suspects]}
+
+
+def name_components(question: EvidenceTable) -> Sequence[str]:
+    """Return the CSV column titles for the value that is fused from the evidence in `question`.
+
+    A point or direction keeps the titles of its input columns. A choice has the one column
+    ``label``, for the winning option. An attitude or a frame has the four parts of a quaternion,
+    and a map has a point before them.
+    """
+    if question.kind in ("point", "direction"):
+        return question.titles
+    if question.kind == "map":
+        return ["x", "y", "z", *_QUATERNION]
+    return ["label"] if question.kind == "choice" else list(_QUATERNION)
+
+
+def format_csv(kind: str, components: Sequence[str], records: Sequence[Record]) -> str:
+    """Format fused results as CSV text, with a row for each of the `records`.
+
+    Frames get one row per agent instead, and a map one per agent and landmark. `components` are the
+    titles of the columns that hold the fused value.
+    """
+    value_titles = ["agent", *components] if kind == "frames" else components
+    if kind == "map":
+        value_titles = ["name", "role", *components, "support", "suspect", "anchored"]
+    rows: list[Sequence[object]] = [_make_unique([*records[0]["group"], *value_titles, *_CSV_KEYS])]
+    for record in records:
+        counted = record | {"pruned": len(record["pruned"])}
+        facts = [counted[key] for key in _CSV_KEYS]
+        for cells in _flatten_value(kind, record["value"]):
+            padding = [""] * (len(value_titles) - len(cells))
+            rows.append([*record["group"].values(), *cells, *padding, *facts])
+    text = io.StringIO()
+    csv.writer(text, lineterminator="\n").writerows(map(protect_cell, row) for row in rows)
+    return text.getvalue()
+
+
+def _flatten_value(kind: str, value: Any) -> Iterator[list[object]]:
+    if value is None:
+        yield []
+    elif kind == "frames":
+        yield from ([name, *(quaternion or [])] for name, quaternion in value.items())
+    elif kind == "map":
+        for role in ("agent", "landmark"):
+            for name, place in value[f"{role}s"].items():
+                pose = [*(place or []), *[""] * 7][:7]
+                support = value["support"][f"{role}s"][name]
+                yield [name, role, *pose, support, name in value["suspects"], value["anchored"]]
+    else:
+        yield [value] if kind == "choice" else value
+
+
+def _make_unique(titles: Iterable[str]) -> list[str]:
+    """Make CSV column titles unique, by appending underscores to each repeated one."""
+    unique: list[str] = []
+    for title in titles:
+        while title in unique:
+            title += "_"
+        unique.append(title)
+    return unique

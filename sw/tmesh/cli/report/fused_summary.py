@@ -1,0 +1,167 @@
+"""The summary that `tmesh fuse` prints: a sentence with the result, then a short table.
+
+Labels and ids come from the user's file, and the Rich library would mistake some for markup. The
+summary is therefore plain text.
+"""
+
+from collections.abc import Sequence
+from typing import Any
+
+from rich.cells import cell_len, set_cell_size
+from scipy.spatial.transform import Rotation
+
+from tmesh.cli.report.fused_records import Record
+from tmesh.cli.report.plurals import format_count
+from tmesh.support.text import escape_controls
+
+#: The rows of a table, and the pruned agents or links, that the terminal shows.
+_MAX_ROWS, _MAX_LISTED = 10, 6
+
+_NO_MAP = "No two observers agree on enough common targets. --sensor states a greater noise."
+
+
+def format_summary(kind: str, components: Sequence[str], records: Sequence[Record]) -> str:
+    """Return the text that `tmesh fuse` prints for the fused results in `records`.
+
+    If the option ``--by`` split the input rows into groups, the text has a table of the groups'
+    results. Otherwise it describes the single result in full.
+    """
+    if records[0]["group"]:
+        lines = _summarise_groups(kind, components, records)
+    else:
+        lines = _summarise_question(kind, components, records[0])
+    return "\n".join(map(escape_controls, lines))
+
+
+def state_result(kind: str, components: Sequence[str], value: Any) -> str:
+    """Return the first sentence of a summary, such as "The choice is 'east'."."""
+    subject = "The frames are" if kind == "frames" else f"The {kind} is"
+    return f"{subject} {describe_value(kind, components, value)}."
+
+
+def _summarise_question(kind: str, components: Sequence[str], record: Record) -> list[str]:
+    value = record["value"]
+    lines = [state_result(kind, components, value), "", *_align_rows(_list_facts(kind, record))]
+    if kind == "map":
+        lines += _list_places(value) if value else ["", _NO_MAP]
+    elif value is None and record["witnesses"]:
+        cause = "Too few links agree" if kind == "frames" else "No majority of the reports agrees"
+        lines += ["", f"{cause} within the tolerance. --tolerance widens it."]
+    if kind == "frames" and value is not None:
+        rows = [
+            [name, _describe_rotation(quaternion) if quaternion else "no frame"]
+            for name, quaternion in list(value.items())[:_MAX_ROWS]
+        ]
+        header = ["agent", "rotation from the common frame into the agent's"]
+        lines += _format_excerpt(header, rows, len(value))
+    return lines
+
+
+def _list_places(value: Any) -> list[str]:
+    """Tabulate the first agents and landmarks of a map."""
+    lines = []
+    for role in ("agent", "landmark"):
+        places, rows = value[f"{role}s"], []
+        header = [role, "support", "x, m", "y, m", "z, m", "rotation into the map's frame"]
+        for name, place in list(places.items())[:_MAX_ROWS]:
+            point = [f"{metres:z.2f}" for metres in place[:3]] if place else ["–"] * 3
+            rotation = _describe_rotation(place[3:]) if place and place[3:] else "not placed"
+            rows.append([name, str(value["support"][f"{role}s"][name]), *point, rotation])
+        if rows:
+            width = len(header) - (role == "landmark")
+            lines += _format_excerpt(header[:width], [row[:width] for row in rows], len(places))
+    return lines
+
+
+def _summarise_groups(kind: str, components: Sequence[str], records: Sequence[Record]) -> list[str]:
+    conclusive = [record for record in records if record["value"] is not None]
+    backed = sum(record["backed"] for record in conclusive)
+    sentence = f"Groups with a result: {len(conclusive):,} of {len(records):,}, {backed:,} backed."
+    header = [*records[0]["group"], kind, "witnesses", "pruned", "backed"]
+    rows = [
+        [
+            *record["group"].values(),
+            describe_value(kind, components, record["value"]),
+            f"{record['witnesses']:,}",
+            f"{len(record['pruned']):,}",
+            "yes" if record["backed"] else "no",
+        ]
+        for record in records[:_MAX_ROWS]
+    ]
+    return [sentence, *_format_excerpt(header, rows, len(records))]
+
+
+def _list_facts(kind: str, record: Record) -> list[tuple[str, str]]:
+    facts = [
+        ("witnesses", f"{record['witnesses']:,} of {format_count(record['agents'], 'agent')}"),
+        ("backed", "yes" if record["backed"] else "no"),
+    ]
+    if kind in ("frames", "map"):
+        facts.append(("contested", "yes" if record["contested"] else "no"))
+        if record["ambiguous"]:
+            facts.append(("ambiguous", "yes: a very different result fits nearly as well"))
+        facts.append(("kept links", f"{len(record['links']):,}"))
+    if kind == "map":
+        facts.append(("pruned sightings", _list_briefly([*map("→".join, record["pruned"])])))
+        if value := record["value"]:
+            facts.append(("suspects", _list_briefly(value["suspects"])))
+            facts.append(("anchored", "yes" if value["anchored"] else "no"))
+            if value["anchored"]:
+                facts.append(("spoofed positions", _list_briefly(record["spoofed"])))
+    if kind == "frames":
+        facts += [
+            ("pruned links", _list_briefly(["–".join(link) for link in record["pruned"]])),
+            ("unmatched links", _list_briefly(["–".join(link) for link in record["unmatched"]])),
+        ]
+    if kind in ("direction", "attitude"):
+        facts.append(("pruned agents", _list_briefly(record["pruned"])))
+    if kind not in ("choice", "point"):
+        facts.append(("entropy", f"{record['entropy']:.4f} nat"))
+    return [*facts, ("digest", record["digest"])]
+
+
+def describe_value(kind: str, components: Sequence[str], value: Any) -> str:
+    """Format a fused result as a short phrase, such as the roll, pitch and yaw of an attitude."""
+    if value is None:
+        return "inconclusive"
+    if kind == "choice":
+        return f"'{value}'"
+    if kind == "attitude":
+        return _describe_rotation(value)
+    if kind == "frames":
+        placed = sum(quaternion is not None for quaternion in value.values())
+        return f"known for {placed:,} of {len(value):,} agents"
+    if kind == "map":
+        agents, landmarks = value["agents"], format_count(len(value["landmarks"]), "landmark")
+        placed = sum(bool(place and place[3:]) for place in agents.values())
+        return f"known for {placed:,} of {len(agents):,} agents and {landmarks}"
+    # A point keeps all its digits: the seventh decimal of a latitude is a centimetre.
+    numbers = [repr(number) if kind == "point" else f"{number:z.4f}" for number in value]
+    return ", ".join(f"{name} {number}" for name, number in zip(components, numbers, strict=True))
+
+
+def _describe_rotation(quaternion: Sequence[float]) -> str:
+    rotation = Rotation.from_quat(quaternion, scalar_first=True)
+    # At a pitch of 90° the angles are not unique, but any of them describe the rotation.
+    roll, pitch, yaw = rotation.as_euler("xyz", degrees=True, suppress_warnings=True)
+    return f"roll {roll:z.2f}°, pitch {pitch:z.2f}°, yaw {yaw:z.2f}°"
+
+
+def _list_briefly(names: Sequence[str]) -> str:
+    if not names:
+        return "0"
+    ellipsis = ", …" if len(names) > _MAX_LISTED else ""
+    return f"{len(names):,} ({', '.join(names[:_MAX_LISTED])}{ellipsis})"
+
+
+def _format_excerpt(header: Sequence[str], rows: Sequence[Sequence[str]], total: int) -> list[str]:
+    lines = ["", *_align_rows([header, *rows])]
+    if total > len(rows):
+        lines.append(f"… and {total - len(rows):,} more; --output and --json write them all")
+    return lines
+
+
+def _align_rows(rows: Sequence[Sequence[str]]) -> list[str]:
+    escaped = [[escape_controls(cell) for cell in row] for row in rows]
+    widths = [max(map(cell_len, column)) for column in zip(*escaped, strict=True)]
+    return ["  ".join(map(set_cell_size, row, widths)).rstrip() for row in escaped]

@@ -1,0 +1,129 @@
+"""The page of a run of *sections*: one HTML file that needs neither network nor scripts."""
+
+import base64
+import io
+from collections.abc import Iterable, Sequence
+from functools import partial
+from html import escape
+from importlib.metadata import version
+from importlib.resources import files
+from pathlib import Path
+from string import Template
+
+from matplotlib import rc_context
+from matplotlib.figure import Figure
+
+from tmesh.cli.report import run_picture as section_picture
+from tmesh.cli.report import run_summary as section_summary
+from tmesh.cli.report.symbols import Panel, list_symbols
+from tmesh.simulation.swarm import Answer, Scenario, SectionResult
+from tmesh.support.files import write_text
+from tmesh.support.settings import as_toml
+from tmesh.support.text import escape_controls
+
+_SYMBOL_CAPTIONS = {
+    "honest agent": "Blue dots are honest agents.",
+    "Byzantine agent": "Orange squares are Byzantine agents.",
+    "excluded by proof": "A cross marks an agent that a fraud proof excluded.",
+    "pruned report": "The collapse pruned the reports with a red ring.",
+    "pruned link": "The collapse pruned the dashed red links.",
+    "reported point": "Hollow stars show up to two coordinates of the reported points, rescaled.",
+    "certified point": "The black star is the certified point.",
+    "agent to its point": "A dotted line joins each agent to its point.",
+    "link": "Pale lines are links.",
+    "sighting": "Each ray is a sighting, in the frame of the agent at its start.",
+    "pruned sighting": "The collapse pruned the sightings in red.",
+    "true place": "Grey rings are the true places.",
+    "error": "A dark line leads from a true place to its estimate.",
+    "landmark": "Green triangles are landmarks.",
+    "landing pad": "The green star is the landing pad.",
+    "suspect": "The map names the agents with a red ring as suspects.",
+}
+
+
+def save_page(result: SectionResult, scenario: Scenario, path: Path) -> None:
+    """Write the HTML report of a run of *sections* to `path`."""
+    template = Template((files("tmesh.cli.report") / "run_page.html").read_text("utf-8"))
+    page = template.substitute(
+        title=escape(section_summary.state_outcome(result)),
+        caveats="".join(f"<p>{escape(text)}</p>" for text in section_summary.list_caveats(result)),
+        answers="\n".join(_render_answer(result, answer) for answer in result.answers),
+        progress=_embed_figure(_draw_figure(partial(section_picture.draw_progress, result))),
+        costs=_render_table(section_summary.list_swarm_rows(result)),
+        suspects=_render_suspects(result),
+        version=version("tmesh"),
+        seed=result.seed,
+        settings=escape(as_toml(scenario)),
+    )
+    write_text(path, page)
+
+
+def _render_answer(result: SectionResult, answer: Answer) -> str:
+    kind, rows = answer.question.kind, section_summary.list_answer_rows(result, answer)
+    if certificate := answer.certificate:
+        epoch = f"s of simulated time, in epoch {certificate.epoch}"
+        digest = f"bytes, for the value with digest {certificate.verdict.digest.hex()[:16]}…"
+        rows.append(("final after", f"{max(answer.decided_at.values()):,.3f}", epoch))
+        rows.append(("certificate", f"{len(certificate.encoded):,}", digest))
+    figures = [_draw_figure(panel) for panel in section_picture.list_panels(result, answer)]
+    panels = "".join(map(_embed_figure, figures))
+    return (
+        f'<h2>{kind.capitalize()}</h2><div class="row">{panels}</div>'
+        f"{_explain_symbols(figures)}{_render_table(rows)}{_render_pruned(answer)}"
+    )
+
+
+def _explain_symbols(figures: Iterable[Figure]) -> str:
+    symbols = (name for figure in figures for name in list_symbols(figure))
+    return f"<p>{' '.join(_SYMBOL_CAPTIONS[name] for name in dict.fromkeys(symbols))}</p>"
+
+
+def _render_pruned(answer: Answer) -> str:
+    if answer.fused is None or not answer.fused.pruned:
+        return ""
+    names, pruned = answer.table.names, answer.fused.pruned
+    if answer.question.kind == "frames":
+        text = "Pruned links: " + ", ".join(f"{names[i]}–{names[j]}" for i, j in pruned)
+    elif answer.question.kind == "map":
+        text = "Pruned sightings: " + ", ".join(
+            f"{names[author]} → {key if isinstance(key, str) else names[key]}"
+            for author, key in pruned
+        )
+    else:
+        text = "Agents with a pruned report: " + ", ".join(names[agent] for agent in pruned)
+    reason = "Pruning excludes no agent, because a bad sensor looks like a lie."
+    return f"<p>{escape(escape_controls(text))}. {reason}</p>"
+
+
+def _render_suspects(result: SectionResult) -> str:
+    rows = [
+        (
+            f"agent {liar.agent}, {liar.kind}",
+            f"{liar.proven_by:,}",
+            "honest agent holds a proof" if liar.proven_by == 1 else "honest agents hold a proof",
+        )
+        for liar in result.suspects
+    ]
+    return f"<h2>Byzantine agents</h2>{_render_table(rows)}" if rows else ""
+
+
+def _render_table(rows: Iterable[Sequence[str]]) -> str:
+    lines = ("".join(f"<td>{escape(escape_controls(cell))}</td>" for cell in row) for row in rows)
+    return f"<table>{''.join(f'<tr>{line}</tr>' for line in lines)}</table>"
+
+
+def _draw_figure(draw_panel: Panel) -> Figure:
+    inches = section_picture.PANEL_INCHES
+    with section_picture.apply_style():
+        figure = Figure((inches, inches), layout="constrained")
+        draw_panel(figure.subplots())
+    return figure
+
+
+def _embed_figure(figure: Figure) -> str:
+    """Return an HTML ``<img>`` tag that embeds a Matplotlib figure as SVG data."""
+    svg, [axes] = io.BytesIO(), figure.axes
+    with section_picture.apply_style(), rc_context({"svg.hashsalt": "tmesh"}):
+        figure.savefig(svg, format="svg", metadata={"Date": None})
+    source = f"data:image/svg+xml;base64,{base64.b64encode(svg.getvalue()).decode()}"
+    return f'<img alt="{escape(axes.get_title("left"))}" src="{source}">'

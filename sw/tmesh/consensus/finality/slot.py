@@ -1,0 +1,70 @@
+"""`Slot`: the resource and number that identify one decision."""
+
+import dataclasses
+import hashlib
+import unicodedata
+from functools import cached_property
+
+import cbor2
+
+from tmesh.consensus.wire import encoding
+from tmesh.support.errors import InvalidInput
+
+#: The most bytes of the name of a resource.
+RESOURCE_BYTES = 1 << 10
+
+#: The resource of a decision about the next members begins with this.
+SUCCESSION = "tmesh members "
+
+
+@dataclasses.dataclass(frozen=True, init=False)
+class Slot:
+    """Decision `number` about a `resource`. A slot has at most one final value, ever.
+
+    A resource is bytes or text, at most 1,024 bytes. Text is normalised (NFC), so two spellings of
+    `ü` name one slot. Raises `InvalidInput` for anything else.
+    """
+
+    resource: bytes
+    number: int
+
+    def __init__(self, resource: str | bytes, number: int = 0) -> None:
+        if isinstance(resource, str):
+            try:
+                resource = unicodedata.normalize("NFC", resource).encode()
+            except UnicodeEncodeError:
+                raise InvalidInput(f"resource: {encoding.shown(resource)} has no UTF-8") from None
+        resource = encoding.octets("resource", resource, most=RESOURCE_BYTES)
+        object.__setattr__(self, "resource", resource)
+        object.__setattr__(self, "number", encoding.number("number", number))
+
+    @cached_property
+    def id(self) -> bytes:
+        """The SHA-256 of resource and number, which every signature in the slot covers."""
+        return hashlib.sha256(cbor2.dumps(["tmesh slot 1", self.resource, self.number])).digest()
+
+    def build_signed_bytes(self, form: int, epoch: int, body_hash: bytes) -> bytes:
+        """Return the bytes to sign for an item of this slot, such as a vote or an opening.
+
+        `form` is the item's type code, and `body_hash` the hash of its content. The swarm id is not
+        included, because the signer prepends it.
+        """
+        return b"tmesh item 1" + self.id + bytes([form]) + epoch.to_bytes(4) + body_hash
+
+    def normalise(self) -> "Slot":
+        """Return the slot with its resource in Unicode NFC; unchanged if that is not UTF-8."""
+        try:
+            return Slot(self.resource.decode(), self.number)
+        except ValueError:
+            return self
+
+    @property
+    def is_reserved(self) -> bool:
+        """Whether the slot's resource is reserved for deciding on a change of members."""
+        return self.resource.startswith(SUCCESSION.encode())
+
+    @property
+    def name(self) -> str:
+        """The resource as readable text, followed by the number unless that is 0."""
+        text = self.resource.decode("utf-8", "backslashreplace")
+        return f"{text} #{self.number}" if self.number else text

@@ -1,0 +1,6 @@
+"""The genesis of a swarm: its members, fault bound, links and rules, hashed into the swarm id."""
+
+from tmesh.consensus.genesis.genesis import Genesis
+from tmesh.consensus.genesis.section_rules import Deciders, SectionRules, Team
+
+__all__ = ["Deciders", "Genesis", "SectionRules", "Team"]

@@ -1,0 +1,141 @@
+"""The rules of a swarm that runs the protocol *sections*."""
+
+import unicodedata
+from collections.abc import Mapping
+from functools import partial
+from typing import Annotated, Any, NamedTuple, Self
+
+from pydantic import (
+    AfterValidator,
+    Field,
+    SerializerFunctionWrapHandler,
+    model_serializer,
+    model_validator,
+)
+
+from tmesh.consensus.finality import quorum, tolerated
+from tmesh.consensus.wire.bitmasks import AGENTS, bitmap
+from tmesh.support.errors import InvalidInput
+from tmesh.support.settings import Settings
+
+Duration = Annotated[float, Field(gt=0, le=1e6, allow_inf_nan=False)]
+Member = Annotated[int, Field(ge=0, lt=AGENTS, strict=True)]
+
+
+class Deciders(NamedTuple):
+    """The agents that decide a slot, as a bitmask, and how many of them may be Byzantine."""
+
+    members: int
+    faults: int
+
+    @property
+    def size(self) -> int:
+        """The number of agents that decide the slot."""
+        return self.members.bit_count()
+
+    @property
+    def quorum(self) -> int:
+        """The number of signatures in a lock or certificate."""
+        return quorum(self.size, self.faults)
+
+
+class Team(Settings):
+    """Agents that decide some resources without the rest of the swarm."""
+
+    prefix: Annotated[
+        str, Field(min_length=1), AfterValidator(partial(unicodedata.normalize, "NFC"))
+    ]
+    """The team decides every resource whose name begins with this text."""
+    agents: Annotated[tuple[Member, ...], Field(min_length=1, strict=False)]
+    """Numbers of the team's agents. The mesh must connect them without the other agents."""
+    faults: Annotated[int | None, Field(ge=0)] = None
+    """Number of Byzantine agents that the team tolerates; by default the largest number below a
+    third of the team."""
+
+    @model_validator(mode="after")
+    def _check_agents(self) -> Self:
+        if len(set(self.agents)) < len(self.agents):
+            raise InvalidInput(f"agents: team {self.prefix!r} names an agent twice")
+        quorum(len(self.agents), self.deciders.faults)
+        return self
+
+    @property
+    def deciders(self) -> Deciders:
+        """The team's bitmask of agents, and its fault bound."""
+        faults = tolerated(len(self.agents)) if self.faults is None else self.faults
+        return Deciders(bitmap(self.agents), faults)
+
+
+class SectionRules(Settings):
+    """The settings that all members of a swarm of *sections* share, such as timeouts and teams."""
+
+    window: Annotated[float, Field(ge=0, le=1e6, allow_inf_nan=False)] = 2.0
+    """Seconds that an agent waits for its own evidence before it abstains."""
+    witnesses: Annotated[int, Field(ge=1)] = 1
+    """Number of agents that must report evidence before the `window` starts. At most all agents but
+    `faults` are required. Set it above `faults`, or Byzantine agents alone can use up a slot before
+    honest agents have evidence."""
+    delta: Duration = 0.25
+    """Δ, the longest time in seconds that a message is assumed to need across the whole mesh. In a
+    scenario, the default is 2 × (the mesh's diameter in hops + 1) × `beat`."""
+    beat: Duration = 0.05
+    """Seconds between an agent's checks for lost messages. In a scenario, the default is four mean
+    delays of the channel."""
+    teams: Annotated[tuple[Team, ...], Field(strict=False)] = ()
+    """Groups of agents that decide some resources alone. A team decides every resource whose name
+    begins with its `prefix`."""
+    aggregate: bool = False
+    """Sign attestations and commits with BLS12-381, and add them up along trees. That pays in large
+    swarms, and needs the extra `bls`."""
+    f: Annotated[int, Field(ge=8, le=16)] = 16
+    """Number of fraction bits in the core's fixed-point format. The device sets it, not a scenario
+    file."""
+    arithmetic: Annotated[int, Field(ge=1)] = 1
+    """Version of the arithmetic that fuses the evidence, 1, 2 or 3. Version 2 has the faster
+    eigensolver, and version 3 a better search for frames. Maps always use version 3."""
+
+    @model_serializer(mode="wrap")
+    def _omit_unused(self, serialise: SerializerFunctionWrapHandler) -> dict[str, Any]:
+        """Serialise the rules, leaving out the option `aggregate` (aggregate votes) if it is off.
+
+        A genesis written before this option existed then serialises to the same bytes as before.
+        Its swarm id, the digest of those bytes, therefore does not change.
+        """
+        fields: dict[str, Any] = serialise(self)
+        if not self.aggregate:
+            fields.pop("aggregate", None)
+        return fields
+
+    def renumber_teams(self, numbers: Mapping[int, int]) -> Self:
+        """Return the rules after a change of members; `numbers` maps old agent numbers to new.
+
+        Agents missing from `numbers` leave their teams. Raises `InvalidInput` if a team becomes too
+        small.
+        """
+        teams = []
+        for team in self.teams:
+            agents = tuple(numbers[agent] for agent in team.agents if agent in numbers)
+            if not agents:
+                raise InvalidInput(f"teams: no member of {team.prefix!r} would be left")
+            teams.append(Team(prefix=team.prefix, agents=agents, faults=team.faults))
+        return self.model_copy(update={"teams": tuple(teams)})
+
+    def check_successor(self, successor: "SectionRules | None") -> None:
+        """Raise `InvalidInput` unless the rules `successor` may follow a change of members.
+
+        The swarm must still run *sections*, and its teams must keep their resource prefixes.
+        """
+        if successor is None:
+            raise InvalidInput("protocol: a swarm of sections cannot go back to rounds")
+        if {team.prefix for team in self.teams} != {team.prefix for team in successor.teams}:
+            raise InvalidInput("teams: their members can change, but their prefixes stay for good")
+
+    def check_members(self, agents: int) -> None:
+        """Raise `InvalidInput` unless the rules fit a swarm of this size."""
+        if self.witnesses > agents:
+            raise InvalidInput(f"witnesses: {self.witnesses} are more than the {agents} agents")
+        if len({team.prefix for team in self.teams}) < len(self.teams):
+            raise InvalidInput("teams: two have the same prefix")
+        for team in self.teams:
+            if max(team.agents) >= agents:
+                raise InvalidInput(f"teams: {team.prefix!r}: there is no agent {max(team.agents)}")

@@ -1,0 +1,466 @@
+"""The state machine of one agent of *sections*: it takes inputs and returns effects."""
+
+from collections.abc import Iterable, Mapping
+
+from tmesh.consensus.finality.slot import Slot
+from tmesh.consensus.genesis import Genesis
+from tmesh.consensus.seam import Send, SetTimer, Timer
+from tmesh.consensus.sections.ballot import VOTES
+from tmesh.consensus.sections.certificate import SlotCertificate
+from tmesh.consensus.sections.effects import Asked, Finalised, Late, SectionEffect
+from tmesh.consensus.sections.instance import Instance
+from tmesh.consensus.sections.items import DIGEST_BYTES, OPENINGS, Form, Topic
+from tmesh.consensus.sections.mandate import Mandate
+from tmesh.consensus.sections.message import FINAL, Gossip
+from tmesh.consensus.sections.offers import OfferQueue, Quotas
+from tmesh.consensus.sections.records import Content, JournalEntry
+from tmesh.consensus.sections.scope import AgentScope
+from tmesh.consensus.sections.station import Station
+from tmesh.consensus.wire import Signer
+from tmesh.consensus.wire.bitmasks import bits
+from tmesh.core.config import ARITHMETICS
+from tmesh.fusion import Evidence, Value, check_report, encode_evidence
+from tmesh.support.errors import InvalidInput, NotSupported
+
+_ROTATION: Timer = (b"", 0)
+_REPLIES: Timer = (b"", 1)
+
+#: Offered slots rotate after the window plus this many Δ, enough to establish a slot.
+TURN_DELTAS = 4
+
+
+class SectionAgent:
+    """One agent of the protocol *sections*: the member `signer` of the swarm `genesis`.
+
+    It has no clock, socket, disk or device. Each call returns effects, which the host carries out
+    in order (`tmesh.consensus.seam`, `tmesh.consensus.sections.effects`). Always call `start`
+    before any other method.
+
+    Parameters
+    ----------
+    records
+        After a restart, the records that the agent had asked the host to store in its journal.
+    archive
+        Certificates that the host stores, by slot id. The agent reads a certificate from there
+        once `forget` has removed it from memory.
+    mandate
+        The host's policy on which slots and values the agent may vote on, after a change of
+        members. The host must call `open` only for slots that this policy allows.
+    frame_bytes
+        For a host with a radio, the most bytes that one radio frame can carry. The agent then
+        returns `Broadcast` effects instead of `Send`, and understands only agents that broadcast
+        too (docs/radio.md).
+
+    Attributes
+    ----------
+    certificates
+        The final certificates by slot id.
+    instances
+        The open slots that the agent holds, by slot id.
+    refused
+        The number of received messages that were invalid.
+    """
+
+    #: The class of an open slot. A baseline may replace it.
+    instance_class = Instance
+
+    def __init__(
+        self,
+        genesis: Genesis,
+        signer: Signer,
+        *,
+        records: Iterable[bytes] = (),
+        archive: Mapping[bytes, SlotCertificate] | None = None,
+        mandate: Mandate | None = None,
+        frame_bytes: int | None = None,
+    ) -> None:
+        rules = genesis.sections
+        if rules is None:
+            raise InvalidInput("genesis: its swarm runs rounds, not sections")
+        if rules.arithmetic not in ARITHMETICS:
+            raise NotSupported(f"genesis: this release lacks arithmetic {rules.arithmetic}")
+        self.genesis, self.me, self.refused = genesis, signer.author, 0
+        self.certificates: dict[bytes, SlotCertificate] = {}
+        self.instances: dict[bytes, Instance] = {}
+        signer = genesis.signer(self.me, signer.secret)
+        self._scope = AgentScope(
+            genesis, rules, signer, genesis.neighbours[self.me], mandate or Mandate()
+        )
+        if frame_bytes is not None:
+            self._scope.station = Station(signer, len(genesis.keys), frame_bytes)
+        #: Final slots whose broadcast relay still serves the neighbours, as long as it has a timer.
+        self._lingering: dict[bytes, Instance] = {}
+        self._archive = {} if archive is None else archive
+        self._beliefs: dict[Slot, bytes] = {}
+        self._quotas, self._queue = Quotas(), OfferQueue()
+        self._last_offer, self._is_rotating = 0, False
+        for entry in map(JournalEntry.decode, records):
+            self._restore(entry)
+
+    def start(self) -> list[SectionEffect]:
+        """Start the agent, and return the effects that resume the open slots in its journal."""
+        return self._take_effects()
+
+    def believe(self, slot: Slot, evidence: Evidence | None) -> list[SectionEffect]:
+        """Store this agent's evidence for a slot, without asking the swarm to decide the slot.
+
+        The agent signs the evidence once another agent opens the slot. Until then, a later call
+        replaces it. `evidence=None` abstains. Raises `InvalidInput` for bad evidence, or if the
+        slot belongs to a team without this agent.
+        """
+        return self._state_evidence(slot, evidence, Content.BELIEF)
+
+    def open(self, slot: Slot, evidence: Evidence | None) -> list[SectionEffect]:
+        """Ask the swarm to decide a slot, and submit this agent's `evidence`; None abstains.
+
+        Returns the effects for the host. They include `Late` if the evidence came too late to be
+        signed. Raises `InvalidInput` for bad evidence, or if the slot belongs to a team without
+        this agent.
+        """
+        return self._state_evidence(slot, evidence, Content.CALL)
+
+    def request_provisional(self, slot: Slot) -> list[SectionEffect]:
+        """Ask for a preliminary result of a slot, fused from the evidence received so far.
+
+        The host gets the result as a `Provisional` effect. Nothing happens if this agent is not
+        working on the slot.
+        """
+        instance = self.instances.get(slot.id)
+        if instance is not None:
+            instance.request_provisional()
+        return self._take_effects()
+
+    def receive(self, message: bytes, source: int) -> list[SectionEffect]:
+        """Handle a network message, and return the effects for the host to carry out.
+
+        The host must have verified that the member `source` sent it. An invalid message raises
+        nothing, and is counted in `refused`.
+        """
+        try:
+            if self._scope.station is None:
+                self._hear(source, Gossip.decode(message, len(self.genesis.keys)))
+            elif (gossip := self._scope.station.unpack(message, source)) is not None:
+                self._overhear(source, gossip)
+        except InvalidInput:
+            self.refused += 1
+        return self._take_effects()
+
+    def expire(self, timer: Timer) -> list[SectionEffect]:
+        """Handle a timer that has run out."""
+        slot_id, number = timer
+        instance = self.instances.get(slot_id)
+        if timer == _ROTATION:
+            self._rotate_offers()
+        elif instance is not None and number in instance.scope.timers:
+            instance.scope.timers.pop(number)()
+            self._advance(instance)
+        elif timer == _REPLIES:
+            self._broadcast_replies()
+        elif (final := self._lingering.get(slot_id)) and number in final.scope.timers:
+            final.scope.timers.pop(number)()
+            if not final.scope.timers:
+                del self._lingering[slot_id]
+        return self._take_effects()
+
+    def computed(self, token: bytes, value: Value) -> list[SectionEffect]:
+        """Give the agent a fused `value` that it asked the host to compute; return the effects.
+
+        The request was a `Collapse` effect, and `token` is the identifier that came with it.
+        """
+        instance = self.instances.get(token[:DIGEST_BYTES])
+        if instance is not None:
+            instance.take_value(token, value)
+            self._advance(instance)
+        return self._take_effects()
+
+    def connect(self, neighbours: int) -> list[SectionEffect]:
+        """Tell the agent which agents it can reach now, as the bitmask `neighbours`.
+
+        Until the first call, it uses the links that the genesis lists.
+        """
+        self._scope.neighbours = neighbours
+        for instance in self.instances.values():
+            instance.relay.update_peers()
+            instance.relay.spread()
+        return self._take_effects()
+
+    def note_lag(self, seconds: float) -> None:
+        """Tell the agent by how many seconds its host is behind with messages and timers.
+
+        The agent lengthens its timeouts accordingly, so that it does not resend messages that are
+        only waiting in a queue.
+        """
+        self._scope.lag = seconds
+
+    def list_unanswered(self) -> list[Asked]:
+        """List the open slots for which this agent has not signed an opening yet."""
+        sections = {instance.scope.slot: instance.section for instance in self.instances.values()}
+        return [Asked(slot, s.reports) for slot, s in sections.items() if not s.has_opened]
+
+    def abandon(self, slot: Slot) -> list[SectionEffect]:
+        """Stop working on a slot, because the host obtained its certificate elsewhere.
+
+        The host must then prevent a neighbour's message from reopening the slot. It can do so
+        through either of two objects that it passed to the constructor. It can add the certificate
+        to `archive`, or make the voting policy `mandate` refuse the slot.
+        """
+        if self._beliefs.get(slot):
+            self._scope.effects.append(Late(slot))
+        self._clear_slot(slot)
+        return self._take_effects()
+
+    def forget(self, slot: Slot) -> None:
+        """Free the memory of a slot's certificate, provided the host's `archive` has a copy."""
+        if slot.id in self._archive:
+            self.certificates.pop(slot.id, None)
+
+    def find_certificate(self, slot: Slot) -> SlotCertificate | None:
+        """Return the final certificate of a slot, from memory or the archive, or None."""
+        if slot.id in self.instances:
+            return None
+        return self.certificates.get(slot.id) or self._archive.get(slot.id)
+
+    # Evidence
+
+    def _restore(self, entry: JournalEntry) -> None:
+        slot = entry.slot
+        if entry.content == Content.CERTIFICATE:
+            self.certificates[slot.id] = SlotCertificate.decode(entry.body)
+        if self._is_final(slot):
+            self._clear_slot(slot)
+            return
+        self._scope.remember_entry(entry)
+        if entry.content in (Content.BELIEF, Content.CALL):
+            self._beliefs[slot] = entry.body
+        if entry.content != Content.BELIEF and self._scope.mandate.admits_slot(slot):
+            self._queue.add(slot)
+        for item in entry.read_items():
+            if item.topic == OPENINGS:
+                self._beliefs.pop(slot, None)
+            elif item.topic.form == Form.OFFER:
+                self._last_offer = max(self._last_offer, item.topic.epoch)
+
+    def _state_evidence(
+        self, slot: Slot, evidence: Evidence | None, content: Content
+    ) -> list[SectionEffect]:
+        if not self.genesis.find_deciders(slot.resource).members >> self.me & 1:
+            raise InvalidInput(f"resource: {slot.name!r} belongs to a team without agent {self.me}")
+        report = encode_evidence(evidence, self.me)
+        check_report(report, self.me, len(self.genesis.keys))
+        is_final, signed = self._is_final(slot), self._find_signed_report(slot)
+        if not is_final and signed is None:
+            if slot.id not in self.instances:  # otherwise its opening is journalled at once
+                self._scope.persist(JournalEntry(content, slot, report))
+            self._beliefs[slot] = report
+        elif report and report != signed:
+            self._scope.effects.append(Late(slot))
+        if content == Content.CALL and not is_final:
+            self._queue.add(slot)
+        if slot.id in self.instances:
+            self._advance(self.instances[slot.id])
+        return self._take_effects()
+
+    def _find_signed_report(self, slot: Slot) -> bytes | None:
+        entries = self._scope.journal.get(slot.id, ())
+        items = (item for entry in entries for item in entry.read_items())
+        return next((item.body for item in items if item.topic == OPENINGS), None)
+
+    # Messages
+
+    def _hear(self, source: int, gossip: Gossip) -> None:
+        slot, members = gossip.slot, self.genesis.find_deciders(gossip.slot.resource).members
+        if source == self.me or not members >> source & members >> self.me & 1:
+            raise InvalidInput("message: it is not between two deciders of its slot")
+        self._scope.absent &= ~(1 << source)
+        if slot.id not in self.instances and self._is_final(slot):
+            self._answer_straggler(source, gossip)
+            return
+        if slot.id not in self.instances and not self._scope.mandate.admits_slot(slot):
+            return
+        instance = self.instances.get(slot.id) or self.instance_class(self._scope, slot)
+        try:
+            self._absorb(instance, source, gossip)
+        finally:  # the items before a bad one count
+            if slot.id in self.instances:
+                self._advance(instance)
+
+    def _overhear(self, source: int, gossip: Gossip) -> None:
+        """Handle a message that was heard on the radio; ignore it if it is for another team."""
+        slot = gossip.slot
+        instance = self.instances.get(slot.id) or self._lingering.get(slot.id)
+        if instance is None:
+            is_decider = self.genesis.find_deciders(slot.resource).members >> self.me & 1
+            # Only a status or a request shows that its sender is behind.
+            if is_decider and (gossip.span or gossip.asks or not self._is_final(slot)):
+                self._hear(source, gossip)
+        elif source == self.me or not instance.scope.deciders.members >> source & 1:
+            raise InvalidInput("message: it is not between two deciders of its slot")
+        elif slot.id in self.instances and (news := instance.take_openings(gossip)):
+            self._hear(source, news)
+        else:  # most frames allow no step of the protocol
+            self._scope.absent &= ~(1 << source)
+            instance.relay.hear(source, gossip)
+            instance.relay.spread()
+
+    def _is_final(self, slot: Slot) -> bool:
+        return slot.id in self.certificates or slot.id in self._archive
+
+    def _answer_straggler(self, source: int, gossip: Gossip) -> None:
+        """Answer a neighbour that is still working on a slot that is final at this agent.
+
+        A neighbour that asks for the certificate gets it. Any other gets a notice that the slot is
+        final, unless its message carries votes. A neighbour that sends votes is most likely about
+        to complete the certificate by itself.
+        """
+        if gossip.asks and gossip.rank != FINAL and (final := self.find_certificate(gossip.slot)):
+            self._reply(source, Gossip(gossip.slot, rank=FINAL, certificate=final.encoded))
+        elif gossip.rank != FINAL and not any(item.topic.form in VOTES for item in gossip.items):
+            self._reply(source, Gossip(gossip.slot, rank=FINAL))
+
+    def _absorb(self, instance: Instance, source: int, gossip: Gossip) -> None:
+        instance.gather(gossip.items)
+        if gossip.certificate:
+            certificate = SlotCertificate.decode(gossip.certificate)
+            if certificate.slot != gossip.slot:
+                raise InvalidInput("certificate: it is of another slot")
+            certificate.verify_quorum(self.genesis)
+            instance.ballot.adopt(certificate)
+        if self._admit(instance):
+            instance.hear_votes([item for item in gossip.items if item.topic != OPENINGS])
+            if gossip.notes:
+                instance.hear_notes(source, gossip.notes)
+            instance.relay.hear(source, gossip)
+        elif gossip.rank:
+            self._reply(source, Gossip(gossip.slot, asks=True))
+        elif gossip.inventory and not gossip.items:
+            # Only signed items can make the agent hold a slot, so it asks for them without state.
+            self._reply(source, Gossip(gossip.slot, subscribed=instance.scope.deciders.members))
+
+    def _reply(self, agent: int, gossip: Gossip) -> None:
+        scope, station = self._scope, self._scope.station
+        if station is None:
+            scope.effects.append(Send(agent, gossip.encode()))
+            return
+        if not station.replies:
+            wait = station.draw_share() * scope.slowdown * scope.rules.beat
+            scope.effects.append(SetTimer(wait, _REPLIES))
+        station.queue_reply(gossip._replace(to=agent))
+
+    def _broadcast_replies(self) -> None:
+        if (station := self._scope.station) is not None:
+            replies, station.replies = station.replies, {}
+            for reply in replies.values():
+                self._scope.broadcast(reply)
+
+    # Holding slots
+
+    def _admit(self, instance: Instance) -> bool:
+        """Decide whether to keep a slot's state, `instance`, in memory; return True if it is kept.
+
+        To bound memory, this agent holds only a limited number of slots on behalf of each member.
+        The slot counts against the quota of each member that asked for it. If a member exceeds its
+        quota, a slot that it asked for earlier may be dropped.
+        """
+        slot = instance.scope.slot
+        for (form, number), members in instance.scope.pool.authors.items():
+            if form == Form.OFFER:
+                for member in bits(members):
+                    displaced = self._quotas.charge(member, slot, number)
+                    if displaced is not None and displaced != slot:
+                        self._drop_if_unwanted(displaced)
+        if slot.id in self.instances:
+            return True
+        for member in bits(instance.section.covered):
+            if not self._is_wanted(instance):
+                self._quotas.charge(member, slot, 0)
+        if not self._is_wanted(instance):
+            self._quotas.release(slot)
+            return False
+        self.instances[slot.id] = instance
+        if not (slot in self._beliefs or instance.section.has_opened or instance.ballot.best):
+            self._scope.effects.append(Asked(slot, instance.section.reports))
+        return True
+
+    def _is_wanted(self, instance: Instance) -> bool:
+        slot = instance.scope.slot
+        return slot in self._queue.offered or slot in self._quotas or instance.is_established
+
+    def _drop_if_unwanted(self, slot: Slot) -> None:
+        if slot.id in self.instances and not self._is_wanted(self.instances[slot.id]):
+            del self.instances[slot.id]
+            self._scope.young.discard(slot.id)
+            self._quotas.release(slot)
+
+    def _offer_slot(self, slot: Slot, *, signed: bool) -> None:
+        if slot.id not in self.instances:
+            self.instances[slot.id] = self.instance_class(self._scope, slot)
+        instance = self.instances[slot.id]
+        if signed and not instance.is_established:
+            self._last_offer += 1
+            instance.scope.sign_item(Topic(Form.OFFER, self._last_offer))
+        self._advance(instance)
+
+    def _rotate_offers(self) -> None:
+        self._is_rotating = False
+        for slot in self._queue.rotate():
+            self._drop_if_unwanted(slot)
+        for slot, rotations in list(self._queue.offered.items()):
+            if rotations == 2:  # a whole turn has passed, so the opening may have met a full quota
+                self._offer_slot(slot, signed=True)
+
+    # Progress
+
+    def _advance(self, instance: Instance) -> None:
+        slot = instance.scope.slot
+        if instance.ballot.state.final is None:
+            if slot in self._beliefs:
+                report = self._beliefs.pop(slot)
+                instance.section.sign_opening(report)
+                if report:  # a witness keeps the slot alive when its first offerer is gone
+                    self._queue.add(slot)
+            instance.advance()
+            if instance.section.window_started and instance.is_established:
+                self._quotas.pin_slot(slot)
+        best = instance.ballot.best
+        if best is not None and best.final:
+            self._finalise(instance, best)
+        else:
+            instance.relay.spread()
+
+    def _finalise(self, instance: Instance, certificate: SlotCertificate) -> None:
+        slot, provisional = certificate.slot, instance.provisional
+        self._scope.persist(JournalEntry(Content.CERTIFICATE, slot, certificate.encoded))
+        if self._beliefs.get(slot):
+            self._scope.effects.append(Late(slot))
+        stood = None if provisional is None else provisional.answer == certificate.verdict.answer
+        self._scope.effects.append(Finalised(certificate, stood, instance.section.reports))
+        instance.relay.finish()
+        if self._scope.station is not None:
+            self._lingering[slot.id] = instance
+        self.certificates[slot.id] = certificate
+        self._clear_slot(slot)
+
+    def _clear_slot(self, slot: Slot) -> None:
+        self.instances.pop(slot.id, None)
+        self._scope.young.discard(slot.id)
+        self._scope.journal.pop(slot.id, None)
+        self._beliefs.pop(slot, None)
+        self._quotas.release(slot)
+        self._queue.remove(slot)
+
+    def _take_effects(self) -> list[SectionEffect]:
+        """Return the effects that are queued for the host, and clear the queue.
+
+        Before that, send any pending offers: requests that the other members hold a slot that this
+        agent opened. At most `OFFERED_SLOTS` slots are on offer at once, and the rest wait. A timer
+        rotates the offers, so that undecided slots cannot block the waiting ones for ever.
+        """
+        scope = self._scope
+        while (slot := self._queue.offer_next()) is not None:
+            self._offer_slot(slot, signed=bool(self._queue.withdrawn))
+        if self._queue.offered and not self._is_rotating:
+            self._is_rotating = True
+            turn = scope.rules.window + TURN_DELTAS * scope.rules.delta * scope.slowdown
+            scope.effects.append(SetTimer(turn, _ROTATION))
+        effects, scope.effects = scope.effects, []
+        return effects

@@ -1,0 +1,71 @@
+"""The base class of the two ways to spread a slot's items: by unicast, and by radio broadcast."""
+
+import abc
+from collections.abc import Hashable
+
+from tmesh.consensus.sections.ballot import Ballot
+from tmesh.consensus.sections.items import OPENINGS, Item, hash_body
+from tmesh.consensus.sections.message import FINAL, Gossip
+from tmesh.consensus.sections.scope import SlotScope
+
+#: Without news, the pause between two messages grows up to this many beats.
+LONGEST_PAUSE = 32
+
+#: A new slot counts towards the agent's load (`AgentScope.young`) for this many beats.
+YOUNG_BEATS = 4
+
+
+class BaseRelay(abc.ABC):
+    """The base class of relays, which keep neighbours up to date on one slot.
+
+    A relay exchanges the slot's signed items, such as evidence and votes, and the lock of the
+    latest epoch.
+    """
+
+    def __init__(self, scope: SlotScope, ballot: Ballot) -> None:
+        self._scope, self._pool, self._ballot = scope, scope.pool, ballot
+        self._notes: dict[Hashable, tuple[bytes, int | None]] = {}
+
+    @property
+    def _rank(self) -> int:
+        best = self._ballot.best
+        return 0 if best is None else FINAL if best.final else best.epoch
+
+    def post_note(self, key: Hashable, data: bytes, to: int | None = None) -> None:
+        """Queue a note for the neighbour `to`, or for all neighbours if `to` is None.
+
+        A note is a message by which agents sum their votes along a tree. It replaces any unsent
+        note with the same `key`. It is sent only once, and may be lost. On a radio, every neighbour
+        hears it.
+        """
+        self._notes[key] = data, to
+
+    @abc.abstractmethod
+    def update_peers(self) -> None:
+        """Update the relay's state after the set of neighbours in range has changed."""
+
+    @abc.abstractmethod
+    def hear(self, source: int, gossip: Gossip) -> None:
+        """Record which items the neighbour `source` holds and requests, from its message `gossip`.
+
+        Raises `InvalidInput` if the message contains a malformed request to compare openings.
+        """
+
+    @abc.abstractmethod
+    def spread(self) -> None:
+        """Send the neighbours the items that they need, now or by a timer.
+
+        The agent calls this after it has handled an input for the slot.
+        """
+
+    @abc.abstractmethod
+    def finish(self) -> None:
+        """Send the last messages of a slot that has become final."""
+
+    def _index_openings(self) -> dict[bytes, Item]:
+        """Return the slot's openings, each keyed by a hash of its author and report.
+
+        Two neighbours compare these keys to find the openings that only one of them holds.
+        """
+        openings = self._pool.select(OPENINGS)
+        return {hash_body(item.author.to_bytes(4) + item.body): item for item in openings}

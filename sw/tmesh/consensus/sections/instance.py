@@ -1,0 +1,246 @@
+"""One agent's work on one slot: collect the openings, fuse them, and vote until it is final."""
+
+from collections.abc import Callable, Iterable, Sequence
+from functools import partial
+
+from tmesh.consensus.finality.slot import Slot
+from tmesh.consensus.sections.aggregator import Aggregator
+from tmesh.consensus.sections.ballot import VOTES, Ballot
+from tmesh.consensus.sections.base_relay import BaseRelay
+from tmesh.consensus.sections.broadcast import BroadcastRelay
+from tmesh.consensus.sections.certificate import SlotCertificate
+from tmesh.consensus.sections.effects import Collapse, Provisional
+from tmesh.consensus.sections.items import OPENINGS, PROOFS, Form, Item, Topic
+from tmesh.consensus.sections.message import Gossip
+from tmesh.consensus.sections.proposal import decode_proposal, encode_proposal, find_proposer
+from tmesh.consensus.sections.relay import Relay
+from tmesh.consensus.sections.scope import AgentScope, SlotScope
+from tmesh.consensus.sections.section import Section, build_collapse
+from tmesh.consensus.wire.bitmasks import bitmap
+from tmesh.fusion import Value
+from tmesh.support.errors import InvalidInput
+
+#: Epoch e lasts e times this many Δ. A third of epoch 2 is then the 2Δ that a proposer must wait.
+EPOCH_DELTAS = 3
+
+
+class Instance:
+    """One agent's state in one open slot: its openings, its votes, and the relay of both.
+
+    After a restart, the constructor restores that state from the agent's journal.
+    """
+
+    #: The class of the ballot. A baseline may replace it.
+    ballot_class = Ballot
+
+    def __init__(self, agent: AgentScope, slot: Slot) -> None:
+        self.scope = SlotScope(agent, slot)
+        self.section, self.ballot = Section(self.scope), self.ballot_class(self.scope)
+        make_relay = Relay if agent.station is None else BroadcastRelay
+        self.relay: BaseRelay = make_relay(self.scope, self.ballot)
+        self._aggregator: Aggregator | None = None
+        if (keys := agent.genesis.keys.votes) is not None:
+            self._aggregator = Aggregator(self.scope, self.ballot, self.relay, keys)
+        self._timed_epoch = self._judged_epoch = 0
+        self._collapsing: dict[bytes, list[Callable[[Value], None]]] = {}
+        self._last_collapse: dict[bytes, Value] = {}
+        #: The last provisional value that the caller got.
+        self.provisional: Value | None = None
+        entries = list(agent.journal.get(slot.id, ()))
+        self.gather(item for entry in entries for item in entry.read_items())
+        self.ballot.resume(entries)
+        self._resumed_epoch = self.ballot.state.epoch
+
+    @property
+    def is_established(self) -> bool:
+        """Whether the openings or a lock prove that an honest agent takes part in this slot.
+
+        Such a slot is not an invention of Byzantine agents. This agent therefore keeps the slot in
+        memory, even without an offer (a member's request to keep it).
+        """
+        section, faults = self.section, self.scope.deciders.faults
+        authors = section.covered if section.has_enough_witnesses else section.witnesses
+        return authors.bit_count() > faults or self.ballot.best is not None
+
+    def take_openings(self, gossip: Gossip) -> Gossip | None:
+        """Take a fast path for a received message that cannot trigger a protocol step.
+
+        If the message brings only new openings, too few to lead to a vote, store them and return
+        None. Otherwise store nothing, and return the message for full processing. The returned
+        message omits items that the agent already has, and a lock that is no newer than the
+        agent's.
+
+        Raises `InvalidInput` for an invalid opening or a malformed lock.
+        """
+        items = self.scope.pool.drop_known(gossip.items) if gossip.items else []
+        best, lock = self.ballot.best, gossip.certificate
+        if lock and best is not None:
+            other = best if lock == best.encoded else SlotCertificate.decode(lock)
+            lock = lock if other.final or other.epoch > best.epoch else b""
+        if lock or gossip.notes or (items and not self.section.is_unmoved_by(items)):
+            is_same = len(items) == len(gossip.items) and lock == gossip.certificate
+            return gossip if is_same else gossip._replace(items=tuple(items), certificate=lock)
+        for item in items:
+            self.section.glue(item)
+        return None
+
+    def gather(self, items: Iterable[Item]) -> None:
+        """Verify and store the openings, fraud proofs and offers in `items`.
+
+        Raises `InvalidInput` at the first invalid item. The items before it remain stored.
+        """
+        for item in items:
+            if item.topic in (OPENINGS, PROOFS):
+                self.section.glue(item)
+            elif item.topic.form == Form.OFFER and self.scope.lacks_item(item):
+                self.scope.check_item(item)
+                self.scope.pool.add(item)
+
+    def hear_votes(self, items: Sequence[Item]) -> None:
+        """Verify and store the votes and proposals in `items`.
+
+        A proposal is a lock or section that an epoch's proposer asks all agents to attest. Raises
+        `InvalidInput` at the first invalid item. The items before it remain stored.
+        """
+        scope, votes = self.scope, list[Item]()
+        checked = scope.precheck_votes(items)
+        try:
+            for item in items:
+                if item.topic.form in VOTES and scope.lacks_item(item):
+                    if not (checked and item in checked):
+                        scope.check_item(item)
+                    scope.pool.add(item)
+                    votes.append(item)
+                elif item.topic.form == Form.PROPOSAL and scope.lacks_item(item):
+                    self._check_proposal(item)
+                    scope.pool.add(item)
+        finally:  # a pooled vote never comes again, so a bad item must not keep it from the count
+            self.ballot.count_votes(votes)
+
+    def hear_notes(self, source: int, notes: Iterable[bytes]) -> None:
+        """Handle notes from neighbour `source`: the messages by which agents sum votes in a tree.
+
+        Notes are ignored until the slot's window has started. Raises `InvalidInput` if a note is
+        invalid, or if this swarm does not aggregate votes.
+        """
+        if self._aggregator is None:
+            raise InvalidInput("message: it has notes, but this swarm does not aggregate votes")
+        if self.section.window_started:  # a slot may wait for ever, and sums cost pairings
+            self._aggregator.hear_notes(source, notes)
+
+    def request_provisional(self) -> None:
+        """Have the host fuse the openings received so far; emit the result as `Provisional`."""
+        collapse = build_collapse(self.scope, self.section.items)
+
+        def report(value: Value) -> None:
+            self.provisional = value
+            effect = Provisional(self.scope.slot, value, len(collapse.reports))
+            self.scope.agent.effects.append(effect)
+
+        self._collapse(collapse, report)
+
+    def take_value(self, token: bytes, value: Value) -> None:
+        """Deliver a fused `value` from the host to the callbacks that wait for it.
+
+        `token` identifies the `Collapse` effect that requested the value.
+        """
+        self._last_collapse = {token: value}
+        for callback in self._collapsing.pop(token, ()):
+            callback(value)
+
+    def advance(self) -> None:
+        """Take every protocol step that the slot's openings and votes now allow.
+
+        The steps are to stop waiting for openings, have them fused, attest a value, and start the
+        epoch's timers.
+        """
+        section, ballot = self.section, self.ballot
+        is_voting = ballot.state.epoch > 1 or ballot.best or self._find_inherited()
+        if not section.window_started and (section.has_enough_witnesses or is_voting):
+            section.start_window()
+        has_just_closed = section.try_closing()
+        if ballot.state.epoch == 1 and not ballot.has_attested:
+            if has_just_closed:
+                self._collapse(build_collapse(self.scope, section.items), partial(ballot.attest, 1))
+            elif not section.closed_with:
+                self._attest_early()
+        if ballot.state.epoch > 1:
+            self._judge_proposal(ballot.state.epoch)
+        if self._aggregator is not None:
+            self._aggregator.advance()
+            if self._aggregator.is_running:  # the trees have their own timers
+                return
+        if section.closed_with and ballot.state.timed and self._timed_epoch < ballot.state.epoch:
+            self._start_epoch_timers(ballot.state.epoch)
+
+    def _find_inherited(self) -> Value | None:
+        return self.scope.agent.mandate.find_inherited(self.scope.slot)
+
+    def _collapse(self, collapse: Collapse, callback: Callable[[Value], None]) -> None:
+        if known := self._find_inherited() or self._last_collapse.get(collapse.token):
+            callback(known)
+            return
+        if collapse.token not in self._collapsing:
+            self.scope.agent.effects.append(collapse)
+        self._collapsing.setdefault(collapse.token, []).append(callback)
+
+    def _attest_early(self) -> None:
+        """Attest a value without waiting for more openings, if they could not change it.
+
+        That holds in two cases. The slot may have inherited a locked value from the swarm's
+        previous members. Or the slot is a choice, and n − f agents favour the same label. Here n
+        agents decide the slot, and up to f of them are Byzantine.
+        """
+        if value := self._find_inherited() or self.section.find_early_value():
+            self.ballot.attest(1, value)
+
+    def _start_epoch_timers(self, epoch: int) -> None:
+        scope, self._timed_epoch = self.scope, epoch
+        seconds = EPOCH_DELTAS * epoch * scope.agent.rules.delta * scope.agent.slowdown
+        scope.call_later(seconds, partial(self.ballot.end_epoch, epoch))
+        if find_proposer(scope.slot, scope.deciders.members, epoch) == scope.me:
+            # The wait lets every honest agent's lock and openings reach the proposer.
+            scope.call_later(seconds / 3, partial(self._propose, epoch))
+
+    def _propose(self, epoch: int) -> None:
+        # Proposals are too large to journal, so the agent may have signed one before it resumed.
+        if self._resumed_epoch < epoch == self.ballot.state.epoch:
+            body = encode_proposal(self.ballot.best or self.section.items)
+            self.scope.sign_item(Topic(Form.PROPOSAL, epoch), body, durable=False)
+
+    def _check_proposal(self, item: Item) -> None:
+        scope, epoch = self.scope, item.topic.epoch
+        if item.author != find_proposer(scope.slot, scope.deciders.members, epoch):
+            raise InvalidInput(f"proposal: agent {item.author} is not the proposer of its epoch")
+        scope.check_item(item)
+        proposal = decode_proposal(item.body)
+        if isinstance(proposal, SlotCertificate):
+            if proposal.slot != scope.slot or proposal.epoch > epoch:
+                raise InvalidInput("proposal: its lock is of another slot or a later epoch")
+            proposal.verify_quorum(scope.agent.genesis)
+        else:
+            for entry in proposal:
+                if entry != scope.pool.get(entry.topic, entry.author):
+                    scope.check_item(entry)
+            self.gather(proposal)
+
+    def _judge_proposal(self, epoch: int) -> None:
+        """Attest the value proposed for `epoch`, if the proposal has arrived and is acceptable.
+
+        A proposal is either a lock, which is always acceptable, or a section to fuse. A section
+        must include every author that this agent had heard from when it stopped waiting for
+        openings. Even an acceptable proposal is attested only if the voting rules allow it.
+        """
+        items = self.scope.pool.select(Topic(Form.PROPOSAL, epoch))
+        if not items or self._judged_epoch == epoch:
+            return
+        proposal, closed_with = decode_proposal(items[0].body), self.section.closed_with
+        if isinstance(proposal, SlotCertificate):
+            self._judged_epoch = epoch
+            self.ballot.adopt(proposal)
+            self.ballot.attest(epoch, proposal.verdict)
+        elif closed_with:
+            self._judged_epoch = epoch
+            if not closed_with & ~bitmap(entry.author for entry in proposal):
+                collapse = build_collapse(self.scope, proposal)
+                self._collapse(collapse, partial(self.ballot.attest, epoch))

@@ -1,0 +1,170 @@
+"""An agent's section of one slot: it collects openings, and decides when to stop waiting."""
+
+import hashlib
+from collections.abc import Iterable, Sequence
+from functools import partial
+
+import cbor2
+
+from tmesh.consensus.sections.effects import Collapse, Excluded
+from tmesh.consensus.sections.items import OPENINGS, PROOFS, Item, prove_fraud
+from tmesh.consensus.sections.scope import SlotScope
+from tmesh.fusion import Value, early_value
+from tmesh.fusion.reports import count_supporters
+
+
+def build_collapse(scope: SlotScope, items: Iterable[Item]) -> Collapse:
+    """Build the `Collapse` effect that asks the host to fuse the evidence in a section's items.
+
+    Abstentions and fraud proofs carry no evidence, and are left out.
+    """
+    reports = {item.author: item.body for item in items if item.topic == OPENINGS and item.body}
+    digest = hashlib.sha256(cbor2.dumps(sorted(reports.items()))).digest()
+    agents = len(scope.agent.genesis.keys)
+    return Collapse(scope.slot.id + digest, reports, agents, scope.deciders.faults)
+
+
+class Section:
+    """The openings and fraud proofs that an agent holds for a slot, at most one per author."""
+
+    def __init__(self, scope: SlotScope) -> None:
+        self._scope, self._pool = scope, scope.pool
+        #: The bitmask of the authors with evidence or a proof.
+        self.witnesses = 0
+        #: The bitmask of the authors that the section covered when it closed; 0 before.
+        self.closed_with = 0
+        self.window_started = False
+        self._awaited = scope.deciders.members
+        self._early_witnesses = scope.deciders.size - scope.deciders.faults
+
+    @property
+    def covered(self) -> int:
+        """The bitmask of the agents for which this section holds an opening or a fraud proof."""
+        return self._pool.authors.get(OPENINGS, 0) | self._pool.authors.get(PROOFS, 0)
+
+    @property
+    def items(self) -> list[Item]:
+        """The section's items: all openings, followed by all fraud proofs."""
+        return self._pool.select(OPENINGS) + self._pool.select(PROOFS)
+
+    @property
+    def reports(self) -> dict[int, bytes]:
+        """The encoded evidence in the section's openings, by author. Abstentions are left out."""
+        return {item.author: item.body for item in self._pool.select(OPENINGS) if item.body}
+
+    @property
+    def has_opened(self) -> bool:
+        """Whether the agent has signed its own opening."""
+        return bool(self.covered >> self._scope.me & 1)
+
+    @property
+    def has_enough_witnesses(self) -> bool:
+        """Whether enough agents have sent evidence to start the slot's timeouts.
+
+        The swarm's setting `witnesses` gives the required number, but at most n − f are required.
+        Here n agents decide the slot, and up to f of them are Byzantine. This cap lets a small team
+        start even if its Byzantine members stay silent.
+        """
+        needed, deciders = self._scope.agent.rules.witnesses, self._scope.deciders
+        return self.witnesses.bit_count() >= min(needed, deciders.size - deciders.faults)
+
+    def sign_opening(self, report: bytes) -> None:
+        """Sign the agent's opening, unless it has signed one. An empty report abstains."""
+        if not self.has_opened:
+            self._scope.sign_item(OPENINGS, report)
+            self.witnesses |= bool(report) << self._scope.me
+
+    def glue(self, item: Item) -> None:
+        """Verify an opening or fraud proof, and add it to the section.
+
+        A second, different opening of one author turns into a fraud proof. A repeated opening is
+        ignored, and so is any item of an author that already has a fraud proof against it.
+
+        Raises `InvalidInput` if the item is malformed, badly signed, or refused by the host's
+        policy, or if its author does not decide this slot.
+        """
+        pool = self._pool
+        first = pool.get(OPENINGS, item.author) if item.topic == OPENINGS else None
+        is_proved = PROOFS in pool.authors and pool.get(PROOFS, item.author)
+        if is_proved or (first and first.body == item.body):
+            return
+        self._scope.check_item(item)
+        entry = prove_fraud(first, item) if first else item
+        pool.add(entry)
+        self.witnesses |= bool(entry.body) << entry.author
+        if entry.topic == PROOFS:
+            self._scope.agent.effects.append(Excluded(self._scope.slot, entry))
+
+    def is_unmoved_by(self, items: Sequence[Item]) -> bool:
+        """Return True if storing new `items` cannot trigger a protocol step, such as a vote.
+
+        The caller can then save time by only storing them. The result is True if all of these hold:
+
+        - The slot's timeouts have started.
+        - The section has more witnesses than there can be Byzantine agents.
+        - All `items` are openings.
+        - They are too few to end the wait for openings.
+        - They are too few to make the winner of a choice certain before that wait ends.
+        """
+        deciders, witnesses = self._scope.deciders, self.witnesses.bit_count()
+        is_established = witnesses > deciders.faults
+        if not (self.window_started and is_established):
+            return False
+        lacking = (self._awaited & ~self.covered).bit_count()
+        shortfall = deciders.size - deciders.faults - self.covered.bit_count()
+        is_few = len(items) < min(max(lacking, shortfall), self._early_witnesses - witnesses)
+        return is_few and all(item.topic == OPENINGS for item in items)
+
+    def find_early_value(self) -> Value | None:
+        """Return the value of a choice if further openings can no longer change it, or else None.
+
+        The value is certain once n − f agents favour the same label. Here n agents decide the slot,
+        and up to f of them are Byzantine.
+        """
+        deciders, witnesses = self._scope.deciders, self.witnesses.bit_count()
+        if witnesses < self._early_witnesses:
+            return None
+        # Each new witness adds one supporter at most, which spares a large swarm most counts.
+        shortfall = deciders.size - deciders.faults - count_supporters(self.reports.values())
+        self._early_witnesses = witnesses + max(shortfall, 1)
+        if shortfall > 0:
+            return None
+        # A choice names no agents, so the authors of a team can be numbered from 0.
+        return early_value(dict(enumerate(self.reports.values())), deciders.size, deciders.faults)
+
+    def start_window(self) -> None:
+        """Start the timeouts that limit how long this agent waits for evidence in this slot.
+
+        The agent abstains if it has no evidence after `window` seconds, a setting of the swarm. It
+        waits `window` + 2Δ for the other agents' openings, where Δ is the assumed bound on a
+        message's delay. For agents that have been silent since an earlier slot, it waits only 2Δ.
+        """
+        scope, rules = self._scope, self._scope.agent.rules
+        self.window_started = True
+        scope.call_later(rules.window, partial(self.sign_opening, b""))
+        # Another agent's window starts up to Δ later, and its opening takes Δ to arrive.
+        scope.call_later(rules.window + 2 * rules.delta, self._give_up_on_all)
+        if scope.agent.absent:
+            scope.call_later(2 * rules.delta, self._give_up_on_absent)
+
+    def try_closing(self) -> bool:
+        """Stop waiting for openings if possible, and return True if this call ended the wait.
+
+        The wait ends once each of the n agents that decide the slot has sent an opening or has
+        timed out. At least n − f must have sent one, where f is the tolerated number of Byzantine
+        agents. A fraud proof against an agent counts as its opening.
+        """
+        deciders, covered = self._scope.deciders, self.covered
+        if self.closed_with or self._awaited & ~covered:
+            return False
+        if covered.bit_count() < deciders.size - deciders.faults:
+            return False
+        self.closed_with = covered
+        self._scope.agent.absent |= deciders.members & ~covered & ~(1 << self._scope.me)
+        return True
+
+    def _give_up_on_absent(self) -> None:
+        self._awaited &= ~self._scope.agent.absent
+
+    def _give_up_on_all(self) -> None:
+        self._awaited = 0

@@ -1,0 +1,215 @@
+"""`CoreConfig`, which holds all parameters of a generated core, and the named configurations."""
+
+import dataclasses
+from collections.abc import Callable
+from typing import Any, Self
+
+from tmesh.core.numeric import MULTIPLIER_WIDTH, Q
+from tmesh.support import checks
+from tmesh.support.errors import InvalidInput, NotSupported
+
+#: The versions of the arithmetic. Version 2 changes the last bits of eigenvalues and eigenvectors.
+#: Version 3 keeps those, gossips in the Pauli basis, and adds the commands ALIGN and COMPOSE.
+ARITHMETICS = (1, 2, 3)
+
+#: The check and conversion of a field of each type.
+_CHECKS: dict[Any, Callable[[str, object], object]] = {
+    int: checks.integer,
+    bool: checks.flag,
+    float: checks.positive,
+}
+
+
+@dataclasses.dataclass(frozen=True)
+class CoreConfig:
+    """The parameters from which the gateware of one tensor core is generated.
+
+    f: fraction bits of the number format Q(2, f), 8 to 16.
+    lanes: complex multipliers for matrix products, 1, 2, 4, 8 or 16, or 0 for a core without matrix
+    commands.
+    gossip_lanes: datapaths that each combine two stored states per cycle, 1, 2 or 3, or 0 for a
+    core without them.
+    agents: how many agents' states the core stores.
+    operators: how many two-qubit gossip operators the core stores.
+    rounds: how many commands on single agents, such as an opinion update, may run at once, 1 to 16,
+    or 0 for a core that only combines states under unitary operators.
+    link: bits in a word of the command stream, 32, 64 or 128.
+    cordics: CORDIC units of the eigensolver, 1, 2, 4 or 8, or 0 for a core without one.
+    iterative: whether the eigensolver has one iterative CORDIC instead of pipelined ones.
+    eigenvectors: whether the eigensolver also computes eigenvectors.
+    microcoded: whether a small processor with one multiplier replaces the pipelines; it needs
+    Q(2, 14), 32-bit words, and at most 8 192 agents and 16 operators.
+    clock_hz: the clock frequency that converts cycle counts to time; an estimate until a board
+    build measures it.
+    links: how many mesh links the core stores, or 0 for a core without sweeps; a sweep gossips
+    along all links, with three qubits for each agent.
+    arithmetic: version of the arithmetic, 1, 2 or 3; from version 2 on the eigensolver takes half
+    the cycles, and version 3 gives a core with links the commands for maps.
+    """
+
+    f: int = 16
+    lanes: int = 4
+    gossip_lanes: int = 0
+    agents: int = 4096
+    operators: int = 16
+    rounds: int = 8
+    link: int = 64
+    cordics: int = 1
+    iterative: bool = True
+    eigenvectors: bool = True
+    microcoded: bool = False
+    clock_hz: float = 100e6
+    links: int = 0
+    arithmetic: int = 1
+
+    def __post_init__(self) -> None:
+        # Equal configurations are one circuit. The digest of a build is made of their text, so each
+        # value needs the exact type of its field.
+        for field in dataclasses.fields(self):
+            value = _CHECKS[field.type](field.name, getattr(self, field.name))
+            object.__setattr__(self, field.name, value)
+        checks.integer("f", self.f, 8, MULTIPLIER_WIDTH - 2)
+        checks.choice("lanes", self.lanes, (0, 1, 2, 4, 8, 16))
+        checks.choice("gossip_lanes", self.gossip_lanes, (0, 1, 2, 3))
+        checks.integer("agents", self.agents, 2, 1 << 18)
+        checks.integer("operators", self.operators, 1, 1024)
+        checks.integer("rounds", self.rounds, 0, 16)
+        checks.choice("link", self.link, (32, 64, 128))
+        checks.choice("cordics", self.cordics, (0, 1, 2, 4, 8))
+        checks.integer("links", self.links, 0, 1 << 16)
+        checks.choice("arithmetic", self.arithmetic, ARITHMETICS)
+        self._check_together()
+        if self.links:
+            self._check_sweep_unit()
+
+    def _check_together(self) -> None:
+        """Raise `InvalidInput` for a combination of fields that no core can have."""
+        if not (self.lanes or self.gossip_lanes):
+            raise InvalidInput("one of lanes and gossip_lanes must not be 0")
+        if self.cordics and not self.lanes:
+            raise InvalidInput(
+                f"cordics must be 0 in a core without matrices (lanes = 0), not {self.cordics!r}"
+            )
+        if self.arithmetic != 1 and not self.cordics:
+            raise InvalidInput(
+                f"arithmetic must be 1 without an eigensolver (cordics = 0), not {self.arithmetic}"
+            )
+        if self.iterative and self.cordics > 1:
+            raise InvalidInput(f"cordics must be 0 or 1 where iterative, not {self.cordics!r}")
+        if self.microcoded and (
+            (self.f, self.link, self.lanes, self.gossip_lanes) != (14, 32, 0, 1)
+            or self.agents > 1 << 13
+            or self.operators > 16
+            or self.rounds == 0
+        ):
+            raise InvalidInput(
+                "a microcoded core has f = 14, link = 32, lanes = 0, gossip_lanes = 1, rounds, at "
+                f"most 8192 agents and 16 operators, not {self!r}"
+            )
+
+    def _check_sweep_unit(self) -> None:
+        if not self.lanes:
+            raise InvalidInput(
+                f"links must be 0 in a core without matrices (lanes = 0), not {self.links!r}"
+            )
+        # With fewer bits, rounding alone would move the weight of a step too far from 1.
+        checks.integer("f of a core with links", self.f, 14, MULTIPLIER_WIDTH - 2)
+        # A link names its agents by integers of the format.
+        checks.integer("agents of a core with links", self.agents, 2, self.q.max + 1)
+        if self.rounds and not self.gossip_lanes:
+            raise InvalidInput(
+                f"rounds must be 0 in a core with links but no gossip_lanes, not {self.rounds!r}"
+            )
+
+    def with_arithmetic(self, version: int) -> Self:
+        """Return a copy that uses the given `version` of the arithmetic.
+
+        Returns `self` if the core has no eigensolver. Raises `NotSupported` if this release does
+        not know the version.
+        """
+        if version not in ARITHMETICS:
+            raise NotSupported(f"this release lacks arithmetic {version}")
+        return dataclasses.replace(self, arithmetic=version) if self.cordics else self
+
+    @property
+    def has_engine(self) -> bool:
+        """Whether the core has an engine: a packet interface for commands, which a board needs.
+
+        A core without one takes its operands on wide parallel ports.
+        """
+        return self.gossip_lanes > 0 or self.links > 0
+
+    @property
+    def capacity(self) -> int:
+        """The number of agents' states that fit on the chip; 0 if the core has no gossip lanes."""
+        return self.agents if self.gossip_lanes else 0
+
+    @property
+    def rows(self) -> int:
+        """The number of states in one lane's memory bank; 0 in a core without states."""
+        return -(-self.agents // self.gossip_lanes) if self.gossip_lanes else 0
+
+    @property
+    def q(self) -> Q:
+        """The number format of operands and results."""
+        return Q(2, self.f)
+
+
+#: Configurations by name.
+CONFIGS = {
+    "default": CoreConfig(gossip_lanes=1),
+    "sim-eigen": CoreConfig(lanes=1, cordics=4, iterative=False, eigenvectors=False),
+    "sim-gossip": CoreConfig(lanes=0, gossip_lanes=1, cordics=0),
+    "three-lanes": CoreConfig(lanes=0, gossip_lanes=3, rounds=0, link=128, cordics=0),
+    "narrow": CoreConfig(f=14, lanes=1),
+    "ulx3s-85f": CoreConfig(gossip_lanes=1, iterative=False, clock_hz=87.5e6),
+    "ulx3s-85f-gossip": CoreConfig(lanes=0, gossip_lanes=3, link=128, cordics=0, clock_hz=87.5e6),
+    "ecpix5": CoreConfig(
+        lanes=1,
+        agents=1024,
+        links=8192,
+        rounds=0,
+        cordics=2,
+        iterative=False,
+        clock_hz=60e6,
+        arithmetic=2,
+    ),
+    "ecpix5-map": CoreConfig(
+        lanes=1, agents=1024, links=8192, rounds=0, iterative=False, clock_hz=60e6, arithmetic=3
+    ),
+    "ulx3s-25f": CoreConfig(
+        f=14,
+        lanes=0,
+        gossip_lanes=1,
+        agents=4096,
+        link=32,
+        cordics=0,
+        microcoded=True,
+        clock_hz=50e6,
+    ),
+    "icebreaker": CoreConfig(
+        f=14,
+        lanes=0,
+        gossip_lanes=1,
+        agents=8192,
+        link=32,
+        cordics=0,
+        microcoded=True,
+        clock_hz=21e6,
+    ),
+    "board": CoreConfig(lanes=1, gossip_lanes=1, agents=128, operators=4, rounds=2),
+}
+
+
+def core_config(config: str | CoreConfig) -> CoreConfig:
+    """Look up a configuration by name, or return a given `CoreConfig` unchanged.
+
+    Raises ``ValueError`` for an unknown name.
+    """
+    if isinstance(config, CoreConfig):
+        return config
+    if not isinstance(config, str):
+        raise InvalidInput(f"config must be a name or a CoreConfig, not {type(config).__name__}")
+    if config not in CONFIGS:
+        raise InvalidInput(f"config must be one of {', '.join(CONFIGS)}, not {config!r}")
+    return CONFIGS[config]

@@ -1,0 +1,196 @@
+"""The base of all devices that send packets to an engine."""
+
+import contextlib
+from collections.abc import Iterator
+
+import numpy as np
+import numpy.typing as npt
+
+from tmesh.core.config import CoreConfig
+from tmesh.core.devices.client import ABSENT, EngineClient
+from tmesh.core.devices.core import CoreDevice
+from tmesh.core.devices.geometry import GeometryClient
+from tmesh.core.devices.interface import KAPPAS, Observation
+from tmesh.core.devices.spectra import SpectraClient
+from tmesh.core.golden import fixed
+from tmesh.core.golden.align import AlignReply
+from tmesh.core.golden.spectra import Records
+from tmesh.core.golden.sweeps import ColouredLinks
+from tmesh.core.isa.opcodes import Opcode
+from tmesh.core.isa.packets import Counter
+from tmesh.core.numeric import BoolArray, ComplexArray, FloatArray, IntArray
+
+
+class EngineDevice(CoreDevice):
+    """A device that rounds operands to Q(2, f) and sends them through an `EngineClient`.
+
+    A subclass must create that client as `_client`. Whenever it exchanges words with the engine, it
+    must add the elapsed clock cycles to `_cycles`.
+    """
+
+    _client: EngineClient
+
+    def __init__(self, config: str | CoreConfig) -> None:
+        super().__init__(config)
+        self._cycles = 0
+        # The engine's counter of saturations, as far as `saturations` has it; None before a read.
+        self._saturations_read: int | None = None
+
+    @property
+    def cycles(self) -> int:
+        return self._cycles
+
+    def counters(self) -> dict[Counter, int]:
+        """Read all performance counters of the engine. The read is not counted in `cycles`."""
+        cycles = self._cycles
+        counted = {counter: self._client.counter(counter) for counter in Counter}
+        self._cycles = cycles
+        return counted
+
+    def eigvalsh(self, x: npt.ArrayLike) -> FloatArray:
+        # A plainly valid batch needs no other check than the one on its way into the packets.
+        is_batch = type(x) is np.ndarray and x.shape[-2:] == (4, 4) and x.dtype in (complex, float)
+        if is_batch and (unit := self._get_spectra()):
+            batch = np.asarray(x)
+            records, is_plain = unit.pack_matrices(batch.reshape(-1, 4, 4))
+            if is_plain:
+                return self._solve_records(unit, records).reshape(batch.shape[:-1])
+        return super().eigvalsh(x)
+
+    def _eigvalsh(self, x: ComplexArray) -> FloatArray:
+        if x.shape[-1] == 4 and (unit := self._get_spectra()):
+            return self._solve_records(unit, unit.pack_matrices(x)[0])
+        return super()._eigvalsh(x)
+
+    def _solve_records(self, unit: SpectraClient, records: Records) -> FloatArray:
+        numbers = unit.solve_records(records)
+        self.saturations += int(np.count_nonzero(numbers[:, -1]))
+        return np.multiply(numbers[:, :4], self.config.q.lsb, dtype=np.float64)
+
+    def _get_spectra(self) -> SpectraClient | None:
+        return self._client.spectra if self.config.has_engine else None  # or a bare core
+
+    def _execute(self, opcode: Opcode, u: IntArray, x: IntArray) -> fixed.Reply:
+        # The engine's counter leaves out the saturations of a SPECTRA.
+        if opcode == Opcode.EIGENVALUES_4 and len(x) and (unit := self._get_spectra()):
+            return unit.run_command(x)
+        reply = self._client.matrix(opcode, u, x)
+        if self._saturations_read is not None:  # `run_command` counts these by their flags
+            self._saturations_read += int(np.count_nonzero(reply.saturated))
+        return reply
+
+    def _run_sweeps(self, states: IntArray, links: ColouredLinks, couplings: IntArray) -> IntArray:
+        unit = self._client.sweep_unit if self.config.has_engine else None  # or a bare core
+        swept = unit.run_sweeps(states, links, couplings) if unit else None
+        return super()._run_sweeps(states, links, couplings) if swept is None else swept
+
+    def _get_geometry(self) -> GeometryClient | None:
+        return self._client.geometry if self.config.has_engine else None  # or a bare core
+
+    def _run_pauli_sweeps(
+        self, axes: IntArray, links: ColouredLinks, couplings: IntArray
+    ) -> tuple[IntArray, int]:
+        unit = self._get_geometry()
+        swept = unit.run_sweeps(axes, links, couplings) if unit else None
+        return super()._run_pauli_sweeps(axes, links, couplings) if swept is None else (swept, 0)
+
+    def _run_compose(self, a: IntArray, b: IntArray) -> tuple[IntArray, BoolArray]:
+        if len(a) and (unit := self._get_geometry()):
+            return unit.run_compose(a, b)
+        return super()._run_compose(a, b)
+
+    def _run_align(
+        self, a: IntArray, b: IntArray, weights: IntArray, starts: IntArray
+    ) -> AlignReply:
+        if len(a) and (unit := self._get_geometry()):
+            return unit.run_align(a, b, weights, starts)
+        return super()._run_align(a, b, weights, starts)
+
+    def _load(self, r: FloatArray) -> None:
+        self._write(np.arange(len(r)), r)
+
+    def _write(self, agents: IntArray, r: FloatArray) -> None:
+        self._client.write_states(agents, self.config.q.quantise(r))
+
+    def _read(self, agents: IntArray) -> FloatArray:
+        return self.config.q.value(self._client.read_states(agents))
+
+    def _gossip(self, pairs: IntArray, c: FloatArray, both: bool) -> None:
+        with self._count_saturations():
+            self._client.write_operator(0, self._form(c))
+            self._client.gossip(0, pairs, both)
+
+    def _gossip_weighted(self, pairs: IntArray, c: FloatArray, both: bool) -> BoolArray:
+        with self._count_saturations():
+            self._client.write_operator(0, self._form(c))
+            return self._client.evolve(0, pairs, both)
+
+    def _swap_test(self, pairs: IntArray) -> FloatArray:
+        with self._count_saturations():
+            return self.config.q.value(self._client.interfere(pairs))
+
+    def _update(
+        self, members: IntArray, squarings: int, dephase: bool
+    ) -> tuple[FloatArray, IntArray]:
+        with self._count_saturations():
+            entropy, outcome = self._client.update(members, squarings, dephase)
+        return self.config.q.value(entropy), outcome
+
+    def _advance(self, own: FloatArray, heard: FloatArray, kappa: int, how: str) -> FloatArray:
+        if how != "purify":
+            return super()._advance(own, heard, kappa, how)
+        return self.config.q.value(self._recompute(own, heard, 0, kappa)[0])
+
+    def _audit(
+        self, own: FloatArray, heard: FloatArray, claimed: FloatArray, kappa: int, how: str
+    ) -> BoolArray:
+        if how != "purify":
+            return super()._audit(own, heard, claimed, kappa, how)
+        q = self.config.q
+        # A claim that the format lacks is false, whatever the rounded one is.
+        claims = np.clip(np.rint(claimed / q.lsb), q.min, q.max).astype(np.int64)
+        _, equal = self._recompute(own, heard, claims, kappa)
+        return equal & (q.value(claims) == claimed)
+
+    def _recompute(
+        self, own: FloatArray, heard: FloatArray, claims: IntArray | int, kappa: int
+    ) -> tuple[IntArray, BoolArray]:
+        """Have the engine compute agents' next opinions, and compare them with the stated `claims`.
+
+        An opinion is the Bloch z component of a density matrix ρ, from −1 to 1. Each opinion in
+        `own` is averaged with its row of `heard`, in which NaN marks a missing opinion. The mean is
+        then amplified by ρ → ρ^κ / Tr ρ^κ, where κ is `kappa`.
+
+        Returns the new opinions as integers of Q(2, f), and whether each equals its entry of
+        `claims`.
+        """
+        q, present = self.config.q, ~np.isnan(heard)
+        cited = np.full(heard.shape, ABSENT, dtype=np.int64)
+        cited[present] = q.quantise(heard[present])
+        with self._count_saturations():
+            return self._client.recompute(q.quantise(own), cited, claims, KAPPAS.index(kappa))
+
+    def _observe(self, agents: IntArray) -> Observation:
+        return self._observation(self._client.observe(agents))
+
+    @contextlib.contextmanager
+    def _count_saturations(self) -> Iterator[None]:
+        """Count the results that the engine clips during a ``with`` block, in `self.saturations`.
+
+        The engine counts its clipped results, but reading that counter costs a round trip. Its
+        replies carry a flag that says whether anything was clipped. The counter is therefore read
+        only on the first call, and after a block in which a reply had that flag set.
+        """
+        if self._saturations_read is None:
+            self._saturations_read = self._read_saturations()
+        before, flagged = self._saturations_read, self._client.flagged
+        yield
+        if self._client.flagged != flagged:
+            self._saturations_read = self._read_saturations()
+            self.saturations += self._saturations_read - before
+
+    def _read_saturations(self) -> int:
+        """Read how many results the engine has clipped. The read is not counted in `cycles`."""
+        cycles = self._cycles
+        count, self._cycles = self._client.counter(Counter.SATURATIONS), cycles
+        return count

@@ -1,0 +1,155 @@
+"""Devices that compute on a real or simulated FPGA board, over a serial port or Ethernet."""
+
+import secrets
+import time
+from collections.abc import Callable
+
+import numpy as np
+import numpy.typing as npt
+
+from tmesh.core.config import CoreConfig
+from tmesh.core.devices.client import EngineClient
+from tmesh.core.devices.core import device_info
+from tmesh.core.devices.engine import EngineDevice
+from tmesh.core.devices.interface import DeviceInfo
+from tmesh.core.devices.requests import Words
+from tmesh.core.isa import packets
+from tmesh.core.isa.commands import Command
+from tmesh.core.isa.packets import Counter
+from tmesh.core.link import DatagramLink, Link, SerialTransport, Transport, UdpTransport
+from tmesh.support import checks
+from tmesh.support.errors import EngineError, NotSupported
+
+#: The scheduler's distance between dependent bundles. A bundle takes longer to transmit than to
+#: compute, so it never waits for the one before.
+DISTANCE = 1
+
+
+class LinkDevice(EngineDevice):
+    """A device that computes on an FPGA board, over a connection that resends lost data.
+
+    - path: a label for the board in error messages and in `info`.
+    - transport: a function that opens the serial port or socket.
+    - config: the core's configuration, which must be that of the board.
+    - timeout: seconds without progress before the device gives up.
+    - patience: seconds of silence before it asks the board to resend.
+    - clock: a function that returns the time in seconds.
+    - draw: a function that returns a random integer below its argument, for session numbers.
+
+    Raises `LinkError` if the board is gone or does not answer, and so does every later call until
+    `reconnect`. Raises `EngineError` if the board has another configuration.
+    """
+
+    name = "link"
+    _link_type = Link
+
+    def __init__(
+        self,
+        path: str,
+        transport: Callable[[], Transport],
+        config: str | CoreConfig = "default",
+        timeout: float = 5.0,
+        patience: float = 0.25,
+        clock: Callable[[], float] = time.monotonic,
+        draw: Callable[[int], int] = secrets.randbelow,
+    ) -> None:
+        super().__init__(config)
+        if not self.config.has_engine:
+            raise NotSupported("a board has an engine: gossip_lanes must not be 0")
+        timeout, patience = (
+            checks.positive("timeout", timeout),
+            checks.positive("patience", patience),
+        )
+        self._path = path
+        bits = self.config.link
+        self.link = self._link_type(path, transport, bits, timeout, patience, clock, draw)
+        self._clock = self._counter_packet(Counter.CYCLES)
+        self._client = EngineClient(self.config, DISTANCE, self._exchange)
+        # A name leaves the version of the arithmetic to the board that answers first.
+        self._takes_arithmetic = isinstance(config, str)
+        self.reconnect()
+
+    @property
+    def info(self) -> DeviceInfo:
+        return device_info(self._path, self.config, self.config.clock_hz, self._digest)
+
+    def reconnect(self) -> None:
+        """Reopen the connection to the board, and reset its engine.
+
+        Any density matrices that were stored on the board must then be loaded again.
+        """
+        self._resident, self._saturations_read = 0, None
+        self.link.connect()
+        try:
+            self._digest = f"{self._client.identify(any_arithmetic=self._takes_arithmetic):032x}"
+        except EngineError as error:
+            self.close()
+            raise EngineError(f"{error}; config must be that of the board") from None
+        except BaseException:
+            self.close()
+            raise
+        self.config, self._takes_arithmetic = self._client.config, False
+
+    def _counter_packet(self, counter: Counter) -> Words:
+        header = np.zeros(1, dtype=packets.HEADER)
+        header["command"], header["version"] = Command.COUNTER, packets.VERSION
+        header["argument"] = counter
+        words = header.view(np.uint32).reshape(-1)
+        parts = self.config.link // packets.INTEGER
+        return np.pad(words, (0, -len(words) % parts)).reshape(-1, parts)
+
+    def _exchange(self, words: Words, last: npt.NDArray[np.bool_], answers: int) -> Words:
+        """Send the command `words` to the board, and return the words of its replies.
+
+        `last` marks each word that ends a packet, and `answers` is the number of reply words to
+        wait for. The board's cycle counter is read before and after, and the difference is added to
+        this device's total of cycles.
+        """
+        mark = np.arange(len(self._clock)) == len(self._clock) - 1
+        size = -(-8 * packets.REPLY.itemsize // self.config.link)
+        replies = self.link.exchange(
+            np.concatenate([self._clock, words, self._clock]),
+            np.concatenate([mark, last, mark]),
+            answers + 2 * size,
+        )
+        before, after = (
+            int.from_bytes(reply.tobytes()[8:16], "little")
+            for reply in (replies[:size], replies[-size:])
+        )
+        self._cycles += after - before
+        return replies[size:-size]
+
+    def close(self) -> None:
+        self.link.close()
+
+
+class SerialDevice(LinkDevice):
+    """A device that computes on an FPGA board at a serial port.
+
+    `path` is the port's name, or a pyserial URL such as ``socket://host:port``. Append ``?baud=N``
+    to set the baud rate.
+    """
+
+    name = "serial"
+
+    def __init__(
+        self, path: str, config: str | CoreConfig = "default", timeout: float = 5.0
+    ) -> None:
+        super().__init__(f"serial:{path}", lambda: SerialTransport(path, timeout), config, timeout)
+
+
+class DatagramDevice(LinkDevice):
+    """A device that computes on an FPGA board, and reaches it by datagrams such as UDP."""
+
+    _link_type = DatagramLink
+
+
+class UdpDevice(DatagramDevice):
+    """A board on Ethernet, at ``HOST`` or ``HOST:PORT``."""
+
+    name = "udp"
+
+    def __init__(
+        self, address: str, config: str | CoreConfig = "ecpix5", timeout: float = 5.0
+    ) -> None:
+        super().__init__(f"udp:{address}", lambda: UdpTransport(address), config, timeout)

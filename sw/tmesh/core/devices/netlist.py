@@ -1,0 +1,49 @@
+"""A device that simulates the synthesised netlist of the core with Verilator, in this process."""
+
+from typing import TYPE_CHECKING
+
+from tmesh.core.config import CoreConfig
+from tmesh.core.devices.verilator import VerilatorDevice
+from tmesh.support import checks
+
+if TYPE_CHECKING:
+    from tmesh_hw.vendor import Vendor
+    from tmesh_sim.harness import Source
+
+
+class NetlistDevice(VerilatorDevice):
+    """A device that simulates the core's synthesised netlist, with models of the FPGA's cells.
+
+    The simulator is built at first use and cached; a large configuration takes long to build.
+    `vendor` is a name in `tmesh_hw.vendor.VENDORS`, or a `Vendor` object. `verilog` replaces the
+    netlist, so that tests can check that a faulty netlist is noticed.
+    """
+
+    name = "netlist"
+
+    def __init__(
+        self,
+        config: str | CoreConfig = "default",
+        vendor: "str | Vendor" = "ecp5",
+        verilog: str | None = None,
+    ) -> None:
+        from tmesh_hw.vendor import VENDORS
+
+        self.vendor = (
+            VENDORS[checks.choice("vendor", vendor, list(VENDORS))]
+            if isinstance(vendor, str)
+            else vendor
+        )
+        super().__init__(config, verilog=verilog)
+
+    def _source(self, digest: int, verilog: str | None) -> "Source":
+        from tmesh_hw.engine import component
+        from tmesh_hw.synthesis.netlist import netlist
+        from tmesh_sim.cells import with_models
+        from tmesh_sim.harness import Source
+
+        plain = Source(
+            lambda: verilog or netlist(component(self.config, digest), self.vendor),
+            verilog or self._digest,
+        )
+        return with_models(plain, self.vendor)

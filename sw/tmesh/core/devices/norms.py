@@ -1,0 +1,60 @@
+"""Fast norms of many small matrices, to check that a device's operands are not too large.
+
+Computing a spectral norm with LAPACK takes longer than the core's operation itself. Most operands
+are therefore accepted by a cheap upper bound on their norm. LAPACK runs only for matrices whose
+norm is above the allowed limit, or very close to it.
+"""
+
+import numpy as np
+
+from tmesh.core.golden.reference import dagger
+from tmesh.core.numeric import BoolArray, ComplexArray, FloatArray
+
+#: Room that a proof leaves for the rounding errors of float64, for entries up to about 4.
+MARGIN = 1e-12
+
+
+def frobenius(array: ComplexArray) -> FloatArray:
+    """Compute the Frobenius norm of each matrix (..., n, n); the spectral norm is never larger."""
+    parts = np.ascontiguousarray(array).view(np.float64)
+    return np.asarray(np.sqrt(np.einsum("...ij,...ij->...", parts, parts)))
+
+
+def spectral_2x2(array: ComplexArray) -> FloatArray:
+    """Compute the spectral norm of each matrix (..., 2, 2), from the larger eigenvalue of X†X."""
+    left, right = array[..., 0], array[..., 1]
+    first, second = (np.sum(x.real**2 + x.imag**2, axis=-1) for x in (left, right))
+    across = np.abs(np.sum(np.conj(left) * right, axis=-1))
+    return np.asarray(np.sqrt((first + second + np.hypot(first - second, 2 * across)) / 2))
+
+
+def is_positive_definite(array: ComplexArray) -> BoolArray:
+    """Tell for each Hermitian matrix (..., n, n) whether it is safely positive definite.
+
+    To leave room for rounding errors, a matrix gives False if an eigenvalue is below 1e-12
+    (`MARGIN`). An eigenvalue just above that may give False too.
+    """
+    # Gaussian elimination of X − MARGIN·I, on the whole batch at once: all pivots must be positive.
+    n = array.shape[-1]
+    upper = np.moveaxis(array.reshape(-1, n, n), 0, -1).copy()
+    positive = np.ones(upper.shape[-1], dtype=np.bool_)
+    for k in range(n):
+        pivot = upper[k, k].real - MARGIN
+        positive &= pivot > MARGIN
+        inverse = positive / np.where(positive, pivot, 1)
+        for row in range(k + 1, n):
+            upper[row, row:] -= np.conj(upper[k, row]) * inverse * upper[k, row:]
+    return positive.reshape(array.shape[:-2])
+
+
+def largest_beyond(array: ComplexArray, limit: float) -> float:
+    """Return the largest spectral norm of matrices (..., n, n), if it reaches `limit`.
+
+    Otherwise return any number below `limit`. Showing that all norms are below a limit is much
+    cheaper than computing them.
+    """
+    doubtful = array[~(frobenius(array) < limit * (1 - MARGIN))]
+    if len(doubtful):
+        room = np.eye(array.shape[-1]) - dagger(doubtful) @ doubtful * limit**-2
+        doubtful = doubtful[~is_positive_definite(room)]
+    return float(np.linalg.norm(doubtful, ord=2, axis=(-2, -1)).max()) if len(doubtful) else 0.0

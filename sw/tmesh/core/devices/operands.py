@@ -1,0 +1,244 @@
+"""Validation and rounding of a device's operands.
+
+A device rounds its operands to multiples of one LSB, so the limits apply to the rounded values. The
+float64 device computes without rounding, but refuses the same operands. A failed check raises
+`InvalidInput` with the argument's `name`.
+"""
+
+import numpy as np
+
+from tmesh.core.devices import norms
+from tmesh.core.golden import pauli
+from tmesh.core.golden.reference import dagger, partial_trace, trace
+from tmesh.core.isa import packets
+from tmesh.core.numeric import ComplexArray, FloatArray, IntArray, Q
+from tmesh.support import checks
+from tmesh.support.errors import InvalidInput
+
+#: LSBs by which a trace, an operator norm or a Bloch vector may exceed 1.
+TOLERANCE = 4
+
+#: LSBs by which a resident Bloch vector may be longer than 1.
+EXCESS = 2
+
+#: The noun in errors about agents that are not loaded.
+RESIDENT = "resident agents"
+
+#: The most neighbours that one round can average.
+MOST_NEIGHBOURS = (1 << packets.ROUND["others"]) - 1
+
+
+def matrices(name: str, value: object, *sizes: int) -> ComplexArray:
+    """Validate `value` as finite complex matrices (..., n, n), with n one of `sizes`.
+
+    Real and imaginary parts must lie within ±2, the range of the core's format. Huge ones would
+    overflow in the later checks of norms.
+    """
+    array = checks.matrices(name, value, *sizes)
+    parts = _parts(array)
+    if not (parts.min(initial=0) >= -2 and parts.max(initial=0) <= 2):
+        outside = parts[np.abs(parts) > 2]
+        raise InvalidInput(f"{name} must have parts from −2 to 2, not {outside[0]:.6g}")
+    return array
+
+
+def bounded(name: str, array: ComplexArray, q: Q) -> ComplexArray:
+    """Return the matrices `array` unchanged if the core can represent them safely.
+
+    Raises `InvalidInput` if one has a spectral norm of 2 or more, once rounded to the format `q`.
+    """
+    # Rounding adds at most n/√2 LSB to the Frobenius norm, so most need not be rounded here.
+    doubtful = ~(norms.frobenius(array) < 2 - array.shape[-1] * q.lsb)
+    check_norm(name, on_grid(array[doubtful], q))
+    return array
+
+
+def check_norm(name: str, rounded: ComplexArray) -> None:
+    """Raise `InvalidInput` if a matrix in `rounded` has a spectral norm of 2 or more.
+
+    A smaller norm guarantees that every entry fits the core's number format.
+    """
+    norm = norms.largest_beyond(rounded, 2)
+    if not norm < 2:
+        raise InvalidInput(f"{name} must have a spectral norm below 2, not {norm:.6g}")
+
+
+def hermitian(name: str, array: ComplexArray, q: Q) -> ComplexArray:
+    """Return (X + X†)/2 of matrices X; refuse any that differs from X† by over half an LSB."""
+    scratch = np.conj(np.swapaxes(array, -1, -2), order="C")
+    scratch -= array
+    parts = _parts(scratch)
+    # Parts are cheaper than moduli, and a modulus is less than twice its larger part.
+    if not max(parts.max(initial=0), -parts.min(initial=0)) <= q.lsb / 4:
+        checks.hermitian(name, array, q.lsb / 2)
+    np.conj(np.swapaxes(array, -1, -2), out=scratch)
+    scratch += array
+    parts *= 0.5
+    return scratch
+
+
+def density_matrix(name: str, value: object, q: Q, *sizes: int) -> ComplexArray:
+    """Validate `value` as density matrices, and return their Hermitian part.
+
+    After rounding to the format `q`, the trace must be within 4 LSB of 1, and no eigenvalue may be
+    below −4 LSB.
+    """
+    array = hermitian(name, matrices(name, value, *sizes), q)
+    rounded = on_grid(array, q)
+    traces = trace(rounded).real
+    off = np.abs(traces - 1)
+    if not np.all(off <= TOLERANCE * q.lsb):
+        raise InvalidInput(f"{name} must have trace 1, not {traces.flat[np.argmax(off)]:.6g}")
+    if array.shape[-1] == 2:
+        lowest = float(np.min(traces - length(rounded), initial=0.0)) / 2
+    else:
+        doubtful = ~norms.is_positive_definite(rounded + TOLERANCE * q.lsb * np.eye(4))
+        lowest = float(np.linalg.eigvalsh(rounded[doubtful]).min()) if doubtful.any() else 0.0
+    if not lowest >= -TOLERANCE * q.lsb:
+        raise InvalidInput(f"{name} must not have negative eigenvalues, found {lowest:.6g}")
+    return array
+
+
+def contraction(name: str, value: object, q: Q) -> ComplexArray:
+    """Validate `value` as operators (..., 4, 4) with a spectral norm of at most 1 + 4 LSB."""
+    array, limit = matrices(name, value, 4), 1 + TOLERANCE * q.lsb
+    norm = norms.largest_beyond(on_grid(array, q), limit)
+    if not norm <= limit:
+        raise InvalidInput(f"{name} must have a spectral norm of at most 1, not {norm:.6g}")
+    return array
+
+
+def check_reduced(name: str, array: ComplexArray, keep: int, q: Q) -> None:
+    """Raise `InvalidInput` if a partial trace of the 4×4 matrices `array` might overflow the core.
+
+    The matrices are rounded to the fixed-point format `q`, and reduced to the qubit `keep`. Each
+    result must have a spectral norm below 2, which guarantees that its entries fit the format.
+    """
+    reduced = partial_trace(on_grid(array, q), keep)
+    check_norm(f"the partial trace of {name}", reduced)
+
+
+def is_unitary(array: ComplexArray, lsb: float) -> bool:
+    """Tell whether all matrices U in `array` are unitary up to rounding: ‖U†U − I‖₂ ≤ 8 LSB."""
+    excess, limit = dagger(array) @ array - np.eye(array.shape[-1]), 2 * TOLERANCE * lsb
+    # The spectral norm is at least the largest entry.
+    return bool(np.all(np.abs(excess) <= limit)) and norms.largest_beyond(excess, limit) <= limit
+
+
+def bloch_vectors(name: str, value: object, q: Q) -> FloatArray:
+    """Validate `value` as Bloch vectors, and return them as an array (n, 3).
+
+    Raises `InvalidInput` for a vector longer than 1 + 4 LSB. Vectors with a length between
+    1 + 2 LSB and that limit are accepted, but scaled back to a length of about 1.
+    """
+    array = checks.reals(name, value)
+    if array.ndim != 2 or array.shape[1] != 3:
+        raise InvalidInput(f"{name} must have shape (n, 3), not {array.shape}")
+    outside = ~(np.abs(array) <= 2)
+    if np.any(outside):
+        longest = float(np.max(np.abs(array)))
+        raise InvalidInput(f"{name} must not have vectors longer than 1, found {longest:.6g}")
+    rounded = np.rint(array * 2.0**q.f)
+    # np.linalg.norm takes six times as long over so short an axis.
+    squares = np.einsum("ni,ni->n", rounded, rounded)
+    longest = float(np.sqrt(np.max(squares, initial=0.0))) * q.lsb
+    if not longest <= 1 + TOLERANCE * q.lsb:
+        raise InvalidInput(f"{name} must not have vectors longer than 1, found {longest:.6g}")
+    long = squares > (2**q.f + EXCESS) ** 2
+    if np.any(long):
+        array = array.copy()
+        array[long] = pauli.renormalise(rounded[long].T, q.f).T * q.lsb
+    return array
+
+
+def pairs(name: str, value: object, loaded: int) -> IntArray:
+    """Return `value` as an array (m, 2) of agent numbers, or raise `InvalidInput`.
+
+    Each row must name two different agents, among the `loaded` ones whose states the device holds.
+    """
+    array = checks.numbered(name, checks.rows(name, value, 2), loaded, RESIDENT)
+    return checks.different(name, array)
+
+
+def opinions(
+    name: str, own: object, other: str, heard: object, q: Q
+) -> tuple[FloatArray, FloatArray]:
+    """Validate the opinions that m agents hold and have heard, and return both as arrays.
+
+    An opinion is a number from −1 to 1. `own` (m,) has each agent's opinion. `heard` (m, k) has
+    those of up to k neighbours for each agent, with NaN in unused places. `name` is the label for
+    `own` in error messages, and `other` is the label for `heard`.
+    """
+    first, others = checks.reals(name, own), checks.reals_or_nan(other, heard)
+    if first.ndim != 1:
+        raise InvalidInput(f"{name} must have shape (m,), not {first.shape}")
+    if others.ndim != 2 or len(others) != len(first):
+        raise InvalidInput(f"{other} must have shape ({len(first)}, k), not {others.shape}")
+    if others.shape[1] > MOST_NEIGHBOURS:
+        raise InvalidInput(f"{other}: at most {MOST_NEIGHBOURS} opinions, not {others.shape[1]}")
+    for label, z in ((name, first), (other, others)):
+        if np.any(np.abs(z) > 1 + EXCESS * q.lsb):
+            raise InvalidInput(f"{label} must not exceed 1, found {np.nanmax(np.abs(z)):.6g}")
+    return first, others
+
+
+def agents(name: str, value: object, loaded: int) -> IntArray:
+    """Return `value` as an array (m,) of agent numbers, or raise `InvalidInput`.
+
+    Each number must be below `loaded`, the count of agents whose states the device holds.
+    """
+    return checks.numbered(name, checks.column(name, value), loaded, RESIDENT)
+
+
+def neighbours(name: str, value: object, count: int, loaded: int) -> IntArray:
+    """Return `value` as an array (count, k) of each agent's neighbours, or raise `InvalidInput`.
+
+    Each entry is an agent's number, or −1 for no neighbour. Numbers must be below `loaded`, the
+    count of agents whose states the device holds. k is at most `MOST_NEIGHBOURS`.
+    """
+    form = f" ({count}, k), −1 for none"
+    array = checks.integers(name, value, form)
+    if array.shape == (0,) and count == 0 and isinstance(value, list | tuple):
+        array = array.reshape(0, 0)
+    if array.ndim != 2 or len(array) != count:
+        raise InvalidInput(f"{name} must be integers ({count}, k), not {array.dtype} {array.shape}")
+    if array.shape[1] > MOST_NEIGHBOURS:
+        raise InvalidInput(f"{name}: at most {MOST_NEIGHBOURS} for an agent, not {array.shape[1]}")
+    return checks.numbered(name, array, loaded, RESIDENT, least=-1)
+
+
+def on_grid(array: ComplexArray, q: Q) -> ComplexArray:
+    """Round real and imaginary parts to multiples of an LSB, without clipping them."""
+    parts = np.rint(_parts(array) * 2.0**q.f) * q.lsb
+    return parts.view(np.complex128)[..., 0]
+
+
+def integers(array: ComplexArray, q: Q) -> IntArray:
+    """Round complex matrices (..., n, n) to the fixed-point format `q`, as raw integers.
+
+    The result is (..., n, n, 2), with the real and imaginary parts on the last axis.
+    """
+    return q.quantise(_parts(array))
+
+
+def form(c: FloatArray, q: Q) -> IntArray:
+    """Convert an operator's coefficients `c` to raw integers of the fixed-point format `q`.
+
+    The operator acts on two qubits. `c` gives their new Bloch vectors and traces as
+    bilinear forms in the old vectors; see `pauli.forms`. Each coefficient is first clipped to ±1.
+    """
+    return q.quantise(np.clip(c, -1, 1))
+
+
+def length(array: ComplexArray) -> FloatArray:
+    """Return the Bloch vector's length for each Hermitian matrix (..., 2, 2).
+
+    It equals the difference between the matrix's two eigenvalues.
+    """
+    z = array[..., 0, 0].real - array[..., 1, 1].real
+    return np.asarray(np.hypot(z, 2 * np.abs(array[..., 0, 1])))
+
+
+def _parts(array: ComplexArray) -> FloatArray:
+    """View complex numbers as (real, imaginary) pairs, (..., 2), without a copy if possible."""
+    return np.ascontiguousarray(array, dtype=np.complex128)[..., None].view(np.float64)

@@ -1,0 +1,92 @@
+"""Requests to the engine: encoding batches of packets of one command, and decoding the replies."""
+
+from collections.abc import Callable, Sequence
+from typing import NamedTuple
+
+import numpy as np
+import numpy.typing as npt
+
+from tmesh.core.isa import packets
+from tmesh.core.isa.commands import Command
+from tmesh.core.isa.packets import Status
+from tmesh.core.numeric import BoolArray, IntArray
+from tmesh.support.errors import EngineError
+
+Words = npt.NDArray[np.uint32]
+Replies = np.ndarray[tuple[int], np.dtype[np.void]]
+
+#: The 32-bit integers of a header, and of a reply.
+_HEADER, _REPLY = packets.HEADER.itemsize // 4, packets.REPLY.itemsize // 4
+
+
+class Request(NamedTuple):
+    """A batch of packets for the engine, all with the same `command`.
+
+    Packet i has `arguments[i]` in its header, and row i of `body` as its payload. Only the first
+    `lengths[i]` 32-bit integers of that row are sent, or all if `lengths` is None. `results` is the
+    number of 32-bit result integers that the engine appends to each reply.
+    """
+
+    command: Command
+    arguments: IntArray
+    body: npt.NDArray[np.generic] | None = None
+    lengths: IntArray | None = None
+    results: int = 0
+
+    def encode_packets(self, parts: int) -> tuple[Words, BoolArray]:
+        """Encode the packets as words for the engine, each word of `parts` 32-bit integers.
+
+        Returns an array with one row for each word, and a mask of the words that end a packet.
+        """
+        n, start = len(self.arguments), max(_HEADER, parts)
+        integers = np.zeros(0, np.uint32) if self.body is None else self.body.view(np.uint32)
+        length = integers.size // max(n, 1)
+        each = -(-(start + length) // parts)
+        packet = np.zeros((n, each * parts), dtype=np.uint32)
+        header = packet[:, :_HEADER].view(packets.HEADER)[:, 0]
+        header["command"], header["version"] = int(self.command), packets.VERSION
+        header["tag"], header["argument"] = self._list_tags(), self.arguments
+        packet[:, start : start + length] = integers.reshape(n, length)
+        if self.lengths is None:
+            last = np.zeros(n * each, dtype=np.bool_)
+            last[each - 1 :: each] = True
+            return packet.reshape(-1, parts), last
+        place, ends = np.arange(each), ((start + self.lengths - 1) // parts)[:, None]
+        kept = place <= ends
+        return packet.reshape(n, each, parts)[kept], (place == ends)[kept]
+
+    def count_answers(self, parts: int) -> int:
+        """Count the words, of `parts` 32-bit integers each, with which the engine will reply."""
+        return len(self.arguments) * self._count_reply_words(parts)
+
+    def decode_replies(self, words: Words) -> tuple[Replies, Words]:
+        """Decode the `words` with which the engine answered this request's n packets.
+
+        Returns two arrays with one row for each packet. The first has the reply records. The
+        second, of shape (n, `self.results`), has the integers that the engine sent after each.
+
+        Raises `EngineError` if a reply reports an error, or lacks the tag that identifies its
+        packet. The status VANISHED (a state's trace was too small to normalise by) does not raise.
+        """
+        command, parts = self.command, words.shape[1]
+        size = self._count_reply_words(parts) * parts
+        rows = words.reshape(len(self.arguments), size)
+        replies = np.ascontiguousarray(rows[:, :_REPLY]).view(command.spec.reply)[:, 0]
+        if (replies["tag"] != self._list_tags()).any():
+            raise EngineError(f"{command.name}: the replies are not those of the packets")
+        status = replies["status"]
+        if status.any() and len(bad := np.flatnonzero((status != 0) & (status != Status.VANISHED))):
+            number = int(status[bad[0]])
+            name = Status(number).name if number in list(Status) else f"unknown status {number}"
+            raise EngineError(f"{command.name} {int(self.arguments[bad[0]])}: {name}")
+        return replies, rows[:, size - self.results :]
+
+    def _count_reply_words(self, parts: int) -> int:
+        return -(-_REPLY // parts) + self.results // parts
+
+    def _list_tags(self) -> npt.NDArray[np.uint16]:
+        return np.arange(len(self.arguments)).astype(np.uint16)
+
+
+#: Sends requests in one exchange, and returns `Request.decode_replies` of each.
+Send = Callable[[Sequence[Request]], list[tuple[Replies, Words]]]

@@ -1,0 +1,104 @@
+"""A device that simulates the core's Verilog with Verilator, in this process."""
+
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+import numpy as np
+import numpy.typing as npt
+
+from tmesh.core.config import CoreConfig
+from tmesh.core.devices.client import EngineClient
+from tmesh.core.devices.core import device_info
+from tmesh.core.devices.engine import EngineDevice
+from tmesh.core.devices.interface import DeviceInfo
+from tmesh.core.devices.requests import Words
+from tmesh.core.devices.sweeps import LINKS_PER_COMMAND
+from tmesh.core.golden import fixed
+from tmesh.core.isa.opcodes import Opcode
+from tmesh.core.numeric import IntArray
+
+if TYPE_CHECKING:
+    from tmesh_sim.harness import Source
+
+
+class VerilatorDevice(EngineDevice):
+    """A device that simulates the core with Verilator, which builds it at first use and caches it.
+
+    `trace` names a waveform file to write (.vcd or .fst). `verilog` replaces the generated Verilog,
+    so that tests can check that a faulty core is noticed.
+    """
+
+    name = "verilator"
+
+    def __init__(
+        self,
+        config: str | CoreConfig = "default",
+        trace: Path | None = None,
+        verilog: str | None = None,
+    ) -> None:
+        super().__init__(config)
+        # The gateware is imported only to build a simulator, so that `tmesh` works without it.
+        from tmesh_hw.digest import build_digest
+        from tmesh_hw.layouts import word_layout
+        from tmesh_hw.legacy.resident import distance
+        from tmesh_hw.matrix import core_layouts
+        from tmesh_sim.harness import PATIENCE, VerilatedCore
+
+        digest = build_digest(self.config)
+        self._digest = f"{digest:032x}"
+        word = word_layout(self.config.link)
+        layouts = (word, word) if self.config.has_engine else core_layouts(self.config)
+        self._core: VerilatedCore = VerilatedCore(layouts, self._source(digest, verilog), trace)
+        # In a SWEEP, each link takes less than 64 cycles, even if it waits for the one before.
+        self._patience = PATIENCE + 64 * (LINKS_PER_COMMAND + self.config.links)
+        if self.config.has_engine:
+            self._client = EngineClient(
+                self.config, distance(self.config.gossip_lanes), self._exchange
+            )
+            self._client.identify(digest)
+
+    def _source(self, digest: int, verilog: str | None) -> "Source":
+        """Return the core's Verilog as a `Source`, which generates it only if no build is cached.
+
+        `digest` is the number that identifies the build to the host. If the text `verilog` is
+        given, it replaces the generated Verilog.
+        """
+        from tmesh_hw.engine import component
+        from tmesh_hw.export import simulation_verilog
+        from tmesh_sim.harness import Source
+
+        return Source(
+            lambda: verilog or simulation_verilog(component(self.config, digest)),
+            verilog or self._digest,
+        )
+
+    @property
+    def info(self) -> DeviceInfo:
+        return device_info(self.name, self.config, self.config.clock_hz, self._digest)
+
+    def _execute(self, opcode: Opcode, u: IntArray, x: IntArray) -> fixed.Reply:
+        if self.config.has_engine:
+            return super()._execute(opcode, u, x)
+        n = len(x)
+        inputs = np.empty((n, 65), dtype=np.int64)
+        inputs[:, 0] = opcode
+        inputs[:, 1:33] = u.reshape(n, 32)
+        inputs[:, 33:] = x.reshape(n, 32)
+        replies, cycles = self._core.run(inputs)
+        self._cycles += cycles
+        return fixed.Reply(
+            y=replies[:, :32].reshape(n, 4, 4, 2),
+            weight=replies[:, 32],
+            values=replies[:, 33:37],
+            entropy=replies[:, 37],
+            saturated=replies[:, 38] == 1,
+            vanished=replies[:, 39] == 1,
+        )
+
+    def _exchange(self, words: Words, last: npt.NDArray[np.bool_], answers: int) -> Words:
+        replies, cycles = self._core.run(np.column_stack([words, last]), answers, self._patience)
+        self._cycles += cycles
+        return replies[:, :-1].astype(np.uint32)
+
+    def close(self) -> None:
+        self._core.close()

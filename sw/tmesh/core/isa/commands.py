@@ -1,0 +1,402 @@
+"""The engine's commands: one definition each, for gateware, microcode, models and client."""
+
+import dataclasses
+import enum
+import functools
+import operator
+from typing import Any
+
+import numpy as np
+
+from tmesh.core.config import CoreConfig
+from tmesh.core.isa import identity, packets, spectra
+from tmesh.core.isa.opcodes import Opcode
+from tmesh.core.isa.packets import Counter
+
+#: A structured dtype that names the 32-bit integers of a body or a reply.
+Layout = np.dtype[np.void]
+
+
+class Argument(enum.Enum):
+    """The meanings that the argument field of a command's header can have.
+
+    Most select an object in the engine, such as a counter or a stored state. Each member's value is
+    the label that the documentation prints for it.
+    """
+
+    NONE = "none"
+    PART = "part"
+    COUNTER = "counter"
+    AGENT = "address"
+    OPERATOR = "operator"
+    OPERATOR_ROW = "operator·8 + row"
+    OPCODE = "opcode"
+    ROUND = "round"
+    QUBIT = "agent·3 + axis"
+    LINK = "link"
+    SWEEP = "sweep"
+    LAST_MATRIX = "matrices − 1"
+    LAST_RECORD = "records − 1"
+
+    @property
+    def selects(self) -> bool:
+        """Whether this kind of command argument is an index, such as that of a counter or state.
+
+        An index must be in range. For the other kinds, every value is legal.
+        """
+        return self not in (Argument.NONE, Argument.ROUND)
+
+    def count(self, config: CoreConfig) -> int:
+        """Return how many objects, such as counters, this kind of command argument can select.
+
+        `config` describes the engine. An argument is normally valid if it is below the result, but
+        two kinds differ:
+
+        - `AGENT` selects a stored state. The result counts the states of only one memory bank.
+        - `OPCODE` selects a matrix operation. The result counts even those that the engine lacks.
+        """
+        return {
+            Argument.PART: identity.PARTS,
+            Argument.COUNTER: len(Counter),
+            Argument.AGENT: config.rows,
+            Argument.OPERATOR: config.operators,
+            Argument.OPERATOR_ROW: config.operators << packets.OPERATOR_SHIFT,
+            Argument.OPCODE: len(Opcode),
+            Argument.QUBIT: config.agents * packets.AXES,
+            Argument.LINK: config.links,
+            Argument.SWEEP: packets.COUPLINGS,
+            Argument.LAST_MATRIX: spectra.BATCH,
+            Argument.LAST_RECORD: spectra.BATCH,
+        }[self]
+
+    def exists(self, argument: Any, config: CoreConfig) -> Any:
+        """Tell whether `argument`, from a command's header, is valid for an engine with `config`.
+
+        It is valid unless it selects something that the engine lacks, such as a state beyond its
+        memory. `argument` may be an integer, which gives a bool, or a 32-bit Amaranth signal, which
+        gives a hardware expression.
+        """
+        if not self.selects:
+            return True
+        match self:
+            case Argument.AGENT:
+                row, bank = packets.place(argument)
+                return (row < config.rows) & (bank < config.gossip_lanes)
+            case Argument.OPCODE:
+                known = (argument == code for code in Opcode if code.available(config))
+                return functools.reduce(operator.or_, known, False)
+            case _:
+                return argument < self.count(config)
+
+
+class Stream(enum.Enum):
+    """The kinds of data that a command with a variable-length body can carry.
+
+    Each member's value is the description that the documentation prints for it.
+    """
+
+    BUNDLES = "bundles"
+    ROUND = "round, addresses"
+    OPINIONS = "own z, cited z, claimed z"
+    TRIANGLES = "packed upper triangles"
+    RECORDS = "records"
+
+
+class Unit(enum.Enum):
+    """The hardware units of an engine; each command is executed by one of them.
+
+    The units `ROUNDS`, `MATRICES` and `GEOMETRY` are pipelined, so consecutive commands for the
+    same one overlap. Any other command waits until earlier commands have finished.
+    """
+
+    CONTROL = enum.auto()
+    ROUNDS = enum.auto()
+    MATRICES = enum.auto()
+    STATES = enum.auto()
+    SWEEPS = enum.auto()
+    SPECTRA = enum.auto()
+    GEOMETRY = enum.auto()
+
+    def available(self, config: CoreConfig) -> bool:
+        """Tell whether an engine of this configuration has the unit."""
+        sizes = {
+            Unit.CONTROL: 1,
+            Unit.ROUNDS: config.rounds,
+            Unit.MATRICES: config.lanes,
+            Unit.STATES: config.gossip_lanes,
+            Unit.SWEEPS: config.links * (config.arithmetic < 3),
+            Unit.SPECTRA: config.links * config.cordics,
+            Unit.GEOMETRY: config.links * (config.arithmetic >= 3),
+        }
+        return sizes[self] > 0
+
+
+def _body(**shapes: tuple[int, ...]) -> Layout:
+    """Build the NumPy dtype of a packet's body: named int32 arrays of the given shapes."""
+    return np.dtype([(name, "<i4", shape) for name, shape in shapes.items()])
+
+
+def _reply(value: str = "value", **shapes: tuple[int, ...]) -> Layout:
+    """Build the NumPy dtype of one command's reply: `packets.REPLY` with more specific fields.
+
+    The 32-bit field ``value`` is renamed to the string `value`. The field ``body`` is split into
+    int32 arrays, whose names and shapes are given by `shapes`.
+    """
+    body = _body(**shapes)
+    unused = (packets.REPLY["body"].itemsize - body.itemsize) // 4
+    names = [*packets.REPLY.descr[:3], (value, "<i4"), *body.descr, ("unused", "<i4", (unused,))]
+    return np.dtype(names)
+
+
+NO_BODY, PLAIN_REPLY = _body(), _reply()
+
+
+@dataclasses.dataclass(frozen=True)
+class CommandSpec:
+    """The definition of an engine's command: its code, and the formats of its packet and reply.
+
+    Parameters
+    ----------
+    code: the number that identifies the command in a packet's header.
+    effect: a short description, for the documentation.
+    argument: the meaning of the header's argument field.
+    body: the NumPy dtype of a fixed-length body, whose integers must fit the core's format.
+    stream: the content of a variable-length body, if the command has one.
+    reply: the NumPy dtype of the reply.
+    unit: the hardware unit that executes it. An engine without that unit answers UNKNOWN_COMMAND.
+    record, result: the numbers of each record in the body, and of each that follows the reply.
+       They are packed as `tmesh.core.isa.spectra` describes.
+    """
+
+    code: int
+    effect: str
+    argument: Argument = Argument.NONE
+    body: Layout = NO_BODY
+    stream: Stream | None = None
+    reply: Layout = PLAIN_REPLY
+    unit: Unit = Unit.CONTROL
+    record: Layout = NO_BODY
+    result: Layout = NO_BODY
+
+    @property
+    def integers(self) -> int:
+        """The number of 32-bit integers in the body; 0 if its length varies."""
+        return self.body.itemsize // 4
+
+    @property
+    def has_body(self) -> bool:
+        """Whether the command's packet has any data after its header."""
+        return self.integers > 0 or self.stream is not None
+
+    @property
+    def record_numbers(self) -> int:
+        """How many numbers a record of the body has."""
+        return self.record.itemsize // 4
+
+    @property
+    def result_numbers(self) -> int:
+        """How many numbers a record behind the reply has."""
+        return self.result.itemsize // 4
+
+    def list_limits(self, config: CoreConfig) -> list[int]:
+        """List the exclusive limits of the unsigned addresses with which a record starts."""
+        limits = {"link": [config.links], "agent": [config.agents], "agents": [config.agents] * 2}
+        return [limit for name in self.record.names or () for limit in limits.get(name, [])]
+
+
+def _batched(code: int, effect: str, record: Layout, result: Layout = NO_BODY) -> CommandSpec:
+    """Define a command of the geometry unit, whose body is a batch of records."""
+    return CommandSpec(
+        code,
+        effect,
+        Argument.LAST_RECORD,
+        stream=Stream.RECORDS,
+        unit=Unit.GEOMETRY,
+        record=record,
+        result=result,
+    )
+
+
+#: Shapes of a number, a Bloch vector, and a complex 4×4 matrix with its parts in the last axis.
+_NUMBER, _VECTOR, _MATRIX = (), (3,), (4, 4, 2)
+
+
+class Command(enum.IntEnum):
+    """The commands of the engine."""
+
+    spec: CommandSpec
+
+    def __new__(cls, spec: CommandSpec) -> "Command":
+        member = int.__new__(cls, spec.code)
+        member._value_ = spec.code
+        member.spec = spec
+        return member
+
+    IDENTIFY = CommandSpec(
+        code=0x01,
+        effect="describe the engine",
+        argument=Argument.PART,
+        reply=_reply(identity=(4,)),
+    )
+    RESET = CommandSpec(code=0x02, effect="set all counters to 0")
+    COUNTER = CommandSpec(
+        code=0x03,
+        effect="read a counter",
+        argument=Argument.COUNTER,
+        reply=_reply(count=(2,)),
+    )
+    READ_STATE = CommandSpec(
+        code=0x10,
+        effect="read a state",
+        argument=Argument.AGENT,
+        reply=_reply(r=_VECTOR),
+        unit=Unit.STATES,
+    )
+    WRITE_STATE = CommandSpec(
+        code=0x11,
+        effect="write a state",
+        argument=Argument.AGENT,
+        body=_body(r=_VECTOR, unused=_NUMBER),
+        unit=Unit.STATES,
+    )
+    WRITE_OPERATOR = CommandSpec(
+        code=0x12,
+        effect="write a row of an operator",
+        argument=Argument.OPERATOR_ROW,
+        body=_body(coefficients=(packets.ROW_LENGTH,)),
+        unit=Unit.STATES,
+    )
+    GOSSIP = CommandSpec(
+        code=0x20,
+        effect="combine pairs of states",
+        argument=Argument.OPERATOR,
+        stream=Stream.BUNDLES,
+        reply=_reply("executed"),
+        unit=Unit.STATES,
+    )
+    UPDATE = CommandSpec(
+        code=0x21,
+        effect="average states, purify",
+        argument=Argument.AGENT,
+        stream=Stream.ROUND,
+        reply=_reply("outcome", r=_VECTOR, entropy=_NUMBER),
+        unit=Unit.ROUNDS,
+    )
+    INTERFERE = CommandSpec(
+        code=0x22,
+        effect="swap test",
+        argument=Argument.AGENT,
+        stream=Stream.ROUND,
+        reply=_reply(r=_VECTOR, visibility=_NUMBER),
+        unit=Unit.ROUNDS,
+    )
+    EVOLVE = CommandSpec(
+        code=0x23,
+        effect="combine two states, any operator",
+        argument=Argument.AGENT,
+        stream=Stream.ROUND,
+        reply=_reply(r=_VECTOR, weight=_NUMBER),
+        unit=Unit.ROUNDS,
+    )
+    OBSERVE = CommandSpec(
+        code=0x24,
+        effect="measure a state",
+        argument=Argument.AGENT,
+        reply=_reply("diagonal", eigenvalues=(2,), entropy=_NUMBER, purity=_NUMBER),
+        unit=Unit.ROUNDS,
+    )
+    AUDIT = CommandSpec(
+        code=0x25,
+        effect="recompute a dephased update",
+        argument=Argument.ROUND,
+        stream=Stream.OPINIONS,
+        reply=_reply("equal", r=_VECTOR),
+        unit=Unit.ROUNDS,
+    )
+    MATRIX = CommandSpec(
+        code=0x30,
+        effect="operate on matrices",
+        argument=Argument.OPCODE,
+        body=_body(u=_MATRIX, x=_MATRIX),
+        reply=_reply(weight=_NUMBER, entropy=_NUMBER),
+        unit=Unit.MATRICES,
+    )
+    SPECTRA = CommandSpec(
+        code=0x31,
+        effect="eigenvalues and entropy of many 4×4 matrices",
+        argument=Argument.LAST_MATRIX,
+        stream=Stream.TRIANGLES,
+        unit=Unit.SPECTRA,
+    )
+    READ_QUBIT = CommandSpec(
+        code=0x40,
+        effect="read a qubit of the sweep unit",
+        argument=Argument.QUBIT,
+        reply=_reply(qubit=_VECTOR),
+        unit=Unit.SWEEPS,
+    )
+    WRITE_QUBIT = CommandSpec(
+        code=0x41,
+        effect="write a qubit of the sweep unit",
+        argument=Argument.QUBIT,
+        body=_body(qubit=_VECTOR, unused=_NUMBER),
+        unit=Unit.SWEEPS,
+    )
+    WRITE_LINK = CommandSpec(
+        code=0x42,
+        effect="write a link",
+        argument=Argument.LINK,
+        body=_body(agents=(2,), unused=(2,), rotation=(4,)),
+        unit=Unit.SWEEPS,
+    )
+    WRITE_COUPLING = CommandSpec(
+        code=0x43,
+        effect="write cos η and sin η of a sweep",
+        argument=Argument.SWEEP,
+        body=_body(coupling=(2,), unused=(2,)),
+        unit=Unit.SWEEPS,
+    )
+    SWEEP = CommandSpec(
+        code=0x44,
+        effect="run sweeps from link 0 to this link",
+        argument=Argument.LINK,
+        body=_body(first=_NUMBER, last=_NUMBER, unused=(2,)),
+        reply=_reply("skipped"),
+        unit=Unit.SWEEPS,
+    )
+    ALIGN = _batched(
+        0x50,
+        "register sets of pairs; a set's last pair has its weight complemented",
+        _body(a=_VECTOR, b=_VECTOR, weight=_NUMBER),
+        _body(rotation=(4,), values=(4,), centroid_a=_VECTOR, centroid_b=_VECTOR),
+    )
+    COMPOSE = _batched(
+        0x51,
+        "multiply quaternions",
+        _body(a=(4,), b=(4,)),
+        _body(product=(4,), saturated=_NUMBER),
+    )
+    READ_AXES = _batched(0x52, "read axes", _body(agent=_NUMBER), _body(axes=(3, 3)))
+    WRITE_AXES = _batched(0x53, "write axes", _body(agent=_NUMBER, axes=(3, 3)))
+    WRITE_LINKS = _batched(0x54, "write links", _body(link=_NUMBER, agents=(2,), rotation=(4,)))
+    PAULI_SWEEP = _batched(
+        0x55,
+        "for each record, sweep from link 0 to its link",
+        _body(link=_NUMBER, coupling=(2,)),
+        _body(skipped=_NUMBER),
+    )
+
+    @classmethod
+    def of(cls, config: CoreConfig) -> "list[Command]":
+        """List the commands that an engine of this configuration supports."""
+        return [command for command in cls if command.spec.unit.available(config)]
+
+
+#: The commands of `Unit.ROUNDS`.
+ROUNDS = tuple(command for command in Command if command.spec.unit == Unit.ROUNDS)
+
+#: The commands of `Unit.SWEEPS`.
+SWEEPS = tuple(command for command in Command if command.spec.unit == Unit.SWEEPS)
+
+#: The commands of `Unit.GEOMETRY`.
+GEOMETRY = tuple(command for command in Command if command.spec.unit == Unit.GEOMETRY)

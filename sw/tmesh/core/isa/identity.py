@@ -1,0 +1,30 @@
+"""The engine's replies to the command IDENTIFY, which report its configuration and build."""
+
+from tmesh.core.config import CoreConfig
+from tmesh.core.isa import packets
+
+#: The number of parts of an engine's identity. IDENTIFY selects one, which fills a reply.
+PARTS = 3
+
+#: Names of the integers of the first two parts, in order. The agents and links of the sweep unit
+#: follow. A host needs no match of these two, since it can sweep without the unit.
+FIELDS = ("version", "f", "lanes", "link", "states", "operators")
+
+#: From this bit on, the field `f` holds the version of the arithmetic minus one. Version 1 thus
+#: answers with plain f, and a host that knows no other version refuses the others.
+ARITHMETIC_SHIFT = 16
+
+
+def identity(config: CoreConfig, digest: int) -> list[list[int]]:
+    """Return the engine's three replies to IDENTIFY, each of four unsigned integers.
+
+    The command's argument selects one of them. The first two describe `config`, and the third holds
+    `digest`, the 128-bit digest of the build.
+    """
+    c = config
+    sweep_unit = [c.agents, c.links] if c.links else [0, 0]
+    return [
+        [packets.VERSION, c.f | (c.arithmetic - 1) << ARITHMETIC_SHIFT, c.gossip_lanes, c.link],
+        [c.gossip_lanes * c.rows, c.operators, *sweep_unit],
+        [digest >> packets.INTEGER * n & 0xFFFF_FFFF for n in range(4)],
+    ]

@@ -1,0 +1,90 @@
+"""Markdown tables of the commands, packets and frames. A test compares them with docs/."""
+
+from collections.abc import Iterable, Iterator, Sequence
+
+from tmesh.core.isa import frames, packets
+from tmesh.core.isa.commands import Command, CommandSpec, Layout
+
+
+def of_packets() -> Iterator[str]:
+    """Yield the Markdown tables of the packet layouts, commands, statuses and counters."""
+    for name, members in (("header", packets.HEADER), ("reply", packets.REPLY)):
+        sizes = ((f"`{n}`", 8 * members[n].itemsize) for n in members.names or ())
+        yield _format_table((name, "bits"), sizes)
+    for name, layout in (("slot", packets.SLOT), ("round", packets.ROUND)):
+        yield _format_table(
+            (name, "bits"), ((f"`{field}`", bits) for field, bits in layout.items())
+        )
+    specs = ((command.name, command.spec) for command in Command)
+    yield _format_table(
+        ("command", "code", "effect", "argument", "body", "reply"),
+        (
+            (
+                name,
+                f"{s.code:#04x}",
+                s.effect,
+                s.argument.value,
+                _describe_body(s),
+                _describe_reply(s),
+            )
+            for name, s in specs
+        ),
+    )
+    for kind in (packets.Status, packets.Counter):
+        yield _format_table(
+            (kind.__name__.lower(), "number", "meaning"),
+            ((member.name, member.value, member.meaning) for member in kind),
+        )
+
+
+def of_frames() -> Iterator[str]:
+    """Yield Markdown tables for the frames on the link to a board: header fields and types."""
+    header = frames.HEADER
+    yield _format_table(
+        ("header", "bits", "meaning"),
+        (
+            (f"`{name}`", 8 * header[name].itemsize, frames.MEANING[name])
+            for name in header.names or ()
+        ),
+    )
+    yield _format_table(
+        ("`kind`", "bits"), ((f"`{name}`", bits) for name, bits in frames.KIND.items())
+    )
+    yield _format_table(
+        ("kind", "number", "meaning"),
+        ((kind.name, kind.value, kind.meaning) for kind in frames.Kind),
+    )
+
+
+def _describe_body(spec: CommandSpec) -> str:
+    if spec.record.names:
+        return f"records of {_join_names(spec.record.names, spec.record)}"
+    return spec.stream.value if spec.stream else _join_names(spec.body.names or (), spec.body)
+
+
+def _describe_reply(spec: CommandSpec) -> str:
+    """List the fields of a command's reply, without the fields that all replies share."""
+    if spec.result.names:
+        return f"records of {_join_names(spec.result.names, spec.result)}"
+    common = {*(packets.REPLY.names or ()), "unused"}
+    return _join_names([name for name in spec.reply.names or () if name not in common], spec.reply)
+
+
+def _join_names(names: Sequence[str], layout: Layout) -> str:
+    """Join field `names` with commas, for a table cell; return "none" if there are no names.
+
+    A field that takes several 32-bit integers in `layout` is followed by their number, as in
+    "x (4)".
+    """
+    counts = [layout[name].itemsize // 4 for name in names]
+    labels = (n if count == 1 else f"{n} ({count})" for n, count in zip(names, counts, strict=True))
+    return ", ".join(labels) or "none"
+
+
+def _format_table(head: tuple[str, ...], rows: Iterable[tuple[object, ...]]) -> str:
+    """Format a Markdown table, with columns of numbers aligned to the right."""
+    body = list(rows)
+    rule = ("--:" if isinstance(value, int) else "---" for value in body[0])
+    lines = [head, *body]
+    text = ["| " + " | ".join(map(str, line)) + " |" for line in lines]
+    return "\n".join([text[0], "|" + "|".join(rule) + "|", *text[1:]])

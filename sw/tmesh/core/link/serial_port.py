@@ -1,0 +1,85 @@
+"""Transports, such as a serial port, that carry bytes between a computer and an FPGA board."""
+
+import contextlib
+import select
+import socket
+from typing import Protocol
+
+import serial
+
+from tmesh.core.isa.frames import BAUD
+from tmesh.support.errors import InvalidInput
+
+#: Seconds that a read waits for the first byte.
+MOMENT = 0.02
+
+#: The most bytes of one read from a socket.
+CHUNK = 1 << 16
+
+#: The valid baud rates.
+RATES = range(1, 1 << 31)
+
+
+class Transport(Protocol):
+    """A channel of bytes to and from a board. It keeps order, but may lose, change or add bytes.
+
+    Its methods raise ``OSError`` when the board is gone.
+    """
+
+    def read(self) -> bytes:
+        """Return the bytes that have arrived, or no bytes after a short timeout."""
+
+    def write(self, data: bytes) -> None:
+        """Send `data` to the board; the transport may buffer it briefly."""
+
+    def close(self) -> None:
+        """Release the connection. Closing twice is harmless."""
+
+
+class SerialTransport:
+    """A `Transport` over a serial port, or a pyserial URL such as ``socket://host:port``.
+
+    `path` names the port, and ``PATH?baud=N`` sets its baud rate. A blocked write fails after
+    `timeout` seconds.
+    """
+
+    def __init__(self, path: str, timeout: float) -> None:
+        name, _, option = path.partition("?baud=")
+        rate = int(option) if option.isdecimal() else 0
+        if not option:
+            rate = BAUD
+        if not name or rate not in RATES:
+            raise InvalidInput(f"serial port must be PATH or PATH?baud=N, not {path!r}")
+        try:
+            # No other process may use the port meanwhile.
+            self._port = serial.serial_for_url(
+                name, rate, timeout=MOMENT, write_timeout=timeout, exclusive=True
+            )
+        except (ValueError, OverflowError) as error:  # a scheme or a rate that pyserial lacks
+            raise InvalidInput(f"serial port {path!r}: {error}") from None
+        self._is_socket = name.lower().startswith("socket://")
+        if self._is_socket:
+            # pyserial counts at most one waiting byte on a socket, so `read` does the waiting.
+            self._port.timeout = 0
+            with socket.fromfd(self._port.fileno(), socket.AF_INET, socket.SOCK_STREAM) as copy:
+                copy.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+        # An FTDI bridge holds a short reply for 16 ms. Linux lowers that to 1 ms for this flag,
+        # which needs no root. Other ports and systems refuse it, and work without it.
+        with contextlib.suppress(AttributeError, NotImplementedError, ValueError):
+            self._port.set_low_latency_mode(True)
+
+    def read(self) -> bytes:
+        """Return the bytes that have arrived, waiting up to `MOMENT` seconds for the first."""
+        if self._is_socket:
+            select.select([self._port], [], [], MOMENT)
+            return bytes(self._port.read(CHUNK))
+        first = bytes(self._port.read(1))
+        return first + bytes(self._port.read(self._port.in_waiting)) if first else first
+
+    def write(self, data: bytes) -> None:
+        """Write `data` to the port."""
+        self._port.write(data)
+
+    def close(self) -> None:
+        """Close the port."""
+        self._port.close()

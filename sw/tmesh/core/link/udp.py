@@ -1,0 +1,204 @@
+"""The link between host and board over UDP: datagram encoding, sessions, and the socket."""
+
+import errno
+import functools
+import selectors
+import socket
+import struct
+
+import numpy as np
+
+from tmesh.core.isa import datagrams, frames
+from tmesh.core.isa.frames import Kind
+from tmesh.core.link.framing import (
+    Bools,
+    Content,
+    Header,
+    Words,
+    append_crc,
+    has_good_crc,
+    read_first_byte,
+)
+from tmesh.core.link.link import Link
+from tmesh.core.link.serial_port import MOMENT, Transport
+from tmesh.support import checks
+from tmesh.support.errors import InvalidInput, LinkError
+
+#: `datagrams.HEADER`, for `struct`.
+_HEADER = struct.Struct("<BxHIIII24s")
+
+_TURN = 1 << datagrams.POSITION_BITS
+
+#: More bytes than any datagram of a board has.
+_LONGEST = 2048
+
+
+def encode_datagrams(header: Header, words: Words, last: Bools) -> list[bytes]:
+    """Split `words` into UDP datagrams for a board, and encode them.
+
+    `last` has a flag for each word, which is true if the word ends a packet. The first datagram has
+    the kind given in `header`, and any further ones have the kind DATA. If `words` is empty, the
+    result is one datagram without payload.
+    """
+    kind, session, position, acknowledged, limit, link, version = header
+    most, size = datagrams.words_per_datagram(link), link // 8
+    body = np.ascontiguousarray(words, dtype="<u4").tobytes()
+    # A full datagram has whole bytes of marks, so one call packs those of all.
+    marks, encoded = np.packbits(last, bitorder="little").tobytes(), []
+    first, following = _encode_first_bytes(kind, link, version)
+    for start in range(0, len(words) or 1, most):
+        part = body[start * size : (start + most) * size]
+        head = _HEADER.pack(
+            following if start else first,
+            len(part) // size,
+            session,
+            (position + start) % _TURN,
+            acknowledged,
+            limit,
+            marks[start // 8 : (start + most) // 8],
+        )
+        encoded.append(append_crc(head + part))
+    return encoded
+
+
+@functools.cache
+def _encode_first_bytes(kind: Kind, link: int, version: int) -> tuple[int, int]:
+    """Return a pair of header bytes: for a message's first datagram, and for each further one.
+
+    A datagram's first byte packs its kind, the word size (`link` bits) and the protocol `version`.
+    The message's first datagram has the given `kind`, and any further ones have the kind DATA.
+    """
+    return frames.first_byte(kind, link, version), frames.first_byte(Kind.DATA, link, version)
+
+
+def decode_datagram(datagram: bytes, link: int) -> Content | None:
+    """Decode a received datagram into header and body, for a link with words of `link` bits.
+
+    Returns None if the datagram is damaged or its kind is unknown. Also returns None if its word
+    size is not `link` or its protocol version is not `frames.VERSION`, unless it is a RESET.
+    """
+    if len(datagram) < _HEADER.size + frames.CRC_BYTES or not has_good_crc(datagram):
+        return None
+    first, count, session, position, acknowledged, limit, _ = _HEADER.unpack_from(datagram)
+    known, body = read_first_byte(first, link), datagram[_HEADER.size : -frames.CRC_BYTES]
+    if known is None or len(body) != count * link // 8:
+        return None
+    kind, bits, version = known
+    return Header(kind, session, position, acknowledged, limit, bits, version), body
+
+
+class DatagramLink(Link):
+    """A reliable link to a board over a transport of datagrams, which may arrive in any order."""
+
+    _turn = _TURN
+
+    #: A quarter of the board's queue. The board reports whenever it has freed that many words.
+    _burst = 0
+
+    def _choose_sizes(self) -> tuple[int, int, int]:
+        size = checks.choice("config: bits of a word over UDP", self.bits, datagrams.LINKS) // 8
+        return size, datagrams.words_per_datagram(self.bits), datagrams.WINDOW // size
+
+    def _reset(self, transport: Transport) -> None:
+        """Reset the board, and start a new session, which a random number identifies.
+
+        The board obeys only a RESET datagram that quotes the number of its current session. If the
+        host quotes a wrong number, the board answers with the right one, and the host tries again.
+        """
+        deadline, replaced = self._clock() + self._timeout, 0
+        self._begin(0)
+        while self._clock() < deadline:
+            if self._session == replaced:
+                self._begin(1 + (replaced + self._draw(_TURN - 2)) % (_TURN - 1))
+            reset = self._header(Kind.RESET)._replace(acknowledged=replaced)
+            self._send(transport, reset, *self._nothing)
+            if (answer := next(self._await_resets(transport), None)) is None:
+                continue
+            self._check_board(answer)
+            if (answer.session, answer.position, answer.acknowledged) == (self._session, 0, 0):
+                self._limit, self._burst = answer.limit, answer.limit // 4
+                return
+            replaced = answer.session
+        raise LinkError(f"{self.name}: no answer within {self._timeout:g} s")
+
+    def _choose_stop(self) -> int:
+        """Return the position in the outgoing word stream up to which the host should send now.
+
+        It prefers bursts of full datagrams, because a short datagram costs the host as much time as
+        a full one.
+        """
+        stop = super()._choose_stop()
+        if stop == self._end:
+            return stop
+        if self._limit - self._sent < self._burst:
+            return self._sent
+        count = stop - self._sent
+        return stop - count % self._most if count > self._most else stop
+
+    def _send(self, transport: Transport, header: Header, words: Words, last: Bools) -> None:
+        for datagram in encode_datagrams(header, words, last):
+            transport.write(datagram)
+
+    def _receive(self, data: bytes) -> list[Content | None]:
+        return [decode_datagram(data, self.bits)] if data else []
+
+    def _join(self, bodies: list[bytes]) -> Words:
+        return np.frombuffer(bytearray().join(bodies), dtype="<u4").reshape(-1, self.bits // 32)
+
+
+def split_address(address: str) -> tuple[str, int]:
+    """Parse ``HOST:PORT`` into host and port; a bare ``HOST`` gets the port `datagrams.PORT`.
+
+    Raises `InvalidInput` for any other text.
+    """
+    host, colon, number = address.partition(":")
+    port = datagrams.PORT
+    if colon:
+        port = int(number) if number.isdecimal() and len(number) <= 5 else 0
+    has_labels = all(0 < len(label) < 64 and "/" not in label for label in host.split("."))
+    if not (has_labels and host.isascii() and host.isprintable() and 0 < port < 1 << 16):
+        raise InvalidInput(f"udp address must be HOST or HOST:PORT, not {address!r}")
+    return host, port
+
+
+class UdpTransport:
+    """A UDP socket that exchanges datagrams with one board: ``HOST`` or ``HOST:PORT``, in IPv4."""
+
+    def __init__(self, address: str) -> None:
+        board = split_address(address)
+        self._socket = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)
+        try:
+            # The kernel counts its own overhead, which is large for short datagrams.
+            self._socket.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 16 * datagrams.WINDOW)
+            self._socket.connect(board)
+            # With a timeout, Python would call the kernel twice for each datagram.
+            self._socket.setblocking(False)
+            self._selector = selectors.DefaultSelector()
+            self._selector.register(self._socket, selectors.EVENT_READ)
+        except OSError:
+            self._socket.close()
+            raise
+
+    def read(self) -> bytes:
+        """Return the board's next datagram, or no bytes after a short timeout."""
+        try:
+            return self._socket.recv(_LONGEST)
+        except BlockingIOError:
+            self._selector.select(MOMENT)
+        try:
+            return self._socket.recv(_LONGEST)
+        except BlockingIOError:
+            return b""
+
+    def write(self, data: bytes) -> None:
+        """Send one datagram to the board, or drop it silently if the socket's queue is full."""
+        try:
+            self._socket.send(data)
+        except OSError as error:
+            if not isinstance(error, BlockingIOError) and error.errno != errno.ENOBUFS:
+                raise
+
+    def close(self) -> None:
+        """Close the UDP socket. Closing twice is harmless."""
+        self._selector.close()
+        self._socket.close()

@@ -1,0 +1,270 @@
+"""Parses CSV and similar files: finds the separator and the header, and splits the cells.
+
+`csv.Sniffer` mistakes decimal commas for separators, and cannot skip a title above the table. This
+parser instead tries each separator on the start of the file. It recognises the header by the column
+names that the caller expects.
+"""
+
+import contextlib
+import csv
+import functools
+import re
+import statistics
+from collections.abc import Iterable, Iterator, Sequence, Set
+from dataclasses import replace
+from itertools import islice, pairwise, zip_longest
+from pathlib import Path
+
+from tmesh.formats.messages import blame_line, quote_cell
+from tmesh.formats.numbers import parse_share
+from tmesh.formats.table import Column, Row, Table
+from tmesh.formats.text import MEASUREMENT_LIMITS, Limits, clean_cell
+from tmesh.support.errors import InvalidInput
+
+MAX_COLUMNS, MAX_CELL_LETTERS = 4096, 4096
+
+_LINE = re.compile(r".*\n|.+")
+
+#: The earlier separator wins a tie, as the later ones also occur within cells.
+_SEPARATORS = "\t;|, "
+
+_SPACED_NUMBERS = re.compile(r"^[\d.]+ +\d[\d. ]*$", re.MULTILINE)
+_NOT_A_NUMBER = re.compile(r"[^\d\s.]")
+
+#: The start of a file, in which separator and header are sought.
+_SAMPLE_ROWS, _SAMPLE_LETTERS = 100, 1 << 20
+
+#: Titles that pandas and R give to a column of row numbers.
+_INDEX_TITLE = re.compile(r"|index|Unnamed: [\d.]+|\.\.\.1")
+
+#: Lines that wrap a table: the code fence of Markdown, or a first line of JSON with metadata.
+_WRAPPING = re.compile(r"^```\w*$|\A\{.*\}$", re.MULTILINE)
+
+#: The units that may stand in a row of their own, below the header.
+_UNITS = {
+    *("s", "ms", "us", "ns", "min", "mm", "cm", "m", "km", "ft", "m/s"),
+    *("deg", "°", "rad", "%", "dB", "dBm", "V"),
+}
+
+_TOTALS = {"total", "totals", "grand total", "sum", "average"}
+
+
+def parse_delimited(path: Path, text: str, known_keys: Set[str]) -> Table:
+    """Parse the text of a CSV or similar file into a table.
+
+    `known_keys` are the normalised column names that the caller can use; they help to find the
+    header. Titles above the table, empty rows and row-index columns are left out.
+
+    Raises `InvalidInput` for bad quoting, or if the table exceeds a size limit. Also raises it if
+    there are no data rows, or if they do not fit the header.
+    """
+    separator, rows = split_table(path, text, known_keys, MEASUREMENT_LIMITS)
+    start = rows.index(find_header(rows, known_keys))
+    table = build_table(path, rows[start], rows[start + 1 :], separator)
+    if start:
+        table.add_note(f"line {table.header_line} is the header; the lines above it are skipped")
+    return table
+
+
+def split_table(
+    path: Path, text: str, known_keys: Set[str], limits: Limits
+) -> tuple[str, list[Row]]:
+    """Detect the column separator of a file's `text`; return it with the non-empty rows.
+
+    `known_keys` are the expected column names, which help to detect the separator. Raises
+    `InvalidInput` if the text has no rows, has bad quoting, or exceeds a size limit.
+    """
+    text = _WRAPPING.sub("", text)
+    if ",\t" in text:  # after a number and a comma, a tab only aligns
+        text = re.sub(r"(?<=\d) *,\t+", ", ", text)
+    if "\t" in text and _SPACED_NUMBERS.search(text) and not _NOT_A_NUMBER.search(text):
+        text = text.replace("\t", " ")  # some rows of numbers have spaces, and others tabs
+    samples = {separator: _sample_rows(path, text, separator) for separator in _SEPARATORS}
+    separator = max(samples, key=lambda mark: _score_separator(mark, samples[mark], known_keys))
+    rows = list(split_rows(path, text, separator, limits))
+    if not rows:
+        raise blame_line(path, 1, "the file is empty", "write a header and at least one row")
+    return separator, rows
+
+
+def build_table(path: Path, header: Row, body: Sequence[Row], separator: str) -> Table:
+    """Build a `Table` from a header and data rows, leaving out row-index columns.
+
+    Raises `InvalidInput` if the rows do not fit the header.
+    """
+    titles = tuple(header.cells)
+    if separator == " " and titles[0] == "#":  # NumPy writes its header as a comment
+        titles = titles[1:]
+    elif separator == " " and has_row_names(header, body):
+        titles = ("", *titles)
+    columns = [
+        Column.from_title(position, title)
+        for position, title in enumerate(titles)
+        if not _INDEX_TITLE.fullmatch(title)
+    ]
+    table = Table(path, header.line, columns, body, separator)
+    if len(body) > 1 and _states_units(body[0], body[1]):
+        table = _apply_units(table)
+    _check_rows(table, titles)
+    first_cells = zip(titles, table.rows[0].cells, strict=False)
+    if any(cell and _INDEX_TITLE.fullmatch(title) for title, cell in first_cells):
+        table.add_note("index columns and columns without a name are skipped")
+    return table
+
+
+def _states_units(row: Row, next_row: Row) -> bool:
+    """Tell whether a table's `row` gives the units of its columns, rather than data.
+
+    Each cell must be empty, a dash, or a known unit that stands above a number in `next_row`.
+    """
+    units = [cell.strip("[]()-") for cell in row.cells]
+    return len(units) > 1 and all(
+        not unit or (unit in _UNITS and parse_share(below) is not None)
+        for unit, below in zip_longest(units, next_row.cells, fillvalue="")
+    )
+
+
+def _apply_units(table: Table) -> Table:
+    """Remove a table's first row, which holds units, and store each unit with its column."""
+    row, *body = table.rows
+    units = {position: cell.strip("[]()-") for position, cell in enumerate(row.cells)}
+    columns = [
+        column._replace(unit=units.get(column.position, "").casefold() or column.unit)
+        for column in table.columns
+    ]
+    table.add_note(f"line {row.line} is read as the units of the columns")
+    return replace(table, columns=columns, rows=body)
+
+
+def has_row_names(header: Row, body: Sequence[Row]) -> bool:
+    """Tell whether the data rows start with row numbers 1, 2, 3 … that have no header cell.
+
+    R writes tables in this way.
+    """
+    return all(
+        row.cells[0] == str(number) and measure_width(row) == measure_width(header) + 1
+        for number, row in enumerate(body, 1)
+    )
+
+
+def measure_width(row: Row) -> int:
+    """Count a row's cells, up to the last one that is not empty."""
+    return max((position + 1 for position, cell in enumerate(row.cells) if cell), default=0)
+
+
+def split_rows(
+    path: Path, text: str, separator: str, limits: Limits = MEASUREMENT_LIMITS
+) -> Iterator[Row]:
+    """Split a file's `text` into rows of cells at `separator`, and yield the non-empty rows.
+
+    Each cell is stripped of surrounding spaces, and its Unicode is normalised. Raises
+    `InvalidInput` for bad quoting, or if the table exceeds a size limit.
+    """
+    lines = (match[0] for match in _LINE.finditer(text))  # `StringIO` takes 4 bytes a letter
+    reader = csv.reader(lines, delimiter=separator, skipinitialspace=True, strict=True)
+    line, cell_count = 1, 0
+
+    @functools.lru_cache(maxsize=1 << 16)  # ids repeat, and equal cells then share their memory
+    def read_cell(cell: str) -> str:
+        if len(cell) > MAX_CELL_LETTERS:
+            raise refuse_size(f"{MAX_CELL_LETTERS:,} characters in a cell")
+        return clean_cell(cell)
+
+    def refuse_size(limit: str) -> InvalidInput:
+        return blame_line(path, line, f"the limit is {limit}", "shorten the table")
+
+    try:
+        for raw_cells in reader:
+            cell_count += len(raw_cells)
+            if len(raw_cells) > MAX_COLUMNS:
+                raise refuse_size(f"{MAX_COLUMNS:,} columns")
+            if cell_count > limits.cells:
+                raise refuse_size(f"{limits.cells:,} cells")
+            cells = tuple(map(read_cell, raw_cells))
+            if any(cells):
+                yield Row(line, cells)
+            line = reader.line_num + 1  # a quoted cell may span lines
+    except csv.Error as error:
+        cause = f"a cell does not end properly ({error})"
+        raise blame_line(path, line, cause, "check its quotation marks") from None
+
+
+def _sample_rows(path: Path, text: str, separator: str) -> list[Row]:
+    """Split the first rows of a file with a candidate separator.
+
+    A parse error only ends the sample, because the candidate may be the wrong separator.
+    """
+    rows = []
+    with contextlib.suppress(InvalidInput):
+        for row in islice(split_rows(path, text[:_SAMPLE_LETTERS], separator), _SAMPLE_ROWS):
+            rows.append(row)
+    return rows
+
+
+def _score_separator(separator: str, rows: Sequence[Row], known_keys: Set[str]) -> tuple[int, ...]:
+    """Score a candidate column separator by the rows that it produced. Higher tuples are better.
+
+    A good separator splits most rows, yields column names in `known_keys`, and gives the rows as
+    many cells as the header.
+    """
+    if not rows:  # the first row is broken, and the usual separator explains that best
+        return (False, 0, separator == ",")
+    header = find_header(rows, known_keys)
+    known = count_known(header.cells, known_keys)
+    if not any(header.cells[1:]):  # a single column, which is plausible only with a known name
+        return (False, known, len(rows) if known else 0)
+    widths = [len(row.cells) for row in rows if len(row.cells) > 1]
+    # Spaces split titles and labels too, so they are the last resort.
+    splits = separator != " " and 2 * len(widths) >= len(rows)
+    return (splits, known, widths.count(len(header.cells)))
+
+
+def find_header(rows: Sequence[Row], known_keys: Set[str]) -> Row:
+    """Return the row that holds the column titles, among a file's first `rows`.
+
+    The header is the candidate row that contains the most of the expected titles, `known_keys`. The
+    candidates are, in order of preference for a tie:
+
+    1. the first row with at least the median number of filled cells;
+    2. the rows above that row;
+    3. the rows that follow an empty line.
+
+    Other rows are data, even if they contain known titles such as ``x`` and ``y``. In a file with a
+    single column, every row is a candidate.
+    """
+    rows = rows[:_SAMPLE_ROWS]
+    # The first cell does not count: it is empty above an index column.
+    filled = [sum(map(bool, row.cells[1:])) for row in rows]
+    typical = statistics.median_high(filled)
+    first_full = next(index for index, count in enumerate(filled) if count >= typical)
+    after_gaps = [row for above, row in pairwise(rows) if row.line > above.line + 1]
+    candidates = [rows[first_full], *rows[:first_full], *after_gaps] if typical else rows
+    return max(candidates, key=lambda row: count_known(row.cells, known_keys))
+
+
+def count_known(titles: Iterable[str], known_keys: Set[str]) -> int:
+    """Count how many of `known_keys` occur among the column titles."""
+    return len(known_keys & {Column.from_title(0, title).key for title in titles})
+
+
+def _check_rows(table: Table, titles: Sequence[str]) -> None:
+    """Raise `InvalidInput` unless the table has data rows that fit its column `titles`.
+
+    It refuses a row with too few or too many cells, a row that repeats the titles, and a last row
+    that looks like a spreadsheet's totals.
+    """
+    if not table.rows:
+        raise table.blame_header("no rows follow the header", "write a header and at least one row")
+    width = measure_width(Row(table.header_line, titles))
+    for row in table.rows:
+        if len(row.cells) < width or any(row.cells[width:]):
+            cause = f"this row ends at cell {len(row.cells)}, the header at cell {width}"
+            fix = f"fill each column, and quote cells that hold {table.separator!r}"
+            raise table.blame_row(row, cause, fix)
+        # Under the header 0,1 of pandas, the row 0,1 is data.
+        if row.cells == titles and not titles[-1].isdecimal():
+            raise table.blame_row(row, "the header appears again", "remove this row")
+    last = table.rows[-1]
+    if last.cells[0].casefold() in _TOTALS and table.rows[0].cells[0].casefold() not in _TOTALS:
+        cause = f"{quote_cell(last.cells[0])} looks like a row of totals"
+        raise table.blame_row(last, cause, "remove it, or move it up if it is data")

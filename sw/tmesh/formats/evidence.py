@@ -1,0 +1,302 @@
+"""Reads a user's file into the evidence that `tmesh.fuse` takes."""
+
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, field, replace
+from pathlib import Path
+from typing import NamedTuple
+
+from tmesh.formats.choices import read_choices
+from tmesh.formats.delimited import parse_delimited
+from tmesh.formats.g2o import is_g2o, parse_g2o, parse_pose_graph
+from tmesh.formats.ids import note_similar_names, sort_ids
+from tmesh.formats.layouts import KINDS, KNOWN_KEYS, Form, Layout, choose_layout
+from tmesh.formats.links import read_links
+from tmesh.formats.measurements import read_measurements
+from tmesh.formats.numbers import check_decimal_marks, remove_digit_groups
+from tmesh.formats.rotations import ANGLE_UNITS, settle_angle_unit
+from tmesh.formats.sighting_columns import (
+    SightingColumns,
+    find_sighting_columns,
+    has_sighting_columns,
+)
+from tmesh.formats.sightings import read_sightings
+from tmesh.formats.table import Column, Table, list_titles
+from tmesh.formats.text import read_text
+from tmesh.fusion import Evidence, Sensor
+from tmesh.fusion.rays import DEFAULT_TOLERANCE_DEGREES, check_tolerance
+from tmesh.support import checks
+from tmesh.support.errors import InvalidInput
+
+
+@dataclass(frozen=True, kw_only=True)
+class ReadOptions:
+    """The user's instructions for reading a file. Each is an option of `tmesh fuse`."""
+
+    #: One of `KINDS`. By default the header tells it.
+    kind: str | None = None
+    tolerance_degrees: float = DEFAULT_TOLERANCE_DEGREES
+    #: Whether a link counts if only one end states it. A g2o file implies this.
+    one_sided: bool = False
+    #: The unit of angles in the file: ``degrees`` or ``radians``.
+    angles: str | None = None
+    #: New titles by old title. The options below use the new ones.
+    rename: Mapping[str, str] = field(default_factory=dict)
+    #: Only rows with these cells are read.
+    where: Mapping[str, str] = field(default_factory=dict)
+    #: Rows with equal cells in these columns form one question.
+    by: Sequence[str] = ()
+    #: The columns that hold the evidence, as names or patterns such as ``o*``.
+    columns: Sequence[str] = ()
+    #: The columns to leave out, as names or patterns.
+    ignore: Sequence[str] = ()
+    #: For a map: the noise of all sightings. By default it is ``Sensor()``, or a g2o file's own.
+    sensor: Sensor | None = None
+    #: For a map: the direction against gravity, for each observer whose rows state none.
+    up: Sequence[float] | None = None
+
+    def __post_init__(self) -> None:
+        if self.kind is not None:
+            checks.choice("kind", self.kind, KINDS)
+        if self.angles is not None:
+            checks.choice("angles", self.angles, ANGLE_UNITS)
+        checks.flag("one_sided", self.one_sided)
+        check_tolerance(self.tolerance_degrees)
+
+
+@dataclass(frozen=True)
+class EvidenceTable:
+    """The evidence of all agents on one question."""
+
+    kind: str
+    #: The agents' ids. An agent's number is its place here.
+    names: Sequence[str]
+    #: An entry for each agent. None abstains.
+    evidence: Sequence[Evidence | None]
+    #: The titles of the columns that hold the evidence; for a point, in its coordinates' order.
+    titles: Sequence[str]
+    #: The cells that this question's rows share, by the titles of `ReadOptions.by`.
+    group: Mapping[str, str]
+    #: The line of this question's first row.
+    line: int
+    #: The reader's assumptions and omissions for the whole file. Show them to the user.
+    notes: Sequence[str]
+
+
+def read_evidence(
+    path: Path,
+    kind: str | None = None,
+    *,
+    tolerance_degrees: float = DEFAULT_TOLERANCE_DEGREES,
+    one_sided: bool = False,
+    where: Mapping[str, str] = {},
+    ignore: Sequence[str] = (),
+    angles: str | None = None,
+) -> EvidenceTable:
+    """Read the agents' evidence for one decision from a CSV or g2o file.
+
+    Parameters
+    ----------
+    kind
+        The kind of evidence, such as ``direction``. By default, it is inferred from the header,
+        and a g2o file gives ``frames``.
+    tolerance_degrees
+        The angle by which honest measurements may differ; larger deviations are pruned.
+    one_sided
+        If True, a link of frames counts even when only one of its two agents reports it. This is
+        always so for a g2o file.
+    where
+        Maps column titles to values. Only rows with these values are read.
+    ignore
+        The columns to leave out, as titles or patterns such as ``o*``.
+    angles
+        The unit of angles in the file: ``degrees`` or ``radians``. By default, it is inferred.
+
+    Raises
+    ------
+    InvalidInput
+        For a bad or ambiguous file, with the line, the cause and the fix.
+    """
+    options = ReadOptions(
+        kind=kind,
+        tolerance_degrees=tolerance_degrees,
+        one_sided=one_sided,
+        where=where,
+        ignore=ignore,
+        angles=angles,
+    )
+    [question] = read_questions(path, options)
+    return question
+
+
+def read_questions(path: Path | Sequence[Path], options: ReadOptions) -> list[EvidenceTable]:
+    """Read the agents' evidence from a CSV or g2o file; return one table for each question.
+
+    Rows belong to one question if they agree in the columns `options.by`. Questions keep the order
+    of the file. Only a map can have its evidence in several files.
+
+    Raises
+    ------
+    InvalidInput
+        For a bad or ambiguous file, with the line, the cause and the fix.
+    """
+    paths = path if isinstance(path, Sequence) else [path]
+    if len(paths) > 1:
+        if options.kind not in (None, "map"):
+            raise InvalidInput(f"the kind {options.kind} takes one file; only a map takes several")
+        options = replace(options, kind="map")
+    files = [_open_file(path, options) for path in paths]
+    if options.kind == "map" or (options.kind is None and _holds_map(files[0], options)):
+        return _read_maps(files, options)
+    return _read_other_kind(files[0], replace(options, one_sided=files[0].one_sided))
+
+
+class _File(NamedTuple):
+    """A parsed file without the columns that select and group its rows, or are ignored."""
+
+    table: Table
+    filters: Mapping[Column, str]
+    grouping: Sequence[Column]
+    one_sided: bool
+    sensor: Sensor | None
+
+    def split_rows(self) -> dict[tuple[str, ...], Table]:
+        """Select the rows, and return those of each question by their shared cells."""
+        table = self.table
+        for column, cell in self.filters.items():
+            table = table.keep_rows(column, cell)
+        return table.group_rows(self.grouping)
+
+    def name_group(self, cells: Sequence[str]) -> dict[str, str]:
+        """Return a question's shared cells by their titles."""
+        return {column.title: cell for column, cell in zip(self.grouping, cells, strict=True)}
+
+
+def _open_file(path: Path, options: ReadOptions) -> _File:
+    text, one_sided, sensor = read_text(path), options.one_sided, options.sensor
+    if not is_g2o(path, text):
+        table = parse_delimited(path, text, KNOWN_KEYS)
+    elif options.kind == "map":
+        table, sensor = parse_pose_graph(path, text, sensor)
+    else:
+        table, one_sided = parse_g2o(path, text), True
+    table = table.rename_columns(options.rename)
+    filters = {table.require_column(name): cell for name, cell in options.where.items()}
+    grouping = [table.require_column(name) for name in options.by]
+    table = table.drop_columns([*filters, *grouping, *_match_all(table, options.ignore)])
+    return _File(table, filters, grouping, one_sided, sensor)
+
+
+def _holds_map(file: _File, options: ReadOptions) -> bool:
+    """Tell whether a file has sightings, and is no valid table of another kind.
+
+    Under ``observer,target,x,y``, one row for each observer is the kind point.
+    """
+    if not has_sighting_columns(file.table):
+        return False
+    try:
+        layout = choose_layout(file.table, None, _match_all(file.table, options.columns))
+    except InvalidInput:
+        return True
+    if layout.agent and layout.form in (Form.VECTOR, Form.WIDE):
+        for group in file.split_rows().values():
+            if len({row.cells[layout.agent.position] for row in group.rows}) < len(group.rows):
+                return True
+    file.table.add_note(f"the rows are read as the kind {layout.kind}; --kind map reads sightings")
+    return False
+
+
+def _read_maps(files: Sequence[_File], options: ReadOptions) -> list[EvidenceTable]:
+    groups: dict[tuple[str, ...], list[tuple[Table, SightingColumns]]] = {}
+    for file in files:
+        chosen = _match_all(file.table, options.columns)
+        columns = find_sighting_columns(file.table, chosen, options.angles)
+        table = remove_digit_groups(file.table, columns.numbers)
+        check_decimal_marks(table, columns.numbers)
+        ends = [column.position for column in (columns.observer, columns.target) if column]
+        ids = {row.cells[end] for row in table.rows for end in ends}
+        note_similar_names(table, "ids", ids - {""})
+        for cells, group in file._replace(table=table).split_rows().items():
+            groups.setdefault(cells, []).append((group, columns))
+    sensor = next((file.sensor for file in files if file.sensor), Sensor())
+    notes: list[str] = []
+    questions = []
+    for cells, tables in groups.items():
+        is_flat = all(columns.is_flat for _, columns in tables)
+        up = (0, 0, 1) if options.up is None and is_flat else options.up
+        evidence = read_sightings(tables, sensor, up)
+        question = EvidenceTable(
+            kind="map",
+            names=list(evidence),
+            evidence=list(evidence.values()),
+            titles=[column.title for column in tables[0][1].numbers],
+            group=files[0].name_group(cells),
+            line=tables[0][0].rows[0].line,
+            notes=notes,
+        )
+        questions.append(question)
+    for table, *_ in files:
+        notes += [f"{table.path}: {note}" if len(files) > 1 else note for note in table.notes]
+    return questions
+
+
+def _read_other_kind(file: _File, options: ReadOptions) -> list[EvidenceTable]:
+    table, filters, grouping = file.table, file.filters, file.grouping
+    # The layout comes before the filters, so that all rows help to tell degrees from radians.
+    layout = _interpret_header(table, options)
+    if layout.kind == "point":
+        table = remove_digit_groups(table, layout.values)
+    for column, cell in filters.items():
+        table = table.keep_rows(column, cell)
+    groups = table.group_rows(grouping)
+    reports = _read_reports(table, list(groups.values()), layout, options)
+    note_similar_names(table, "ids", (name for by_name in reports for name in by_name))
+    for column in grouping:
+        note_similar_names(table, "groups", (row.cells[column.position] for row in table.rows))
+
+    titles = [column.title for column in layout.values]
+    questions = []
+    for (cells, group), by_name in zip(groups.items(), reports, strict=True):
+        names = sort_ids(by_name)
+        question = EvidenceTable(
+            kind=layout.kind,
+            names=names,
+            evidence=[by_name[name] for name in names],
+            titles=titles,
+            group=file.name_group(cells),
+            line=group.rows[0].line,
+            notes=table.notes,
+        )
+        questions.append(question)
+    return questions
+
+
+def _match_all(table: Table, patterns: Sequence[str]) -> list[Column]:
+    matches = (column for pattern in patterns for column in table.match_columns(pattern))
+    return list(dict.fromkeys(matches))
+
+
+def _interpret_header(table: Table, options: ReadOptions) -> Layout:
+    layout = choose_layout(table, options.kind, _match_all(table, options.columns))
+    if unused := table.drop_columns(layout.columns).columns:
+        table.add_note(f"columns not used: {list_titles(unused)}")
+    if layout.form is Form.ANGLES:
+        return settle_angle_unit(table, layout, options.angles)
+    if options.angles:
+        table.add_note("--angles has no effect without roll, pitch or yaw")
+    return layout
+
+
+def _read_reports(
+    table: Table, groups: Sequence[Table], layout: Layout, options: ReadOptions
+) -> Sequence[Mapping[str, Evidence | None]]:
+    """Read a mapping from agent id to evidence for each question in a table.
+
+    Each of `groups` holds the rows of one question.
+    """
+    if layout.kind == "choice":
+        return read_choices(table, groups, layout, columns_chosen=bool(options.columns))
+    check_decimal_marks(table, layout.values)
+    tolerance = options.tolerance_degrees
+    if layout.kind == "frames":
+        return [read_links(group, layout, tolerance, options.one_sided) for group in groups]
+    return [read_measurements(group, layout, tolerance) for group in groups]

@@ -1,0 +1,209 @@
+"""Infers from a header the kind of evidence, and the columns that hold it."""
+
+from collections import Counter
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass, replace
+from enum import Enum, auto
+from typing import NamedTuple
+
+from tmesh.formats.messages import quote_cell
+from tmesh.formats.numbers import parse_share
+from tmesh.formats.table import Column, Table, list_titles
+
+KINDS = ("choice", "point", "direction", "attitude", "frames", "map")
+
+#: Keys of the column that names the agent. The first one that a header has is used.
+_AGENT_NOUNS = ("agent", "robot", "drone", "node", "sensor", "imu", "observer", "worker", "scan")
+AGENT_KEYS = (*(noun + end for noun in _AGENT_NOUNS for end in ("", "id")), "id", "name")
+
+#: Keys of the two ends of a link. The first end measured it.
+LINK_KEYS = (
+    ("source", "target"),
+    ("src", "dst"),
+    ("from", "to"),
+    ("i", "j"),
+    ("agent", "neighbour"),
+    ("agent", "neighbor"),
+)
+
+_SYNONYMS = {
+    "label": ("choice", "answer", "vote", "outcome"),
+    "weight": ("probability", "confidence"),
+    "latitude": ("lat",),
+    "longitude": ("lon", "lng", "long"),
+    "altitude": ("alt",),
+    "yaw": ("theta",),
+}
+
+
+class Form(Enum):
+    """The notation of a table's evidence, such as a quaternion or angles for a rotation."""
+
+    LABEL = auto()  # a label, and perhaps its weight
+    WIDE = auto()  # a column for each label, or one for each agent
+    VECTOR = auto()
+    GEOGRAPHIC = auto()
+    QUATERNION = auto()  # the scalar comes last
+    ANGLES = auto()
+
+
+class _Pattern(NamedTuple):
+    kind: str
+    form: Form
+    required: tuple[str, ...]
+    optional: tuple[str, ...] = ()
+
+
+#: Within a kind, the first pattern that fits is used. Frames are an attitude with a link's ends.
+_PATTERNS = (
+    _Pattern("choice", Form.LABEL, ("label",), ("weight",)),
+    _Pattern("point", Form.GEOGRAPHIC, ("latitude", "longitude"), ("altitude",)),
+    _Pattern("point", Form.VECTOR, ("x", "y"), ("z",)),
+    _Pattern("direction", Form.VECTOR, ("dx", "dy", "dz")),
+    _Pattern("direction", Form.VECTOR, ("x", "y", "z")),
+    _Pattern("attitude", Form.QUATERNION, ("qx", "qy", "qz", "qw")),
+    _Pattern("attitude", Form.QUATERNION, ("x", "y", "z", "w")),
+    _Pattern("attitude", Form.ANGLES, ("roll", "pitch"), ("yaw",)),
+    _Pattern("attitude", Form.ANGLES, ("yaw",), ("roll", "pitch")),
+)
+
+_NEEDED_COLUMNS = {
+    "choice": "label, or a column for each label or agent",
+    "point": "a column for each coordinate",
+    "direction": "dx,dy,dz or x,y,z",
+    "attitude": "qw,qx,qy,qz or roll,pitch,yaw",
+    "frames": "source,target with qw,qx,qy,qz or yaw",
+}
+
+#: Every key that has a meaning here.
+KNOWN_KEYS = frozenset(AGENT_KEYS).union(
+    *LINK_KEYS,
+    *_SYNONYMS.values(),
+    *(pattern.required + pattern.optional for pattern in _PATTERNS),
+)
+
+
+@dataclass(frozen=True)
+class Layout:
+    """The kind of evidence in a table, and the columns that hold its values and agent ids."""
+
+    kind: str
+    form: Form
+    #: The columns of the evidence itself, in the order of the pattern.
+    values: Sequence[Column]
+    #: The author of a row. Without this column, each row is another agent.
+    agent: Column | None = None
+    #: The other end of a link.
+    neighbour: Column | None = None
+
+    @property
+    def columns(self) -> list[Column]:
+        """All columns of the table that this layout uses."""
+        return [column for column in (self.agent, self.neighbour, *self.values) if column]
+
+
+def choose_layout(table: Table, kind: str | None, chosen: Sequence[Column] = ()) -> Layout:
+    """Infer from a table's header which kind of evidence it holds, and in which columns.
+
+    `kind`, if given, is the only kind to consider. `chosen`, if given, lists the only columns that
+    may hold values. Raises `InvalidInput` if no layout or several layouts fit.
+    """
+    agent = table.find_column(AGENT_KEYS)
+    candidates = replace(table, columns=chosen or table.columns)
+    if agent:
+        candidates = candidates.drop_columns([agent])
+    layouts: dict[str, Layout] = {}
+    for layout in _match_patterns(candidates, agent, find_link_ends(table)):
+        if kind in (None, layout.kind):
+            layouts.setdefault(layout.kind, layout)
+    # The x,y,z of a quaternion are no point, and the rotation of a link is no attitude.
+    fitting = [
+        layout
+        for layout in layouts.values()
+        if not any(_is_part_of(layout, other) for other in layouts.values())
+    ]
+    if len(fitting) > 1:
+        kinds = " or ".join(layout.kind for layout in fitting)
+        raise table.blame_header(f"the columns could hold {kinds}", "choose with --kind")
+    if not fitting:
+        return _use_all_columns(candidates, kind, agent)
+    [layout] = fitting
+    if kind == "point" and chosen and len(layout.values) < len(candidates.columns):
+        return _use_all_columns(candidates, kind, agent)
+    if kind is None and layout.kind == "attitude":
+        _refuse_lone_link_end(table)
+    return layout
+
+
+def find_link_ends(table: Table) -> tuple[Column, Column] | None:
+    """Return the columns of a link's source and target, or None."""
+    for source_key, target_key in LINK_KEYS:
+        source, target = table.find_column([source_key]), table.find_column([target_key])
+        if source and target:
+            return source, target
+    return None
+
+
+def _find_columns(table: Table, keys: Sequence[str]) -> dict[str, Column]:
+    """Map each of `keys` to the column with that name or a synonym, omitting absent ones."""
+    columns = {key: table.find_column([key, *_SYNONYMS.get(key, ())]) for key in keys}
+    return {key: column for key, column in columns.items() if column}
+
+
+def _match_patterns(
+    table: Table, agent: Column | None, link_ends: tuple[Column, Column] | None
+) -> Iterator[Layout]:
+    for pattern in _PATTERNS:
+        columns = _find_columns(table, pattern.required + pattern.optional)
+        if columns.keys() >= set(pattern.required):
+            values = [*columns.values()]
+            yield Layout(pattern.kind, pattern.form, values, agent)
+            if pattern.kind == "attitude" and link_ends:
+                yield Layout("frames", pattern.form, values, *link_ends)
+
+
+def _is_part_of(layout: Layout, other: Layout) -> bool:
+    kinds = layout.kind, other.kind
+    return kinds == ("attitude", "frames") or set(layout.values) < set(other.values)
+
+
+def _refuse_lone_link_end(table: Table) -> None:
+    """Raise `InvalidInput` if a table of rotations has a source or target column, but not both.
+
+    Its rows are probably rotations between two agents, and would be misread as attitudes.
+    """
+    if end := table.find_column(key for keys in LINK_KEYS for key in keys if key != "agent"):
+        cause = f"column {list_titles([end])} is only one end of a link"
+        raise table.blame_header(cause, "name both ends source,target, or give --kind attitude")
+
+
+def _use_all_columns(table: Table, kind: str | None, agent: Column | None) -> Layout:
+    """Return a `Layout` that treats all columns as evidence, for a table with unfamiliar titles.
+
+    If `kind` is "point", each column is a coordinate. Two or more columns are read as a choice if
+    `kind` is "choice", or if it is None and no title is familiar. Any other case raises
+    `InvalidInput`. `agent` is the separate column of agent ids, if there is one.
+    """
+    _check_own_titles(table)
+    if kind == "point" and table.columns:
+        return Layout("point", Form.VECTOR, table.columns, agent)
+    known = any(column.key in KNOWN_KEYS for column in table.columns)
+    if len(table.columns) > 1 and (kind == "choice" or (kind is None and not known)):
+        # `read_choices` decides later whether each column is one option or one agent.
+        return Layout("choice", Form.WIDE, table.columns, agent)
+    cause = f"no {kind or 'evidence'} in {list_titles(table.columns) or 'any column'}"
+    needed = _NEEDED_COLUMNS[kind] if kind else "names like label or lat,lon or qw,qx,qy,qz"
+    raise table.blame_header(cause, f"the header needs {needed} (see --rename and --kind)")
+
+
+def _check_own_titles(table: Table) -> None:
+    """Raise `InvalidInput` if column titles repeat, or look like a row of numeric data."""
+    titles = [column.title for column in table.columns]
+    numbers = [parse_share(title) for title in titles]
+    # pandas numbers its columns from 0, and people number theirs from 1.
+    counting = any(numbers == list(range(start, start + len(titles))) for start in (0, 1))
+    if None not in numbers and not counting:
+        raise table.blame_header("this row holds numbers, not names", "add a header above it")
+    for title, uses in Counter(titles).items():
+        if uses > 1:
+            raise table.blame_header(f"{uses} columns are named {quote_cell(title)}", "rename them")

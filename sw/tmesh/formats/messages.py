@@ -1,0 +1,28 @@
+"""Builds error messages about a table, with line numbers and quoted cells."""
+
+from collections.abc import Sequence
+from pathlib import Path
+
+from tmesh.support.errors import InvalidInput
+from tmesh.support.text import escape_controls
+
+#: A message shortens cells and lists, so that its fix still fits on the line.
+_MAX_LETTERS, _MAX_NAMES = 40, 6
+
+
+def quote_cell(text: str) -> str:
+    """Quote a cell for a message, shortened if it is long."""
+    shortened = text if len(text) <= _MAX_LETTERS else f"{text[:_MAX_LETTERS]}…"
+    return f"'{escape_controls(shortened)}'"
+
+
+def list_names(names: Sequence[str]) -> str:
+    """Format names for an error message: the first few in quotes, then "and N more"."""
+    listed = ", ".join(map(quote_cell, names[:_MAX_NAMES]))
+    rest = len(names) - _MAX_NAMES
+    return f"{listed} and {rest:,} more" if rest > 0 else listed
+
+
+def blame_line(path: Path, line: int, cause: str, fix: str) -> InvalidInput:
+    """Build the error for a line of a file. Lines count from 1, as in an editor."""
+    return InvalidInput(escape_controls(f"{path}: line {line}: {cause}; {fix}"))

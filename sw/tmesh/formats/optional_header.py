@@ -1,0 +1,163 @@
+"""Parses tables that may have comments and no header, such as edge lists and matrices."""
+
+import re
+from collections.abc import Sequence, Set
+from dataclasses import dataclass, replace
+from itertools import islice
+from pathlib import Path
+from typing import Self
+
+from tmesh.formats.delimited import (
+    build_table,
+    count_known,
+    find_header,
+    has_row_names,
+    measure_width,
+    split_table,
+)
+from tmesh.formats.ids import SPREADSHEET_ERROR
+from tmesh.formats.messages import blame_line
+from tmesh.formats.numbers import MISSING, parse_share
+from tmesh.formats.table import Column, Row, Table
+from tmesh.formats.text import SCENARIO_LIMITS
+
+#: A spreadsheet's error starts like a comment, and its row must not vanish.
+_MARK = rf"(?!#N/A|{SPREADSHEET_ERROR.pattern})#"
+_COMMENT_LINE = re.compile(rf"^[ \t]*(?:%|{_MARK}).*", re.MULTILINE)
+
+#: A colour such as #ff0000 in a further column is no comment.
+_COMMENT_AFTER_NUMBERS = re.compile(
+    rf"^([-+\d.,eE \t]*[\d.])[ \t]*{_MARK}(?![\da-fA-F]{{6}}\b).*", re.MULTILINE
+)
+
+#: The most comments and title rows among which a header is sought.
+_MAX_PREAMBLE = 100
+
+
+@dataclass(frozen=True)
+class Grid:
+    """A file's rows of data, and its header if it has one."""
+
+    path: Path
+    separator: str
+    header: Row | None
+    rows: Sequence[Row]
+    #: The lines of the title rows that were skipped.
+    title_lines: Sequence[int]
+
+    def promote_first_row(self) -> Self:
+        """Return a copy in which the first data row has become the header."""
+        return type(self)(self.path, self.separator, self.rows[0], self.rows[1:], self.title_lines)
+
+    def to_table(self, min_columns: int, titles: Sequence[str] = ()) -> Table:
+        """Convert these rows to a `Table` with named columns.
+
+        The column names are `titles` if given, else the file's header, else #1, #2 and so on. A
+        column that looks like a row index is dropped, unless the file has exactly `min_columns`
+        columns in all. The caller needs that many, so none can be spared.
+
+        Raises `InvalidInput` if there are no data rows, or if a row does not fit the column names.
+        """
+        header = self.header
+        if titles:
+            header = Row((header or self.rows[0]).line, titles)
+        elif header is None:
+            numbers = range(1, measure_width(self.rows[0]) + 1)
+            header = Row(self.rows[0].line, [f"#{number}" for number in numbers])
+        table = build_table(self.path, header, self.rows, self.separator)
+        if len(table.columns) < min_columns == measure_width(table.rows[0]):
+            cells = [*header.cells, *[""] * min_columns][:min_columns]
+            columns = [Column.from_title(position, cell) for position, cell in enumerate(cells)]
+            table = replace(table, columns=columns, notes=[])
+        if self.title_lines:
+            table.add_note(f"the text up to line {self.title_lines[-1]} is skipped as a title")
+        return table
+
+
+def parse_grid(path: Path, text: str, known_keys: Set[str]) -> Grid:
+    """Split a table's text into its data rows and its header, if it has one.
+
+    Comments and title lines above the table are skipped. `known_keys` are column names that help to
+    recognise the header.
+
+    Raises `InvalidInput` if the text is empty, too large or badly quoted. It also does if a line
+    above the table starts with a number, since that suggests an incomplete data row.
+    """
+    bare = _COMMENT_LINE.sub("", text)
+    if "#" in bare:
+        bare = _COMMENT_AFTER_NUMBERS.sub(r"\1", bare)
+    separator, rows = split_table(path, bare, known_keys, SCENARIO_LIMITS)
+    first_full = rows.index(find_header(rows, known_keys))
+    for row in rows[:first_full]:
+        if parse_share(row.cells[0]) is not None:
+            cause = f"this row does not fit the table that starts in line {rows[first_full].line}"
+            raise blame_line(path, row.line, cause, "complete it, or remove it")
+    start = _find_data(rows, first_full, known_keys)
+    above, body = rows[:start], rows[start:]
+    if start > first_full and _fits_rows(above[-1], body, known_keys):
+        header: Row | None = above.pop()
+    else:
+        header = _find_commented_header(text, body[0], known_keys)
+    return Grid(path, separator, header, body, [row.line for row in above])
+
+
+def is_counting(cells: Sequence[str]) -> bool:
+    """Tell whether the cells read 0, 1, 2, … or 1, 2, 3, …, like automatic column titles."""
+    return any(
+        all(parse_share(cell) == number for number, cell in enumerate(cells, first))
+        for first in (0, 1)
+    )
+
+
+def _find_data(rows: Sequence[Row], start: int, known_keys: Set[str]) -> int:
+    """Return the index of the first data row from `start` on, skipping rows of column names.
+
+    A row without numbers is ambiguous: it may hold column names, or the names of linked agents. It
+    counts as data if one of its names recurs in a later row, since an agent usually has several
+    links.
+    """
+    for index in range(start, min(len(rows), start + _MAX_PREAMBLE)):
+        cells = rows[index].cells[: measure_width(rows[index])]
+        if len(cells) > 2 and is_counting(cells[1:]):  # pandas, with an index or a column of ids
+            return index + (not cells[0] or count_known(cells[:1], known_keys) > 0)
+        names = set(filter(None, cells))
+        if names & MISSING or any(parse_share(name) is not None for name in names):
+            return index
+        if count_known(names, known_keys) >= 2:
+            return index + 1
+        later = (row.cells for row in islice(rows, index + 1, None))
+        if any(not names.isdisjoint(other) and names != set(other) for other in later):
+            return index
+    return index
+
+
+def _fits_rows(header: Row, body: Sequence[Row], known_keys: Set[str]) -> bool:
+    """Tell whether `header` names the columns of `body`, rather than being a title line.
+
+    It does if it contains two of the column names `known_keys`, or if `body` is empty. It also does
+    if it has a name for each cell of the first data row, and no more. Row numbers and trailing
+    empty cells need no name.
+    """
+    if not body or count_known(header.cells, known_keys) >= 2 or has_row_names(header, body):
+        return True
+    return measure_width(body[0]) <= measure_width(header) <= len(body[0].cells)
+
+
+def _find_commented_header(text: str, first_row: Row, known_keys: Set[str]) -> Row | None:
+    """Return a header that is written as a comment above the data, or None.
+
+    NumPy's `savetxt` and the SNAP graph datasets write their column names that way.
+    """
+    lines = text.split("\n", first_row.line - 1)[:-1]
+    for number, line in reversed(list(enumerate(lines, 1))[-_MAX_PREAMBLE:]):
+        if not _COMMENT_LINE.match(line):
+            continue
+        words = line.strip().lstrip("#% ")
+        cells, min_known = re.split(r"[\t;|,]", words), 1
+        if len(cells) == 1:  # any sentence has spaces, so it takes more to be a header
+            cells, min_known = words.split(), 2
+        header = Row(number, [cell.strip(' "') for cell in cells])
+        is_known = count_known(header.cells, known_keys) >= min_known
+        if is_known and _fits_rows(header, [first_row], set()):
+            return header
+    return None

@@ -1,0 +1,108 @@
+"""Reads a rotation from a table's row: a unit quaternion, or roll, pitch and yaw."""
+
+import math
+from collections.abc import Sequence
+from dataclasses import replace
+
+from scipy.spatial.transform import Rotation
+
+from tmesh.formats.layouts import Form, Layout
+from tmesh.formats.messages import quote_cell
+from tmesh.formats.numbers import parse_number, read_numbers
+from tmesh.formats.table import Row, Table, list_titles
+from tmesh.fusion.rays import LENGTH_SLACK
+
+ANGLE_UNITS = ("degrees", "radians")
+
+_UNIT_SPELLINGS = {
+    **dict.fromkeys(("deg", "degree", "degrees", "°"), "degrees"),
+    **dict.fromkeys(("rad", "radian", "radians"), "radians"),
+}
+
+_AXES = {"roll": 0, "pitch": 1, "yaw": 2, "theta": 2}
+
+#: A full turn in radians, with room for rounding.
+_FULL_TURN = 6.3
+
+
+def settle_angle_unit(table: Table, layout: Layout, given: str | None) -> Layout:
+    """Decide whether a table's angles are in degrees or radians, and return the updated `layout`.
+
+    `layout` describes the table's columns. The unit comes from `given`, which is the user's option,
+    or from the column titles. Without either, it is inferred from the size of the angles, and a
+    note tells the user so. Raises `InvalidInput` for unknown, conflicting or unclear units.
+    """
+    units = {given} if given else set()
+    for column in layout.values:
+        if column.unit in _UNIT_SPELLINGS:
+            units.add(_UNIT_SPELLINGS[column.unit])
+        elif column.unit:
+            cause = f"column {quote_cell(column.title)} has an unknown unit"
+            raise table.blame_header(cause, "use deg or rad")
+    if len(units) > 1:
+        cause = f"both degrees and radians are stated for {list_titles(layout.values)}"
+        raise table.blame_header(cause, "use one unit in the header and in --angles")
+    unit = units.pop() if units else _infer_angle_unit(table, layout)
+    return replace(layout, values=[column._replace(unit=unit) for column in layout.values])
+
+
+def _infer_angle_unit(table: Table, layout: Layout) -> str:
+    """Guess from their size whether a table's angles are in radians or degrees.
+
+    They are radians if no angle exceeds 2π. They are degrees if most rows have an angle above 2π,
+    and those rows come from most of the agents. Any other case raises `InvalidInput`.
+    """
+    rows, sizes = [], []
+    for row in table.rows:
+        angles = (parse_number(row.cells[column.position]) for column in layout.values)
+        if magnitudes := [abs(angle) for angle in angles if angle is not None]:
+            rows.append(row)
+            sizes.append(max(magnitudes))
+    large_rows = [row for row, size in zip(rows, sizes, strict=True) if size > _FULL_TURN]
+    if large_rows and not _is_majority(layout, large_rows, rows):
+        cause = "the unit is unclear: this row has an angle over 2π, but no majority does"
+        fix = "give --angles radians or --angles degrees (in a scenario, question.angles)"
+        raise table.blame_row(large_rows[0], cause, fix)
+    largest = max(sizes, default=0)
+    unit, other = ("degrees", "radians") if large_rows else ("radians", "degrees")
+    table.add_note(
+        f"angles are read as {unit}, as the largest is {largest:.4g}; if not, use --angles {other}"
+    )
+    return unit
+
+
+def _is_majority(layout: Layout, part: Sequence[Row], whole: Sequence[Row]) -> bool:
+    """Tell whether the table rows `part` are more than half of the rows `whole`.
+
+    They must also come from more than half of the agents in `whole`, because a single agent could
+    supply most of the rows.
+    """
+
+    def count_agents(rows: Sequence[Row]) -> int:
+        return len({row.cells[layout.agent.position] for row in rows} if layout.agent else rows)
+
+    return 2 * len(part) > len(whole) and 2 * count_agents(part) > count_agents(whole)
+
+
+def read_rotation(table: Table, row: Row, layout: Layout) -> Rotation | None:
+    """Read a rotation from a table's row, or return None if the rotation's cells have no value.
+
+    Roll, pitch and yaw stand for the rotation Rz(yaw) Ry(pitch) Rx(roll), as in ROS. If the table
+    has no column for one of these angles, that angle is 0.
+
+    Raises `InvalidInput` if only some of the cells have a value, or if one is not a finite number.
+    A quaternion whose length differs from 1 by more than `LENGTH_SLACK` raises it too.
+    """
+    numbers = read_numbers(table, row, layout.values)
+    if numbers is None:
+        return None
+    if layout.form is Form.ANGLES:
+        angles = [0.0, 0.0, 0.0]
+        for column, angle in zip(layout.values, numbers, strict=True):
+            angles[_AXES[column.key]] = math.radians(angle) if column.unit == "degrees" else angle
+        return Rotation.from_euler("xyz", angles)
+    length = math.hypot(*numbers)
+    if not abs(length - 1) <= LENGTH_SLACK:
+        cause = f"the quaternion has length {length:.4g}, not 1"
+        raise table.blame_row(row, cause, "check its four numbers, or normalise them")
+    return Rotation.from_quat(numbers)

@@ -1,0 +1,141 @@
+"""Finds the columns of a table of sightings, and the units of their numbers."""
+
+import re
+from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import dataclass, replace
+
+from tmesh.formats.layouts import AGENT_KEYS, Form, Layout, find_link_ends
+from tmesh.formats.messages import quote_cell
+from tmesh.formats.rotations import settle_angle_unit
+from tmesh.formats.table import Column, Table, list_titles
+
+#: The metres of each unit of length. A length without a unit is in metres.
+METRES = {
+    **dict.fromkeys(("", "m", "metre", "metres", "meter", "meters"), 1.0),
+    **{"km": 1000.0, "cm": 0.01, "mm": 0.001, "ft": 0.3048, "feet": 0.3048, "in": 0.0254},
+}
+
+#: The notations of each quantity, as required and optional keys. The first that fits is used.
+_NOTATIONS = {
+    "point": [("x y", "z"), ("range bearing", "elevation")],
+    "orientation": [("qx qy qz qw", ""), ("yaw", "roll pitch"), ("roll pitch", "")],
+    "extra": [("extra", "")],
+    "up": [("upx upy upz", "")],
+    "position": [("positionx positiony", "positionz")],
+}
+
+_SYNONYMS = {"distance": "range", "azimuth": "bearing", "theta": "yaw"}
+_KEYS = {key for forms in _NOTATIONS.values() for form in forms for key in " ".join(form).split()}
+_ANGLE_KEYS = {"bearing", "elevation", "roll", "pitch", "yaw"}
+_LENGTH_KEYS = {"x", "y", "z", "range", "extra", "positionx", "positiony", "positionz"}
+
+_NEEDED = "observer,target with x,y,z or range,bearing,elevation (see --rename)"
+
+
+@dataclass(frozen=True)
+class SightingColumns:
+    """The columns of a table of sightings. A quantity that the table lacks has no columns."""
+
+    observer: Column
+    #: None in a table that states only the observers' `up` or `position`.
+    target: Column | None
+    #: The columns of "point", "orientation", "extra", "up" and "position", with settled units.
+    quantities: Mapping[str, Sequence[Column]]
+
+    @property
+    def numbers(self) -> list[Column]:
+        """The columns of all quantities."""
+        return [column for columns in self.quantities.values() for column in columns]
+
+    @property
+    def is_flat(self) -> bool:
+        """Whether no sighting has a height, and no orientation a roll or pitch angle."""
+        return not {"z", "elevation", "roll", "pitch"} & {column.key for column in self.numbers}
+
+
+def has_sighting_columns(table: Table) -> bool:
+    """Tell whether a header names an observer, a target and a point."""
+    keys = {column.key for column in _name_columns(table).columns}
+    has_point = any(keys >= set(required.split()) for required, _ in _NOTATIONS["point"])
+    return has_point and "w" not in keys and all(_find_ends(table))  # x,y,z,w is a quaternion
+
+
+def find_sighting_columns(
+    table: Table, chosen: Sequence[Column], angles: str | None
+) -> SightingColumns:
+    """Give the columns of a table their roles. Raises `InvalidInput` if some are missing.
+
+    `chosen`, if not empty, lists the only columns that may hold numbers. `angles` is the unit that
+    the user gave for angles.
+    """
+    observer, target = _find_ends(table)
+    named = _name_columns(replace(table, columns=chosen or table.columns))
+    quantities = {name: _match_notation(named, forms) for name, forms in _NOTATIONS.items()}
+    has_sightings = target and quantities["point"]
+    is_about_observers = not (target or quantities["point"] or quantities["orientation"])
+    if not observer or not (has_sightings or (is_about_observers and any(quantities.values()))):
+        cause = f"no sightings in {list_titles(table.columns)}"
+        raise table.blame_header(cause, f"the header needs {_NEEDED}")
+    found = SightingColumns(observer, target, quantities)
+    used = {column.position for column in (observer, target, *found.numbers) if column}
+    if unused := [column for column in table.columns if column.position not in used]:
+        table.add_note(f"columns not used: {list_titles(unused)}")
+    _check_lengths(table, found.numbers)
+    settled = {column.position: column for column in _settle_angles(table, found, angles)}
+    for name, columns in quantities.items():
+        quantities[name] = [settled.get(column.position, column) for column in columns]
+    return found
+
+
+def _find_ends(table: Table) -> tuple[Column | None, Column | None]:
+    observer = table.find_column(["observer", "observerid"])
+    if observer is None and (ends := find_link_ends(table)):
+        return ends
+    return observer or table.find_column(AGENT_KEYS), table.find_column(["target", "targetid"])
+
+
+def _name_columns(table: Table) -> Table:
+    """Replace synonyms in the keys, and take the last word of a title like ``z_mm`` as its unit.
+
+    An unknown word is then refused as a unit. To skip that column would flatten the map.
+    """
+    keys = {_SYNONYMS.get(column.key, column.key) for column in table.columns}
+    columns = []
+    for column in table.columns:
+        key, unit = _SYNONYMS.get(column.key, column.key), column.unit
+        if key not in _KEYS and (words := re.fullmatch(r"(.+)[ _/](\w+)", column.title)):
+            stem = Column.from_title(0, words[1]).key
+            if (stem := _SYNONYMS.get(stem, stem)) in _KEYS - keys:
+                key, unit = stem, words[2].casefold()
+        columns.append(column._replace(key=key, unit=unit))
+    return replace(table, columns=columns)
+
+
+def _match_notation(table: Table, notations: Iterable[tuple[str, str]]) -> list[Column]:
+    for required, optional in notations:
+        columns = {key: table.find_column([key]) for key in f"{required} {optional}".split()}
+        if all(columns[key] for key in required.split()):
+            return [column for column in columns.values() if column]
+    return []
+
+
+def _check_lengths(table: Table, columns: Iterable[Column]) -> None:
+    lengths = [column for column in columns if column.key in _LENGTH_KEYS]
+    for column in lengths:
+        if column.unit not in METRES:
+            cause = f"column {quote_cell(column.title)} has an unknown unit"
+            raise table.blame_header(cause, "use m, km, cm, mm, ft or in, or --ignore it")
+    if any(METRES[column.unit] != 1 for column in lengths) and (
+        bare := [column for column in lengths if not column.unit]
+    ):
+        raise table.blame_header(
+            f"no unit is stated for {list_titles(bare)}", "give each length one"
+        )
+
+
+def _settle_angles(table: Table, found: SightingColumns, given: str | None) -> list[Column]:
+    """Return the columns of angles with their units. They share one, unless each states its own."""
+    angles = [column for column in found.numbers if column.key in _ANGLE_KEYS]
+    sets = [[column] for column in angles] if all(column.unit for column in angles) else [angles]
+    layouts = [Layout("map", Form.ANGLES, columns, found.observer) for columns in sets]
+    return [c for layout in layouts for c in settle_angle_unit(table, layout, given).values]

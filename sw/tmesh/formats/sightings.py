@@ -1,0 +1,139 @@
+"""Reads the evidence for a map from tables that have one sighting in each row."""
+
+import math
+from collections.abc import Iterable, Sequence
+from dataclasses import dataclass, field
+from typing import Any, NamedTuple
+
+from scipy.spatial.transform import RigidTransform
+
+from tmesh.formats.ids import SPLIT_THE_ROWS, read_name, sort_ids
+from tmesh.formats.layouts import Form, Layout
+from tmesh.formats.messages import quote_cell
+from tmesh.formats.numbers import MISSING, read_numbers
+from tmesh.formats.rotations import read_rotation
+from tmesh.formats.sighting_columns import METRES, SightingColumns
+from tmesh.formats.table import Column, Row, Table
+from tmesh.fusion import Sensor, Sightings
+from tmesh.fusion.maps.sightings import MAX_SIGHTINGS
+
+
+class _Sighting(NamedTuple):
+    table: Table
+    row: Row
+    place: list[float] | RigidTransform
+    extra_metres: float
+
+
+@dataclass
+class _Observer:
+    seen: dict[str, _Sighting] = field(default_factory=dict)
+    #: The observer's `up` and `position`, if its rows state them.
+    vectors: dict[str, list[float]] = field(default_factory=dict)
+
+
+def read_sightings(
+    tables: Iterable[tuple[Table, SightingColumns]], sensor: Sensor, up: Sequence[float] | None
+) -> dict[str, Sightings | None]:
+    """Read each agent's evidence for one map, by its id. `up` serves observers that state none.
+
+    The observers are agents, and so are the targets with an orientation, which abstain if they
+    observe nothing. The other targets are landmarks. Agents are numbered in the order of their ids.
+    """
+    observers: dict[str, _Observer] = {}
+    for table, columns in tables:
+        for row in table.rows:
+            name = read_name(table, row, columns.observer)
+            observer = observers.setdefault(name, _Observer())
+            _add_vectors(table, row, columns, observer)
+            _add_sighting(table, row, columns, name, observer)
+    sightings = [item for observer in observers.values() for item in observer.seen.items()]
+    posed = [name for name, seen in sightings if isinstance(seen.place, RigidTransform)]
+    numbers = {name: number for number, name in enumerate(sort_ids([*observers, *posed]))}
+    evidence: dict[str, Sightings | None] = dict.fromkeys(numbers)
+    for name, observer in observers.items():
+        seen = {numbers.get(target, target): each for target, each in observer.seen.items()}
+        evidence[name] = Sightings(
+            {key: each.place for key, each in seen.items()},
+            sensor,
+            observer.vectors.get("up", up),
+            observer.vectors.get("position"),
+            {key: each.extra_metres for key, each in seen.items() if each.extra_metres},
+        )
+    return evidence
+
+
+def _add_vectors(table: Table, row: Row, columns: SightingColumns, observer: _Observer) -> None:
+    for name in ("up", "position"):
+        if numbers := _read_quantity(table, row, columns.quantities[name]):
+            vector = [*numbers, 0.0][:3]
+            if name not in observer.vectors:
+                option: dict[str, Any] = {name: vector}
+                with table.blaming(row, "correct the row"):
+                    Sightings({}, **option)
+            if observer.vectors.setdefault(name, vector) != vector:
+                cause = f"an earlier row gives this observer another {name}"
+                raise table.blame_row(row, cause, SPLIT_THE_ROWS)
+
+
+def _add_sighting(
+    table: Table, row: Row, columns: SightingColumns, name: str, observer: _Observer
+) -> None:
+    if columns.target is None:
+        return
+    place = _read_place(table, row, columns)
+    if place is None:
+        if row.cells[columns.target.position] not in MISSING:
+            table.add_note("sightings without a point are skipped")
+        return
+    target = read_name(table, row, columns.target)
+    if target == name:
+        raise table.blame_row(row, f"agent {quote_cell(name)} sights itself", "remove the row")
+    if earlier := observer.seen.get(target):
+        file = "" if earlier.table is table else f" of {earlier.table.path}"
+        cause = f"{quote_cell(name)} already sighted {quote_cell(target)}"
+        raise table.blame_row(row, f"{cause} in line {earlier.row.line}{file}", SPLIT_THE_ROWS)
+    if len(observer.seen) == MAX_SIGHTINGS:
+        cause = f"agent {quote_cell(name)} has over {MAX_SIGHTINGS} sightings"
+        raise table.blame_row(row, cause, "keep its nearest ones")
+    [extra] = _read_quantity(table, row, columns.quantities["extra"]) or [0.0]
+    point = place if isinstance(place, list) else place.translation
+    with table.blaming(row, "correct the row"):  # here, an error can still name its line
+        Sightings({target: point}, extra_metres={target: extra})
+    observer.seen[target] = _Sighting(table, row, place, extra)
+
+
+def _read_place(
+    table: Table, row: Row, columns: SightingColumns
+) -> list[float] | RigidTransform | None:
+    """Read the point or pose of a row's target, or None if the point's cells have no value."""
+    point_columns, orientation = columns.quantities["point"], columns.quantities["orientation"]
+    numbers = _read_quantity(table, row, point_columns)
+    if numbers is None:
+        return None
+    point = [*numbers, 0.0][:3]
+    if point_columns[0].key == "range":
+        point = _convert_polar(table, row, *point)
+    form = Form.QUATERNION if len(orientation) == 4 else Form.ANGLES
+    rotation = read_rotation(table, row, Layout("map", form, orientation))
+    return point if rotation is None else RigidTransform.from_components(point, rotation)
+
+
+def _convert_polar(
+    table: Table, row: Row, distance: float, bearing: float, elevation: float
+) -> list[float]:
+    if distance < 0:  # many sensors write -1 for no echo
+        raise table.blame_row(row, "the range is negative", "remove the row")
+    level = distance * math.cos(elevation)
+    return [level * math.cos(bearing), level * math.sin(bearing), distance * math.sin(elevation)]
+
+
+def _read_quantity(table: Table, row: Row, columns: Sequence[Column]) -> list[float] | None:
+    """Read numbers in metres and radians, or None if their cells have no value."""
+    numbers = read_numbers(table, row, columns)
+    if numbers is None:
+        return None
+    return [
+        math.radians(number) if column.unit == "degrees" else number * METRES.get(column.unit, 1)
+        for column, number in zip(columns, numbers, strict=True)
+    ]

@@ -1,0 +1,172 @@
+"""A table of text cells, with named columns and the line number of each row."""
+
+import contextlib
+import re
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from dataclasses import dataclass, field, replace
+from fnmatch import fnmatchcase
+from pathlib import Path
+from typing import NamedTuple, Self
+
+from tmesh.formats.messages import blame_line, list_names, quote_cell
+from tmesh.formats.text import clean_cell
+from tmesh.support.errors import InvalidInput
+
+#: The unit at the end of a title: any in brackets, or a common one after a space or underscore.
+_UNIT = re.compile(r"[(\[]([^()\[\]]*)[)\]]$|[ _](deg|degrees|rad|radians|m)$")
+
+
+class Column(NamedTuple):
+    """A table's column. Its title, such as ``Yaw (deg)``, gives a lookup key and a unit.
+
+    In this example, the key is ``yaw`` and the unit is ``deg``.
+    """
+
+    position: int
+    title: str
+    key: str
+    unit: str
+
+    @classmethod
+    def from_title(cls, position: int, title: str) -> Self:
+        """Create a column from its title, which is split into a lookup key and a unit.
+
+        The key is the title in lower case, without its unit, spaces, underscores and ``#``.
+        """
+        name, unit = title.casefold(), ""
+        if match := _UNIT.search(name):
+            name, unit = name[: match.start()], match[1] or match[2] or ""
+        return cls(position, title, re.sub(r"[\s_#]", "", name), unit.strip())
+
+
+class Row(NamedTuple):
+    """The cells of a row, and the line of the file on which it starts."""
+
+    line: int
+    cells: Sequence[str]
+
+
+@dataclass(frozen=True)
+class Table:
+    """The header and rows of a table file, such as a CSV, or a selection of its rows and columns.
+
+    Methods raise `InvalidInput` if the table lacks the requested data.
+    """
+
+    path: Path
+    header_line: int
+    columns: Sequence[Column]
+    rows: Sequence[Row]
+    separator: str
+    #: Assumptions and omissions to show to the user. All selections of a file share this list.
+    notes: list[str] = field(default_factory=list)
+
+    def blame_header(self, cause: str, fix: str) -> InvalidInput:
+        """Build the error for a bad header, with its line, the `cause` and a suggested `fix`."""
+        return blame_line(self.path, self.header_line, cause, fix)
+
+    def blame_row(self, row: Row, cause: str, fix: str) -> InvalidInput:
+        """Build the error for a bad row, with its line, the `cause` and a suggested `fix`."""
+        return blame_line(self.path, row.line, cause, fix)
+
+    @contextlib.contextmanager
+    def blaming(self, row: Row, fix: str) -> Iterator[None]:
+        """Add the row's line and a fix to any `InvalidInput` raised inside the `with` block."""
+        try:
+            yield
+        except InvalidInput as error:
+            raise self.blame_row(row, str(error), fix) from None
+
+    def add_note(self, note: str) -> None:
+        """Record a note for the user, such as an assumption. Duplicates are dropped."""
+        if note not in self.notes:
+            self.notes.append(note)
+
+    def find_column(self, keys: Iterable[str]) -> Column | None:
+        """Return the first column found by trying `keys` in order, or None.
+
+        A key is a column's title in normalised form, such as ``yaw`` for ``Yaw (deg)``.
+        """
+        for key in keys:
+            if matches := [column for column in self.columns if column.key == key]:
+                return self._require_single(matches)
+        return None
+
+    def match_columns(self, pattern: str) -> list[Column]:
+        """Return the columns that match a user's `pattern`. Raises `InvalidInput` if none does.
+
+        An exact title wins. Otherwise the match ignores case, units, spaces, underscores and ``#``,
+        and allows wildcards: ``yaw`` and ``y*`` both match the title ``Yaw (deg)``.
+        """
+        title = clean_cell(pattern)
+        key = Column.from_title(0, title).key
+        matches = [column for column in self.columns if column.title == title] or [
+            column for column in self.columns if fnmatchcase(column.key, key)
+        ]
+        if not matches:
+            cause = f"no column is named {quote_cell(pattern)}"
+            raise self.blame_header(cause, f"choose among {list_titles(self.columns)}")
+        return matches
+
+    def require_column(self, name: str) -> Column:
+        """Return the one column that matches `name`. Raises `InvalidInput` for none or several."""
+        return self._require_single(self.match_columns(name))
+
+    def _require_single(self, matches: Sequence[Column]) -> Column:
+        if len(matches) > 1:
+            cause = f"the columns {list_titles(matches)} go by the same name"
+            raise self.blame_header(cause, "rename all but one")
+        return matches[0]
+
+    def rename_columns(self, titles: Mapping[str, str]) -> Self:
+        """Return the table with renamed columns; `titles` maps old titles to new ones."""
+        renamed = {self.require_column(old): new for old, new in titles.items()}
+        columns = []
+        for old in self.columns:
+            new = Column.from_title(old.position, renamed.get(old, old.title))
+            columns.append(new._replace(unit=new.unit or old.unit))
+        return replace(self, columns=columns)
+
+    def drop_columns(self, columns: Iterable[Column]) -> Self:
+        """Return a table that hides `columns`.
+
+        Their cells stay in the rows, so the other columns keep their positions.
+        """
+        dropped = set(columns)
+        return replace(self, columns=[column for column in self.columns if column not in dropped])
+
+    def keep_rows(self, column: Column, cell: str) -> Self:
+        """Return a table of the rows whose text in `column` equals `cell`.
+
+        Raises `InvalidInput` if no row does.
+        """
+        wanted = clean_cell(cell)
+        rows = [row for row in self.rows if row.cells[column.position] == wanted]
+        if not rows:
+            present = list(dict.fromkeys(row.cells[column.position] for row in self.rows))
+            cause = f"no row has {quote_cell(cell)} in column {quote_cell(column.title)}"
+            raise self.blame_header(cause, f"choose among {list_names(present)}")
+        return replace(self, rows=rows)
+
+    def group_rows(self, columns: Sequence[Column]) -> dict[tuple[str, ...], Self]:
+        """Split the table into one table for each combination of values in `columns`.
+
+        The result is keyed by those values, in the order in which they first appear.
+        """
+        groups: dict[tuple[str, ...], list[Row]] = {}
+        for row in self.rows:
+            cells = tuple(self.require_cell(row, column) for column in columns)
+            groups.setdefault(cells, []).append(row)
+        return {cells: replace(self, rows=rows) for cells, rows in groups.items()}
+
+    def require_cell(self, row: Row, column: Column) -> str:
+        """Return the text of `row` in `column`. Raises `InvalidInput` if that cell is empty."""
+        if cell := row.cells[column.position]:
+            return cell
+        cause = f"column {quote_cell(column.title)} is empty"
+        raise self.blame_row(row, cause, "fill it in, or remove the row")
+
+
+def list_titles(columns: Iterable[Column]) -> str:
+    """Quote the columns' titles for an error message or a note."""
+    return list_names([column.title for column in columns])

@@ -1,0 +1,170 @@
+"""Reads the time column of an edge list: seconds, Unix times, dates or times of day."""
+
+import contextlib
+import functools
+import re
+from collections.abc import Callable
+from datetime import UTC, datetime, timedelta
+
+import numpy as np
+
+from tmesh.core.numeric import FloatArray
+from tmesh.formats.messages import quote_cell
+from tmesh.formats.numbers import check_decimal_marks, parse_number, remove_digit_groups
+from tmesh.formats.table import Column, Table
+
+#: A time in 1973. No simulated run starts that late.
+EARLIEST_UNIX_TIME = 1e8
+
+#: A trace that starts after the run, and after this many seconds, follows another clock.
+_LATEST_START = 3600.0
+
+_SECONDS_BY_UNIT = {
+    **dict.fromkeys(("s", "sec", "secs", "seconds"), 1.0),
+    **{"ms": 1e-3, "us": 1e-6, "μs": 1e-6, "ns": 1e-9, "min": 60.0, "h": 3600.0, "days": 86400.0},
+}
+
+_NAMES = ("time", "t", "timestamp", "stamp", "contacttime", "unixtime", "unixts", "datetime")
+
+#: The keys of a column of times, each with the unit that it states. The first that fits is used.
+TIME_KEYS = {
+    **{name + unit: unit for name in _NAMES for unit in ("", *_SECONDS_BY_UNIT)},
+    "ts": "",
+    "seconds": "s",
+}
+
+_TIME_OF_DAY = re.compile(r"(\d{1,4}):([0-5]\d):([0-5]\d(?:[.,]\d+)?)")
+
+_HALF_A_DAY = 12 * 3600
+
+_DATE_WITH_SLASHES = re.compile(r"(\d\d?)/(\d\d?)/\d{4}\b")
+
+#: Spellings of a date besides ISO 8601.
+_DATE_FORMATS = ("%d.%m.%Y", "%Y/%m/%d", "%d %b %Y", "%d-%b-%Y", "%b %d, %Y")
+
+_DATE_AND_CLOCK = re.compile(
+    r"(?P<day>[^:]{8,12}?)"
+    r"(?: (?P<hours>[01]?\d|2[0-3]):(?P<minutes>[0-5]\d)(?::(?P<seconds>[0-5]\d(?:\.\d{1,6})?))?"
+    r"(?: (?P<half>[AP]M))?)?"
+)
+
+#: Spreadsheets count days from 1900. These are the years 2000 to 2050.
+_SPREADSHEET_DAYS = (36_526, 54_789)
+
+_WRITE_SECONDS = "write seconds from 0 on, or dates like 2024-01-31 12:00:00"
+
+
+def parse_time(cell: str, slash_format: str = "%d/%m/%Y") -> float | None:
+    """Parse a cell as a time, or return None.
+
+    A number is returned unchanged. A time of day gives seconds since midnight, and a date gives its
+    Unix time. A date without a time zone is taken as UTC.
+    """
+    if (number := parse_number(cell)) is not None:
+        return number
+    if match := _TIME_OF_DAY.fullmatch(cell):
+        return 3600 * int(match[1]) + 60 * int(match[2]) + float(match[3].replace(",", "."))
+    moment = _parse_date(cell.removesuffix(" UTC"), slash_format)
+    return moment.replace(tzinfo=moment.tzinfo or UTC).timestamp() if moment else None
+
+
+def is_time(cell: str) -> bool:
+    """Tell whether a cell parses as a time. A date may have its day or its month first."""
+    return parse_time(cell) is not None or bool(_DATE_WITH_SLASHES.match(cell))
+
+
+def _parse_date(text: str, slash_format: str) -> datetime | None:
+    with contextlib.suppress(ValueError):
+        return datetime.fromisoformat(text)
+    match = _DATE_AND_CLOCK.fullmatch(text)
+    day = _parse_day(match["day"], slash_format) if match else None
+    if match is None or day is None:
+        return None
+    hours = int(match["hours"] or 0)
+    if match["half"]:
+        hours = hours % 12 + (12 if match["half"] == "PM" else 0)
+    return day + timedelta(
+        hours=hours, minutes=int(match["minutes"] or 0), seconds=float(match["seconds"] or 0)
+    )
+
+
+@functools.lru_cache(maxsize=1024)  # `strptime` is slow, and a trace has few days
+def _parse_day(text: str, slash_format: str) -> datetime | None:
+    for spelling in (slash_format, *_DATE_FORMATS):
+        with contextlib.suppress(ValueError):
+            return datetime.strptime(text, spelling)
+    return None
+
+
+def read_times(table: Table, column: Column, run_seconds: float) -> FloatArray:
+    """Read a column of times as seconds since the start of a run that lasts `run_seconds`.
+
+    Raises `InvalidInput` if a cell is negative or not a time. It also does so for an ambiguous
+    column: unclear decimal marks, unclear order of day and month, or times that may pass midnight.
+    """
+    table = remove_digit_groups(table, [column])
+    slash_format = _choose_slash_format(table, column)
+    parse_once = functools.lru_cache(maxsize=1024)(parse_time)
+    times = list[float]()
+    for row in table.rows:
+        cell = row.cells[column.position]
+        time = parse_once(cell, slash_format)
+        if time is None or not 0 <= time < 1e300:
+            cause = f"{quote_cell(cell)} in column {quote_cell(column.title)} is no time"
+            raise table.blame_row(row, cause, _WRITE_SECONDS)
+        if times and times[-1] - time > _HALF_A_DAY and _TIME_OF_DAY.fullmatch(cell):
+            cause = f"{quote_cell(cell)} may be on the next day, or out of order"
+            raise table.blame_row(row, cause, _WRITE_SECONDS)
+        times.append(time)
+    if parse_number(table.rows[0].cells[column.position]) is None:
+        table.add_note("the earliest time is the start of the run")
+        return align_times(np.array(times) - min(times), "s", run_seconds, table.add_note)
+    check_decimal_marks(table, [column])
+    unit = column.unit if column.unit in _SECONDS_BY_UNIT else TIME_KEYS.get(column.key)
+    are_like_dates = _SPREADSHEET_DAYS[0] <= min(times) <= max(times) <= _SPREADSHEET_DAYS[1]
+    if not unit and are_like_dates and any(time % 1 for time in times):
+        table.add_note("times are read as seconds; name a spreadsheet's dates 'time (days)'")
+    return align_times(np.array(times), unit, run_seconds, table.add_note)
+
+
+def _choose_slash_format(table: Table, column: Column) -> str:
+    """Return the `strptime` format, day first or month first, for a column of dates like 3/4/2025.
+
+    A number over 12 must be the day. Raises `InvalidInput` if the column has several different
+    dates, and none has such a number. A single ambiguous date is read day first.
+    """
+    cells = (row.cells[column.position] for row in table.rows)
+    matches = filter(None, map(_DATE_WITH_SLASHES.match, cells))
+    dates = {(int(match[1]), int(match[2])) for match in matches}
+    if any(second > 12 for _, second in dates):
+        return "%m/%d/%Y"
+    if len(dates) > 1 and all(first <= 12 for first, _ in dates):
+        cause = f"the dates in column {quote_cell(column.title)} may start with day or month"
+        raise table.blame_row(table.rows[0], cause, _WRITE_SECONDS)
+    return "%d/%m/%Y"
+
+
+def align_times(
+    times: FloatArray, unit: str | None, run_seconds: float, add_note: Callable[[str], None]
+) -> FloatArray:
+    """Convert a file's times to seconds since the start of a run that lasts `run_seconds`.
+
+    If `unit` is None, it is inferred from the size of the times. Times that start far beyond the
+    run, such as Unix times, are shifted so that the earliest is 0. `add_note` receives remarks for
+    the user.
+    """
+    first = float(times.min())
+    if not unit:
+        # The Unix times of 1973 to 5138 have a range of their own in each unit.
+        units = ("ns", "us", "ms")
+        fitting = (unit for unit in units if first * _SECONDS_BY_UNIT[unit] >= EARLIEST_UNIX_TIME)
+        unit = next(fitting, "s")
+    scale = _SECONDS_BY_UNIT[unit]
+    if first * scale >= min(max(run_seconds, _LATEST_START), EARLIEST_UNIX_TIME):
+        add_note(f"the earliest time, {first:.15g} {unit}, is the start of the run")
+        times = times - first
+    seconds = times * scale
+    later = seconds[seconds > seconds.min()]
+    if len(later) and later.min() >= run_seconds:
+        add_note(f"the links first change at {later.min():g} s, when the run has ended")
+    return seconds

@@ -1,0 +1,61 @@
+"""Tells which agents could lie elsewhere, if other links than the pruned ones are false."""
+
+import numpy as np
+
+from tmesh.core.numeric import BoolArray, IntArray
+from tmesh.fusion.sheaf.attempts import hash_numbers
+from tmesh.fusion.sheaf.links import Links, Poses
+
+
+def weigh_doubt(
+    links: Links, kept: BoolArray, rivals: list[Poses], faults: int
+) -> tuple[bool, BoolArray]:
+    """Tell whether doubt moves more than `faults` agents, and mark those that smaller doubts move.
+
+    Doubt comes from `rivals` that explain a pruned link, and from a single kept link that stands
+    against a pruned one. One liar can always raise a small doubt, so that must not spoil the value.
+    """
+    doubtful = np.zeros(links.agents, np.bool_)
+    if kept.all():
+        return False, doubtful
+    pruned, inside = links.select(~kept), links.mark_largest_part(kept)
+    ambiguous = _rests_on_disputed_bridge(links, kept, faults)
+    for rival in rivals:
+        if (gained := pruned.mark_explained(rival)).any():
+            forest = links.adjacency.span_forest(
+                kept & links.mark_explained(rival, along_cycles=True)
+            )
+            moved = np.isin(forest.roots, forest.roots[pruned.ends[:, gained]])
+            moved &= inside & ~forest.mark_largest_part()
+            if np.count_nonzero(moved) > faults:
+                ambiguous = True
+            else:
+                doubtful |= moved
+    if doubtful.any():
+        # Small doubts can add up, or cut others off. Then they are one large doubt.
+        firm = links.mark_largest_part(kept & ~doubtful[links.ends[0]] & ~doubtful[links.ends[1]])
+        if np.count_nonzero(inside & ~firm) > faults:
+            return True, np.zeros_like(doubtful)
+    return ambiguous, doubtful
+
+
+def _rests_on_disputed_bridge(links: Links, kept: BoolArray, faults: int) -> bool:
+    """Tell whether one kept link alone holds over f agents, against a link that was pruned."""
+    forest = links.adjacency.span_forest(kept)
+    inside = forest.mark_largest_part()
+    labels = (hash_numbers(np.arange(len(links))) >> 28).astype(np.int64) + 1
+
+    def sum_crossings(selected: BoolArray) -> IntArray:
+        """Sum labels with opposite signs at both ends, so that links within a subtree cancel."""
+        sums = np.zeros(links.agents, np.int64)
+        selected = selected & inside[links.ends].all(axis=0)
+        np.add.at(sums, links.ends[0, selected], labels[selected])
+        np.subtract.at(sums, links.ends[1, selected], labels[selected])
+        return np.abs(forest.sum_subtrees(sums))
+
+    bridges = inside & (forest.parents >= 0) & (sum_crossings(kept) == labels[forest.links])
+    if not bridges.any():
+        return False
+    sizes = forest.sum_subtrees(inside.astype(np.int64))
+    held = np.minimum(sizes, np.count_nonzero(inside) - sizes)
+    return bool((bridges & (held > faults) & (sum_crossings(~kept) != 0)).any())

@@ -1,0 +1,119 @@
+"""Links that carry rigid motions with their uncertainty, and the test of poses against them."""
+
+import dataclasses
+import functools
+from typing import Self
+
+import numpy as np
+
+from tmesh.core.numeric import BoolArray, FloatArray, IntArray
+from tmesh.fusion.sheaf import motions
+from tmesh.fusion.sheaf.motions import add, get_rotation, get_vector, put_vector, rotate
+from tmesh.fusion.sheaf.walks import Adjacency
+from tmesh.support.compiled import compiled
+
+#: A link is pruned beyond six standard deviations.
+LINK_LIMIT = 36.0
+
+#: The steps that all searches for cycles through unexplained links share, and the least for each.
+_ALL_STEPS, _LEAST_STEPS = 1 << 19, 256
+
+
+@dataclasses.dataclass(frozen=True)
+class Poses:
+    """The motions from n agents' frames into a common one."""
+
+    rotations: FloatArray  #: (4, n)
+    positions: FloatArray  #: (3, n)
+
+    def to_common(self, agents: IntArray, points: FloatArray) -> FloatArray:
+        """Move `points` (3, m) from the frames of `agents` (m,) into the common frame."""
+        moved = np.empty((3, len(agents)))
+        # One layout of each array keeps Numba from compiling the loop again.
+        rotations, positions, points = map(
+            np.ascontiguousarray, (self.rotations, self.positions, points)
+        )
+        _move_points(rotations, positions, np.ascontiguousarray(agents), points, moved)
+        return moved
+
+
+@dataclasses.dataclass(frozen=True)
+class Links:
+    """Motions from the frame of each link's second end into that of its first.
+
+    A motion is a rotation about an *anchor*, a point that both ends know. The errors of rotation
+    and anchor are then independent. Links of pure rotations have all anchors at the origin.
+    """
+
+    agents: int
+    ends: IntArray  #: (2, m)
+    rotations: FloatArray  #: (4, m)
+    anchors: FloatArray  #: (2, 3, m): in the frame of each end
+    turn_variances: FloatArray  #: (m,): in rad², about the worst axis
+    shift_variances: FloatArray  #: (m,): of the anchor, in m², along one axis
+
+    def __len__(self) -> int:
+        return self.ends.shape[1]
+
+    @functools.cached_property
+    def adjacency(self) -> Adjacency:
+        """The links at each agent."""
+        return Adjacency.from_ends(self.agents, self.ends)
+
+    def select(self, selected: BoolArray) -> Self:
+        """Return the links in a mask."""
+        fields = dataclasses.fields(self)[1:]
+        arrays = (getattr(self, field.name).compress(selected, axis=-1) for field in fields)
+        return type(self)(self.agents, *arrays)
+
+    def mark_largest_part(self, usable: BoolArray) -> BoolArray:
+        """Return a mask of the agents in the largest part that the `usable` links connect."""
+        return self.adjacency.span_forest(usable).mark_largest_part()
+
+    def mark_explained(self, poses: Poses, *, along_cycles: bool = False) -> BoolArray:
+        """Return a mask of the links that `poses` explain within `LINK_LIMIT`.
+
+        Poses from a spanning tree leave all noise of a cycle in its last link. With `along_cycles`,
+        an unexplained link therefore gets half the variance of its shortest cycle.
+        """
+        first, second = (poses.rotations.take(end, axis=1) for end in self.ends)
+        turns = motions.measure_chord(motions.multiply(first, self.rotations), second)
+        here = gaps = self.anchors[0]
+        if self.anchors.any():
+            here = poses.to_common(self.ends[0], self.anchors[0])
+            gaps = here - poses.to_common(self.ends[1], self.anchors[1])
+        shifts = motions.dot(gaps, gaps)
+        # The poses turn about the agents, and an anchor may lie far from both.
+        levers = motions.dot(self.anchors[0], self.anchors[0]) * self.turn_variances
+        explained = (turns <= LINK_LIMIT * self.turn_variances) & (
+            shifts <= LINK_LIMIT * self.shift_variances + levers
+        )
+        if not along_cycles or explained.all():
+            return explained
+        doubtful = np.flatnonzero(~explained)
+        budget = max(_ALL_STEPS // len(doubtful), _LEAST_STEPS)
+        lengths, paths = self.adjacency.trace_cycles(
+            self.ends, doubtful, explained, budget, min(budget // 2, self.agents)
+        )
+        members = np.concatenate([doubtful, paths])
+        closing = np.concatenate([doubtful, np.repeat(doubtful, lengths)])
+        arms = here.take(members, axis=1) - here.take(closing, axis=1)
+        variances = self.turn_variances[members]
+        variances = variances, self.shift_variances[members] + variances * motions.dot(arms, arms)
+        turn_limits, shift_limits = (
+            LINK_LIMIT / 2 * motions.sum_groups(closing, variances, len(self))
+        )
+        return explained | ((turns < turn_limits) & (shifts < shift_limits))
+
+
+@compiled
+def _move_points(
+    rotations: FloatArray,
+    positions: FloatArray,
+    agents: IntArray,
+    points: FloatArray,
+    moved: FloatArray,
+) -> None:
+    for index in range(len(agents)):
+        turned = rotate(get_rotation(rotations, agents[index]), get_vector(points, index))
+        put_vector(moved, index, add(get_vector(positions, agents[index]), turned))

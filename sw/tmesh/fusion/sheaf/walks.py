@@ -1,0 +1,136 @@
+"""Compiled breadth-first searches on a mesh: connected parts, short cycles and bridges."""
+
+import dataclasses
+from typing import Self
+
+import numpy as np
+
+from tmesh.core.numeric import BoolArray, IntArray
+from tmesh.support.compiled import compiled
+
+
+@dataclasses.dataclass(frozen=True)
+class Adjacency:
+    """The links at each agent: those of agent i are in the slots `starts[i]` to `starts[i + 1]`."""
+
+    starts: IntArray  #: (n + 1,)
+    links: IntArray  #: (2m,): the link in each slot
+    neighbours: IntArray  #: (2m,): the far end of that link
+
+    @classmethod
+    def from_ends(cls, agents: int, ends: IntArray) -> Self:
+        """Index the links with the `ends` (2, m)."""
+        order = np.argsort(ends.ravel(), kind="stable")
+        starts = np.searchsorted(ends.ravel()[order], np.arange(agents + 1))
+        return cls(starts, order % max(ends.shape[1], 1), ends[::-1].ravel()[order])
+
+    def span_forest(self, usable: BoolArray) -> "Forest":
+        """Grow a tree of `usable` links from the lowest agent of each connected part."""
+        order, parents, links, roots = np.full((4, len(self.starts) - 1), -1)
+        _span_forest(self.starts, self.links, self.neighbours, usable, order, parents, links, roots)
+        return Forest(order, parents, links, roots)
+
+    def trace_cycles(
+        self, ends: IntArray, wanted: IntArray, usable: BoolArray, budget: int, longest: int
+    ) -> tuple[IntArray, IntArray]:
+        """Close a shortest cycle through each of the links `wanted`, with other `usable` links.
+
+        A search gives up after `budget` steps, or if it needs over `longest` links. Returns the
+        number of links that each search found, and all these links in a row. A path leads from its
+        link's second end to the first.
+        """
+        agents = len(self.starts) - 1
+        lengths, paths = np.zeros_like(wanted), np.empty(len(wanted) * longest, np.int64)
+        arrays = self.starts, self.links, self.neighbours, ends, wanted, usable
+        _trace_cycles(*arrays, budget, longest, np.full((3, agents), -1), lengths, paths)
+        return lengths, paths[: lengths.sum()]
+
+
+@dataclasses.dataclass(frozen=True)
+class Forest:
+    """One spanning tree for each connected part of a mesh."""
+
+    order: IntArray  #: (n,): all agents, each after its parent
+    parents: IntArray  #: (n,): −1 for a root
+    links: IntArray  #: (n,): the link to the parent
+    roots: IntArray  #: (n,): the lowest agent of each agent's part
+
+    def mark_largest_part(self) -> BoolArray:
+        """Return a mask of the agents in the largest part; the lowest root wins a tie."""
+        return self.roots == np.argmax(np.bincount(self.roots))
+
+    def sum_subtrees(self, values: IntArray) -> IntArray:
+        """Add to each agent's value (n,) those of all its descendants."""
+        sums, parents = [*values.tolist(), 0], self.parents.tolist()
+        for agent in reversed(self.order.tolist()):
+            sums[parents[agent]] += sums[agent]
+        return np.array(sums[:-1])
+
+
+@compiled
+def _span_forest(
+    starts: IntArray,
+    links: IntArray,
+    neighbours: IntArray,
+    usable: BoolArray,
+    order: IntArray,
+    parents: IntArray,
+    parent_links: IntArray,
+    roots: IntArray,
+) -> None:
+    reached = root = 0
+    for head in range(len(order)):
+        if head == reached:
+            while roots[root] >= 0:
+                root += 1
+            order[reached], roots[root] = root, root
+            reached += 1
+        agent = order[head]
+        for slot in range(starts[agent], starts[agent + 1]):
+            other = neighbours[slot]
+            if usable[links[slot]] and roots[other] < 0:
+                order[reached], roots[other] = other, root
+                parents[other], parent_links[other] = agent, links[slot]
+                reached += 1
+
+
+@compiled
+def _trace_cycles(
+    starts: IntArray,
+    links: IntArray,
+    neighbours: IntArray,
+    ends: IntArray,
+    wanted: IntArray,
+    usable: BoolArray,
+    budget: int,
+    longest: int,
+    scratch: IntArray,
+    lengths: IntArray,
+    paths: IntArray,
+) -> None:
+    queue, visitors, arrivals = scratch[0], scratch[1], scratch[2]
+    written = 0
+    for search in range(len(wanted)):
+        link = wanted[search]
+        source, goal = ends[0, link], ends[1, link]
+        queue[0], visitors[source] = source, search
+        head, reached, steps = 0, 1, 0
+        while head < reached and steps < budget and visitors[goal] != search:
+            agent = queue[head]
+            head += 1
+            # Each search starts at another neighbour, or all cycles would share the lowest ones.
+            slot = starts[agent] + link % (starts[agent + 1] - starts[agent])
+            for _ in range(min(starts[agent + 1] - starts[agent], budget - steps)):
+                slot = slot + 1 if slot + 1 < starts[agent + 1] else starts[agent]
+                other = neighbours[slot]
+                if visitors[other] != search and usable[links[slot]] and links[slot] != link:
+                    queue[reached], visitors[other], arrivals[other] = other, search, links[slot]
+                    reached += 1
+                steps += 1
+        length = 0
+        while visitors[goal] == search and goal != source and length < longest:
+            paths[written + length] = step = arrivals[goal]
+            goal = ends[0, step] + ends[1, step] - goal
+            length += 1
+        lengths[search] = length if goal == source else 0
+        written += lengths[search]

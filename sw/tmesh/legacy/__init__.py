@@ -1,0 +1,1 @@
+"""All that exists only for programs and data of earlier releases; see docs/upgrading.md."""

@@ -1,0 +1,261 @@
+"""Maps the names of earlier releases to today's, so that old imports keep working.
+
+When you move or rename a module or one of its names, add a row to `MOVED`.
+"""
+
+
+def _move(names: str, old: str, new: str) -> dict[str, str]:
+    """Return the rows of modules that moved from the package `old` to `new`."""
+    return {f"{old}.{name}": f"{new}.{name}" for name in names.split()}
+
+
+#: Maps each old import path, `module` or `module:name`, to today's. The row of a module also covers
+#: its names and submodules, unless these have their own rows.
+MOVED = {
+    # Packages and modules that moved into rooms
+    **_move("checks compiled errors extras figures files", "tmesh", "tmesh.support"),
+    **_move("plugins settings text user_code", "tmesh", "tmesh.support"),
+    "tmesh.compat.deprecation": "tmesh.support.deprecation",
+    **_move("config devices golden isa link numeric", "tmesh", "tmesh.core"),
+    **_move("cocycle cycles graph search", "tmesh.sheaf", "tmesh.fusion.sheaf"),
+    **_move("finality genesis seam sections wire", "tmesh", "tmesh.consensus"),
+    "tmesh.finality.encoding": "tmesh.consensus.wire.bitmasks",
+    "tmesh.tables": "tmesh.formats",
+    "tmesh.report.tidy": "tmesh.formats.tidy",
+    **_move("ros storage", "tmesh", "tmesh.node"),
+    **_move("archive beliefs journal_reader records", "tmesh.node", "tmesh.node.storage"),
+    **_move(
+        "addresses broadcaster envelope exchange multicast", "tmesh.node", "tmesh.node.network"
+    ),
+    **_move("parts reach replay_window sender_keys session", "tmesh.node", "tmesh.node.network"),
+    **_move("transport udp zenoh", "tmesh.node", "tmesh.node.network"),
+    **_move(
+        "heritage membership seal seal_transfer successors", "tmesh.node", "tmesh.node.handover"
+    ),
+    **_move("campaigns network scenarios swarm", "tmesh", "tmesh.simulation"),
+    **_move(
+        "colluders false_links lone tampering", "tmesh.adversaries", "tmesh.simulation.adversaries"
+    ),
+    "tmesh.swarm.section_result": "tmesh.simulation.swarm.result",
+    "tmesh.swarm.section_simulation": "tmesh.simulation.swarm.simulation",
+    "tmesh.swarm.section_world": "tmesh.simulation.swarm.world",
+    "tmesh.swarm.studies": "tmesh.simulation.studies",
+    "tmesh.report": "tmesh.cli.report",
+    **{
+        f"tmesh.report.section_{name}": f"tmesh.cli.report.run_{name}"
+        for name in ("arrows", "page", "picture", "summary")
+    },
+    # The parts that only earlier releases use
+    **{
+        f"tmesh.finality:{name}": f"tmesh.legacy.rounds.voter:{name}"
+        for name in ("Signed", "Summary", "Voter", "pack", "unpack")
+    },
+    "tmesh.genesis:SwarmRules": "tmesh.legacy.rounds.rules:SwarmRules",
+    "tmesh.swarm:Result": "tmesh.legacy.rounds.swarm.result:Result",
+    "tmesh.swarm:linear": "tmesh.legacy.rounds.swarm.linear:linear",
+    **_move("ledger monogamy sheaf", "tmesh", "tmesh.legacy"),
+    **_move("adversaries agent evaluator", "tmesh", "tmesh.legacy.rounds"),
+    "tmesh.compat": "tmesh.legacy.first_release",
+    "tmesh.compat.importer": "tmesh.legacy.importer",
+    "tmesh.compat.moved": "tmesh.legacy.old_paths",
+    "tmesh.finality.voter": "tmesh.legacy.rounds.voter",
+    "tmesh.genesis.rules": "tmesh.legacy.rounds.rules",
+    "tmesh.node.rounds_host": "tmesh.legacy.rounds.host",
+    **_move("page picture statements table", "tmesh.report", "tmesh.legacy.rounds.report"),
+    **_move(
+        "conflict_sets linear metrics result roster", "tmesh.swarm", "tmesh.legacy.rounds.swarm"
+    ),
+    "tmesh.swarm.simulation": "tmesh.legacy.rounds.swarm.simulation",
+    "tmesh.swarm.round_model": "tmesh.legacy.rounds.model",
+    "tmesh.swarm.rounds_sampler": "tmesh.legacy.rounds.swarm.sampler",
+    "tmesh.swarm.rounds_summary": "tmesh.legacy.rounds.swarm.summary",
+    "tmesh.swarm.rounds_swarm": "tmesh.legacy.rounds.swarm.world",
+    **_move("microcode resident rounds sweeps", "tmesh_hw", "tmesh_hw.legacy"),
+    # The lab
+    **_move("experiments protocols", "tmesh", "tmesh_lab"),
+    "tmesh.network.ether": "tmesh_lab.experiments.ether",
+    **_move("accuracy convergence", "tmesh_sim", "tmesh_lab.experiments"),
+    **_move("accuracy area arena asic bench boards claims", "tmesh.cli", "tmesh_lab.commands"),
+    **_move("convergence exclusions exports fusion growth hops", "tmesh.cli", "tmesh_lab.commands"),
+    **_move("link live oracles outage overload radio", "tmesh.cli", "tmesh_lab.commands"),
+    **_move("reality scale sim speedup start swarms ties", "tmesh.cli", "tmesh_lab.commands"),
+    **_move("timing traces vectors votes", "tmesh.cli", "tmesh_lab.commands"),
+    # Numbers, commands and models
+    "tmesh.blocks": "tmesh_hw.catalogue",
+    "tmesh.devices.checks": "tmesh.core.devices.operands",
+    "tmesh.devices.evaluator": "tmesh.legacy.rounds.evaluator",
+    "tmesh.doctor": "tmesh.cli.findings",
+    "tmesh.frames": "tmesh.core.isa.frames",
+    "tmesh.frames:tables": "tmesh.core.isa.tables:of_frames",
+    "tmesh.golden.rounds": "tmesh.core.golden.fractions",
+    "tmesh.link.transport": "tmesh.core.link.serial_port",
+    "tmesh.numbers": "tmesh.core.numeric",
+    "tmesh.opcodes": "tmesh.core.isa.opcodes",
+    "tmesh.packets": "tmesh.core.isa.packets",
+    "tmesh.packets:Command": "tmesh.core.isa.commands:Command",
+    "tmesh.packets:ROUNDS": "tmesh.core.isa.commands:ROUNDS",
+    "tmesh.packets:tables": "tmesh.core.isa.tables:of_packets",
+    "tmesh.schedule": "tmesh.core.golden.levels",
+    "tmesh.schedule:bundles": "tmesh.core.devices.schedule:bundles",
+    "tmesh.states": "tmesh.core.numeric.states",
+    "tmesh.transport": "tmesh.core.link",
+    # Keys, encodings and journals
+    "tmesh.ledger.curve": "tmesh.consensus.wire.curve",
+    "tmesh.ledger.encoding": "tmesh.consensus.wire.encoding",
+    "tmesh.ledger.journal": "tmesh.node.storage.journal",
+    "tmesh.ledger.keys": "tmesh.consensus.wire.keys",
+    "tmesh.ledger.reconcile:InvalidMessage": "tmesh.support.errors:InvalidMessage",
+    **{
+        f"tmesh.ledger.reconcile:{name}": f"tmesh.consensus.wire.reconciliation:{name}"
+        for name in ("BYTES", "CUTS", "IDS", "LISTED", "RANGES")
+    },
+    # Reports and experiments
+    "tmesh.report.arena:EPOCHS": "tmesh.simulation.studies.measures:EPOCHS",
+    "tmesh.report.arena:cell_of": "tmesh.simulation.studies.cells:encode_cell",
+    "tmesh.report.asic": "tmesh_hw.asic",
+    "tmesh.report.picture:check_suffix": "tmesh.support.figures:check_suffix",
+    "tmesh.report.study": "tmesh.simulation.studies.study",
+    "tmesh.report.study:Steps": "tmesh.simulation.studies.variation:Steps",
+    "tmesh.report.study:check_picture": "tmesh.cli.report.bands:check_picture",
+    **{
+        f"tmesh.report.{name}": f"tmesh_lab.experiments.{name}"
+        for name in (
+            *("arena", "bench", "claims", "etcd", "exclusions", "growth", "live", "oracles"),
+            *("outage", "protocols", "raft", "reality", "relays", "scale", "start", "swarms"),
+            *("ties", "vectors"),
+        )
+    },
+    # The swarm
+    "tmesh.finality.coin": "tmesh.legacy.first_release.coin",
+    "tmesh.finality:Coin": "tmesh.legacy.first_release.coin:Coin",
+    "tmesh.node.members:split_address": "tmesh.node.network.addresses:split_address",
+    "tmesh.campaigns.campaign:sources_digest": "tmesh.simulation.campaigns.code:sources_digest",
+    "tmesh.node.node:FAREWELL": "tmesh.legacy.rounds.host:FAREWELL",
+    "tmesh.swarm.agenda": "tmesh.legacy.rounds.swarm.conflict_sets",
+    "tmesh.swarm.course": "tmesh.legacy.rounds.model.course",
+    "tmesh.swarm.genesis": "tmesh.legacy.rounds.swarm.linear",
+    "tmesh.swarm.genesis:Genesis": "tmesh.legacy.rounds.swarm.linear:Linear",
+    "tmesh.swarm.genesis:genesis": "tmesh.legacy.rounds.swarm.linear:linear",
+    "tmesh.swarm.rounds": "tmesh.legacy.rounds.model.rounds",
+    "tmesh.swarm.rounds:Sweep": "tmesh.legacy.first_release.sweep:Sweep",
+    "tmesh.swarm.rounds:sweep": "tmesh.legacy.first_release.sweep:sweep",
+    "tmesh.swarm.run": "tmesh.simulation.swarm.runner",
+    "tmesh.swarm.traffic": "tmesh.legacy.rounds.model.traffic",
+    "tmesh.swarm:Sweep": "tmesh.legacy.first_release.sweep:Sweep",
+    "tmesh.swarm:genesis": "tmesh.legacy.rounds.swarm.linear:linear",
+    "tmesh.swarm:sweep": "tmesh.legacy.first_release.sweep:sweep",
+    **{
+        f"tmesh.adversaries:{name}": f"tmesh.legacy.first_release.adversaries:{name}"
+        for name in (
+            *("Adversary", "Poll", "View", "adversary", "Crash", "DoubleSpend", "Equivocate"),
+            *("Flip", "Forge", "HideLock", "Hold", "Invalid", "Late", "Minority", "Mute"),
+            *("Phase", "Random", "Replay", "Stale", "Stubborn"),
+        )
+    },
+    # Gateware
+    "tmesh_hw.blocks.entropy": "tmesh_hw.eigen.entropy",
+    "tmesh_hw.blocks.entrywise_mac": "tmesh_hw.matrix.entrywise_mac",
+    "tmesh_hw.blocks.kronecker": "tmesh_hw.matrix.kronecker",
+    "tmesh_hw.blocks.operator_mac": "tmesh_hw.matrix.operator_mac",
+    "tmesh_hw.blocks.partial_trace": "tmesh_hw.matrix.partial_trace",
+    "tmesh_hw.blocks.partial_traces": "tmesh_hw.matrix.entrywise_partial_trace",
+    "tmesh_hw.blocks.partial_traces:PartialTraces": "tmesh_hw.matrix:EntrywisePartialTrace",
+    "tmesh_hw.blocks.pauli_lane": "tmesh_hw.legacy.resident.pauli_lane",
+    "tmesh_hw.blocks:Entropy": "tmesh_hw.eigen:Entropy",
+    "tmesh_hw.blocks:EntrywiseMac": "tmesh_hw.matrix:EntrywiseMac",
+    "tmesh_hw.blocks:Kronecker": "tmesh_hw.matrix:Kronecker",
+    "tmesh_hw.blocks:OperatorMac": "tmesh_hw.matrix:OperatorMac",
+    "tmesh_hw.blocks:PartialTrace": "tmesh_hw.matrix:PartialTrace",
+    "tmesh_hw.blocks:PartialTraces": "tmesh_hw.matrix:EntrywisePartialTrace",
+    "tmesh_hw.blocks:PauliLane": "tmesh_hw.legacy.resident:PauliLane",
+    "tmesh_hw.concise": "tmesh_hw.export.simplify_verilog",
+    "tmesh_hw.concise:concise": "tmesh_hw.export.simplify_verilog:simplify_verilog",
+    "tmesh_hw.engine.bundle": "tmesh_hw.layouts",
+    "tmesh_hw.engine.core": "tmesh_hw.matrix.core",
+    "tmesh_hw.engine.eigensystem": "tmesh_hw.eigen.eigensystem",
+    "tmesh_hw.engine.gather": "tmesh_hw.legacy.rounds.operand_fetch",
+    "tmesh_hw.engine.gather:Gather": "tmesh_hw.legacy.rounds.operand_fetch:OperandFetch",
+    "tmesh_hw.engine.gossip": "tmesh_hw.matrix.two_body_datapath",
+    "tmesh_hw.engine.gossip:GossipDatapath": "tmesh_hw.matrix:TwoBodyDatapath",
+    "tmesh_hw.engine.interlock": "tmesh_hw.legacy.resident.interlock",
+    "tmesh_hw.engine.lookback": "tmesh_hw.legacy.resident.last_writer_table",
+    "tmesh_hw.engine.lookback:Lookback": "tmesh_hw.legacy.resident:LastWriterTable",
+    "tmesh_hw.engine.matrices": "tmesh_hw.engine.matrix_port",
+    "tmesh_hw.engine.matrices:Matrices": "tmesh_hw.engine.matrix_port:MatrixPort",
+    "tmesh_hw.engine.microcode": "tmesh_hw.legacy.microcode",
+    "tmesh_hw.engine.microcode.pieces": "tmesh_hw.legacy.microcode.macros",
+    "tmesh_hw.engine.microcode.pieces:Pieces": "tmesh_hw.legacy.microcode.macros:Macros",
+    "tmesh_hw.engine.resident": "tmesh_hw.legacy.resident.resident",
+    "tmesh_hw.engine.rounds": "tmesh_hw.legacy.rounds.rounds",
+    "tmesh_hw.engine.weigh": "tmesh_hw.legacy.rounds.fraction_unit",
+    "tmesh_hw.engine.weigh:Weigh": "tmesh_hw.legacy.rounds.fraction_unit:FractionUnit",
+    "tmesh_hw.engine.words": "tmesh_hw.engine.packet_io",
+    "tmesh_hw.engine:Eigensystem": "tmesh_hw.eigen:Eigensystem",
+    "tmesh_hw.engine:GossipDatapath": "tmesh_hw.matrix:TwoBodyDatapath",
+    "tmesh_hw.engine:Interlock": "tmesh_hw.legacy.resident:Interlock",
+    "tmesh_hw.engine:Lookback": "tmesh_hw.legacy.resident:LastWriterTable",
+    "tmesh_hw.engine:Resident": "tmesh_hw.legacy.resident:Resident",
+    "tmesh_hw.engine:Rounds": "tmesh_hw.legacy.rounds:Rounds",
+    "tmesh_hw.engine:core_layouts": "tmesh_hw.matrix:core_layouts",
+    "tmesh_hw.engine:distance": "tmesh_hw.legacy.resident:distance",
+    "tmesh_hw.engine:word_layout": "tmesh_hw.layouts:word_layout",
+    "tmesh_hw.numbers.add_subtract": "tmesh.legacy.first_release.arithmetic",
+    "tmesh_hw.numbers.copies": "tmesh.legacy.first_release.arithmetic",
+    "tmesh_hw.numbers.delayed": "tmesh.legacy.first_release.arithmetic",
+    "tmesh_hw.numbers.multiply": "tmesh.legacy.first_release.arithmetic",
+    "tmesh_hw.numbers.multiply:MULTIPLY_LATENCY": "tmesh_hw.vendor:MULTIPLY_LATENCY",
+    "tmesh_hw.numbers.one_of": "tmesh_hw.numbers.onehot_mux",
+    "tmesh_hw.numbers.one_of:one_of": "tmesh_hw.numbers:onehot_mux",
+    "tmesh_hw.numbers:MULTIPLY_LATENCY": "tmesh_hw.vendor:MULTIPLY_LATENCY",
+    "tmesh_hw.numbers:add_subtract": "tmesh.legacy.first_release.arithmetic:add_subtract",
+    "tmesh_hw.numbers:copies": "tmesh.legacy.first_release.arithmetic:copies",
+    "tmesh_hw.numbers:delayed": "tmesh.legacy.first_release.arithmetic:delayed",
+    "tmesh_hw.numbers:multiply": "tmesh.legacy.first_release.arithmetic:multiply",
+    "tmesh_hw.numbers:one_of": "tmesh_hw.numbers:onehot_mux",
+    "tmesh_hw.synthesis.floorplan": "tmesh_hw.vendor.ecp5.floorplan",
+    "tmesh_hw.vendor:Verilator": "tmesh_hw.vendor:Simulation",
+    # Simulation
+    "tmesh_sim.echo": "tmesh_sim.loopback",
+    "tmesh_sim.echo:Echo": "tmesh_sim.loopback:Loopback",
+    "tmesh_sim.faults": "tmesh_sim.bad_wire",
+    "tmesh_sim.owners": "tmesh_sim.bench_adapters",
+    "tmesh_sim.owners:PatientLane": "tmesh_hw.legacy.resident:PatientLane",
+    "tmesh_sim.packing": "tmesh_sim.payload_rows",
+}
+
+#: The modules that keep a removed mechanism, each with the successor that its warnings name.
+SUCCESSORS = {
+    "tmesh.legacy.first_release.adversaries": (
+        "a subclass of tmesh.legacy.rounds.adversaries.Byzantine"
+    ),
+    "tmesh.legacy.first_release.arithmetic": "the methods of tmesh_hw.vendor.vendor_of(platform)",
+    "tmesh.legacy.first_release.coin": "tmesh.legacy.rounds.agent.coin, which a leader signs",
+    "tmesh.legacy.first_release.sweep": "tmesh campaign",
+}
+
+#: Modules whose classes and functions had other members or arguments, each with its `patches`.
+PATCHES = {
+    "tmesh.core.config": ["config"],
+    "tmesh.legacy.rounds.voter": ["finality"],
+    "tmesh.simulation.network": ["network"],
+    "tmesh.simulation.swarm": ["result", "run", "scenario"],
+    "tmesh_hw.export": ["export"],
+    "tmesh_hw.legacy.resident": ["resident"],
+}
+
+#: Modules that `python -m` ran, each with its command of `tmesh` and its renamed flags.
+SCRIPTS: dict[str, tuple[str, dict[str, str]]] = {
+    "tmesh.report.growth": ("measure growth", {}),
+    "tmesh.report.scale": ("measure scale", {}),
+    "tmesh.report.start": ("measure start", {}),
+    "tmesh_hw.boards.build": ("bitstream", {}),
+    "tmesh_hw.boards.figures": ("measure boards", {}),
+    "tmesh_hw.ip.package": ("verilog", {"--out": "--folder"}),
+    "tmesh_hw.synthesis.area": ("measure area", {}),
+    "tmesh_hw.synthesis.timing": ("measure timing", {}),
+    "tmesh_sim.accuracy": ("measure accuracy", {}),
+    "tmesh_sim.benches.runner": ("check sim", {}),
+    "tmesh_sim.convergence": ("measure convergence", {}),
+    "tmesh_sim.faults": ("check link", {}),
+    "tmesh_sim.fuzz": ("check link --frames 1000000", {"--inputs": "--frames"}),
+}

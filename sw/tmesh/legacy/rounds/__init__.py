@@ -1,0 +1,1 @@
+"""The older protocol *rounds*, which chooses labels; see docs/rounds.md."""

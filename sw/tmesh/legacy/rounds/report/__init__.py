@@ -1,0 +1,1 @@
+"""The summary, picture and page of a run of *rounds*."""

@@ -1,0 +1,1 @@
+"""Simulated swarms of *rounds*."""

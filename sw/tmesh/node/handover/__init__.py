@@ -1,0 +1,1 @@
+"""Changes of members: choosing the successors, and handing them the decided values."""

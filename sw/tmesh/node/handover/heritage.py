@@ -1,0 +1,240 @@
+"""Keeps a slot's value the same across changes of members, by seals and locks of old members.
+
+A value is final once a quorum has committed to it, even if no honest node holds the certificate.
+New members must therefore learn which values may be final. Each old member signs a seal, which
+lists its certificates and locks.
+
+A new member stores seals from a quorum before it votes, and proposes the value of the most recent
+lock in them. This is safe because any two quorums share an honest member. If a value is final, one
+of the seals thus comes from an honest member that committed to it. That member's lock, and every
+later lock, is for this value.
+"""
+
+import hashlib
+import logging
+import unicodedata
+from collections import defaultdict
+from pathlib import Path
+from typing import NamedTuple
+
+from tmesh.consensus.finality import Certificate, ValueCertificate
+from tmesh.consensus.finality.slot import Slot
+from tmesh.fusion import KINDS, Choice, Value
+from tmesh.node.handover.seal import MAX_SEAL_BYTES, Estate, Seal
+from tmesh.node.home import SEALS, SWARM, Home, write_nested
+from tmesh.node.storage.archive import Archive
+from tmesh.node.storage.journal_reader import read_quorums
+from tmesh.support.errors import InvalidInput
+from tmesh.support.files import read_at_most
+
+log = logging.getLogger("tmesh.node")
+
+
+class Inherited(NamedTuple):
+    """A lock on a slot's value, carried over from before a change of the swarm's members.
+
+    `rank` is (number of the lock's genesis, its epoch). The lock with the higher rank is newer.
+    """
+
+    rank: tuple[int, int]
+    lock: Certificate
+
+
+def find_seal_folder(home: Home, generation: int) -> Path:
+    """Return the folder in which a node stores the seals of the genesis number `generation`."""
+    return home.folder / SEALS / home.swarm.geneses[generation].id.hex()[:16]
+
+
+def check_not_sealed(home: Home) -> None:
+    """Raise `InvalidInput` if a node's swarm file lists members that have since been replaced.
+
+    Members sign seals only for a genesis that has been replaced. So the file is outdated if the
+    node has stored seals for the genesis in that file.
+    """
+    if find_seal_folder(home, home.swarm.generation).exists():
+        raise InvalidInput(f"{home.folder / SWARM}: its members were replaced: copy the newest one")
+
+
+class Heritage:
+    """A node's record of what earlier members decided, which it must respect when it votes.
+
+    It holds the seals of earlier geneses, and the most recent lock of each slot without a
+    certificate.
+    """
+
+    def __init__(self, home: Home, archive: Archive) -> None:
+        self._home, self._swarm, self._archive = home, home.swarm, archive
+        #: The authors of the stored seals of each estate, as a bitmask.
+        self.authors = defaultdict[Estate, int](int)
+        # By slot, and then by decision: *rounds* locks each list of outcomes apart.
+        self._locks: dict[Slot, dict[bytes, Inherited]] = {}
+        self._generations = range(self._swarm.root_generation, self._swarm.generation)
+        self._signers = {
+            g: self._swarm.geneses[g].find_signer(home.secret) for g in self._generations
+        }
+        stored = archive.stored if self._generations else set()
+        for generation in self._generations:
+            for path in find_seal_folder(home, generation).glob("*.seal"):
+                try:
+                    seal = Seal.decode(read_at_most(path, MAX_SEAL_BYTES), self._swarm)
+                except InvalidInput:
+                    log.error("%s: it is damaged; another node will send a seal", path)
+                    continue
+                if seal.keys <= stored:
+                    self._count_seal(seal)
+
+    @property
+    def wanted(self) -> list[Estate]:
+        """The estates (a team's slots in an earlier genesis) for which this node must fetch seals.
+
+        To vote in genesis g, the node needs seals from a quorum of genesis g − 1. If the node was a
+        member of g − 1, it must also sign a seal for g − 1. Signing requires seals from a quorum of
+        g − 2, so the list can reach further back.
+        """
+        wanted, unsealed = set[Estate](), self._list_unsealed()
+        for prefix in self._swarm.genesis.deciders:
+            source = self._find_source((self._swarm.generation, prefix))
+            while source and not self._has_quorum(source):
+                wanted.add(source)
+                source = self._find_source(source) if source in unsealed else None
+        return sorted(wanted)
+
+    def is_ready(self, prefix: str) -> bool:
+        """Tell whether this node may vote yet on the slots of the team named by `prefix`.
+
+        After a change of members, it must first hold seals from a quorum of the members that
+        decided these slots before. Those seals tell it which values may already be final.
+        """
+        return self._has_quorum(self._find_source((self._swarm.generation, prefix)))
+
+    def sign_seals(self) -> None:
+        """Sign and store the seals that this node still owes after changes of the swarm's members.
+
+        For each earlier genesis, the node owes one seal for each group of voters that it belonged
+        to: a team, or the whole swarm.
+
+        A seal for genesis g must include the locks inherited from genesis g − 1. That seal is
+        therefore postponed until the node holds seals from a quorum of genesis g − 1.
+        """
+        for estate in self._list_unsealed():
+            generation, signer = estate[0], self._signers[estate[0]]
+            if signer is None or not self._has_quorum(self._find_source(estate)):
+                continue
+            genesis = self._swarm.geneses[generation]
+            for quorum in read_quorums(self._home.find_journal(genesis), genesis):
+                if quorum.final:
+                    self._archive.add(quorum)
+                else:
+                    self.add_lock(quorum)
+            if self._archive.is_whole:  # a seal without a damaged certificate would free its slot
+                locks = [inherited.lock for inherited in self.list_locks()]
+                self.store_seal(Seal.sign(signer, estate, self._archive.stored, locks))
+
+    def store_seal(self, seal: Seal) -> bool:
+        """Save an old member's verified seal to disk, and return whether it is now stored.
+
+        The node must already hold every certificate that the seal lists. If one is missing, nothing
+        is saved, and the caller must try again once that certificate has arrived.
+        """
+        if self.authors[seal.estate] >> seal.author & 1:
+            return True
+        if not seal.keys <= self._archive.stored:
+            return False
+        write_nested(self.find_seal(seal.estate, seal.author), seal.encoded)
+        self._count_seal(seal)
+        return True
+
+    def find_seal(self, estate: Estate, author: int) -> Path:
+        """Return the file path for `author`'s seal of an estate, whether or not it exists."""
+        generation, prefix = estate
+        team = hashlib.sha256(prefix.encode()).hexdigest()[:16] if prefix else "all"
+        return find_seal_folder(self._home, generation) / f"{team}-{author}.seal"
+
+    def add_lock(self, lock: Certificate) -> None:
+        """Store a verified lock from before a change of members.
+
+        Only the most recent lock of each decision is kept.
+        """
+        if lock.slot.is_reserved:
+            return
+        rank = self._swarm.find_generation(lock), lock.vote.epoch
+        locks, key = self._locks.setdefault(lock.slot, {}), lock.decision.id
+        if isinstance(lock, ValueCertificate):  # its labels are unsigned, so a liar can pad them
+            lock, key = lock.with_labels(()), b""
+        if key not in locks or locks[key].rank < rank:
+            locks[key] = Inherited(rank, lock)
+
+    def list_locks(self) -> list[Inherited]:
+        """Return the locks from earlier geneses whose decisions have no certificate yet."""
+        return [lock for slot in list(self._locks) for lock in self._prune_locks(slot)]
+
+    def find_values(self, slot: Slot) -> list[Value]:
+        """Return the values that earlier geneses certified or locked in a slot.
+
+        There is usually at most one. The protocol *rounds* can leave several, because it treats
+        each list of outcomes for a slot as a separate decision.
+        """
+        quorums = self._archive.find(slot) + [lock for _, lock in self._prune_locks(slot)]
+        for quorum in quorums:
+            if isinstance(quorum, ValueCertificate):
+                return [quorum.verdict]
+        labels = sorted({unicodedata.normalize("NFC", quorum.label) for quorum in quorums})
+        return [Value.from_answer(KINDS["choice"], label, backed=False) for label in labels]
+
+    def find_conflict(self, slot: Slot) -> str | None:
+        """Return why a slot cannot be decided after a move from *rounds* to *sections*, or None.
+
+        *Rounds* may have decided or locked two different outcomes in that slot. It may also have
+        locked an outcome whose name is not a valid choice in *sections*.
+        """
+        labels = [value.result for value in self.find_values(slot) if value.kind == "choice"]
+        if len(labels) > 1:
+            return f"conflict: rounds decided or locked it as {' and as '.join(map(repr, labels))}"
+        if labels and not self._archive.is_final(slot):
+            try:
+                Choice(labels[0])
+            except InvalidInput as error:
+                return f"rounds locked it, but {error}"
+        return None
+
+    def _prune_locks(self, slot: Slot) -> list[Inherited]:
+        locks = self._locks.pop(slot, {})
+        if not locks or slot.id in self._archive:
+            return []
+        for certificate in self._archive.find(slot):
+            locks.pop(certificate.decision.id, None)
+        if locks:
+            self._locks[slot] = locks
+        return list(locks.values())
+
+    def _count_seal(self, seal: Seal) -> None:
+        self.authors[seal.estate] |= 1 << seal.author
+        for lock in seal.locks:
+            self.add_lock(lock)
+
+    def _list_unsealed(self) -> list[Estate]:
+        return [
+            (generation, prefix)
+            for generation, signer in self._signers.items()
+            for prefix, deciders in self._swarm.geneses[generation].deciders.items()
+            if signer
+            and (deciders.members & ~self.authors[generation, prefix]) >> signer.author & 1
+        ]
+
+    def _find_source(self, estate: Estate) -> Estate | None:
+        """Return the predecessor of `estate` in the previous genesis, or None if there is none.
+
+        An estate is one team's slots in one genesis. Its predecessor is the same team's estate. A
+        new team instead inherits from the whole swarm's estate, which held these slots before.
+        """
+        generation, prefix = estate
+        if generation - 1 not in self._generations:
+            return None
+        has_team = prefix in self._swarm.geneses[generation - 1].deciders
+        return generation - 1, prefix if has_team else ""
+
+    def _has_quorum(self, estate: Estate | None) -> bool:
+        if estate is None:
+            return True
+        deciders = self._swarm.geneses[estate[0]].deciders[estate[1]]
+        return self.authors[estate].bit_count() >= deciders.quorum

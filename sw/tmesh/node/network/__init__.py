@@ -1,0 +1,1 @@
+"""How nodes reach each other: encrypted sessions over UDP, multicast or Zenoh."""

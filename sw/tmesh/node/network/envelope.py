@@ -1,0 +1,51 @@
+"""The header of messages between nodes of *sections*: a type, and the sender's genesis number."""
+
+import enum
+import struct
+from typing import NamedTuple
+
+_HEAD = struct.Struct(">BH")
+HEAD_BYTES = _HEAD.size
+
+
+class Subject(enum.IntEnum):
+    """The type of a message between nodes of the protocol *sections*, sent as its first byte.
+
+    Messages of *rounds* start with a higher byte, so the two protocols cannot be confused.
+    """
+
+    GOSSIP = 1  # of the agent
+    CATCH_UP = 2  # of `tmesh.node.catch_up`
+    SWARM = 3  # the swarm file, for a node of an earlier generation
+    PULSE = 4  # the members that the sender hears, and fingerprints of the next three
+    ENDORSEMENTS = 5
+    CANDIDATE = 6
+    LOCKS = 7
+    SEAL_WANTED = 8
+    SEAL_PART = 9
+    FRAME = 10  # of an agent that broadcasts
+    SENDER_KEY = 11  # of `tmesh.node.network.sender_keys`
+
+
+class Envelope(NamedTuple):
+    """A message between nodes: its type (`subject`), the sender's genesis number, and its body."""
+
+    subject: int
+    generation: int
+    body: bytes
+
+    def encode(self) -> bytes:
+        """Return the header and the body as bytes."""
+        return _HEAD.pack(self.subject, self.generation) + self.body
+
+    @classmethod
+    def decode(cls, message: bytes) -> "Envelope":
+        """Split a received message into its type, the sender's genesis number and its body.
+
+        Messages of the protocol *rounds* have no such header. Any message without one becomes the
+        body as a whole, with the placeholder type 0 and genesis number −1.
+        """
+        if len(message) < _HEAD.size or not Subject.GOSSIP <= message[0] <= Subject.SENDER_KEY:
+            return cls(0, -1, message)
+        subject, generation = _HEAD.unpack_from(message)
+        return cls(subject, generation, message[_HEAD.size :])

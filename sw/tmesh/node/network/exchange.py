@@ -1,0 +1,304 @@
+"""A state machine that carries messages between agents in encrypted datagrams.
+
+It has no clock and no socket: `Exchange` takes datagrams and times, and returns datagrams.
+"""
+
+import dataclasses
+import math
+import secrets
+from collections import deque
+from collections.abc import Iterable, Mapping
+from typing import NamedTuple
+
+from cryptography.hazmat.primitives.asymmetric.x25519 import X25519PrivateKey, X25519PublicKey
+
+from tmesh.node.network.addresses import Address, format_address
+from tmesh.node.network.parts import WANT, Receiver, Sender
+from tmesh.node.network.session import (
+    DATA,
+    DATAGRAM_BYTES,
+    HEAD,
+    HELLO,
+    RUN_BYTES,
+    VERSION,
+    Session,
+)
+
+#: Seconds of silence until a peer gets a hello as a keep-alive, and until it counts as lost.
+QUIET, SILENCE = 1.5, 5.0
+
+#: Seconds between hellos to a peer that is about to be lost. At 50 % loss each way, one round trip
+#: in four succeeds, and all 38 tries fail once in 50,000 times.
+PROBE = 0.075
+
+#: Seconds between hellos to a lost peer: `RETRY` at first, `SLOW_RETRY` after `EAGER_HELLOS`.
+RETRY, SLOW_RETRY, EAGER_HELLOS = 0.5, 1.5, 60
+
+#: Seconds between two checks whether a lost peer is due for a hello.
+SEARCH = 0.25
+
+#: Rate limit of a peer: bytes per second, and bytes in a burst. The excess is dropped. Parts that
+#: the peer requests count too.
+RATE, BURST = 4e6, 4e6
+
+#: The most messages queued for a peer that has not answered yet. Its agent requests older ones.
+UNSENT = 64
+
+
+class Datagram(NamedTuple):
+    """An outgoing datagram: the receiving agent, its address, and the bytes."""
+
+    agent: int
+    to: Address
+    data: bytes
+
+
+@dataclasses.dataclass
+class Peer:
+    """The state of the link to one other agent: session, address, timers and queues.
+
+    Times are in seconds.
+    """
+
+    number: int
+    session: Session
+    #: The destination of data: the last address that the peer proved, or the wire's first guess.
+    address: Address | None = None
+    #: The addresses that the peer's name resolves to, set by the wire. A lost peer is greeted at
+    #: each.
+    candidates: tuple[Address, ...] = ()
+    #: Why the peer is unreachable, if the wire knows.
+    problem: str | None = None
+    #: The time of the peer's last datagram that cannot have been a replay.
+    heard: float | None = None
+    #: The time of the last regular hello, and the number of them since `heard`.
+    greeted: float | None = None
+    unanswered: int = 0
+    #: The time of the last hello to an unproven address that a datagram came from.
+    challenged: float = -math.inf
+    #: Half of the last round trip.
+    delay: float | None = None
+    #: Set when the peer is new, back or restarted. The node clears it when it starts catching up.
+    returned: bool = False
+    #: A token bucket: the bytes that it may still send, and the time of the last refill.
+    allowance: float = BURST
+    refilled: float = -math.inf
+    unsent: deque[bytes] = dataclasses.field(default_factory=lambda: deque(maxlen=UNSENT))
+    sender: Sender = dataclasses.field(default_factory=Sender)
+    receiver: Receiver = dataclasses.field(default_factory=Receiver)
+
+    def measure_silence(self, now: float) -> float:
+        """Return the seconds since the peer was last heard; infinity if it never was."""
+        return math.inf if self.heard is None else now - self.heard
+
+    def is_answering(self, now: float) -> bool:
+        """Tell whether the peer was heard in the last `SILENCE` seconds."""
+        return self.measure_silence(now) <= SILENCE
+
+    def needs_hello(self, now: float) -> bool:
+        """Tell whether the peer is due for a hello, a handshake datagram that asks for an answer.
+
+        Hellos go only to a silent peer, to keep its link alive or to reconnect.
+        """
+        if self.measure_silence(now) < QUIET:
+            return False
+        if self.is_answering(now):
+            # The first keep-alive gets time for its answer, which measures the round trip.
+            interval = PROBE if self.unanswered > 1 else RETRY
+        else:
+            interval = RETRY if self.unanswered < EAGER_HELLOS else SLOW_RETRY
+        return self.greeted is None or now - self.greeted >= interval
+
+    def explain_silence(self) -> str:
+        """Return the best known reason why the peer does not answer."""
+        if self.problem:
+            return self.problem
+        if self.heard is None:
+            return "no answer yet: it is off, out of reach, or has another swarm file"
+        return "no answer any more: it is off or out of reach"
+
+    def status(self, now: float) -> dict[str, object]:
+        """Describe the link to this peer for a status report, as a dict for JSON.
+
+        It has the peer's address, whether the peer answers, and if not, why. It also has the time
+        since the peer was last heard and the one-way delay, both in seconds.
+        """
+        answers = self.is_answering(now)
+        return {
+            "address": format_address(self.address) if self.address else None,
+            "answers": answers,
+            "problem": None if answers else self.explain_silence(),
+            "silent_seconds": None if self.heard is None else round(now - self.heard, 3),
+            "delay_seconds": None if self.delay is None else round(self.delay, 6),
+        }
+
+
+class Exchange:
+    """One agent's encrypted links to all its peers, as a state machine without clock or socket.
+
+    It runs handshakes and keep-alives, and retransmits lost parts of long messages. `send`,
+    `receive` and `tick` return the datagrams to transmit. Received messages collect in `arrived`,
+    as (sender, message).
+
+    Parameters
+    ----------
+    me: this agent's number.
+    secret: this agent's private X25519 key.
+    keys: the peers' public keys, by agent number.
+    swarm: the swarm id.
+    """
+
+    def __init__(
+        self, me: int, secret: X25519PrivateKey, keys: Mapping[int, bytes], swarm: bytes
+    ) -> None:
+        self.me, run = me, secrets.token_bytes(RUN_BYTES)
+        self._next_search = -math.inf
+        self.peers = {
+            peer: Peer(peer, Session(me, peer, _derive_shared_secret(secret, key), swarm, run))
+            for peer, key in keys.items()
+        }
+        self.arrived: list[tuple[int, bytes]] = []
+        #: The peers that were heard in the last `SILENCE` seconds, as of the last `tick`.
+        self.answering: set[int] = set()
+
+    def send(self, to: int, message: bytes, now: float) -> list[Datagram]:
+        """Encrypt `message` for the agent `to`, and return the datagrams to transmit.
+
+        If the handshake with that agent is not yet complete, the result is empty. The message is
+        then queued, and `receive` returns its datagrams when the handshake completes.
+        """
+        peer = self.peers[to]
+        if peer.session.ready and peer.address is not None:
+            return _seal_contents(peer, peer.sender.contents(message))
+        peer.unsent.append(message)
+        return []
+
+    def receive(self, data: bytes, source: Address, now: float) -> list[Datagram]:
+        """Handle a datagram from the address `source`, and return the datagrams to send in reply.
+
+        Malformed and forged datagrams are dropped, which takes only microseconds.
+        """
+        if not HEAD.size < len(data) <= DATAGRAM_BYTES:
+            return []
+        version, kind, sender = HEAD.unpack_from(data)
+        peer = self.peers.get(sender)
+        if version != VERSION or peer is None:
+            return []
+        if kind == HELLO:
+            return self._handle_hello(peer, data, source, now)
+        if kind != DATA:
+            return []
+        content = peer.session.open(data)
+        if content is None:
+            return self._send_due_hellos(peer, now) if not peer.session.ready else []
+        return self._handle_content(peer, content, source, now)
+
+    def tick(self, now: float) -> list[Datagram]:
+        """Run the timers, and return the datagrams to send: keep-alives and requests to resend.
+
+        Call it ten times a second, and more often while `is_urgent` returns true.
+        """
+        datagrams = list[Datagram]()
+        peers = [self.peers[number] for number in sorted(self.answering)]
+        if now >= self._next_search:  # in a wide mesh, most peers are out of range
+            peers, self._next_search = list(self.peers.values()), now + SEARCH
+        for peer in peers:
+            if not peer.is_answering(now):
+                self.answering.discard(peer.number)
+            datagrams += self._send_due_hellos(peer, now)
+            datagrams += _seal_contents(peer, peer.receiver.questions(now))
+        return datagrams
+
+    def is_urgent(self) -> bool:
+        """Tell whether `tick` should be called more often than usual, so that it can retry soon.
+
+        That is so while a message from a connected peer has arrived only in part, or while such a
+        peer has not answered a keep-alive.
+        """
+        peers = (self.peers[number] for number in self.answering)
+        return any(peer.receiver.is_waiting or peer.unanswered for peer in peers)
+
+    def _mark_heard(self, peer: Peer, now: float) -> None:
+        peer.returned |= not peer.is_answering(now)
+        peer.heard, peer.unanswered = now, 0
+        self.answering.add(peer.number)
+
+    def _send_due_hellos(self, peer: Peer, now: float) -> list[Datagram]:
+        """Return the hellos (handshake datagrams) that are due to probe a silent peer, if any.
+
+        One goes to the peer's latest address. Once the peer has been silent for `SILENCE` seconds,
+        each of its other known addresses gets one too.
+        """
+        if peer.address is None or not peer.needs_hello(now):
+            return []
+        peer.greeted = now
+        peer.unanswered += 1
+        addresses = [peer.address]
+        if not peer.is_answering(now):
+            addresses += [address for address in peer.candidates if address != peer.address]
+        return [Datagram(peer.number, to, peer.session.hello(to)) for to in addresses]
+
+    def _challenge_source(self, peer: Peer, source: Address, now: float) -> list[Datagram]:
+        """Ask a peer that sent from a new address to prove that it also receives there."""
+        if source == peer.address or now - peer.challenged < RETRY:
+            return []
+        peer.challenged = now
+        return [Datagram(peer.number, source, peer.session.hello(source))]
+
+    def _handle_hello(self, peer: Peer, data: bytes, source: Address, now: float) -> list[Datagram]:
+        earlier_run = peer.session.peer_run
+        greeting = peer.session.greet(data, source, known=source == peer.address)
+        if greeting is None:
+            return []
+        replies = [] if greeting.reply is None else [Datagram(peer.number, source, greeting.reply)]
+        if greeting.proven:
+            peer.returned |= peer.session.peer_run != earlier_run
+            return replies + self._accept_address(peer, source, now)
+        if not replies and peer.unanswered:
+            # The answer may come from another address than the question went to.
+            return self._challenge_source(peer, source, now)
+        return replies
+
+    def _accept_address(self, peer: Peer, source: Address, now: float) -> list[Datagram]:
+        """Make `source` the peer's address, after a handshake proved that it receives there.
+
+        Returns the datagrams of any messages that were queued while the peer was unreachable.
+        """
+        # After several hellos, the answer may belong to any of them (Karn's algorithm).
+        if peer.greeted is not None and (peer.unanswered == 1 or peer.delay is None):
+            peer.delay = (now - peer.greeted) / 2
+        peer.address = source
+        self._mark_heard(peer, now)
+        contents = [part for message in peer.unsent for part in peer.sender.contents(message)]
+        peer.unsent.clear()
+        return _seal_contents(peer, contents)
+
+    def _handle_content(
+        self, peer: Peer, content: bytes, source: Address, now: float
+    ) -> list[Datagram]:
+        self._mark_heard(peer, now)
+        peer.allowance = min(BURST, peer.allowance + (now - peer.refilled) * RATE)
+        peer.refilled = now
+        if peer.allowance < len(content):
+            return []
+        peer.allowance -= len(content)
+        hellos = self._challenge_source(peer, source, now)
+        if content[:1] == WANT:
+            answer = peer.sender.answer(content)
+            peer.allowance -= sum(map(len, answer))
+            return hellos + _seal_contents(peer, answer)
+        message = peer.receiver.take(content, now)
+        if message is not None:
+            self.arrived.append((peer.number, message))
+        return hellos + _seal_contents(peer, peer.receiver.questions(now))
+
+
+def _seal_contents(peer: Peer, contents: Iterable[bytes]) -> list[Datagram]:
+    to = peer.address
+    if to is None or not peer.session.ready:
+        return []
+    return [Datagram(peer.number, to, peer.session.seal(content)) for content in contents]
+
+
+def _derive_shared_secret(secret: X25519PrivateKey, key: bytes) -> bytes:
+    return secret.exchange(X25519PublicKey.from_public_bytes(key))

@@ -1,0 +1,54 @@
+"""Tracking which members a node hears, directly or through relays, for its status report."""
+
+from tmesh.consensus.wire.encoding import array, number
+
+#: Seconds that a member counts as reachable after it was heard, and extra seconds for each relay.
+#: News of a member advances one link with each pulse.
+PATIENCE, PATIENCE_PER_RELAY = 3.0, 2.0
+
+#: Relayed news must be this many seconds fresher to count. Otherwise it would circle and never age.
+MIN_GAIN = 0.5
+
+
+class Reach:
+    """Tracks when this node last heard from each member, and through how many relaying nodes.
+
+    `agents` is the number of members. News of distant members comes from neighbours and is not
+    signed, so a Byzantine neighbour can make an absent member look reachable.
+    """
+
+    def __init__(self, agents: int) -> None:
+        self._agents = agents
+        self._heard: dict[int, tuple[float, int]] = {}
+
+    def note_heard(self, agent: int, time: float) -> None:
+        """Record that this node heard a member directly at `time`."""
+        if time >= self._heard.get(agent, (time, 0))[0] - MIN_GAIN:
+            self._heard[agent] = time, 0
+
+    def list_reachable(self, now: float) -> list[tuple[int, int, int]]:
+        """List the members that this node heard from recently, directly or through other nodes.
+
+        Each entry is (agent, tenths of a second since it was heard, number of relaying nodes).
+        """
+        return [
+            (agent, max(0, round(10 * (now - time))), relays)
+            for agent, (time, relays) in self._heard.items()
+            if now - time < PATIENCE + PATIENCE_PER_RELAY * relays
+        ]
+
+    def merge(self, entries: object, now: float, neighbours: int) -> None:
+        """Merge a neighbour's report of the members that it can reach into this node's table.
+
+        `entries` comes from the neighbour's `list_reachable`; `InvalidInput` is raised if it is
+        malformed. `neighbours` is the number of members that this node hears directly. That number
+        limits how many relays a route can have, and entries with more relays are ignored.
+        """
+        for entry in array("reachable", entries):
+            agent, tenths, relays = array("reachable", entry, 3)
+            known = self._heard.get(number("agent", agent, below=self._agents))
+            time = now - number("silence", tenths) / 10
+            # A longer way would pass a member twice. On slow links such hearsay looks fresh.
+            is_possible = number("relays", relays) + 1 < self._agents - neighbours
+            if is_possible and (known is None or time > known[0] + MIN_GAIN):
+                self._heard[agent] = time, relays + 1

@@ -1,0 +1,260 @@
+"""The archive: a node's final certificates, in an SQLite file."""
+
+import contextlib
+import hashlib
+import itertools
+import logging
+import sqlite3
+from collections.abc import Iterable, Iterator, Mapping
+from pathlib import Path
+
+from tmesh.consensus.finality import Certificate, ValueCertificate
+from tmesh.consensus.finality.slot import Slot
+from tmesh.consensus.wire.reconciliation import Reconciler
+from tmesh.node.members import Swarm, names_deciders_of
+from tmesh.support.errors import FileError, InvalidCertificate, UnknownVersion
+
+log = logging.getLogger("tmesh.node")
+
+#: Seconds that a start waits for another program's lock on the file. Later writes never wait.
+OPENING_PATIENCE = 30.0
+
+
+class Archive(Mapping[bytes, Certificate]):
+    """A node's final certificates, as a mapping that is stored in an SQLite file, oldest first.
+
+    A key identifies a slot, or a decision of *rounds*. Certificates are read from disk on demand.
+    All calls raise `FileError` if the file cannot be used.
+
+    A new certificate reaches the disk only with the next `write`. A crash before then cannot change
+    the decided value, because the agent's votes are already on disk in its journal.
+
+    The optional argument `swarm` supplies the members' public keys. With it, each certificate is
+    verified when it is read, and a damaged one raises `InvalidCertificate`. That certificate's key
+    stays in the mapping, so that the agent never votes in that slot again. An intact copy from
+    another node can replace it later.
+    """
+
+    def __init__(self, path: Path, swarm: Swarm | None = None) -> None:
+        self._path, self._swarm, self._new = path, swarm, dict[bytes, Certificate]()
+        self._keys, self._damaged = dict[bytes, None](), set[bytes]()
+        # A slot of *rounds* can have a certificate for each list of outcomes.
+        self._rounds_keys: dict[bytes, tuple[bytes, ...]] = {}
+        self._frames_keys: dict[bytes, bytes] = {}
+        self._reconciler: Reconciler | None = None
+        with self._translate_errors(), contextlib.ExitStack() as stack:
+            self._file = sqlite3.connect(path, OPENING_PATIENCE, isolation_level=None)
+            stack.callback(self._file.close)
+            if version := self._file.execute("PRAGMA user_version").fetchone()[0]:
+                raise UnknownVersion.of(f"{path}: archive", version)
+            path.chmod(0o600)
+            self._file.execute("PRAGMA journal_mode = WAL")
+            self._file.execute("PRAGMA synchronous = FULL")
+            self._file.execute(
+                "CREATE TABLE IF NOT EXISTS certificates (decision BLOB UNIQUE, bytes BLOB)"
+            )
+            for row in self._file.execute("SELECT * FROM certificates ORDER BY rowid"):
+                self._index_row(*row)
+            self._file.execute("PRAGMA busy_timeout = 0")
+            stack.pop_all()
+
+    def import_archives(self, paths: Iterable[Path]) -> None:
+        """Copy in the valid certificates from the archive files of earlier geneses.
+
+        The files at `paths` stay unchanged, and missing ones are skipped.
+        """
+        for path in paths:
+            if path != self._path and path.exists():
+                with self._translate_errors(), contextlib.closing(sqlite3.connect(path)) as earlier:
+                    for (data,) in earlier.execute("SELECT bytes FROM certificates ORDER BY rowid"):
+                        self._add_if_valid(data)
+
+    def add(self, certificate: Certificate) -> bool:
+        """Queue a verified certificate for the next `write`, unless an intact copy is here.
+
+        Returns whether the certificate was added.
+        """
+        key = self._make_key(certificate)
+        if not self.lacks(key):
+            return False
+        self._new[key] = certificate
+        self._damaged.discard(key)
+        self._index(key, certificate)
+        return True
+
+    def write(self) -> list[bytes]:
+        """Write the newly added certificates to disk, and return their keys.
+
+        If another program has locked the file, return no keys; a later call tries again.
+        """
+        rows = [(key, certificate.encoded) for key, certificate in self._new.items()]
+        if not rows:
+            return []
+        with self._translate_errors():
+            try:
+                self._file.execute("BEGIN IMMEDIATE")
+            except sqlite3.OperationalError as error:
+                if not error.sqlite_errorname.startswith("SQLITE_BUSY"):
+                    raise
+                log.warning("%s: another program has locked it; trying again later", self._path)
+                return []
+            with self._file:
+                self._file.executemany("INSERT OR REPLACE INTO certificates VALUES (?, ?)", rows)
+        self._new.clear()
+        self._reconciler = None
+        return [key for key, _ in rows]
+
+    def lacks(self, key: bytes) -> bool:
+        """Return whether the certificate stored under `key` is missing or known to be damaged."""
+        return key not in self._keys or key in self._damaged
+
+    def is_final(self, slot: Slot) -> bool:
+        """Return whether a slot has a certificate, even a damaged one."""
+        return slot.id in self._keys or slot.id in self._rounds_keys
+
+    def find(self, slot: Slot) -> list[Certificate]:
+        """Return a list of the undamaged certificates of a slot.
+
+        A slot that the protocol *sections* decided gives at most one certificate. Any other slot
+        gives its certificates from the older protocol *rounds*, which can issue several.
+        """
+        keys = [slot.id] if slot.id in self._keys else self._rounds_keys.get(slot.id, ())
+        return list(filter(None, map(self.read_intact, keys)))
+
+    def find_frames(self, digest: bytes) -> ValueCertificate | None:
+        """Return the newest certificate of a common frame whose value has `digest`, or None."""
+        certificate = self.read_intact(self._frames_keys.get(digest, b""))
+        return certificate if isinstance(certificate, ValueCertificate) else None
+
+    def read_intact(self, key: bytes) -> Certificate | None:
+        """Return the certificate stored under `key`, or None if it is missing or damaged."""
+        try:
+            return self.get(key)
+        except InvalidCertificate:
+            return None
+
+    @property
+    def is_whole(self) -> bool:
+        """Whether all certificates are on disk, and none is known to be damaged."""
+        return not self._new and not self._damaged
+
+    @property
+    def stored(self) -> set[bytes]:
+        """The keys of the certificates on disk that are not known to be damaged."""
+        return self._keys.keys() - self._new.keys() - self._damaged
+
+    @property
+    def reconciler(self) -> Reconciler:
+        """The `Reconciler` that finds which certificates on disk differ from another node's."""
+        if self._reconciler is None:
+            self._reconciler = Reconciler(self.stored)
+        return self._reconciler
+
+    def last(self, count: int) -> list[Certificate]:
+        """Return the intact certificates among the newest `count`, oldest first."""
+        newest = itertools.islice(reversed(self._keys), count)
+        return list(filter(None, map(self.read_intact, newest)))[::-1]
+
+    def close(self) -> None:
+        """Write the pending certificates and close the file."""
+        try:
+            self.write()
+        finally:
+            self._file.close()
+
+    def __getitem__(self, key: bytes) -> Certificate:
+        if key in self._new:
+            return self._new[key]
+        if key not in self._keys:
+            raise KeyError(key)
+        with self._translate_errors():
+            query = "SELECT bytes FROM certificates WHERE decision = ?"
+            (data,) = self._file.execute(query, (key,)).fetchone() or (b"",)
+        try:
+            certificate = Certificate.decode(data)
+            if self._make_key(certificate) != key:
+                raise InvalidCertificate("it is of another decision")
+            self._verify(certificate)
+        except InvalidCertificate:
+            self._mark_damaged(key)
+            raise
+        return certificate
+
+    def __contains__(self, key: object) -> bool:
+        return key in self._keys
+
+    def __iter__(self) -> Iterator[bytes]:
+        return iter(self._keys)
+
+    def __len__(self) -> int:
+        return len(self._keys)
+
+    def _make_key(self, certificate: Certificate) -> bytes:
+        if isinstance(certificate, ValueCertificate):
+            return certificate.slot.id
+        if self._swarm is None or self._swarm.sections is None:
+            return certificate.decision.id
+        # Two geneses of *rounds* may have certified different outcomes of one decision.
+        return hashlib.sha256(certificate.decision.id + certificate.outcome.to_bytes(4)).digest()
+
+    def _index(self, key: bytes, certificate: Certificate) -> None:
+        self._keys[key] = None
+        if not isinstance(certificate, ValueCertificate):
+            siblings = self._rounds_keys.get(certificate.slot.id, ())
+            self._rounds_keys[certificate.slot.id] = tuple(dict.fromkeys([*siblings, key]))
+        elif certificate.verdict.kind == "frames":
+            self._frames_keys[certificate.verdict.digest] = key
+
+    def _index_row(self, key: bytes, data: bytes) -> None:
+        """Add a stored certificate to the in-memory index, or mark its `key` as damaged.
+
+        `data` is the encoded certificate. So that the archive opens quickly, signatures are
+        normally verified later, when the certificate is read.
+        """
+        try:
+            certificate = Certificate.decode(data)
+        except InvalidCertificate as error:
+            cause = error.__context__
+            self._mark_damaged(key, cause if isinstance(cause, UnknownVersion) else None)
+            return
+        if self._make_key(certificate) != key:  # either the key or the bytes are damaged
+            if not self._add_if_valid(data):
+                self._mark_damaged(key)
+        elif isinstance(certificate, ValueCertificate) or self._has_true_deciders(certificate):
+            self._index(key, certificate)
+
+    def _has_true_deciders(self, certificate: Certificate) -> bool:
+        """Return whether a certificate names the right voters and fault bound for its slot.
+
+        They must match the swarm's current genesis or an earlier one. Earlier releases of T-MESH
+        did not check this before they archived a certificate.
+        """
+        geneses = self._swarm.geneses if self._swarm else ()
+        return not geneses or any(names_deciders_of(certificate, genesis) for genesis in geneses)
+
+    def _add_if_valid(self, data: bytes) -> bool:
+        """Add an encoded certificate if it is new and valid. Return whether it was added."""
+        with contextlib.suppress(InvalidCertificate):
+            certificate = Certificate.decode(data)
+            if self.lacks(self._make_key(certificate)):
+                self._verify(certificate)
+                return self.add(certificate)
+        return False
+
+    def _verify(self, certificate: Certificate) -> None:
+        if self._swarm is not None:
+            self._swarm.verify(certificate)
+
+    def _mark_damaged(self, key: bytes, cause: UnknownVersion | None = None) -> None:
+        if key not in self._damaged:
+            reason = cause or "a certificate is damaged; another node will send it again"
+            log.error("%s: %s", self._path, reason)
+            self._keys[key], self._reconciler = None, None
+            self._damaged.add(key)
+
+    @contextlib.contextmanager
+    def _translate_errors(self) -> Iterator[None]:
+        try:
+            yield
+        except sqlite3.Error as error:
+            raise FileError(f"{self._path}: {error}") from None

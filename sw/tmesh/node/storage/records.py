@@ -1,0 +1,99 @@
+"""Buffers an agent's journal records, to write them to disk together before it sends messages."""
+
+from collections.abc import Container, Iterable, Iterator
+from pathlib import Path
+
+import cbor2
+
+from tmesh.consensus.wire.encoding import array, loaded, octets
+from tmesh.legacy.rounds.agent.records import RecordKind
+from tmesh.node.storage import journal
+from tmesh.node.storage.journal import LARGEST, Journal
+
+#: The most bytes of a CBOR header. A batch has one for each record, and one for the list.
+_HEAD = 9
+
+#: Bytes of obsolete records above which the journal is compacted.
+WASTE = 1 << 22
+
+
+class Records:
+    """The journal records of one agent's open decisions, written to disk in batches.
+
+    `add` buffers a record, and `write` returns once all buffered records are on disk. A crash
+    during `write` may lose the later ones. That is safe, because the node sends no message that
+    depends on them until `write` has returned.
+
+    `final` has the ids of decisions whose certificates are already archived. Their records are no
+    longer needed, and the constructor drops them.
+    """
+
+    def __init__(self, journal: Journal, final: Container[bytes]) -> None:
+        self._journal, self._waste = journal, 0
+        self._kept: dict[bytes, list[bytes]] = {}
+        for record in (record for batch in journal.records for record in _split_batch(batch)):
+            decision = _read_decision_id(record)
+            if decision in final:
+                self._waste += len(record)
+            else:
+                self._kept.setdefault(decision, []).append(record)
+        journal.records = []
+        self._new = list[bytes]()
+        if self._waste:
+            self._rewrite()
+
+    def __iter__(self) -> Iterator[bytes]:
+        return (record for records in self._kept.values() for record in records)
+
+    def add(self, record: bytes) -> None:
+        """Keep a record for the next `write`."""
+        self._kept.setdefault(_read_decision_id(record), []).append(record)
+        self._new.append(record)
+
+    def write(self) -> None:
+        """Write the records added since the last call. Raises ``OSError`` if that fails."""
+        if self._new:
+            for batch in _pack_batches(self._new):
+                self._journal.append(batch)
+            self._new = []
+
+    def forget(self, decision: bytes) -> None:
+        """Drop the records of a finished decision; compact the journal once enough is obsolete."""
+        self._waste += sum(map(len, self._kept.pop(decision, [])))
+        if self._waste > WASTE:
+            self._rewrite()
+
+    def _rewrite(self) -> None:
+        self._journal.rewrite(list(_pack_batches(self)))
+        self._new, self._waste = [], 0
+
+
+def stored(path: Path) -> list[bytes]:
+    """Read the records of a journal, even while a node has it open."""
+    return [record for batch in journal.stored(path) for record in _split_batch(batch)]
+
+
+def _read_decision_id(record: bytes) -> bytes:
+    """Return the id of the decision or slot that a journal record belongs to.
+
+    The id is used to drop a decision's records once it is final. A fraud proof of the protocol
+    *rounds* must never be dropped, so the result for such a record is empty bytes.
+    """
+    return b"" if record[:1] == bytes([RecordKind.PROOF]) else record[1:33]
+
+
+def _pack_batches(records: Iterable[bytes]) -> Iterator[bytes]:
+    """Pack records into as few journal entries as the size limit of an entry allows."""
+    batch, size = list[bytes](), _HEAD
+    for record in records:
+        if batch and size + _HEAD + len(record) > LARGEST:
+            yield cbor2.dumps(batch)
+            batch, size = [], _HEAD
+        batch.append(record)
+        size += _HEAD + len(record)
+    if batch:
+        yield cbor2.dumps(batch)
+
+
+def _split_batch(batch: bytes) -> list[bytes]:
+    return [octets("record", record) for record in array("records", loaded(batch, LARGEST))]

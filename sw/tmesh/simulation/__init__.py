@@ -1,0 +1,1 @@
+"""Swarms in simulated time, with their channels, adversaries and campaigns."""

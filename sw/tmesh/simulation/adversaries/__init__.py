@@ -1,0 +1,1 @@
+"""Byzantine agents for simulations and tests, and the lies that they tell."""

@@ -1,0 +1,185 @@
+"""The discrete-event loop that runs all agents of a simulated swarm, for either protocol."""
+
+import abc
+from collections import Counter
+from collections.abc import Callable, Iterable, Sequence
+from typing import Any, Generic, NamedTuple, TypeVar
+
+from tmesh.consensus.seam import Broadcast, Machine, Persist, Send, SetTimer
+from tmesh.simulation.network import Network, RadioNetwork
+from tmesh.simulation.swarm.signatures import CountingKeys
+
+AgentT = TypeVar("AgentT", bound=Machine)
+
+#: Kills happen within this many simulated seconds from the start.
+KILLING = 3.0
+
+#: Bytes of header that each message is charged: source, target, length, checksum.
+HEADER_BYTES = 16
+
+
+class _Delivery(NamedTuple):
+    message: bytes
+    depth: int
+    source: int
+
+
+class _Timer(NamedTuple):
+    timer: tuple[bytes, int]
+    life: int
+
+
+class _Kill(NamedTuple):
+    """The event that kills an agent, which then restarts from its journal alone."""
+
+
+class EventLoop(abc.ABC, Generic[AgentT]):
+    """Runs a swarm's agents in simulated time: delivers messages, fires timers, keeps journals.
+
+    The callback `restore` rebuilds a killed agent from its journal. `keys` holds the agents' public
+    keys, and counts how many signatures each agent verifies.
+
+    These attributes record the run, with times in simulated seconds:
+
+    - decided: when each agent got each certificate, by (agent, id of the decision or slot).
+    - exposed: when each agent got a fraud proof, by (agent, accused agent).
+    - depths: each agent's causal depth, up to its last input.
+    - bytes: the total bytes sent, by category, such as `headers`.
+    """
+
+    def __init__(
+        self,
+        agents: Sequence[AgentT],
+        network: Network,
+        restore: Callable[[int, list[bytes]], AgentT],
+        keys: CountingKeys | None = None,
+    ) -> None:
+        self.agents, self.network = list(agents), network
+        self.keys = keys or CountingKeys()
+        self._restore = restore
+        self._lives = [0] * len(agents)
+        self.journals: list[list[bytes]] = [[] for _ in agents]
+        self.depths = [0] * len(agents)
+        self.decided: dict[tuple[int, bytes], float] = {}
+        self.exposed: dict[tuple[int, int], float] = {}
+        self.bytes = Counter[str]()
+        self.deliveries = 0
+        self._fresh: list[tuple[int, bytes]] = []
+        self._waiting: list[tuple[float, int, int, Any]] = []
+        self._near: list[set[int]] = []
+        self._moved = -1.0
+
+    def act(self, agent: int, effects: Iterable[Any]) -> None:
+        """Carry out the effects that a call to `agent` returned."""
+        for effect in effects:
+            match effect:
+                case Send(to, message):
+                    self._send(agent, to, message)
+                case Broadcast(frame):
+                    assert isinstance(self.network, RadioNetwork)
+                    delivery = _Delivery(frame, self.depths[agent] + 1, agent)
+                    self.network.broadcast(agent, delivery, len(frame))
+                case SetTimer(seconds, timer):
+                    self.network.wake(agent, seconds, _Timer(timer, self._lives[agent]))
+                case Persist(record):
+                    self.journals[agent].append(record)
+                    self._handle_effect(agent, effect)
+                case _:
+                    self._handle_effect(agent, effect)
+
+    def take_decided(self) -> list[tuple[int, bytes]]:
+        """Return (agent, decision or slot id) for each certificate obtained since the last call."""
+        fresh, self._fresh = self._fresh, []
+        return fresh
+
+    def kill(self, agent: int, seconds: float) -> None:
+        """Schedule an agent to be killed `seconds` from now, and restarted from its journal."""
+        self.network.wake(agent, seconds, _Kill())
+
+    def step(self, until: float) -> bool:
+        """Process the next batch of messages and timers, and advance the simulated time.
+
+        Returns False if no event is due before the time `until`.
+        """
+        arrived = self.network.window(until)
+        effects: list[Iterable[Any]] = [()] * len(arrived)
+        # Agent by agent, as the state of each then stays in the processor's cache.
+        for place in sorted(range(len(arrived)), key=lambda place: arrived[place][1]):
+            _, agent, token = arrived[place]
+            self.keys.reader = agent
+            if type(token) is _Delivery:  # `match` would take several times as long
+                effects[place] = self._deliver(self.agents[agent], token.message, token.source)
+            elif type(token) is _Timer and token.life == self._lives[agent]:
+                effects[place] = self.agents[agent].expire(token.timer)
+        killed, end = set[int](), self.network.now
+        for (time, agent, token), caused in zip(arrived, effects, strict=True):
+            self.network.now = time
+            if agent in killed:  # a killed agent receives nothing
+                continue
+            if type(token) is _Delivery:
+                self.deliveries += 1
+                if token.depth > self.depths[agent]:
+                    self.depths[agent] = token.depth
+            elif type(token) is _Kill:
+                self.keys.reader = agent
+                killed.add(agent)
+                self._lives[agent] += 1
+                self.agents[agent] = self._restore(agent, self.journals[agent])
+                caused = self.agents[agent].start()
+            if caused:
+                self.act(agent, caused)
+        while self._waiting:
+            self._compute()
+        self.network.now = end
+        return bool(arrived)
+
+    def _send(self, agent: int, to: int, message: bytes) -> None:
+        if self._moved != self.network.moved:
+            self._moved = self.network.moved
+            self._near = [set(near.tolist()) for near in self.network.mesh.neighbours]
+        if to not in self._near[agent]:  # out of range now
+            return
+        size = len(message) + HEADER_BYTES
+        for part, count in self._count_parts(message).items():
+            self.bytes[part] += count
+        self.bytes["headers"] += HEADER_BYTES
+        self.network.send(agent, to, _Delivery(message, self.depths[agent] + 1, agent), size)
+
+    def _note_decided(self, agent: int, decision_id: bytes) -> None:
+        key = agent, decision_id
+        if key not in self.decided:
+            self.decided[key] = self.network.now
+            self._fresh.append(key)
+
+    def _queue_for_device(self, agent: int, effect: object) -> None:
+        self._waiting.append((self.network.now, agent, self._lives[agent], effect))
+
+    def _compute(self) -> None:
+        """Run all computations that agents have queued as one batch, and hand back the results.
+
+        The computations take no simulated time.
+        """
+        waiting, self._waiting = self._waiting, []
+        results = self._evaluate([effect for *_, effect in waiting])
+        for (time, agent, life, effect), result in zip(waiting, results, strict=True):
+            self.network.now = time
+            self.keys.reader = agent
+            if life == self._lives[agent]:
+                self.act(agent, self.agents[agent].computed(effect.token, result))
+
+    def _deliver(self, agent: AgentT, message: bytes, source: int) -> Sequence[object]:
+        return agent.receive(message, source)
+
+    def _count_parts(self, message: bytes) -> dict[str, int]:
+        return {"messages": len(message)}
+
+    @abc.abstractmethod
+    def _handle_effect(self, agent: int, effect: Any) -> None:
+        """Carry out a protocol-specific effect that an agent returned, such as a computation.
+
+        Records that the agent has written to its journal are passed here too, for statistics.
+        """
+
+    @abc.abstractmethod
+    def _evaluate(self, effects: Sequence[Any]) -> Sequence[object]:
+        """Run the agents' requested computations on the device, and return a result for each."""

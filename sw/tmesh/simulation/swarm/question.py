@@ -1,0 +1,91 @@
+"""The table `[question]` of a scenario file, which says what the simulated swarm fuses."""
+
+from functools import partial
+from typing import Annotated, Literal, Self
+
+from pydantic import AfterValidator, Field, model_validator
+
+from tmesh.fusion import KINDS
+from tmesh.simulation.network.channel import Seconds
+from tmesh.simulation.swarm.site import SENSORS, Extra
+from tmesh.support import checks
+from tmesh.support.errors import InvalidInput
+from tmesh.support.settings import Settings
+
+Magnitude = Annotated[float, Field(ge=0, le=1e6, allow_inf_nan=False)]
+SensorName = Annotated[str, AfterValidator(partial(checks.choice, "it", options=list(SENSORS)))]
+
+
+class Question(Settings):
+    """A quantity that a simulated swarm measures and fuses, such as a map.
+
+    The agents' evidence is read from `file`, if that key is set. Otherwise the simulator picks a
+    random true value, adds noise for each agent, and reports the result's distance from the truth.
+
+    Generated evidence for a choice follows the scenario's top-level keys instead. `outcomes` is the
+    number of options, and `majority` the share of agents that prefer the first. `confidence` sets
+    the strength of each preference, and the top-level `noise` its random variation.
+    """
+
+    kind: Annotated[str, AfterValidator(partial(checks.choice, "it", options=list(KINDS)))]
+    """`map`, `frames`, `direction`, `attitude`, `point` or `choice`."""
+    sensor: SensorName = "round"
+    """For `map`: the sensor that sights agents and landmarks, `round`, `camera` or `radio`."""
+    measures: Annotated[tuple[Extra, ...], Field(strict=False)] = ()
+    """For `map`: any further measurements of each agent. They are `up` from an accelerometer,
+    `position` from a GPS receiver, and the `orientations` of the sighted agents."""
+    wrong_identities: Annotated[float, Field(ge=0, le=1, allow_inf_nan=False)] = 0.0
+    """For `map`: the share of honest sightings that name the wrong agent or landmark."""
+    noise: Magnitude = 2.0
+    """Root mean square error of a generated measurement, in degrees. For a point, it has the unit
+    of the coordinates."""
+    tolerance_degrees: Annotated[float, Field(ge=0.01, le=180)] = 8.0
+    """Largest angle in degrees between two measurements that count as agreeing. It applies to
+    directions, attitudes and frames. Set it to about four times the root mean square error of a
+    measurement."""
+    lie: Magnitude = 60.0
+    """Size of a lie: the angle in degrees by which a Byzantine agent turns its measurement about
+    the z axis. For a point, it is a distance in the unit of the coordinates."""
+    one_sided: bool = False
+    """For `frames`: accept a link that only one of its two agents reports. A single Byzantine agent
+    can then invent a link."""
+    file: str | None = None
+    """File with the evidence of all agents, in any format of `tmesh fuse`."""
+    where: dict[str, str | int | float] = Field(default={})
+    """Filter for the file: read only the rows with these values in these columns, such as
+    `{ location = 698 }`."""
+    rename: dict[str, str] = Field(default={})
+    """New names for columns of the file, as `{ old = "new" }`."""
+    columns: Annotated[tuple[str, ...], Field(strict=False)] = ()
+    """Columns of the file that hold the evidence, as names or patterns such as `o*`."""
+    ignore: Annotated[tuple[str, ...], Field(strict=False)] = ()
+    """Columns of the file that hold no evidence."""
+    angles: Literal["degrees", "radians"] | None = None
+    """Unit of the angles in the file, `degrees` or `radians`, if its header does not say."""
+    provisional: Annotated[tuple[Seconds, ...], Field(strict=False)] = ()
+    """Simulated times, in seconds, at which each honest agent without a certificate asks for its
+    provisional value. That value is fused without a quorum."""
+    then: "Question | None" = None
+    """The table `[question.then]`: the next question. An agent opens it once it holds this one's
+    certificate. After `frames`, each agent measures directions and attitudes in its own frame."""
+
+    @model_validator(mode="after")
+    def _check_file(self) -> Self:
+        for key in ("where", "rename", "columns", "ignore", "angles"):
+            if getattr(self, key) and not self.file:
+                raise InvalidInput(f"{key}: it describes a file, but the question has no `file`")
+        if self.kind == "frames" and self.file:
+            for later in self.chain:
+                if later.kind in ("direction", "attitude") and not later.file:
+                    raise InvalidInput(
+                        f"then: frames from a file have no truth, so the {later.kind} needs a file"
+                    )
+        return self
+
+    @property
+    def chain(self) -> list["Question"]:
+        """This question and all its follow-up questions, in the order in which they are asked.
+
+        Each question names the next one in its field `then`.
+        """
+        return [self] if self.then is None else [self, *self.then.chain]

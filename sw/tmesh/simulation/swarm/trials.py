@@ -1,0 +1,372 @@
+"""Trials: the evidence of all simulated agents for one question, and the error of an answer."""
+
+import abc
+import dataclasses
+import math
+from collections import Counter
+from collections.abc import Mapping
+from pathlib import Path
+from typing import Any
+
+import numpy as np
+from scipy.spatial.transform import RigidTransform, Rotation
+
+from tmesh.core.numeric import FloatArray
+from tmesh.formats import EvidenceTable, ReadOptions, read_questions
+from tmesh.fusion import Attitude, Choice, Direction, Evidence, Frames, Point, Sightings, Value
+from tmesh.simulation.adversaries.colluders import Colluder
+from tmesh.simulation.adversaries.false_links import LINK_LIES
+from tmesh.simulation.adversaries.false_worlds import MAP_LIES
+from tmesh.simulation.network import Mesh
+from tmesh.simulation.swarm.question import Question
+from tmesh.simulation.swarm.scenario import Scenario
+from tmesh.simulation.swarm.sensors import draw_noise, frame_errors, measure_links
+from tmesh.simulation.swarm.site import SENSORS, Site, Surveyor, get_point, select_placed
+from tmesh.support.errors import InvalidInput
+
+
+@dataclasses.dataclass(frozen=True)
+class Scene:
+    """The ground truth of a run, which no agent knows: positions, orientations and liars."""
+
+    scenario: Scenario
+    mesh: Mesh
+    #: The places of the agents, (agents, 2). A mesh without places has them on a circle.
+    positions: FloatArray
+    #: The rotation from the world into each agent's body.
+    bodies: Rotation
+    colluders: Mapping[int, type[Colluder]]
+
+    @property
+    def honest(self) -> list[int]:
+        """The honest agents, ascending."""
+        return [agent for agent in range(self.scenario.agents) if agent not in self.colluders]
+
+
+class Trial(abc.ABC):
+    """The true answer and all agents' evidence for one question of a simulated run.
+
+    `truth` is the true answer, or None if the evidence comes from a file. `measured` lists each
+    agent's evidence, with None for an agent that has none. Raises `InvalidInput` for a file that
+    does not fit the scenario.
+    """
+
+    #: The unit of an error.
+    unit = "degrees"
+
+    def __init__(self, question: Question, scene: Scene, rng: np.random.Generator) -> None:
+        self.question, self._scene, self._rng = question, scene, rng
+        self.truth: Any = None
+        self.table = self._read_table(question.file) if question.file else self._generate_table()
+        self.measured: list[Any] = list(self.table.evidence)
+
+    def state_evidence(self, agent: int, frames: Value | None, *, false: bool) -> Evidence | None:
+        """Return the evidence that an agent states: its measurement, or a lie if `false` is set.
+
+        `frames` is the swarm's latest agreed value of frames, or None. With frames, directions and
+        attitudes are stated in the agent's own frame.
+        """
+        evidence = self.measured[agent]
+        return self._falsify(evidence, agent) if false and evidence is not None else evidence
+
+    @abc.abstractmethod
+    def measure_errors(self, value: Value, frames: Value | None) -> FloatArray:
+        """Return each honest agent's error: the distance of the swarm's `value` from the truth.
+
+        If the swarm has agreed on `frames`, a direction or attitude is first rotated into each
+        agent's own frame, and compared there. Agents that have no frame are then left out.
+        """
+
+    def accepts(self, errors: FloatArray) -> bool:
+        """Return whether every honest agent's result is close enough to the truth to be correct.
+
+        `errors` holds their distances from the truth. Returns False if it has fewer entries than
+        there are honest agents.
+        """
+        return len(errors) == len(self._scene.honest) and bool(errors.max() <= self._tolerance)
+
+    @property
+    def _tolerance(self) -> float:
+        return self.question.tolerance_degrees
+
+    @abc.abstractmethod
+    def _generate(self) -> list[Any]:
+        """Draw a random ground truth into `truth`, and return each agent's measurement of it."""
+
+    @abc.abstractmethod
+    def _falsify(self, evidence: Any, agent: int) -> Evidence:
+        """Return the lie that a Byzantine agent reports in place of its measurement, `evidence`.
+
+        All liars distort their measurements in the same direction, so that their lies add up.
+        """
+
+    def _generate_table(self) -> EvidenceTable:
+        names = [str(agent) for agent in range(self._scene.scenario.agents)]
+        kind, titles = self.question.kind, ("x", "y", "z")
+        return EvidenceTable(kind, names, self._generate(), titles, group={}, line=0, notes=())
+
+    def _read_table(self, file: str) -> EvidenceTable:
+        question, agents = self.question, self._scene.scenario.agents
+        options = ReadOptions(
+            kind=question.kind,
+            tolerance_degrees=question.tolerance_degrees,
+            one_sided=question.one_sided,
+            angles=question.angles,
+            rename=question.rename,
+            where={column: str(cell) for column, cell in question.where.items()},
+            columns=question.columns,
+            ignore=question.ignore,
+        )
+        [table] = read_questions(Path(file), options)
+        if (count := len(table.evidence)) != agents:
+            raise InvalidInput(f"{file}: it has {count} agents, not {agents}: set agents = {count}")
+        return table
+
+
+class ChoiceTrial(Trial):
+    """Simulated evidence for a choice between labels.
+
+    The correct answer is the label that most honest agents favour. Its error is 0, and any other
+    label's is 1.
+    """
+
+    unit = ""
+
+    @property
+    def _tolerance(self) -> float:
+        return 0.0
+
+    def measure_errors(self, value: Value, frames: Value | None) -> FloatArray:
+        return np.full(len(self._scene.honest), float(value.result != self.truth))
+
+    def _generate(self) -> list[Any]:
+        scenario = self._scene.scenario
+        byzantine = np.isin(np.arange(scenario.agents), list(self._scene.colluders))
+        beliefs = scenario.beliefs(self._rng, byzantine, np.ones_like(byzantine))
+        self.measured = [{str(label): p for label, p in enumerate(row)} for row in beliefs.tolist()]
+        self.truth = self._rank_labels()[0]
+        return self.measured
+
+    def _falsify(self, evidence: Any, agent: int) -> Evidence:
+        rival = [*self._rank_labels()[1:], "another"][0]
+        if self.truth is None or not self._scene.colluders[agent].lies:
+            return rival
+        # A false witness keeps its confidence, as the liars of the other protocols do.
+        favourite = find_favourite(evidence)
+        return {**evidence, favourite: evidence[rival], rival: evidence[favourite]}
+
+    def _rank_labels(self) -> list[str]:
+        """List the labels by the number of honest agents that favour them, highest first."""
+        stated = [self.measured[agent] for agent in self._scene.honest if self.measured[agent]]
+        counts = Counter({label: 0 for weights in stated for label in get_weights(weights)})
+        counts.update(map(find_favourite, stated))
+        return [label for label, _ in counts.most_common()]
+
+
+class PointTrial(Trial):
+    """Simulated measurements of a point, whose true position is uniform in a cube with side 100."""
+
+    unit = "units"
+
+    @property
+    def _tolerance(self) -> float:
+        """The largest distance from the true point at which the swarm's result counts as correct.
+
+        It is the distance to the farthest corner of the bounding box of the honest measurements.
+        """
+        reports = np.array([self.measured[agent].coordinates for agent in self._scene.honest])
+        return float(np.linalg.norm(np.abs(reports - self.truth).max(axis=0)))
+
+    def measure_errors(self, value: Value, frames: Value | None) -> FloatArray:
+        return np.full(len(self._scene.honest), np.linalg.norm(value.result - self.truth))
+
+    def _generate(self) -> list[Any]:
+        self.truth = self._rng.uniform(0, 100, 3)
+        shape, per_axis = (self._scene.scenario.agents, 3), self.question.noise / math.sqrt(3)
+        # A median keeps all digits of a report, so the sensor has a resolution.
+        return [Point(row) for row in self._rng.normal(self.truth, per_axis, shape).round(4)]
+
+    def _falsify(self, evidence: Point, agent: int) -> Evidence:
+        shift = self.question.lie / math.sqrt(len(evidence.coordinates))
+        return Point(np.add(evidence.coordinates, round(shift, 4)))
+
+
+class _FramedTrial(Trial):
+    """Simulated measurements that depend on the robot's orientation: directions and attitudes.
+
+    Once the swarm has agreed on frames, each agent states its measurement in its own frame. The
+    swarm's result is rotated back into that frame, to be compared with the truth.
+    """
+
+    def state_evidence(self, agent: int, frames: Value | None, *, false: bool) -> Evidence | None:
+        evidence: Any = super().state_evidence(agent, frames, false=false)
+        if frames is None or evidence is None:
+            return evidence
+        if agent not in (frames.result or {}):
+            return None
+        if self.truth is not None:  # a file has its evidence in the agents' frames already
+            evidence = self._turn(evidence, self._scene.bodies[agent])
+        return dataclasses.replace(evidence, frames=frames)
+
+    def measure_errors(self, value: Value, frames: Value | None) -> FloatArray:
+        honest, bodies = self._scene.honest, self._scene.bodies
+        if frames is None:
+            return np.full(len(honest), self._measure_angle(value.result, Rotation.identity()))
+        framed = [agent for agent in honest if agent in frames.result]
+        return np.array([self._measure_angle(value.in_frame(frames, a), bodies[a]) for a in framed])
+
+    def _falsify(self, evidence: Any, agent: int) -> Evidence:
+        return self._turn(evidence, _turn_about_z(self.question.lie))
+
+    @abc.abstractmethod
+    def _turn(self, evidence: Any, rotation: Rotation) -> Evidence: ...
+
+    @abc.abstractmethod
+    def _measure_angle(self, reading: Any, body: Rotation) -> float:
+        """Return the angle in degrees between a result, as one robot reads it, and the truth.
+
+        `reading` is in the robot's frame, and `body` rotates the world's frame into that frame.
+        """
+
+
+class DirectionTrial(_FramedTrial):
+    """Simulated measurements of a direction: the horizontal bearing of a distant target."""
+
+    def _generate(self) -> list[Any]:
+        self.truth = _turn_about_z(self._rng.uniform(0, 360)).apply([1, 0, 0])
+        # A turn about the direction itself moves nothing, so two of three axes carry the noise.
+        degrees = self.question.noise * math.sqrt(3 / 2)
+        noise = draw_noise(self._scene.scenario.agents, degrees, self._rng)
+        return [Direction(row, self.question.tolerance_degrees) for row in noise.apply(self.truth)]
+
+    def _turn(self, evidence: Direction, rotation: Rotation) -> Evidence:
+        return Direction(rotation.apply(evidence.vector), evidence.tolerance_degrees)
+
+    def _measure_angle(self, reading: FloatArray, body: Rotation) -> float:
+        return math.degrees(math.acos(np.clip(reading @ body.apply(self.truth), -1, 1)))
+
+
+class AttitudeTrial(_FramedTrial):
+    """Simulated measurements of an attitude, whose true value is a uniformly random rotation."""
+
+    def _generate(self) -> list[Any]:
+        self.truth = Rotation.random(rng=self._rng)
+        noise = draw_noise(self._scene.scenario.agents, self.question.noise, self._rng)
+        return [Attitude(turn, self.question.tolerance_degrees) for turn in noise * self.truth]
+
+    def _turn(self, evidence: Attitude, rotation: Rotation) -> Evidence:
+        return Attitude(rotation * evidence.rotation, evidence.tolerance_degrees)
+
+    def _measure_angle(self, reading: Rotation, body: Rotation) -> float:
+        return math.degrees((reading.inv() * body * self.truth).magnitude())
+
+
+class FramesTrial(Trial):
+    """Simulated evidence for frames: each agent measures its rotation relative to its neighbours.
+
+    The ground truth is the orientation of each robot's body.
+    """
+
+    def measure_errors(self, value: Value, frames: Value | None) -> FloatArray:
+        return frame_errors(value.result, self.truth, self._scene.honest)
+
+    def _generate(self) -> list[Any]:
+        scene, question = self._scene, self.question
+        self.truth = scene.bodies
+        links = measure_links(self.truth, scene.mesh.neighbours, question.noise, self._rng)
+        for name, tell_lie in LINK_LIES.items():
+            if liars := [agent for agent, kind in scene.colluders.items() if kind.link_lie == name]:
+                tell_lie(links, self.truth, scene.positions, liars, self._rng)
+        options = question.tolerance_degrees, question.one_sided
+        return [Frames(stated, *options) if stated else None for stated in links]
+
+    def _falsify(self, evidence: Frames, agent: int) -> Evidence:
+        if self.truth is not None and self._scene.colluders[agent].link_lie:
+            return evidence  # it holds the colluders' joint lie already
+        turn = _turn_about_z(self.question.lie)
+        links = {neighbour: turn * link for neighbour, link in evidence.links.items()}
+        return Frames(links, evidence.tolerance_degrees, evidence.one_sided)
+
+
+class MapTrial(Trial):
+    """Simulated evidence for a map: each agent sights the agents and landmarks around it.
+
+    The ground truth is a `Site`.
+    """
+
+    unit = "m"
+
+    #: A map is wrong if it places an honest agent farther than this from the truth.
+    TOLERANCE_METRES = 2.0
+
+    #: A liar without a joint lie multiplies its distances by this factor.
+    SHRINK = 0.7
+
+    def measure_errors(self, value: Value, frames: Value | None) -> FloatArray:
+        site: Site = self.truth
+        return site.measure_errors(select_placed(value.result, self._scene.honest))
+
+    def accepts(self, errors: FloatArray) -> bool:
+        # An agent at the swarm's edge may see too little to be placed, which is no error.
+        places_most = 2 * len(errors) > len(self._scene.honest)
+        return places_most and bool(errors.max() <= self.TOLERANCE_METRES)
+
+    def _generate(self) -> list[Any]:
+        scene, question, rng = self._scene, self.question, self._rng
+        self.truth = Site.draw(scene.positions, scene.bodies.inv(), rng)
+        sensor, confusion = SENSORS[question.sensor], question.wrong_identities
+        surveyor = Surveyor(
+            self.truth, sensor, wrong_identities=confusion, measures=question.measures
+        )
+        reports = [surveyor.sight(agent, rng) for agent in range(scene.scenario.agents)]
+        for name, lie in MAP_LIES.items():
+            liars = [agent for agent, kind in scene.colluders.items() if kind.map_lie == name]
+            for liar in liars:
+                reports[liar] = surveyor.sight_falsely(liar, lie, liars, rng)
+        return reports
+
+    def _falsify(self, evidence: Sightings, agent: int) -> Evidence:
+        if self.truth is not None and self._scene.colluders[agent].map_lie:
+            return evidence  # it holds the colluders' joint lie already
+        seen: dict[Any, Any] = {}
+        for key, sighting in evidence.seen.items():
+            seen[key] = self.SHRINK * get_point(sighting)
+            if isinstance(sighting, RigidTransform):
+                seen[key] = RigidTransform.from_components(seen[key], sighting.rotation)
+        return dataclasses.replace(evidence, seen=seen)
+
+
+_TRIALS: dict[str, type[Trial]] = {
+    "choice": ChoiceTrial,
+    "point": PointTrial,
+    "direction": DirectionTrial,
+    "attitude": AttitudeTrial,
+    "frames": FramesTrial,
+    "map": MapTrial,
+}
+
+
+def draw_trial(question: Question, scene: Scene, rng: np.random.Generator) -> Trial:
+    """Return all agents' evidence for a question: from its file if it names one, else simulated.
+
+    Raises `InvalidInput` if the simulator does not support the question's kind, or if the file does
+    not fit the scenario.
+    """
+    if question.kind not in _TRIALS:
+        raise InvalidInput(f"question: the simulator has no sensor for the kind {question.kind}")
+    return _TRIALS[question.kind](question, scene, rng)
+
+
+def get_weights(choice: Any) -> Mapping[str, float]:
+    """Return a choice's weights by label, given a `Choice`, a dict of weights or one label."""
+    return (choice if isinstance(choice, Choice) else Choice(choice)).weights
+
+
+def find_favourite(choice: Any) -> str:
+    """Return the first label with the greatest weight in a choice's evidence."""
+    weights = get_weights(choice)
+    return max(weights, key=weights.__getitem__)
+
+
+def _turn_about_z(degrees: float) -> Rotation:
+    return Rotation.from_rotvec([0, 0, degrees], degrees=True)

@@ -1,5 +1,0 @@
-"""Files that keep an agent's records through a crash."""
-
-from tmesh.storage.journal import Journal
-
-__all__ = ["Journal"]

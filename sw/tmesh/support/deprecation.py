@@ -1,0 +1,64 @@
+"""Deprecation warnings for names, keys and flags of earlier releases."""
+
+import contextlib
+import sys
+import warnings
+from collections.abc import Callable, Iterator
+from pathlib import Path
+from types import FrameType
+from typing import Any
+
+#: Packages whose frames lie between a user's line and the warning.
+_INTERMEDIATE = {
+    "tmesh",
+    "tmesh_hw",
+    "tmesh_sim",
+    "tmesh_lab",
+    "pydantic",
+    "importlib",
+    "dataclasses",
+}
+
+
+class Deprecated(DeprecationWarning):
+    """The warning category for a deprecated name, key or flag in a user's program or file.
+
+    The message says what to use instead.
+    """
+
+
+#: The users' files that this process has converted. A scenario names only the copy, so the check
+#: of a command's outputs looks the originals up here.
+converted_files: set[Path] = set()
+
+
+def warn_deprecated(old: str, advice: str) -> None:
+    """Warn that `old` is deprecated, with `advice` on what to use instead.
+
+    The warning points at the calling line in the user's code, because Python by default hides
+    deprecation warnings that point into a library.
+    """
+    frame: FrameType | None = sys._getframe()
+    level = 1
+    while frame and frame.f_globals.get("__name__", "").partition(".")[0] in _INTERMEDIATE:
+        # `warnings` does not count the frames of the import system.
+        level += "importlib._bootstrap" not in frame.f_code.co_filename
+        frame = frame.f_back
+    warnings.warn(f"{old} is deprecated: {advice}", Deprecated, level)
+
+
+@contextlib.contextmanager
+def report_deprecations(report: Callable[[str], None]) -> Iterator[None]:
+    """Within the block, pass each distinct deprecation warning to the callback `report`, once."""
+    reported, show_other = set[str](), warnings.showwarning
+
+    def show(message: Warning | str, category: type[Warning], *place: Any) -> None:
+        if category is not Deprecated:
+            show_other(message, category, *place)
+        elif str(message) not in reported:
+            reported.add(str(message))
+            report(str(message))
+
+    with warnings.catch_warnings(action="always", category=Deprecated):
+        warnings.showwarning = show  # type: ignore[assignment]  # `warn` passes no keywords
+        yield

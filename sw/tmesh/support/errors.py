@@ -1,0 +1,101 @@
+"""Every error that T-MESH raises on purpose: one ``except TMeshError`` catches them all.
+
+::
+
+    TMeshError
+    ├── InvalidInput (ValueError)       an argument, file or received bytes break a rule
+    │   ├── InvalidEvent                a malformed or invalid record in `tmesh.legacy.ledger`
+    │   │   └── InvalidSignature
+    │   ├── InvalidMessage              a malformed message between agents that sync records
+    │   ├── InvalidCertificate          a certificate that proves nothing
+    │   ├── InvalidProof                a fraud proof that shows no fault
+    │   ├── UnknownVersion              stored data in a format that this release does not know
+    │   └── CorruptJournal              damage to a journal that no interrupted write explains
+    ├── FileError (OSError)             a result, journal or cache that cannot be read or written
+    ├── NotSupported (RuntimeError)     a block that this configuration lacks
+    ├── EngineError (RuntimeError)      a core that refuses a command, or has the wrong build
+    ├── LinkError (ConnectionError)     a board that is gone or does not answer
+    ├── SimulationError (RuntimeError)  a simulation that stops making progress
+    └── ToolError (RuntimeError)        a compiler, simulator or synthesis tool that fails
+
+Each also derives from the built-in exception in parentheses, so code that knows only that one still
+works. Any other exception is a bug in T-MESH.
+"""
+
+
+class TMeshError(Exception):
+    """The base class of every error that T-MESH raises on purpose."""
+
+
+class InvalidInput(TMeshError, ValueError):
+    """An argument, a user's file or received bytes break a rule.
+
+    The message names the argument or file, the rule and the value that breaks it.
+    """
+
+
+class InvalidEvent(InvalidInput):
+    """An event, a signed record in `ledger`, is malformed, badly signed or breaks a rule."""
+
+
+class InvalidSignature(InvalidEvent):
+    """A record in `ledger` lacks the valid signature of its author or of a co-signer."""
+
+
+class InvalidMessage(InvalidInput):
+    """A malformed or non-canonical message in a set reconciliation.
+
+    That is the exchange in which two agents find the records that only one of them holds.
+    """
+
+
+class InvalidCertificate(InvalidInput):
+    """A certificate that is malformed, or lacks the valid signatures of a quorum."""
+
+
+class InvalidProof(InvalidInput):
+    """A fraud proof that does not show any misbehaviour by the agent that it accuses."""
+
+
+class UnknownVersion(InvalidInput):
+    """Stored data in a format that this release does not know; the file is left untouched."""
+
+    @classmethod
+    def of(cls, what: str, version: object) -> "UnknownVersion":
+        """Build the error for stored data `what`, such as a journal, with an unknown `version`."""
+        return cls(f"{what} of unknown version {version}: use the T-MESH that wrote it")
+
+
+class CorruptJournal(InvalidInput):
+    """A journal file is damaged, and not just by a crash during a write. It is left untouched."""
+
+
+class FileError(TMeshError, OSError):
+    """A result, journal or cache cannot be read or written; the message says which, and why."""
+
+    @classmethod
+    def of(cls, error: OSError, path: object) -> "FileError":
+        """Wrap an ``OSError`` in an error that names `path` and keeps the `errno`."""
+        wrapped = cls(f"{path}: {error.strerror or error}")
+        wrapped.errno = error.errno
+        return wrapped
+
+
+class NotSupported(TMeshError, RuntimeError):
+    """The configuration or installation lacks the block or package that a call needs."""
+
+
+class EngineError(TMeshError, RuntimeError):
+    """The engine refused a command, or its build or configuration is not the expected one."""
+
+
+class LinkError(TMeshError, ConnectionError):
+    """The board is unreachable or answers wrongly. `Link.connect` reconnects."""
+
+
+class SimulationError(TMeshError, RuntimeError):
+    """A simulation stopped making progress, or cannot continue."""
+
+
+class ToolError(TMeshError, RuntimeError):
+    """A compiler, simulator or synthesis tool is missing or failed; the message has the remedy."""

@@ -1,4 +1,0 @@
-"""Reads and runs campaign files, each of which describes many variants of one scenario.
-
-`tmesh.campaigns` runs each variant with many seeds.
-"""

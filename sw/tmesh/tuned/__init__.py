@@ -1,1 +1,0 @@
-"""The compiled kernels of the device `model`. Each has the bits of a model in `tmesh.golden`."""

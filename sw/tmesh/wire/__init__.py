@@ -1,5 +1,0 @@
-"""Keys, signatures, encodings and set reconciliation: the bytes that both protocols share."""
-
-from tmesh.wire.keys import KeySet, Signer
-
-__all__ = ["KeySet", "Signer"]

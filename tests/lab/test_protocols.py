@@ -1,0 +1,56 @@
+"""`tmesh protocols`: one row for all runs of a protocol with one kind of Byzantine agents."""
+
+import csv
+import json
+from pathlib import Path
+
+import pytest
+from typer.testing import CliRunner
+
+from tmesh.cli import app
+from tmesh_lab.experiments.protocols import Comparison, play
+
+
+@pytest.mark.slow
+def test_tables_runs_and_intervals_agree(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.chdir(tmp_path)
+    command = "protocols --agents 20 --seeds 2 --adversary none|stubborn --picture all.svg --only"
+    done = CliRunner().invoke(app, [*command.split(), "T-MESH$|PBFT|linear"])
+    assert done.exit_code == 0, done.output
+    assert done.output.count("| none | T-MESH | ") == done.output.count("| none | PBFT | ") == 2
+    assert done.output.count("| 4 stubborn | linear gossip | ") == 2
+    with Path("build/protocols.csv").open() as text:
+        runs = list(csv.DictReader(text))
+    rows = json.loads(Path("build/protocols.json").read_text())
+    assert (len(runs), len(rows)) == (12, 6)
+    for row in rows:
+        some = [one for one in runs if one["protocol"] == row["protocol"]]
+        some = [one for one in some if one["adversary"] == row["adversary"]]
+        share, low, high = row["shares"]["right"]
+        assert share == sum(one["right"] == "True" for one in some) / 2
+        assert 0 <= low <= share <= high <= 1
+        costs = row["medians"]
+        assert costs["signed"] < costs["checked"]
+    ours, _, pbft = rows[:3]
+    # PBFT sends 2n(n − 1) messages, each a signature and some more, at 54 Mbit/s.
+    assert 64 < pbft["medians"]["airtime_seconds"] * 54e6 / 8 / (2 * 20 * 19) < 200
+    bytes_, more = (pbft["medians"]["bytes"] / ours["medians"]["bytes"], pbft["shares"]["wrong"][0])
+    line = next(one for one in done.output.splitlines() if "| none | PBFT / T-MESH |" in one)
+    assert line.split(" | ")[3] == f"{bytes_:.2f}"
+    assert line.endswith(f" | 0 | {100 * more:.0f} |")  # T-MESH is right in all runs
+    assert "<svg" in Path("all.svg").read_text()
+
+
+def test_a_partial_mesh_leaves_out_protocols_that_need_all_links() -> None:
+    names = {one["protocol"] for one in Comparison(20, 1, "wifi", "geometric").cells}
+    assert "flooded sum" in names
+    assert not names & {"PBFT", "HotStuff-2", "Ben-Or"}
+
+
+def test_rounds_have_the_same_columns_and_mark_their_estimates() -> None:
+    ours, _, pbft = (
+        play(one, 0) for one in Comparison(20, 1, "", "complete", "T-MESH|PBFT", "none").cells
+    )
+    assert list(ours) == list(pbft)
+    assert (ours["estimated"], pbft["estimated"]) == (True, False)
+    assert ours["bytes"] > pbft["bytes"]

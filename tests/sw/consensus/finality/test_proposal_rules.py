@@ -1,0 +1,50 @@
+"""The voting rules of *sections*."""
+
+import pytest
+
+from tmesh.consensus.finality.proposal_rules import ProposalRules
+from tmesh.consensus.finality.rules import Act, Collapsed, Expired, Heard, Message, Sign, Vote
+
+from .proposal_checker import BUGS, ProposalChecker, find_conflict
+
+EAST, WEST, NORTH = range(3)
+
+
+def hear_attestations(epoch: int, outcome: int, signers: int) -> Heard:
+    return Heard(Vote(Act.ATTEST, epoch, outcome), signers)
+
+
+def list_last_votes(*messages: Message) -> list[Vote]:
+    """Return the votes with which agent 0 of four answers the last message."""
+    rules = ProposalRules(0, 0b1111, 1)
+    state, replies = rules.begin()
+    for message in messages:
+        state, replies = rules.step(state, message)
+    return [reply.vote for reply in replies if isinstance(reply, Sign)]
+
+
+@pytest.mark.parametrize(("epoch", "votes"), [(1, [Vote(Act.ENTER, 2, 0)]), (2, [])])
+def test_only_epoch_1_ends_when_no_quorum_is_possible(epoch: int, votes: list[Vote]) -> None:
+    split = Expired(epoch - 1), Collapsed(epoch, EAST), hear_attestations(epoch, WEST, 0b0110)
+    assert list_last_votes(*split) == []
+    assert list_last_votes(*split, hear_attestations(epoch, NORTH, 0b1000)) == votes
+
+
+def test_a_commit_binds_until_a_later_lock() -> None:
+    bound = hear_attestations(1, EAST, 0b1110), Expired(1), Expired(2)
+    assert list_last_votes(*bound) == [Vote(Act.ENTER, 3, 0)]
+    assert list_last_votes(*bound, Collapsed(3, EAST)) == [Vote(Act.ATTEST, 3, EAST)]
+    assert list_last_votes(*bound, Collapsed(3, WEST)) == []
+    later_lock = hear_attestations(2, WEST, 0b1110)
+    assert list_last_votes(*bound, later_lock, Collapsed(3, WEST)) == [Vote(Act.ATTEST, 3, WEST)]
+
+
+def test_no_schedule_of_two_epochs_has_two_final_values() -> None:
+    verdict = ProposalChecker(ProposalRules, 3, 2, 2).check()
+    assert verdict.conflict is None
+    assert verdict.states > 500
+
+
+@pytest.mark.parametrize("bug", [bug for bug, epochs in BUGS.items() if epochs == 2])
+def test_the_checker_catches_a_planted_bug(bug: type[ProposalRules]) -> None:
+    assert find_conflict(bug)

@@ -1,0 +1,101 @@
+"""The host's share of a call: checks without LAPACK, and no round trips for counters."""
+
+import numpy as np
+import pytest
+
+import tmesh
+from tmesh.core.config import core_config
+from tmesh.core.devices import norms
+from tmesh.core.devices.client import EngineClient
+from tmesh.core.devices.core import device_info
+from tmesh.core.devices.engine import EngineDevice
+from tmesh.core.golden.engine import EngineModel
+from tmesh.core.golden.reference import dagger, partial_swap
+from tmesh.core.isa.opcodes import Opcode
+
+
+def random_matrices(count, n):
+    rng = np.random.default_rng(n)
+    return rng.normal(size=(count, n, n)) + 1j * rng.normal(size=(count, n, n))
+
+
+@pytest.mark.parametrize("n", [2, 4])
+@pytest.mark.parametrize("offset", [-1e-3, -1e-9, 1e-9, 1e-3])
+def test_definiteness_agrees_with_lapack_close_to_the_limit(n, offset):
+    x = random_matrices(500, n)
+    x = (x + dagger(x)) / 8
+    x += (offset - np.linalg.eigvalsh(x)[:, :1, None]) * np.eye(n)
+    assert np.all(norms.is_positive_definite(x) == (offset > 0))
+
+
+@pytest.mark.parametrize("n", [2, 4])
+def test_one_matrix_beyond_the_limit_is_found_among_many(n):
+    x = random_matrices(500, n)
+    x *= (2 - 1e-9) / np.linalg.norm(x, ord=2, axis=(1, 2), keepdims=True)
+    assert norms.largest_beyond(x, 2) < 2
+    x[123] *= 1 + 1e-9
+    assert norms.largest_beyond(x, 2) == pytest.approx(2 + 1e-9, abs=1e-13)
+
+
+def test_the_closed_form_gives_the_spectral_norm():
+    x = random_matrices(100, 2)
+    x = np.concatenate([x, np.linalg.qr(x)[0], 0 * x])
+    np.testing.assert_allclose(norms.spectral_2x2(x), np.linalg.svd(x)[1][:, 0], rtol=1e-14)
+
+
+def test_valid_operands_reach_no_lapack(monkeypatch):
+    """Pure states, projectors and 1.9 times a unitary are beyond the simple bounds."""
+    u = np.linalg.qr(random_matrices(20, 4))[0]
+    pure, projector = u[:, :, :1] @ dagger(u[:, :, :1]), u[:, :, :3] @ dagger(u[:, :, :3])
+    qubits = np.linalg.qr(random_matrices(20, 2))[0]
+    monkeypatch.setattr("numpy.linalg._linalg._umath_linalg", None)  # NumPy's way to LAPACK
+    with tmesh.open_device("model") as dev:
+        np.testing.assert_allclose(dev.entropy(pure), 0, atol=2e-3)
+        np.testing.assert_allclose(dev.eigvalsh(1.9 * projector)[:, 1:], 1.9, atol=1e-3)
+        np.testing.assert_allclose(dev.conjugate(projector, pure), pure, atol=1e-3)
+        np.testing.assert_allclose(dev.kron(qubits, qubits)[0], np.kron(*qubits[[0, 0]]), atol=1e-3)
+
+
+class CountingDevice(EngineDevice):
+    """The model of the engine behind packets; counts round trips."""
+
+    def __init__(self):
+        super().__init__("default")
+        self.engine, self.round_trips = EngineModel(core_config("default"), 0), 0
+        self._client = EngineClient(self.config, 1, self._exchange)
+
+    @property
+    def info(self):
+        return device_info("counting", self.config, None, "")
+
+    def _exchange(self, words, last, answers):
+        self.round_trips += 1
+        packets = np.split(words, np.flatnonzero(last)[:-1] + 1)
+        return np.concatenate([self.engine.execute(packet) for packet in packets])
+
+
+def test_a_round_without_saturation_takes_one_round_trip():
+    dev = CountingDevice()
+    dev.load([[0, 0, 0.5], [0, 0, 0.2]])
+    dev.update([0], [[1]])
+    before = dev.round_trips
+    for _ in range(10):
+        dev.update([0], [[1]])
+    assert dev.round_trips - before == 10
+
+
+def test_saturations_are_counted_like_the_model_does():
+    """One GOSSIP has one flag for many vectors, and matrices move the engine's counter, too.
+    No valid operand saturates, so these go past the checks."""
+    counts, pairs = [], np.array([[0, 1], [2, 3], [4, 5]])
+    huge = np.full((2, 4, 4, 2), 120_000)
+    for dev in (CountingDevice(), tmesh.open_device("model")):
+        counts.append([])
+        for _ in range(2):
+            dev.load(np.full((6, 3), 0.57))
+            dev.gossip(pairs, partial_swap(0.3))
+            dev.run_command(Opcode.CONJUGATE, huge, huge)
+            counts[-1].append(dev.saturations)
+            dev._gossip(pairs, np.ones((8, 16)), True)
+            counts[-1].append(dev.saturations)
+    assert counts[0] == counts[1] == [2, 8, 10, 16]

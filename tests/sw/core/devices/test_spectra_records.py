@@ -1,0 +1,31 @@
+"""The records of SPECTRA: their documented bits, and the host's compiled loops for every size."""
+
+import itertools
+
+import numpy as np
+import pytest
+
+from tmesh import CoreConfig
+from tmesh.core.devices.spectra import SpectraClient
+from tmesh.core.golden.spectra import pack_records
+
+
+@pytest.mark.parametrize(("f", "link"), list(itertools.product((14, 15, 16), (32, 64, 128))))
+def test_numbers_follow_each_other_without_gaps(f, link):
+    config, width = CoreConfig(f=f, link=link), f + 2
+    re, im = np.random.default_rng(f).integers(-1 << (f - 2), 1 << (f - 2), (2, 4, 4))
+    x = re + re.T + 1j * (im - im.T)
+    numbers = []
+    for row, column in itertools.combinations_with_replacement(range(4), 2):
+        numbers += [int(x[row, column].real), int(x[row, column].imag)][: 1 + (row < column)]
+    bits = sum(number % (1 << width) << width * k for k, number in enumerate(numbers))
+    expected = bits.to_bytes(-(-16 * width // link) * link // 8, "little")
+
+    def echo(requests):
+        [request] = requests
+        return [(None, request.body[:, : request.results])]
+
+    client = SpectraClient(echo, config)
+    records, _ = client.pack_matrices(x[None] / 2**f)
+    assert records.tobytes() == pack_records(np.array([numbers]), config).tobytes() == expected
+    assert client.solve_records(records).tolist() == [numbers[:6]]

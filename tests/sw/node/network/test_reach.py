@@ -1,0 +1,14 @@
+"""Hearsay about members out of range."""
+
+from tmesh.node.network.reach import Reach
+
+
+def test_news_of_a_dead_member_does_not_circle_on_slow_links():
+    """Three of five members are left. Each pulse takes a second, which its ages do not show."""
+    first, second = Reach(5), Reach(5)
+    first.note_heard(4, 0.0)
+    for now in range(12):
+        pulses = first.list_reachable(now), second.list_reachable(now)
+        second.merge(pulses[0], now + 1, neighbours=2)
+        first.merge(pulses[1], now + 1, neighbours=2)
+    assert first.list_reachable(12) == second.list_reachable(12) == []

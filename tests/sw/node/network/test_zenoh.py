@@ -1,0 +1,79 @@
+"""Zenoh across a router, on loopback and without discovery."""
+
+import asyncio
+import json
+import socket
+from collections.abc import Callable
+from typing import Any
+
+import pytest
+
+from tests.sw.node.links import FIRST, SECOND, SWARM, find_free_port, make_exchange
+from tmesh.node.network.transport import Messenger
+from tmesh.support.errors import LinkError
+
+zenoh = pytest.importorskip("zenoh", exc_type=ImportError)
+
+#: A session with these settings links only to the endpoints that a test names.
+ISOLATED = {
+    "scouting/multicast/enabled": False,
+    "scouting/gossip/enabled": False,
+    "listen/endpoints": [],
+}
+
+
+@pytest.fixture
+def endpoint(monkeypatch: pytest.MonkeyPatch) -> str:
+    monkeypatch.setattr("tmesh.node.network.zenoh.RECHECK", 0.05)
+    monkeypatch.setattr("tmesh.node.network.zenoh.STARTUP", 60)
+    return f"tcp/127.0.0.1:{find_free_port(socket.SOCK_STREAM)}"
+
+
+def open_router(endpoint: str) -> Any:
+    config = zenoh.Config()
+    for key, value in {**ISOLATED, "mode": "router", "listen/endpoints": [endpoint]}.items():
+        config.insert_json5(key, json.dumps(value))
+    return zenoh.open(config)
+
+
+def make_messenger(me: int, settings: dict[str, Any]) -> Messenger:
+    from tmesh.node.network.zenoh import ZenohWire
+
+    return Messenger(make_exchange(me), ZenohWire(SWARM, ISOLATED | settings), lambda *_: None)
+
+
+async def await_condition(condition: Callable[[], object]) -> None:
+    async with asyncio.timeout(30):
+        while not condition():
+            await asyncio.sleep(0.02)
+
+
+def test_clients_meet_through_a_router_that_starts_late_and_restarts(endpoint: str) -> None:
+    async def story() -> None:
+        settings = {"mode": "client", "connect/endpoints": [endpoint]}
+        async with make_messenger(FIRST, settings) as first, make_messenger(SECOND, settings):
+            peer = first.exchange.peers[SECOND]
+            for _ in range(2):
+                await await_condition(lambda: endpoint in peer.explain_silence())
+                assert ".rs:" not in peer.explain_silence()
+                peer.heard = None
+                with open_router(endpoint):
+                    await await_condition(lambda: peer.heard and not peer.problem)
+
+    asyncio.run(story())
+
+
+def test_a_peer_at_a_router_is_told_about_client_mode(endpoint: str) -> None:
+    async def story() -> None:
+        async with make_messenger(FIRST, {"connect/endpoints": [endpoint]}) as first:
+            peer = first.exchange.peers[SECOND]
+            await await_condition(lambda: 'mode = "client"' in peer.explain_silence())
+
+    with open_router(endpoint):
+        asyncio.run(story())
+
+
+def test_a_port_in_use_ends_the_start(endpoint: str) -> None:
+    messenger = make_messenger(FIRST, {"listen/endpoints": [endpoint]})
+    with open_router(endpoint), pytest.raises(LinkError, match="in use"):
+        asyncio.run(messenger.__aenter__())

@@ -1,0 +1,111 @@
+"""Certificates on disk, and their way to a node that missed them."""
+
+import asyncio
+import contextlib
+from pathlib import Path
+
+import pytest
+from hypothesis import given
+from hypothesis import strategies as st
+
+from tests.sw.node.test_node import EAST, WEST, running, swarm
+from tmesh.consensus.finality import Act, Certificate, Decision, Vote
+from tmesh.consensus.wire import KeySet
+from tmesh.node.catch_up import CatchUp, concerns
+from tmesh.node.home import Home
+from tmesh.node.storage.archive import Archive
+from tmesh.node.storage.journal import Journal
+from tmesh.support.errors import FileError, InvalidInput
+
+KEYS, SIGNERS = KeySet.simulated(4, 0)
+
+
+def certificate(number: int) -> Certificate:
+    decision = Decision.of_all(b"pad", 4, number=number)
+    vote = Vote(Act.COMMIT, 1, number % 2)
+    return Certificate.of(decision, vote, {a: decision.sign(SIGNERS[a], vote) for a in range(3)})
+
+
+def test_certificates_are_there_again_in_order(tmp_path: Path) -> None:
+    some = [certificate(number) for number in range(30)]
+    with contextlib.closing(Archive(tmp_path / "one")) as archive:
+        for one in some[:20]:
+            archive.add(one)
+        assert archive.write() == [one.decision.id for one in some[:20]]
+        assert archive.write() == []
+        for one in some[10:]:
+            archive.add(one)
+        assert archive.last(2) == some[-2:]
+    with contextlib.closing(Archive(tmp_path / "one")) as archive:
+        assert list(archive.values()) == some
+        assert archive.get(bytes(32)) is None
+
+
+def test_a_file_of_something_else_is_an_error_in_one_line(tmp_path: Path) -> None:
+    path = tmp_path / "one"
+    path.write_text("no database, but long enough to look like one" * 100)
+    with pytest.raises(FileError, match="one: file is not a database"):
+        Archive(path)
+
+
+@pytest.mark.parametrize("missing", [0, 1, 3, 700])
+def test_a_node_gets_all_that_it_lacks(tmp_path: Path, missing: int) -> None:
+    """More than one message holds, too."""
+    some = [certificate(number) for number in range(missing + 20)]
+    with contextlib.ExitStack() as stack:
+        sides = []
+        for name, known in (("a", some), ("b", some[:20])):
+            archive = stack.enter_context(contextlib.closing(Archive(tmp_path / name)))
+            for one in known:
+                archive.add(one)
+            archive.write()
+            sides.append((archive, CatchUp(archive, archive.add)))
+        mail, sent = [(0, sides[1][1].open())], 0
+        while mail:
+            to, message = mail.pop(0)
+            assert concerns(message)
+            sent += 1
+            mail += [(1 - to, answer) for answer in sides[to][1].receive(message)]
+        assert set(sides[1][0]) == set(sides[0][0])
+        assert sent < 12 + missing / 20
+
+
+@given(st.binary(max_size=64))
+def test_bad_messages_break_no_node(tmp_path_factory: pytest.TempPathFactory, data: bytes) -> None:
+    with contextlib.closing(Archive(tmp_path_factory.mktemp("archive") / "one")) as archive:
+        side = CatchUp(archive, archive.add)
+        for head in (b"", b"\x83\x01\x04", b"\x83\x01\x05", b"\x83\x01\x06"):
+            with contextlib.suppress(InvalidInput):
+                assert all(concerns(answer) for answer in side.receive(head + data))
+        assert not archive
+
+
+def test_a_node_that_was_away_learns_of_decisions_that_it_never_heard_of(tmp_path: Path) -> None:
+    async def work() -> None:
+        folders = swarm(tmp_path)
+        async with running(folders[:3]) as nodes:
+            made = [await nodes[0].decide("pad", EAST, number) for number in range(5)]
+            async with running(folders[3:]) as (late,):
+                for one in made:
+                    assert (await late.final(one.decision)).label == "east"
+                assert late.status()["certificates"] == 5
+
+    asyncio.run(work())
+
+
+def test_final_decisions_leave_memory_and_journal_but_not_the_disk(tmp_path: Path) -> None:
+    async def work() -> None:
+        folders = swarm(tmp_path)
+        async with running(folders) as nodes:
+            first = await nodes[0].decide("pad", EAST)
+            while any(node._host.agent.deliberations for node in nodes):
+                await asyncio.sleep(0.1)
+            again = await nodes[1].decide("pad", WEST)  # it is final already
+            assert again.outcome == first.outcome
+            assert nodes[1].status()["open"] == []
+        async with running(folders) as nodes:
+            assert (await nodes[2].final(first.decision)).outcome == first.outcome
+        with Journal(Home(folders[2]).journal) as journal:
+            assert journal.records == []
+
+    asyncio.run(work())

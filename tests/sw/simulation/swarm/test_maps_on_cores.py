@@ -1,0 +1,118 @@
+"""The map of `make run` is the same on every device, and depends on every block of the core."""
+
+from collections.abc import Callable
+from operator import attrgetter
+from types import ModuleType
+from typing import Any
+
+import pytest
+from amaranth import Module, Signal, Value
+
+import tmesh
+from tmesh.core.devices.model import GoldenDevice
+from tmesh.core.devices.verilator import VerilatorDevice
+from tmesh.core.golden import align, compose, entropy, real_jacobi
+from tmesh.fusion import collapse
+from tmesh.simulation.swarm import Scenario, SectionResult
+from tmesh_hw.digest import build_digest
+from tmesh_hw.eigen.entropy import Entropy
+from tmesh_hw.engine import component
+from tmesh_hw.export import simulation_verilog
+from tmesh_hw.geometry.horn_solver import HornSolver
+from tmesh_hw.geometry.moments import Moments, sums_layout
+from tmesh_hw.geometry.vector_mac import VectorMac
+
+DRONES = Scenario.shipped("map")
+
+
+@pytest.fixture(scope="module")
+def expected() -> SectionResult:
+    result = tmesh.run(DRONES.varied(device="model"))
+    assert result.answers[0].right
+    return result
+
+
+def collapse_again(result: SectionResult, device: GoldenDevice) -> bytes:
+    reports = result.answers[0].reports
+    return collapse(reports, DRONES.agents, DRONES.declared, device).verdict.digest
+
+
+@pytest.mark.slow
+def test_verilator_gives_the_certificate_of_the_model(expected: SectionResult) -> None:
+    result = tmesh.run(DRONES)
+    assert result.certificates[0].encoded == expected.certificates[0].encoded
+    assert (result.device, result.cycles > 0) == ("verilator", True)
+
+
+def test_the_golden_models_give_the_map_of_the_tuned_ones(expected: SectionResult) -> None:
+    digest = collapse_again(expected, GoldenDevice(DRONES.config))
+    assert digest == expected.certificates[0].verdict.digest
+
+
+#: For each block, its model and a high bit of its output that is stuck at 1. The host's last fit
+#: erases small errors. It erases even gross ones of the gossip, so these faults are in ALIGN
+#: and COMPOSE.
+MODEL_FAULTS = {
+    "kronecker": (align, "kronecker", lambda out: out | 1 << 31),
+    "mac": (compose, "compose", lambda out: (out[0] | 1 << 15, out[1])),
+    "partial trace": (align, "partial_trace", lambda out: out | 1 << 15),
+    "jacobi": (real_jacobi, "solve_dominant", lambda out: (out[0], [x | 1 << 21 for x in out[1]])),
+    "entropy": (entropy, "entropy", lambda out: out | 1 << 15),
+}
+
+
+@pytest.mark.parametrize(("module", "name", "damage"), MODEL_FAULTS.values(), ids=MODEL_FAULTS)
+def test_a_fault_in_the_model_of_any_block_changes_the_map(
+    module: ModuleType, name: str, damage: Callable[[Any], Any], expected: SectionResult
+) -> None:
+    block, device = getattr(module, name), GoldenDevice(DRONES.config)
+
+    def plant_fault(method: Callable[..., Any]) -> Callable[..., Any]:
+        def run_with_fault(*operands: Any) -> Any:
+            # The fault is active only inside the device, as the host uses these functions too.
+            with pytest.MonkeyPatch.context() as patch:
+                patch.setattr(module, name, lambda *args: damage(block(*args)))
+                return method(*operands)
+
+        return run_with_fault
+
+    for method in ("run_command", "run_pauli_sweeps", "run_compose", "run_align"):
+        setattr(device, method, plant_fault(getattr(device, method)))
+    assert collapse_again(expected, device) != expected.certificates[0].verdict.digest
+
+
+#: For each block, its component, an output, and the bit of that output that is stuck at 1. The bit
+#: weighs as much as in `MODEL_FAULTS`.
+GATEWARE_FAULTS = {
+    "kronecker": (Moments, "o.payload", 47),
+    "mac": (VectorMac, "product", 15),
+    "partial trace": (Moments, "o.payload", sums_layout(16)["centroid_a"].offset + 15),
+    "jacobi": (HornSolver, "o.payload", 15),
+    "entropy": (Entropy, "o.payload", 15),
+}
+
+
+@pytest.mark.long
+@pytest.mark.parametrize(("block", "port", "bit"), GATEWARE_FAULTS.values(), ids=GATEWARE_FAULTS)
+def test_a_fault_in_the_gateware_of_any_block_changes_the_map(
+    block: Any, port: str, bit: int, expected: SectionResult, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    elaborate = block.elaborate
+
+    def elaborate_with_fault(self: Any, platform: Any) -> Module:
+        path, _, name = port.rpartition(".")
+        owner = attrgetter(path)(self) if path else self
+        outer = getattr(owner, name)
+        inner = Signal.like(outer)
+        with pytest.MonkeyPatch.context() as patch:
+            patch.setattr(owner, name, inner)
+            m = elaborate(self, platform)
+        m.d.comb += outer.eq(Value.cast(inner) | 1 << bit)
+        return m
+
+    monkeypatch.setattr(block, "elaborate", elaborate_with_fault)
+    config = tmesh.core.config.core_config(DRONES.config)
+    verilog = simulation_verilog(component(config, build_digest(config)))
+    with VerilatorDevice(config, verilog=verilog) as broken:
+        result = tmesh.run(DRONES, broken)
+    assert result.certificates[0].verdict != expected.certificates[0].verdict

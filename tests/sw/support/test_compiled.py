@@ -1,0 +1,53 @@
+"""A compiled function may call helpers, and its cache notices when they change."""
+
+import importlib
+import sys
+
+KERNEL = """
+from . import helpers
+from tmesh.support.compiled import compiled
+
+@compiled
+def kernel(x):
+    def inner(y):
+        return helpers.outer(y)
+    return inner(x)
+"""
+
+HELPERS = """
+from .constants import OFFSET
+from tmesh.support.compiled import inlined
+
+@inlined
+def scale(x):
+    return {factor} * x + OFFSET
+
+@inlined
+def outer(x):
+    return scale(x)
+"""
+
+
+def test_the_cache_serves_a_kernel_only_until_a_helper_or_constant_changes(tmp_path, monkeypatch):
+    monkeypatch.setenv("TMESH_CACHE", str(tmp_path / "cache"))
+    monkeypatch.setattr("numba.config.CACHE_DIR", "")
+    monkeypatch.setattr(sys, "dont_write_bytecode", True)
+    monkeypatch.syspath_prepend(tmp_path)
+    package = tmp_path / "kernels"
+    package.mkdir()
+    (package / "main.py").write_text(KERNEL)
+
+    def run(factor, offset):
+        """Import the package afresh. Return the kernel's result, and the count of cached codes."""
+        (package / "helpers.py").write_text(HELPERS.format(factor=factor))
+        (package / "constants.py").write_text(f"OFFSET = {offset}")
+        importlib.invalidate_caches()
+        try:
+            result = importlib.import_module("kernels.main").kernel(10)
+            assert importlib.import_module("kernels.helpers").outer(10) == result
+        finally:
+            for name in [name for name in sys.modules if name.partition(".")[0] == "kernels"]:
+                del sys.modules[name]
+        return result, len(list((tmp_path / "cache").rglob("*.nbc")))
+
+    assert [run(2, 1), run(2, 1), run(3, 1), run(3, 5)] == [(21, 1), (21, 1), (31, 2), (35, 3)]
