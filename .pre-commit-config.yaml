@@ -3,7 +3,7 @@ repos:
   - repo: local
     hooks:
       - id: lint
-        name: ruff, types and prose
+        name: ruff and types
         entry: make lint
         language: system
         pass_filenames: false

@@ -1,195 +1,175 @@
-# Every target sets up what it needs; the only prerequisites are Python >= 3.11, make, g++ and perl.
+# `make help` lists the targets. Each sets up what it needs; the only prerequisites are
+# Python >= 3.11, make, g++ and perl.
 PYTHON ?= python3
 VENV := .venv
 BIN := $(VENV)/bin
-# The virtual environment must be active for Verilator, which calls `python`.
-RUN := PATH="$(CURDIR)/$(BIN):$$PATH" VIRTUAL_ENV="$(CURDIR)/$(VENV)"
+# The virtual environment must be active for Verilator, which calls `python`. Bytecode is kept even
+# where a container turns that off, since the installer compiles none.
+RUN := PATH="$(CURDIR)/$(BIN):$$PATH" VIRTUAL_ENV="$(CURDIR)/$(VENV)" PYTHONDONTWRITEBYTECODE=
 TMESH := $(RUN) $(BIN)/tmesh
 WORKERS ?= 2
-# Tests start Python hundreds of times, so they keep bytecode even where a container turns that off.
-PYTEST := $(RUN) PYTHONDONTWRITEBYTECODE= PYTHONWARNINGS=error $(BIN)/python -m pytest -n $(WORKERS)
+PYTEST := $(RUN) PYTHONWARNINGS=error $(BIN)/python -m pytest -n $(WORKERS) --dist worksteal
 
-# Figures and checks that are commands of `tmesh`, too: `make growth ARGS="--seed 1"`, and
-# `.venv/bin/tmesh growth --help` for all options.
-REPORTS := accuracy area arena asic bench claims convergence doctor exclusions exports growth hops link live oracles outage overload protocols reality scale sim \
-  start swarms ties vectors votes
-ARGS ?=
+.DEFAULT_GOAL := setup
+.PHONY: $(shell sed -n 's/^\([a-z]*\):.*/\1/p' Makefile)
 
-.PHONY: setup run quick test slow check long lint docs bitstream verilog timing figures tables mutants fuzz finality schedules \
-  exploration perturbations lock clean fpga $(REPORTS)
+help:
+	@awk -F ':.*## ' '/^##@/ { print "\n" substr($$0, 5) } NF == 2 && /^[a-z]+:/ \
+	  { printf "  make %-14s %s\n", $$1, $$2 }' Makefile
+	@printf '\nEverything else is a command: $(BIN)/tmesh --help\n'
 
-# Set-up: a line for each step, with its seconds.
-define step
-	@start=$$(date +%s); printf '%s ... ' "$(1)"; $(2) && echo "$$(($$(date +%s) - start)) s"
-endef
+##@ Try it
+
+run: $(VENV)/.run ## 64 drones agree on a map, on the simulated core
+	$(TMESH) run map --picture build/run.svg --json build/run.json
+
+test: setup ## the tests of every module
+	$(PYTEST) -m "not slow"
+
+sim: setup ## the cocotb benches of all blocks
+	$(TMESH) check sim $(ARGS)
+
+# SEED=4 places the design otherwise, and ADDRESS is the IPv4 address of BOARD=ecpix5. Missed timing fails.
+bitstream: fpga ## a bitstream, such as BOARD=icebreaker; see docs/boards.md
+	PYTHONHASHSEED=0 $(TMESH) bitstream "$(BOARD)" $(if $(SEED),--seed $(SEED)) $(if $(ADDRESS),--address "$(ADDRESS)")
+
+# BLOCK="cordic f=16" exports a block, with options in ARGS.
+CONFIG ?= default
+verilog: $(VENV)/.run ## the engine as Verilog with AXI ports; CONFIG=icebreaker for another one
+	$(TMESH) verilog $(if $(BLOCK),"$(BLOCK)",--config $(CONFIG)) $(ARGS)
+
+##@ Install
+
+setup: $(VENV)/.dev ## the tools of the tests and measurements
+
+fpga: $(VENV)/.fpga ## place and route
+
+robots: $(VENV)/.robots ## DDS for `tmesh ros`, and MuJoCo for the example that flies
+
+clean: ## remove all that the targets made
+	rm -rf build $(VENV) .pytest_cache .mypy_cache .ruff_cache .hypothesis
+
+# Prints a line for a step, with its seconds.
+step = @start=$$(date +%s); printf '%s ... ' "$(1)"; { $(2); } && echo "$$(($$(date +%s) - start)) s"
 PIP := $(BIN)/python -m pip install --quiet --disable-pip-version-check
+# uv is several times as fast as pip, but does not know the mirrors in pip's settings.
+install = $(BIN)/uv pip install --quiet --link-mode copy --python $(BIN)/python $(1) || $(PIP) $(1)
 
-setup: $(VENV)/.done
-
-$(VENV)/.done: requirements.lock pyproject.toml
+$(VENV)/.uv: requirements/uv.lock
 	@$(PYTHON) -c 'import sys; sys.exit(sys.version_info < (3, 11))' \
 	  || { echo "tmesh: $(PYTHON) is older than 3.11; set PYTHON=/path/to/python3.11"; exit 2; }
 	@for tool in g++ perl; do command -v $$tool >/dev/null \
 	  || { echo "tmesh: $$tool not found; install it (Debian: apt-get install g++ perl)"; exit 2; }; done
 	@$(PYTHON) -m venv $(VENV) \
 	  || { echo "tmesh: $(PYTHON) cannot make a virtual environment (Debian: apt-get install python3-venv)"; exit 2; }
-	$(call step,installing packages,$(PIP) --require-hashes -r requirements.lock)
-	$(call step,installing tmesh,$(PIP) --no-deps --no-build-isolation --editable .)
+	$(call step,installing uv,$(PIP) --require-hashes -r $<)
 	@touch $@
 
-# Place and route: hundreds of megabytes that only some targets need.
-fpga: $(VENV)/.fpga
-
-$(VENV)/.fpga: $(VENV)/.done requirements-fpga.lock
-	$(call step,installing place and route,$(PIP) --require-hashes -r requirements-fpga.lock)
+$(VENV)/.run: requirements/run.lock pyproject.toml $(VENV)/.uv
+	$(call step,installing $<,$(call install,--require-hashes -r $<))
+	$(call step,installing tmesh,$(call install,--no-deps --no-build-isolation --editable .))
 	@touch $@
 
-# DDS for `tmesh ros`, and MuJoCo for the example that flies.
-.PHONY: robots
-robots: $(VENV)/.robots
-
-$(VENV)/.robots: $(VENV)/.done requirements-robots.lock
-	$(call step,installing DDS and MuJoCo,$(PIP) --require-hashes -r requirements-robots.lock)
+EXTRAS := dev fpga robots docs mutants
+$(EXTRAS:%=$(VENV)/.%): $(VENV)/.%: requirements/%.lock $(VENV)/.run
+	$(call step,installing $<,$(call install,--require-hashes -r $<))
 	@touch $@
 
-$(VENV)/.docs: $(VENV)/.done requirements-docs.lock
-	$(call step,installing Sphinx,$(PIP) --require-hashes -r requirements-docs.lock)
-	@touch $@
+##@ Develop
 
-$(VENV)/.mutants: $(VENV)/.done requirements-mutants.lock
-	$(call step,installing mutmut,$(PIP) --require-hashes -r requirements-mutants.lock)
-	@touch $@
+# A new folder of tests/sw needs no entry here.
+LONG_TESTS := cli core/devices core/link legacy node simulation
+quick: setup ## the fast tests of the software
+	$(PYTEST) -m "not slow" tests/sw tests/test_imports.py $(LONG_TESTS:%=--ignore tests/sw/%)
 
-# The main job: 64 drones find each other and a landing pad, through the Verilated core ecpix5-map.
-run: setup
-	$(TMESH) run map --picture build/run.svg --json build/run.json
-
-# The software in about a minute. Every folder of tests/sw runs unless LONG_TESTS names it, so a new
-# folder needs no entry. SAMPLE_TESTS stand in for the long folders.
-LONG_TESTS := agent campaigns cli devices experiments finality ledger link node protocols report ros swarm
-SAMPLE_TESTS := agent/test_favourite agent/test_source finality/test_certificate node/test_deciders
-QUICK_TESTS := $(filter-out $(LONG_TESTS:%=tests/sw/%/),$(sort $(dir $(wildcard tests/sw/*/test_*.py)))) \
-  $(SAMPLE_TESTS:%=tests/sw/%.py) tests/sw/test_*.py tests/test_*.py
-quick: setup
-	$(PYTEST) --dist worksteal -m "not slow" --deselect tests/test_docs.py::test_block_runs $(QUICK_TESTS)
-
-# Every module, in minutes. `make slow` has the tests that take longer, and `make check` both.
-test: setup
-	$(PYTEST) --dist worksteal -m "not slow"
-
-slow: setup
-	$(PYTEST) --dist worksteal -m "slow and not long"
-
-check: lint test docs slow
-
-# Further formats, sizes and vendors, and the large boards. CI has no time for them.
-long: setup
-	$(PYTEST) --dist worksteal -m long
-
-# The documentation as a site in build/site. Warnings are errors.
-docs: $(VENV)/.docs
-	$(BIN)/python docs/reference.py
-	$(RUN) $(BIN)/sphinx-build --quiet --fail-on-warning --keep-going docs build/site
-
-lint: setup
-	$(BIN)/python docs/prose.py
+lint: setup ## style and types
 	$(BIN)/ruff check .
 	$(BIN)/ruff format --check .
 	$(RUN) $(BIN)/mypy
 
+docs: $(VENV)/.docs ## the manual as a site in build/site
+	$(RUN) $(BIN)/python docs/reference.py
+	$(RUN) $(BIN)/sphinx-build --quiet --fail-on-warning --keep-going docs build/site
+
+slow: setup ## the tests that take too long for `make test`
+	$(PYTEST) -m "slow and not long"
+
+check: lint test docs slow ## lint, test, docs and slow
+
+COMPILE := $(BIN)/uv pip compile --quiet --universal --python-version 3.11 --generate-hashes \
+  --no-emit-index-url --no-emit-find-links --no-header --no-annotate
+lock: $(VENV)/.uv ## pin the versions in requirements/ after a change of pyproject.toml
+	echo uv | $(COMPILE) - -o requirements/uv.lock
+	$(COMPILE) pyproject.toml --extra dev -o requirements/dev.lock
+	for extra in run $(filter-out dev,$(EXTRAS)); do \
+	  $(COMPILE) pyproject.toml --extra $$extra -c requirements/dev.lock -o requirements/$$extra.lock || exit; done
+
+##@ Check further, outside CI
+
+long: setup ## further formats, vendors and large boards
+	$(PYTEST) -m long
+
+# SEED draws the changes. ONLY="consensus queue" names rooms and blocks. Fails if under FLOOR % are noticed.
+SAMPLE ?= 60
+FLOOR ?= 0
+mutants: setup $(VENV)/.mutants ## plant SAMPLE small faults, and list those that no test notices
+	$(RUN) $(BIN)/python tests/mutants/report.py $(SAMPLE) $(or $(SEED),1) $(FLOOR) $(ONLY)
+
+RUNS ?= 60000
+fuzz: setup ## RUNS random inputs for every parser
+	TMESH_FUZZ=$(RUNS) $(PYTEST) tests/fuzz --hypothesis-seed=$(or $(SEED),1) -rP -q
+
+finality: setup ## every schedule of the voting rules for four and five agents
+	$(RUN) $(BIN)/python tests/sw/consensus/finality/model_checker.py
+	$(RUN) $(BIN)/python tests/sw/consensus/finality/random_schedules.py
+	$(RUN) $(BIN)/python -m tests.sw.consensus.finality.proposal_checker
+
+sections: setup ## SEEDS adversarial schedules of whole agents, from the seed FIRST on
+	$(RUN) $(BIN)/python -m tests.sw.consensus.sections.schedules $(or $(SEEDS),10000) $(FIRST)
+
+SWARMS ?= 1000
+perturbations: setup ## SWARMS swarms whose nodes are killed, cut off, copied and out of disk
+	$(RUN) $(BIN)/python -m tests.sw.node.perturbations $(SWARMS)
+
+arm: setup ## the digests of all kinds on an emulated Raspberry Pi 4 (needs Debian's qemu-user)
+	$(RUN) $(BIN)/python -m tests.aarch64
+
+LOWEST := build/lowest
+TESTS ?= $(addprefix tests/sw/,cli/test_help.py cli/test_genesis.py cli/test_campaign_files.py \
+  cli/test_fuse.py cli/report/test_bands.py simulation/campaigns/test_failures.py simulation/swarm/test_unused.py \
+  legacy/rounds/report/test_page.py fusion/test_same_bits.py consensus/wire/test_keys.py node/test_health.py \
+  node/network/test_zenoh.py core/link/test_link.py)
+lowest: $(VENV)/.uv ## some tests on the oldest dependencies that pyproject.toml allows; TESTS=tests for all
+	$(BIN)/uv venv --quiet --clear --python $(PYTHON) $(LOWEST)
+	$(BIN)/uv pip install --quiet --python $(LOWEST) --resolution lowest-direct -r pyproject.toml --extra dev --extra robots --editable .
+	PATH="$(CURDIR)/$(LOWEST)/bin:$$PATH" $(LOWEST)/bin/python -m pytest -m "not slow" -W ignore::DeprecationWarning $(TESTS)
+
+tables: setup ## measure the manual's tables again, for hours; ONLY=area for some
+	$(RUN) $(BIN)/python docs/tables.py $(ONLY)
+
+# Targets of earlier releases, which `make help` leaves out.
+
+# These forward to `tmesh`: `make growth ARGS="--seed 1"` is `tmesh measure growth --seed 1`.
+REPORTS := accuracy area arena asic bench claims convergence doctor exclusions exports growth hops link live oracles \
+  outage overload protocols reality scale start swarms ties vectors votes
+.PHONY: $(REPORTS)
 $(REPORTS): setup
 	$(TMESH) $@ $(ARGS)
 
-# The engine as Verilog with AXI ports and a FuseSoC core file: CONFIG=icebreaker for another one.
-# BLOCK="cordic f=16" for a block, with options in ARGS.
-CONFIG ?= default
-verilog: setup
-	$(TMESH) verilog $(if $(BLOCK),"$(BLOCK)",--config $(CONFIG)) $(ARGS)
-
-# BOARD=icebreaker or ulx3s-25f: half a minute, a minute; docs/boards.md has the larger ones. SEED=4 places it
-# otherwise, and ADDRESS is the IPv4 address of BOARD=ecpix5. Missed timing fails.
-bitstream: fpga
-	PYTHONHASHSEED=0 $(TMESH) bitstream "$(BOARD)" $(if $(SEED),--seed $(SEED)) $(if $(ADDRESS),--address "$(ADDRESS)")
-
-# Figures of all boards, and what has changed; BOARD=icebreaker measures one first.
-figures: fpga
+figures: setup fpga
 	PYTHONHASHSEED=0 $(TMESH) measure boards $(BOARD) $(if $(SEEDS),--seeds $(SEEDS)) $(ARGS)
 
-# Measures all tables of the pages again: hours. ONLY=area for those of `tmesh area`, and
-# ONLY="'--n 4'" for the commands that contain this text.
-tables: setup
-	$(RUN) $(BIN)/python docs/tables.py $(ONLY)
-
-# Routes engine and eigensolver on ECP5: hours. DESIGN="1 unit LFE5U-25F" SEEDS=1 for less.
-timing: fpga
+timing: setup fpga
 	$(TMESH) measure timing $(if $(DESIGN),--only "$(DESIGN)") $(if $(SEEDS),--seeds $(SEEDS)) \
 	  $(if $(MISSING),--missing) $(ARGS)
 
-# Changes code and circuits in SAMPLE small ways, drawn with SEED, and lists the changes that no test
-# notices. ONLY="finality queue" for some packages and blocks. Fails if fewer than FLOOR % are noticed.
-SAMPLE ?= 60
-FLOOR ?= 0
-mutants: $(VENV)/.mutants
-	$(RUN) $(BIN)/python tests/mutants/report.py $(SAMPLE) $(or $(SEED),1) $(FLOOR) $(ONLY)
-
-# Every schedule of four and five agents with a liar, planted bugs, and 100,000 random schedules.
-finality: setup
-	$(BIN)/python tests/sw/consensus/finality/model_checker.py
-	$(BIN)/python tests/sw/consensus/finality/random_schedules.py
-	$(BIN)/python -m tests.sw.consensus.finality.proposal_checker
-
-# Agents of sections under an adversarial scheduler: SEEDS schedules, from the seed FIRST on.
-.PHONY: sections
-sections: setup
-	$(BIN)/python -m tests.sw.consensus.sections.schedules $(or $(SEEDS),10000) $(FIRST)
-
-# Agents under an adversarial scheduler, SCHEDULES of them with every kind of Byzantine agent.
+# Agents of *rounds* under SCHEDULES adversarial schedules.
 SCHEDULES ?= 20000
 schedules: setup
-	$(BIN)/python tests/sw/legacy/rounds/agent/schedules.py $(SCHEDULES)
+	$(RUN) $(BIN)/python tests/sw/legacy/rounds/agent/schedules.py $(SCHEDULES)
 
-# Nodes that are killed, cut off, copied and out of disk: SWARMS runs in simulated time.
-SWARMS ?= 1000
-perturbations: setup
-	$(BIN)/python -m tests.sw.node.perturbations $(SWARMS)
-
-# Schedules of four agents for ROUNDS rounds in which at most LATE messages are late.
+# Every schedule of four agents of *rounds* for ROUNDS rounds in which at most LATE messages are late.
 ROUNDS ?= 3
 LATE ?= 1
 exploration: setup
-	$(BIN)/python tests/sw/legacy/rounds/agent/exploration.py $(ROUNDS) $(LATE)
-
-# Every parser of bytes or files from outside, RUNS inputs of each: with 60,000 over a million in all.
-RUNS ?= 60000
-fuzz: setup
-	TMESH_FUZZ=$(RUNS) $(PYTEST) tests/fuzz --hypothesis-seed=$(or $(SEED),1) -rP -q
-
-# The digests of all kinds on an emulated Raspberry Pi 4, beside this machine's: minutes (needs Debian's qemu-user).
-.PHONY: arm
-arm: setup
-	$(BIN)/python -m tests.aarch64
-
-# The oldest version of each dependency that pyproject.toml allows, in an environment of its own (needs uv).
-# TESTS=tests runs everything there.
-.PHONY: lowest
-LOWEST := build/lowest
-TESTS ?= $(addprefix tests/sw/,cli/test_help.py cli/test_genesis.py cli/test_campaign_files.py cli/test_fuse.py \
-  campaigns/test_failures.py swarm/test_unused.py report/test_bands.py report/test_page.py fusion/test_same_bits.py \
-  wire/test_keys.py node/test_health.py node/test_zenoh.py link/test_link.py)
-lowest:
-	uv venv --quiet --clear --python $(PYTHON) $(LOWEST)
-	uv pip install --quiet --python $(LOWEST) --resolution lowest-direct -r pyproject.toml --extra dev --extra robots --editable .
-	PATH="$(CURDIR)/$(LOWEST)/bin:$$PATH" $(LOWEST)/bin/python -m pytest -m "not slow" -W ignore::DeprecationWarning $(TESTS)
-
-# Re-pins the locks from pyproject.toml (needs uv).
-COMPILE := uv pip compile --quiet --universal --python-version 3.11 --generate-hashes \
-  --no-emit-index-url --no-emit-find-links --no-header --no-annotate pyproject.toml
-lock:
-	$(COMPILE) --extra dev -o requirements.lock
-	$(COMPILE) --extra fpga -c requirements.lock -o requirements-fpga.lock
-	$(COMPILE) --extra robots -c requirements.lock -o requirements-robots.lock
-	$(COMPILE) --extra docs -c requirements.lock -o requirements-docs.lock
-	$(COMPILE) --extra mutants -c requirements.lock -o requirements-mutants.lock
-
-clean:
-	rm -rf build $(VENV) .pytest_cache .mypy_cache .ruff_cache .hypothesis
+	$(RUN) $(BIN)/python tests/sw/legacy/rounds/agent/exploration.py $(ROUNDS) $(LATE)

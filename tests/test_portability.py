@@ -37,7 +37,7 @@ def test_each_use_of_a_linux_only_name_has_a_guard():
 
 
 def test_each_dependency_has_a_lower_bound_that_admits_its_pin():
-    locks = "".join(path.read_text(encoding="utf-8") for path in ROOT.glob("requirements*.lock"))
+    locks = "".join(path.read_text(encoding="utf-8") for path in ROOT.glob("requirements/*.lock"))
     pins = re.findall(r"^([\w.-]+)==(\S+)", locks, re.MULTILINE)
     for requirement in (Requirement(line) for group in GROUPS.values() for line in group):
         if (name := canonicalize_name(requirement.name)) != "tmesh":

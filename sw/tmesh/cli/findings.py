@@ -37,9 +37,9 @@ def findings() -> list[Finding]:
             installed: str | None = version(package)
         except PackageNotFoundError:
             installed = None
-        results.append(Finding(package, installed, "make setup"))
+        results.append(Finding(package, installed, "make setup", required=package != "cocotb"))
     for name in ("nextpnr-ecp5", "nextpnr-ice40"):
-        remedy = "make fpga (for `make timing` and `make bitstream`)"
+        remedy = "make fpga (for bitstreams and clock rates)"
         installed = shutil.which(tool(name)[0])
         results.append(Finding(name, installed, remedy, required=False))
     for program, package in (("iceprog", "fpga-icestorm"), ("openFPGALoader", "openfpgaloader")):
