@@ -1,6 +1,6 @@
 """`tmesh fuse` on public measurements, judged by pandas, NumPy and SciPy alone.
 
-docs/files.md credits the data, which lies beside the repository.
+docs/files.md credits the data.
 """
 
 import json
@@ -13,15 +13,8 @@ import pandas as pd
 import pytest
 from scipy.spatial.transform import Rotation
 
+from tests.public_data import find_data
 from tmesh.cli import main
-
-DATA = Path(__file__).parents[4] / "shared" / "data"
-
-
-def find_data(name: str) -> Path:
-    if not (DATA / name).exists():
-        pytest.skip(f"the public data ../shared/data/{name} is missing")
-    return DATA / name
 
 
 def fuse_file(path: Path, folder: Path, options: str) -> list[dict[str, Any]]:

@@ -2,7 +2,6 @@
 
 import gzip
 import io
-from pathlib import Path
 
 import networkx as nx
 import numpy as np
@@ -12,12 +11,11 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 from scipy.io import mmwrite
 
+from tests.public_data import find_data
 from tmesh.formats import EdgeOptions, read_edges
 from tmesh.simulation.network import Mesh
 from tmesh.simulation.swarm import Scenario
 from tmesh.support.errors import InvalidInput
-
-DATA = Path(__file__).parents[4] / "shared/data"
 
 RING = [(0, 1), (1, 2), (2, 3), (3, 4), (4, 0)]
 NAMES = ["uav1", "uav2", "uav9", "uav10", "uav11"]
@@ -234,10 +232,10 @@ PUBLIC_MESHES = [
 ]
 
 
-@pytest.mark.skipif(not DATA.exists(), reason="../shared/data is not beside the repository")
 @pytest.mark.parametrize(("name", "where", "agents", "links", "max_degree"), PUBLIC_MESHES)
 def test_a_public_table_is_a_mesh_as_it_is(name, where, agents, links, max_degree):
-    scenario = Scenario(agents=agents, edges=str(DATA / name), edges_where=where, device="model")
+    edges = str(find_data(name))
+    scenario = Scenario(agents=agents, edges=edges, edges_where=where, device="model")
     mesh = Mesh(scenario.topology, agents, np.random.default_rng(0), scenario.edges_given())
     degrees = list(map(len, mesh.neighbours))
     assert sum(degrees) == 2 * links

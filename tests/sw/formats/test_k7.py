@@ -1,15 +1,12 @@
 """K7 traces of radio links."""
 
-from pathlib import Path
-
 import networkx as nx
 import pytest
 
+from tests.public_data import find_data
 from tmesh.formats.k7 import read_delivery
 from tmesh.support.errors import InvalidInput
 from tmesh_lab.experiments.hops import find_good_links, read_well_connected
-
-GRENOBLE = Path(__file__).parents[4] / "shared/data/grenoble-radio/grenoble.k7.gz"
 
 TRACE = """\
 {"node_count": 3, "channels": [11, 26]}
@@ -33,7 +30,7 @@ def test_a_share_in_percent_is_refused_with_its_line(tmp_path):
         read_delivery(path, 26)
 
 
-@pytest.mark.skipif(not GRENOBLE.exists(), reason="the Grenoble trace is not beside the repository")
 def test_the_well_connected_radios_of_grenoble_are_those_of_its_description():
-    graph = find_good_links(read_well_connected(GRENOBLE, 26))
+    trace = find_data("grenoble-radio/grenoble.k7.gz")
+    graph = find_good_links(read_well_connected(trace, 26))
     assert (len(graph), nx.diameter(graph), nx.is_biconnected(graph)) == (41, 8, True)

@@ -1,13 +1,13 @@
 """Maps are right: against the truth, and against least squares by SciPy."""
 
 import dataclasses
-from pathlib import Path
 
 import numpy as np
 import pytest
 from scipy.spatial.transform import RigidTransform, Rotation
 
 import tmesh
+from tests.public_data import find_data
 from tmesh import Sensor, Sightings, fuse
 from tmesh.formats import read_evidence
 from tmesh.fusion.sheaf.doubt import weigh_doubt
@@ -17,7 +17,6 @@ from tmesh.simulation.swarm.least_squares import fit_least_squares
 from tmesh_lab.experiments.public_maps import LEAST_COSTS, compute_cost, count_right, read_scene
 from tmesh_lab.experiments.worlds import LIES, draw_world
 
-DATA = Path(__file__).parents[4] / "shared" / "data"
 MARKS = {"pad": [4.0, 3.0, 0.0], "mast": [-6.0, 8.0, 5.0], "gate": [9.0, -7.0, 1.0]}
 UP = [0, 0, 1]
 
@@ -365,12 +364,6 @@ def test_a_trace_shows_the_entropy_settling_and_changes_no_bit():
     sweeps, entropies = zip(*traced.trace, strict=True)
     assert sweeps == tuple(range(len(sweeps)))
     assert 0 < entropies[-1] < max(entropies)
-
-
-def find_data(name):
-    if not (DATA / name).is_dir():
-        pytest.skip(f"the public data ../shared/data/{name} is missing")
-    return DATA / name
 
 
 def test_real_room_scans_with_a_fifth_of_false_links_are_placed_rightly():

@@ -1,11 +1,11 @@
 """BLS12-381 against the public vectors and a second library, and the stand-in against BLS."""
 
 import json
-from pathlib import Path
 
 import pyblst
 import pytest
 
+from tests.public_data import find_data
 from tmesh.consensus.wire.bls import ORDER, POSSESSION, Claim, add_elements, derive_secret
 from tmesh.consensus.wire.vote_keys import VoteKey, VoteKeys, VoteSigner, load_bls
 from tmesh.simulation.swarm.stand_in import StandIn
@@ -14,7 +14,6 @@ from tmesh.support.errors import InvalidInput
 from .blst import verify_with_blst
 
 BLS = load_bls()
-VECTORS = Path(__file__).parents[5] / "shared" / "data" / "bls-vectors"
 SECRETS = [bytes([agent]) * 32 for agent in range(5)]
 
 both_schemes = pytest.mark.parametrize("scheme", [BLS, StandIn()], ids=["bls", "stand-in"])
@@ -50,9 +49,8 @@ OPERATIONS = {
 
 
 def read_cases(operation):
-    if not VECTORS.is_dir():
-        pytest.skip("the vectors of ethereum/bls12-381-tests are not in ../shared")
-    cases = {path.stem: json.loads(path.read_text()) for path in (VECTORS / operation).iterdir()}
+    folder = find_data(f"bls-vectors/{operation}")
+    cases = {path.stem: json.loads(path.read_text()) for path in folder.iterdir()}
     assert len(cases) >= 4
     return cases
 

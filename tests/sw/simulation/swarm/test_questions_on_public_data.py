@@ -1,6 +1,6 @@
 """Samples of public measurements through a swarm, judged by pandas, NumPy and SciPy.
 
-The data lies beside the repository. A README in each of its folders has the credits.
+tests/public_data.py names the sources.
 """
 
 from pathlib import Path
@@ -14,14 +14,7 @@ from scipy.optimize import least_squares
 from scipy.spatial.transform import Rotation
 
 import tmesh
-
-DATA = Path(__file__).parents[5] / "shared" / "data"
-
-
-def find_data(name: str) -> Path:
-    if not (DATA / name).exists():
-        pytest.skip(f"the public data ../shared/data/{name} is missing")
-    return DATA / name
+from tests.public_data import find_data
 
 
 def decide_question(agents: int, edges: str | None = None, **question: Any) -> Any:

@@ -3,7 +3,6 @@
 import json
 import math
 from collections import Counter
-from pathlib import Path
 from unittest import mock
 
 import numpy as np
@@ -11,6 +10,7 @@ import pytest
 from typer.testing import CliRunner
 
 import tmesh
+from tests.public_data import find_data
 from tmesh.cli.main import app
 from tmesh.cli.report.run_summary import format_run
 from tmesh.consensus.seam import Broadcast
@@ -21,7 +21,6 @@ from tmesh.simulation.swarm.signatures import CountingKeys
 from tmesh.simulation.swarm.world import SectionWorld
 from tmesh.support.errors import InvalidInput
 
-DATA = Path(__file__).parents[5] / "shared/data"
 AGGREGATE = {"rules": {"aggregate": True}, "stand_in": True}
 
 
@@ -128,9 +127,8 @@ def test_too_many_mute_agents_are_named_as_the_cause():
 
 
 @pytest.mark.slow
-@pytest.mark.skipif(not DATA.is_dir(), reason="it needs the public data in ../shared")
 def test_the_radios_of_grenoble_decide_on_their_measured_links():
-    edges = str(DATA / "grenoble-radio/grenoble.k7.gz")
+    edges = str(find_data("grenoble-radio/grenoble.k7.gz"))
     changes = {"agents": 50, "topology": {}, "edges": edges, "edges_where": {"channel": 26}}
     result = tmesh.run(make_scenario(**changes, channel="802.15.4", **AGGREGATE, seconds=600.0))
     assert result.answers[0].right

@@ -1,0 +1,32 @@
+"""Public data for tests. It lies outside the repository, in the folder that TMESH_DATA names."""
+
+import os
+from pathlib import Path
+
+import pytest
+
+#: The GitHub repository behind each subfolder. The pages in docs/ have the credits.
+SOURCES = {
+    "bls-vectors": "ethereum/bls12-381-tests",
+    "bluebirds": "welinder/cubam",
+    "freifunk-leipzig": "mwarning/meshnet-lab",
+    "g2o-graphs": "MurpheyLab/DPGO",
+    "grenoble-radio": "atiselsts/6tisch-simulator",
+    "nickel-orientations": "cran/rotations",
+    "noisy-images": "rgeirhos/generalisation-humans-DNNs",
+    "pose-graphs": "mit-acl/dpgo",
+    "quadrotor-imus": "ansfl/Quadrotor-Dead-Reckoning-with-Multiple-Inertial-Sensors",
+    "room-scans": "andyzeng/3dmatch-toolbox",
+}
+
+#: The folder without TMESH_DATA: `shared/data` beside the checkout.
+DEFAULT_FOLDER = Path(__file__).resolve().parents[2] / "shared" / "data"
+
+
+def find_data(name: str) -> Path:
+    """Return the path of a file or folder such as `bluebirds/labels.csv`, or skip the test."""
+    source = SOURCES[name.partition("/")[0]]
+    path = Path(os.environ.get("TMESH_DATA") or DEFAULT_FOLDER).absolute() / name
+    if not path.exists():
+        pytest.skip(f"set TMESH_DATA to a folder with {name}, made from github.com/{source}")
+    return path
