@@ -10,13 +10,13 @@ from typing import Any
 import pytest
 
 #: Packages whose data some examples read.
-DATA = {"10_aircraft": "traffic", "11_contacts": "hypergraphx"}
+DATA = {"10_replay_real_tracks": "traffic"}
 
 #: The page that shows what these print.
 PAGE = Path(__file__).parents[2] / "docs" / "real-data.md"
 
 #: test_robots.py runs these.
-ROBOTS = {"09_ros2", "13_landing"}
+ROBOTS = {"07_connect_ros2", "08_land_drones"}
 
 FOLDER = Path(__file__).parents[2] / "examples"
 EXAMPLES = sorted(path for path in FOLDER.glob("*.py") if path.stem not in ROBOTS)

@@ -19,7 +19,7 @@ EXAMPLES = Path(__file__).parents[2] / "examples"
 
 def test_the_ros_example_prints_a_point_among_the_honest_ones() -> None:
     pytest.importorskip("cyclonedds", reason="`make robots` installs cyclonedds")
-    path = EXAMPLES / "09_ros2.py"
+    path = EXAMPLES / "07_connect_ros2.py"
     options = [f"--port={find_free_ports(4)}", f"--domain={find_free_domain()}"]
     command = [sys.executable, "-W", "error", path, *options]
     done = subprocess.run(command, capture_output=True, text=True, timeout=300)
@@ -37,7 +37,7 @@ def test_the_drones_land_on_the_true_pad_and_the_means_miss_it(
     monkeypatch.syspath_prepend(EXAMPLES)
     from flight.quadrotors import TIME_STEP
 
-    example = runpy.run_path(str(EXAMPLES / "13_landing.py"))
+    example = runpy.run_path(str(EXAMPLES / "08_land_drones.py"))
     tracks = example["fly_missions"](seed=1, port=find_free_ports(5))  # not the picture's seed
     for method, track in tracks.items():
         misses = np.linalg.norm((track[-1] - example["PAD"])[:, :2], axis=1)
