@@ -16,7 +16,7 @@ from tmesh.fusion import states
 from tmesh.fusion.sheaf import motions
 
 if TYPE_CHECKING:
-    from tmesh.core.devices import Device
+    from tmesh.core.devices import TensorCore
 
 BLOCKS = ("kronecker", "mac", "partial_trace", "jacobi", "entropy")
 
@@ -32,7 +32,7 @@ _PATHS = {
 
 
 @dataclasses.dataclass(frozen=True)
-class Registration:
+class FittedMotions:
     """The motions that take the second points of m sets of pairs to the first."""
 
     rotations: FloatArray  #: (4, m)
@@ -50,7 +50,7 @@ class CountingCore:
     float64 batches of `tmesh.fusion.sheaf.motions`.
     """
 
-    def __init__(self, device: "Device") -> None:
+    def __init__(self, device: "TensorCore") -> None:
         self._device = device
         self.f, self.arithmetic = device.config.f, device.config.arithmetic
         self.operations = dict.fromkeys(BLOCKS, 0)
@@ -121,7 +121,7 @@ class CountingCore:
 
     def align(
         self, a: FloatArray, b: FloatArray, weights: FloatArray, sets: IntArray
-    ) -> Registration:
+    ) -> FittedMotions:
         """Register pairs of points `a` and `b` (3, p) in the unit ball, with positive `weights`.
 
         `sets` (p,) numbers each pair's set; it ascends from 0 without a gap.
@@ -136,7 +136,7 @@ class CountingCore:
             self.operations[block] += len(sets) if block == "kronecker" else count
         centroids = np.array([reply.centroid_a.T, reply.centroid_b.T]) / one
         gaps = (reply.values[:, 3] - reply.values[:, 2]) / one
-        return Registration(_to_rotations(reply.rotation), centroids, gaps)
+        return FittedMotions(_to_rotations(reply.rotation), centroids, gaps)
 
     def find_dominant(self, mixtures: IntArray) -> tuple[IntArray, IntArray]:
         """Return the dominant eigenvector and the entropy of each of m density matrices.

@@ -17,7 +17,7 @@ from tmesh.support import checks
 from tmesh.support.errors import InvalidInput, NotSupported
 
 if TYPE_CHECKING:
-    from tmesh.core.devices import Device
+    from tmesh.core.devices import TensorCore
 
 #: One agent's measurement. A plain mapping or label is a `Choice`.
 Evidence: TypeAlias = (
@@ -52,7 +52,7 @@ def read_kind(reader: Reader) -> AnyKind:
     raise InvalidInput(f"no kind has the code {code} in this version of T-MESH")
 
 
-def has_arithmetic(kind: AnyKind, device: "Device") -> bool:
+def has_arithmetic(kind: AnyKind, device: "TensorCore") -> bool:
     """Tell whether `device` has the format and the arithmetic that `kind` insists on, if any."""
     if kind.config is None:
         return True
@@ -61,7 +61,7 @@ def has_arithmetic(kind: AnyKind, device: "Device") -> bool:
     return is_exact and (given.f, given.arithmetic) == (wanted.f, wanted.arithmetic)
 
 
-def check_device(kind: str, device: "Device") -> None:
+def check_device(kind: str, device: "TensorCore") -> None:
     """Check that `device` can run the collapse of the kind named `kind`.
 
     Raises

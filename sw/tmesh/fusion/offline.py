@@ -13,13 +13,13 @@ from tmesh.support import checks
 from tmesh.support.errors import InvalidInput, NotSupported
 
 if TYPE_CHECKING:
-    from tmesh.core.devices import Device
+    from tmesh.core.devices import TensorCore
 
 
 def fuse(
     evidence: Sequence[Evidence | None],
     faults: int | None = None,
-    device: "Device | str | None" = None,
+    device: "TensorCore | str | None" = None,
     *,
     config: str | CoreConfig | None = None,
     trace: bool = False,
@@ -59,7 +59,7 @@ def fuse(
     >>> fuse(["east", {"east": 0.7, "west": 0.3}, None, "west"]).value
     'east'
     """
-    from tmesh.core.devices import Device, open_device
+    from tmesh.core.devices import TensorCore, open_device
 
     entries = checks.items("evidence", evidence)
     if not entries:
@@ -68,7 +68,7 @@ def fuse(
     reports = round_evidence(entries)
     is_map = {kind.name for kind, _ in reports.values()} == {MapKind.name}
     with contextlib.ExitStack() as stack:
-        if not isinstance(device, Device):
+        if not isinstance(device, TensorCore):
             config = choose_config(is_map, config, arithmetic)
             device = stack.enter_context(open_device("model" if device is None else device, config))
         elif config is not None:

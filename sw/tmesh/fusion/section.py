@@ -22,7 +22,7 @@ from tmesh.support import checks
 from tmesh.support.errors import InvalidInput, NotSupported
 
 if TYPE_CHECKING:
-    from tmesh.core.devices import Device
+    from tmesh.core.devices import TensorCore
 
 #: The default version of the formats and the arithmetic. Any change to the bits of a value needs
 #: another version in `tmesh.core.config.ARITHMETICS`. The device of a collapse sets the version.
@@ -71,7 +71,12 @@ class Fused(Diagnostics):
 
 
 def collapse(
-    reports: Mapping[int, bytes], agents: int, faults: int, device: "Device", *, trace: bool = False
+    reports: Mapping[int, bytes],
+    agents: int,
+    faults: int,
+    device: "TensorCore",
+    *,
+    trace: bool = False,
 ) -> Fused:
     """Fuse the reports of a section into the value that every honest agent computes from them.
 
@@ -104,7 +109,7 @@ def collapse(
     return collapse_decoded(_decode_reports(reports, agents), faults, device, trace)
 
 
-def collapse_decoded(reports: Decoded, faults: int, device: "Device", trace: bool) -> Fused:
+def collapse_decoded(reports: Decoded, faults: int, device: "TensorCore", trace: bool) -> Fused:
     """Do the work of `collapse`, for well-formed reports by ascending author."""
     from tmesh.core.devices import open_device
 
@@ -131,7 +136,7 @@ def collapse_decoded(reports: Decoded, faults: int, device: "Device", trace: boo
     return Fused(verdict, len(witnesses), core.operations, **vars(diagnostics))
 
 
-def warm_up(device: "Device") -> None:
+def warm_up(device: "TensorCore") -> None:
     """Compile what a collapse of any kind needs on `device`, by fusing a tiny swarm for each.
 
     This takes some seconds on a machine's first run, and a fraction of one later. It skips the

@@ -1,16 +1,14 @@
 """Devices: one interface to the core's operations, in float64, integers, simulation or an FPGA."""
 
+import functools
+import pkgutil
 from collections.abc import Callable
 from os import PathLike
 from pathlib import Path
 
 from tmesh.core.config import CoreConfig, core_config
 from tmesh.core.devices.interface import Device, DeviceInfo
-from tmesh.core.devices.link import SerialDevice, UdpDevice
-from tmesh.core.devices.model import ModelDevice
-from tmesh.core.devices.netlist import NetlistDevice
-from tmesh.core.devices.reference import ReferenceDevice
-from tmesh.core.devices.verilator import VerilatorDevice
+from tmesh.core.devices.tensor_core import TensorCore
 from tmesh.support.errors import InvalidInput, LinkError, NotSupported
 from tmesh.support.extras import suggest_install
 
@@ -20,17 +18,25 @@ __all__ = [
     "DeviceInfo",
     "LinkError",
     "NotSupported",
+    "TensorCore",
     "device_name",
     "open_device",
 ]
 
-#: The device classes by name. `open_device` also takes ``netlist:VENDOR``, ``serial:PATH`` and
-#: ``udp:HOST``.
-DEVICES: dict[str, Callable[[str | CoreConfig], Device]] = {
-    "reference": ReferenceDevice,
-    "model": ModelDevice,
-    "verilator": VerilatorDevice,
-    "netlist": NetlistDevice,
+
+def _construct(path: str, *arguments: object, **options: object) -> Device:
+    """Import the class ``module:Class`` of this package, and call it. No other device loads."""
+    constructor: Callable[..., Device] = pkgutil.resolve_name(f"{__name__}.{path}")
+    return constructor(*arguments, **options)
+
+
+#: The devices' constructors by name. `open_device` also takes ``netlist:VENDOR``, ``serial:PATH``
+#: and ``udp:HOST``.
+DEVICES: dict[str, Callable[..., Device]] = {
+    "reference": functools.partial(_construct, "reference:ReferenceDevice"),
+    "model": functools.partial(_construct, "model:ModelDevice"),
+    "verilator": functools.partial(_construct, "verilator:VerilatorDevice"),
+    "netlist": functools.partial(_construct, "netlist:NetlistDevice"),
 }
 
 
@@ -82,12 +88,12 @@ def open_device(
         config = "ecpix5" if name.startswith("udp:") else "default"
     try:
         if trace is not None:
-            return VerilatorDevice(config, Path(trace))
+            return DEVICES["verilator"](config, Path(trace))
         if name in DEVICES:
             return DEVICES[name](config)
         if name.startswith("netlist:"):
-            return NetlistDevice(config, name.partition(":")[2])
+            return DEVICES["netlist"](config, name.partition(":")[2])
     except ModuleNotFoundError as error:
         raise NotSupported(f"{name} needs {error.name}: {suggest_install('hw')}") from None
     kind, _, path = name.partition(":")
-    return UdpDevice(path, config) if kind == "udp" else SerialDevice(path, config)
+    return _construct("link:UdpDevice" if kind == "udp" else "link:SerialDevice", path, config)

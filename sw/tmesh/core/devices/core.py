@@ -6,7 +6,9 @@ import numpy as np
 
 from tmesh.core.config import CoreConfig
 from tmesh.core.devices import integer_operands, operands
-from tmesh.core.devices.interface import Device, DeviceInfo, Observation, check_weight
+from tmesh.core.devices.interface import Device, DeviceInfo
+from tmesh.core.devices.matrices import check_weight
+from tmesh.core.devices.resident import Observation
 from tmesh.core.golden import align, compose, fixed, fractions, pauli_sweeps
 from tmesh.core.golden.align import AlignReply
 from tmesh.core.golden.sweeps import ColouredLinks

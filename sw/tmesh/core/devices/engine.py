@@ -10,7 +10,8 @@ from tmesh.core.config import CoreConfig
 from tmesh.core.devices.client import ABSENT, EngineClient
 from tmesh.core.devices.core import CoreDevice
 from tmesh.core.devices.geometry import GeometryClient
-from tmesh.core.devices.interface import KAPPAS, Observation
+from tmesh.core.devices.operands import KAPPAS
+from tmesh.core.devices.resident import Observation
 from tmesh.core.devices.spectra import SpectraClient
 from tmesh.core.golden import fixed
 from tmesh.core.golden.align import AlignReply

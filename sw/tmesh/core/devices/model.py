@@ -7,7 +7,9 @@ import numpy.typing as npt
 
 from tmesh.core.config import CoreConfig
 from tmesh.core.devices.core import CoreDevice, device_info
-from tmesh.core.devices.interface import KAPPAS, DeviceInfo, Observation
+from tmesh.core.devices.interface import DeviceInfo
+from tmesh.core.devices.operands import KAPPAS
+from tmesh.core.devices.resident import Observation
 from tmesh.core.golden import fixed, fractions, pauli
 from tmesh.core.golden.align import AlignReply
 from tmesh.core.golden.levels import in_levels

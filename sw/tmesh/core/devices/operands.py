@@ -21,6 +21,9 @@ TOLERANCE = 4
 #: LSBs by which a resident Bloch vector may be longer than 1.
 EXCESS = 2
 
+#: The exponents κ that a purification ρ^κ/Tr ρ^κ may have.
+KAPPAS = (1, 2, 4, 8)
+
 #: The noun in errors about agents that are not loaded.
 RESIDENT = "resident agents"
 
@@ -90,7 +93,7 @@ def density_matrix(name: str, value: object, q: Q, *sizes: int) -> ComplexArray:
     if not np.all(off <= TOLERANCE * q.lsb):
         raise InvalidInput(f"{name} must have trace 1, not {traces.flat[np.argmax(off)]:.6g}")
     if array.shape[-1] == 2:
-        lowest = float(np.min(traces - length(rounded), initial=0.0)) / 2
+        lowest = float(np.min(lowest_eigenvalue(rounded), initial=0.0))
     else:
         doubtful = ~norms.is_positive_definite(rounded + TOLERANCE * q.lsb * np.eye(4))
         lowest = float(np.linalg.eigvalsh(rounded[doubtful]).min()) if doubtful.any() else 0.0
@@ -207,6 +210,22 @@ def neighbours(name: str, value: object, count: int, loaded: int) -> IntArray:
     return checks.numbered(name, array, loaded, RESIDENT, least=-1)
 
 
+def broadcast(*arrays: ComplexArray) -> tuple[tuple[ComplexArray, ...], tuple[int, ...]]:
+    """Broadcast arrays of matrices (..., n, n) against each other, and flatten them to (m, n, n).
+
+    Returns the flattened arrays, and the broadcast shape of the leading axes.
+    """
+    try:
+        lead = np.broadcast_shapes(*(x.shape[:-2] for x in arrays))
+    except ValueError:
+        shapes = ", ".join(str(x.shape) for x in arrays)
+        raise InvalidInput(f"leading axes do not broadcast: {shapes}") from None
+    batches = tuple(
+        np.broadcast_to(x, (*lead, *x.shape[-2:])).reshape(-1, *x.shape[-2:]) for x in arrays
+    )
+    return batches, lead
+
+
 def on_grid(array: ComplexArray, q: Q) -> ComplexArray:
     """Round real and imaginary parts to multiples of an LSB, without clipping them."""
     parts = np.rint(_parts(array) * 2.0**q.f) * q.lsb
@@ -237,6 +256,11 @@ def length(array: ComplexArray) -> FloatArray:
     """
     z = array[..., 0, 0].real - array[..., 1, 1].real
     return np.asarray(np.hypot(z, 2 * np.abs(array[..., 0, 1])))
+
+
+def lowest_eigenvalue(array: ComplexArray) -> FloatArray:
+    """Return the lower eigenvalue of each Hermitian matrix (..., 2, 2)."""
+    return np.asarray((trace(array).real - length(array)) / 2)
 
 
 def _parts(array: ComplexArray) -> FloatArray:

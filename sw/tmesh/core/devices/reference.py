@@ -4,13 +4,9 @@ import numpy as np
 
 from tmesh.core.config import CoreConfig
 from tmesh.core.devices import operands
-from tmesh.core.devices.interface import (
-    MINIMUM_WEIGHT,
-    Device,
-    DeviceInfo,
-    Observation,
-    check_weight,
-)
+from tmesh.core.devices.interface import Device, DeviceInfo
+from tmesh.core.devices.matrices import MINIMUM_WEIGHT, check_weight
+from tmesh.core.devices.resident import Observation
 from tmesh.core.golden import bounds, fixed, fractions, pauli, reference
 from tmesh.core.golden.levels import in_levels
 from tmesh.core.numeric import BoolArray, ComplexArray, FloatArray, IntArray, Q

@@ -40,7 +40,6 @@ class VerilatorDevice(EngineDevice):
         # The gateware is imported only to build a simulator, so that `tmesh` works without it.
         from tmesh_hw.digest import build_digest
         from tmesh_hw.layouts import word_layout
-        from tmesh_hw.legacy.resident import distance
         from tmesh_hw.matrix import core_layouts
         from tmesh_sim.harness import PATIENCE, VerilatedCore
 
@@ -52,10 +51,16 @@ class VerilatorDevice(EngineDevice):
         # In a SWEEP, each link takes less than 64 cycles, even if it waits for the one before.
         self._patience = PATIENCE + 64 * (LINKS_PER_COMMAND + self.config.links)
         if self.config.has_engine:
-            self._client = EngineClient(
-                self.config, distance(self.config.gossip_lanes), self._exchange
-            )
+            self._client = EngineClient(self.config, self._find_distance(), self._exchange)
             self._client.identify(digest)
+
+    def _find_distance(self) -> int:
+        """Return the pipeline depth of the lanes for resident states, or 0 if the core has none."""
+        if not self.config.gossip_lanes:
+            return 0
+        from tmesh_hw.legacy.resident import distance
+
+        return distance(self.config.gossip_lanes)
 
     def _source(self, digest: int, verilog: str | None) -> "Source":
         """Return the core's Verilog as a `Source`, which generates it only if no build is cached.

@@ -1,0 +1,119 @@
+"""`TensorCore`, the part of a device that fusion needs: the core's commands on raw integers."""
+
+import numpy as np
+
+from tmesh.core.config import CoreConfig, core_config
+from tmesh.core.devices import operands
+from tmesh.core.golden import fixed
+from tmesh.core.golden.align import AlignReply
+from tmesh.core.golden.sweeps import ColouredLinks, build_exchanges, build_operators
+from tmesh.core.isa.opcodes import Opcode
+from tmesh.core.numeric import IntArray
+from tmesh.support.errors import InvalidInput, NotSupported
+
+
+class TensorCore:
+    """The core's commands on batches of integers in Q(2, f). Fusion uses no more of a device."""
+
+    name: str
+
+    def __init__(self, config: str | CoreConfig = "default") -> None:
+        self.config = core_config(config)
+        self._q = self.config.q
+
+    def has_command(self, opcode: Opcode) -> bool:
+        """Tell whether `run_command` can run `opcode`. The float64 device runs no commands."""
+        return False
+
+    def run_command(self, opcode: Opcode, u: IntArray | None, x: IntArray) -> fixed.Reply:
+        """Run one command of the core on a batch of m raw integer operands; return the raw reply.
+
+        The operators `u` and the matrices `x` are (m, 4, 4, 2) in Q(2, f). The last axis holds the
+        real and imaginary parts. `u` is None for a command without an operator. The reply has each
+        operation's results and error flags.
+
+        Norms and traces are not checked, because such floating-point checks could differ between
+        machines. Raises `NotSupported` unless the device has the command.
+        """
+        raise NotSupported(f"the {self.name} device has no integer commands")
+
+    def run_sweeps(self, states: IntArray, links: ColouredLinks, couplings: IntArray) -> IntArray:
+        """Mix the qubits of neighbouring agents, in repeated passes (sweeps) over all mesh `links`.
+
+        Each link has two agents, and a rotation that converts qubits between their coordinate
+        frames. A sweep partly exchanges the two agents' qubits, converted by that rotation. An
+        angle η sets the strength: 0 changes nothing, and π/2 is a full swap.
+        `tmesh.core.golden.sweeps` has the formula.
+
+        `states` (agents, qubits, 2, 2, 2) holds 2×2 density matrices as real and imaginary parts.
+        `couplings` (sweeps, 2) holds cos η and sin η for each sweep. Both arrays are in Q(2, f).
+        The caller must ensure that the states are valid, and that the rotations are unit
+        quaternions.
+
+        Returns the new states. Raises `NotSupported` unless the device has the command EVOLVE, and
+        `InvalidInput` for a wrong shape or an unknown agent.
+        """
+        if not self.has_command(Opcode.EVOLVE):
+            raise NotSupported(f"this {self.name} device lacks the command EVOLVE")
+        # Compiled code would write beyond its arrays.
+        if states.shape[2:] != (2, 2, 2):
+            raise InvalidInput(f"states must have shape (n, k, 2, 2, 2), not {states.shape}")
+        shape = (len(operands.pairs("links", links.pairs, len(states))), 4)
+        if links.rotations.shape != shape:
+            raise InvalidInput(f"rotations must have shape {shape}, not {links.rotations.shape}")
+        return self._run_sweeps(states, links, couplings)
+
+    def _run_sweeps(self, states: IntArray, links: ColouredLinks, couplings: IntArray) -> IntArray:
+        """Mix the qubits of neighbouring agents along all `links`, and return the new states.
+
+        Each row (cos η, sin η) of `couplings` gives one pass, which applies a partial swap of angle
+        η on every link. This default implementation uses the core's command EVOLVE. Links of one
+        colour share no agent, so they run as one batch.
+        """
+        states, f = states.copy(), self.config.f
+        exchanges = build_exchanges(links.rotations, f)
+        batches = [np.flatnonzero(links.colours == colour) for colour in np.unique(links.colours)]
+        for cosine, sine in couplings.tolist():
+            operators = build_operators(exchanges, cosine, sine, f)
+            for batch in batches:
+                first, second = links.pairs[batch].T
+                u = np.repeat(operators[batch], states.shape[1], axis=0)
+                x = fixed.block_diagonal(states[first], states[second])
+                y = self.run_command(Opcode.EVOLVE, u, x.reshape(u.shape)).y.reshape(x.shape)
+                states[first], states[second] = y[:, :, :2, :2], y[:, :, 2:, 2:]
+        return states
+
+    def run_pauli_sweeps(
+        self, axes: IntArray, links: ColouredLinks, couplings: IntArray
+    ) -> IntArray:
+        """Run the sweeps of `run_sweeps` in the Pauli basis, and return the new `axes`.
+
+        `axes` (agents, 3, 3) holds three vectors for each agent, as rows. Each is twice a qubit's
+        Bloch vector, and normally of length 1. `couplings` (sweeps, 2) holds cos η and sin η. All
+        numbers are in Q(2, f), and `tmesh.core.golden.pauli_sweeps` defines the bits.
+
+        Raises `InvalidInput` for a wrong shape, a number beyond the format, an unknown agent, or
+        links of one colour that share an agent. The float64 device raises `NotSupported`.
+        """
+        raise NotSupported(f"the {self.name} device has no integer commands")
+
+    def run_compose(self, a: IntArray, b: IntArray) -> IntArray:
+        """Return the products a b of quaternions (w, x, y, z), each (m, 4) in Q(2, f).
+
+        The product turns by b first. The float64 device raises `NotSupported`.
+        """
+        raise NotSupported(f"the {self.name} device has no integer commands")
+
+    def run_align(
+        self, a: IntArray, b: IntArray, weights: IntArray, starts: IntArray
+    ) -> AlignReply:
+        """Find, for each set of pairs of points, the rotation that takes `b` closest to `a`.
+
+        `a` and `b` (pairs, 3) are in Q(2, f), and should lie in the unit ball. Set k has the pairs
+        from ``starts[k]`` up to ``starts[k + 1]``, at least 1 and at most 1,024. Its `weights`
+        (pairs,) are not negative, and sum to exactly 2^f. `tmesh.core.golden.align` defines the
+        bits.
+
+        Raises `InvalidInput` for other operands. The float64 device raises `NotSupported`.
+        """
+        raise NotSupported(f"the {self.name} device has no integer commands")
