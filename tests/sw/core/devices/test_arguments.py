@@ -5,7 +5,7 @@ from typing import Any, NamedTuple
 
 import numpy as np
 import pytest
-from hypothesis import given, settings
+from hypothesis import example, given, settings
 from hypothesis import strategies as st
 
 import tmesh
@@ -232,6 +232,7 @@ def test_vectors_at_the_edge_of_the_ball(exact: list[Device], excess: float, r: 
 
 @settings(max_examples=50)
 @given(steps, steps, directions)
+@example(trace=1.0, excess=4.0, r=np.random.default_rng(0).normal(size=(2, 3)))
 def test_density_matrices_at_the_edge(
     exact: list[Device], trace: float, excess: float, r: Any
 ) -> None:
@@ -258,6 +259,25 @@ def test_density_matrices_at_the_edge(
         for rho in (state, first, second, device.purify(a, 1), device.purify(b, 8)):
             is_state(rho)
             device.purify(rho, 2)
+
+
+@pytest.mark.parametrize("f", [8, 14, 16])
+@pytest.mark.parametrize("name", ["reference", "model"])
+def test_a_device_takes_back_the_states_that_it_returns(name: str, f: int) -> None:
+    """Operands lie on the grid, with the longest Bloch vectors that their traces allow."""
+    rng, one = np.random.default_rng(f), 2**f
+    r = rng.normal(size=(4000, 3))
+    r *= (one + rng.uniform(4, 12, (4000, 1))) / np.linalg.norm(r, axis=1, keepdims=True)
+    x, y, z = r.T / 2
+    middle = (one + rng.integers(-3, 4, 4000)) / 2
+    rho = np.round([[middle + z, x - 1j * y], [x + 1j * y, middle - z]]).transpose(2, 0, 1) / one
+    rho = rho[np.linalg.eigvalsh(rho)[:, 0] > -3.999 / one]
+    assert len(rho) > 1000
+    with tmesh.open_device(name, tmesh.CoreConfig(f=f)) as device:
+        states = [device.purify(rho, 1), device.purify(rho, 2), device.interfere(rho, rho)[0]]
+        for state in (*states, *device.evolve(np.eye(4) / 4, rho, rho[::-1])):
+            assert np.linalg.eigvalsh(np.round(state * one)).min() >= -4 - 1e-9
+            device.purity(state)
 
 
 @settings(max_examples=40)
