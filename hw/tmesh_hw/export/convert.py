@@ -11,6 +11,7 @@ from amaranth import Elaboratable
 from amaranth.back import rtlil
 from amaranth.lib import wiring
 
+from tmesh.support.deprecation import warn_deprecated
 from tmesh_hw import yosys
 from tmesh_hw.export.packets import Packets
 from tmesh_hw.export.portable_verilog import portable_verilog
@@ -70,6 +71,9 @@ def verilog(component: wiring.Component, name: str | None = None, platform: Any 
 
     Raises ``ValueError`` for an illegal module name, and for a component whose output cannot stall.
     """
+    if platform is None and not isinstance(name, str | None):
+        warn_deprecated("verilog(component, platform)", "write platform=")
+        name, platform = TOP, name
     top = AxiStreamTop(component)
     text = convert(top, platform, ports=top.ports)
     if name is None:

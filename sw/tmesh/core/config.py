@@ -6,6 +6,7 @@ from typing import Any, Self
 
 from tmesh.core.numeric import MULTIPLIER_WIDTH, Q
 from tmesh.support import checks
+from tmesh.support.deprecation import warn_deprecated
 from tmesh.support.errors import InvalidInput, NotSupported
 
 #: The versions of the arithmetic. Version 2 changes the last bits of eigenvalues and eigenvectors.
@@ -130,6 +131,11 @@ class CoreConfig:
         if version not in ARITHMETICS:
             raise NotSupported(f"this release lacks arithmetic {version}")
         return dataclasses.replace(self, arithmetic=version) if self.cordics else self
+
+    def has(self, operation: Any) -> bool:
+        """Tell whether the core can execute an `Opcode`. Deprecated."""
+        warn_deprecated("CoreConfig.has", "read `lanes`, `cordics` and `eigenvectors`")
+        return bool(operation.available(self))
 
     @property
     def has_engine(self) -> bool:

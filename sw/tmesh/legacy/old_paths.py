@@ -62,9 +62,23 @@ MOVED = {
     "tmesh.genesis.rules": "tmesh.legacy.rounds.rules",
     "tmesh.node.rounds_host": "tmesh.legacy.rounds.host",
     **_move("page picture statements table", "tmesh.report", "tmesh.legacy.rounds.report"),
-    **_move(
-        "conflict_sets linear metrics result roster", "tmesh.swarm", "tmesh.legacy.rounds.swarm"
-    ),
+    **_move("linear metrics outcomes result roster", "tmesh.swarm", "tmesh.legacy.rounds.swarm"),
+    "tmesh.swarm.conflict_sets": "tmesh.simulation.swarm.subsets",
+    "tmesh.swarm.outcomes:links_of": "tmesh.simulation.network.topology:links_of",
+    "tmesh.swarm.runner:World": "tmesh.legacy.rounds.swarm.runner:World",
+    **{
+        f"tmesh.swarm.limits:{name}": f"tmesh.legacy.rounds.swarm.protocol:{name}"
+        for name in ("MAX_DELIBERATIONS", "MAX_PROBABILITIES")
+    },
+    **{
+        f"tmesh.swarm.{module}:{name}": f"tmesh.legacy.rounds.model.campaign:{name}"
+        for module, name in (
+            ("studies.measures", "EPOCHS"),
+            ("studies.measures", "play_rounds"),
+            ("unused", "UNUSED_IN_ROUND_MODEL"),
+        )
+    },
+    "tmesh.swarm.studies.measures:play_questions": "tmesh.simulation.studies.measures:play_messages",
     "tmesh.swarm.simulation": "tmesh.legacy.rounds.swarm.simulation",
     "tmesh.swarm.round_model": "tmesh.legacy.rounds.model",
     "tmesh.swarm.rounds_sampler": "tmesh.legacy.rounds.swarm.sampler",
@@ -83,6 +97,21 @@ MOVED = {
     # Numbers, commands and models
     "tmesh.blocks": "tmesh_hw.catalogue",
     "tmesh.devices.checks": "tmesh.core.devices.operands",
+    **{
+        f"tmesh.devices{old}": f"tmesh.core.devices.{module}:{old.partition(':')[2]}"
+        for old, module in {
+            ".interface:KAPPAS": "operands",
+            ".interface:MINIMUM_WEIGHT": "matrices",
+            ".interface:Observation": "resident",
+            ".interface:check_weight": "matrices",
+            ":ModelDevice": "model",
+            ":NetlistDevice": "netlist",
+            ":ReferenceDevice": "reference",
+            ":SerialDevice": "link",
+            ":UdpDevice": "link",
+            ":VerilatorDevice": "verilator",
+        }.items()
+    },
     "tmesh.devices.evaluator": "tmesh.legacy.rounds.evaluator",
     "tmesh.doctor": "tmesh.cli.findings",
     "tmesh.frames": "tmesh.core.isa.frames",
@@ -110,7 +139,7 @@ MOVED = {
         for name in ("BYTES", "CUTS", "IDS", "LISTED", "RANGES")
     },
     # Reports and experiments
-    "tmesh.report.arena:EPOCHS": "tmesh.simulation.studies.measures:EPOCHS",
+    "tmesh.report.arena:EPOCHS": "tmesh.legacy.rounds.model.campaign:EPOCHS",
     "tmesh.report.arena:cell_of": "tmesh.simulation.studies.cells:encode_cell",
     "tmesh.report.asic": "tmesh_hw.asic",
     "tmesh.report.picture:check_suffix": "tmesh.support.figures:check_suffix",
@@ -131,7 +160,7 @@ MOVED = {
     "tmesh.node.members:split_address": "tmesh.node.network.addresses:split_address",
     "tmesh.campaigns.campaign:sources_digest": "tmesh.simulation.campaigns.code:sources_digest",
     "tmesh.node.node:FAREWELL": "tmesh.legacy.rounds.host:FAREWELL",
-    "tmesh.swarm.agenda": "tmesh.legacy.rounds.swarm.conflict_sets",
+    "tmesh.swarm.agenda": "tmesh.simulation.swarm.subsets",
     "tmesh.swarm.course": "tmesh.legacy.rounds.model.course",
     "tmesh.swarm.genesis": "tmesh.legacy.rounds.swarm.linear",
     "tmesh.swarm.genesis:Genesis": "tmesh.legacy.rounds.swarm.linear:Linear",
@@ -194,6 +223,7 @@ MOVED = {
     "tmesh_hw.engine:GossipDatapath": "tmesh_hw.matrix:TwoBodyDatapath",
     "tmesh_hw.engine:Interlock": "tmesh_hw.legacy.resident:Interlock",
     "tmesh_hw.engine:Lookback": "tmesh_hw.legacy.resident:LastWriterTable",
+    "tmesh_hw.engine:MicrocodedEngine": "tmesh_hw.legacy.microcode:MicrocodedEngine",
     "tmesh_hw.engine:Resident": "tmesh_hw.legacy.resident:Resident",
     "tmesh_hw.engine:Rounds": "tmesh_hw.legacy.rounds:Rounds",
     "tmesh_hw.engine:core_layouts": "tmesh_hw.matrix:core_layouts",
@@ -212,6 +242,10 @@ MOVED = {
     "tmesh_hw.numbers:delayed": "tmesh.legacy.first_release.arithmetic:delayed",
     "tmesh_hw.numbers:multiply": "tmesh.legacy.first_release.arithmetic:multiply",
     "tmesh_hw.numbers:one_of": "tmesh_hw.numbers:onehot_mux",
+    "tmesh_hw.sweeps.formats:delay_pulse": "tmesh_hw.numbers.pipeline:delay_pulse",
+    "tmesh_hw.sweeps.formats:exceeds": "tmesh_hw.numbers.rounding:exceeds",
+    "tmesh_hw.sweeps.formats:hold": "tmesh_hw.numbers.pipeline:hold",
+    "tmesh_hw.sweeps.formats:pulses": "tmesh_hw.layouts:pulses",
     "tmesh_hw.synthesis.floorplan": "tmesh_hw.vendor.ecp5.floorplan",
     "tmesh_hw.vendor:Verilator": "tmesh_hw.vendor:Simulation",
     # Simulation
@@ -235,12 +269,7 @@ SUCCESSORS = {
 
 #: Modules whose classes and functions had other members or arguments, each with its `patches`.
 PATCHES = {
-    "tmesh.core.config": ["config"],
     "tmesh.legacy.rounds.voter": ["finality"],
-    "tmesh.simulation.network": ["network"],
-    "tmesh.simulation.swarm": ["result", "run", "scenario"],
-    "tmesh_hw.export": ["export"],
-    "tmesh_hw.legacy.resident": ["resident"],
 }
 
 #: Modules that `python -m` ran, each with its command of `tmesh` and its renamed flags.
