@@ -25,18 +25,21 @@ def blocks() -> dict[str, "Callable[..., wiring.Component]"]:
         return TwoBodyDatapath(config=CoreConfig(f=f, lanes=lanes))
 
     return {
-        "auditor": Auditor,
-        "complex-multiplier": ComplexMultiply,
-        "cordic": Cordic,
-        "datapath": datapath,
-        "eigensolver": TriangleJacobi,
+        # The four blocks, and the pipeline that chains the first three
         "kronecker": Kronecker,
-        "normalise": Normalise,
         "operator-mac": OperatorMac,
         "partial-trace": PartialTrace,
-        "pauli-lane": PatientLane,
+        "eigensolver": TriangleJacobi,
+        "datapath": datapath,
+        # Arithmetic
+        "complex-multiplier": ComplexMultiply,
+        "cordic": Cordic,
+        "normalise": Normalise,
         "quotient": Quotient,
         "square-root": SquareRoot,
+        # Resident states and rounds
+        "pauli-lane": PatientLane,
+        "auditor": Auditor,
     }
 
 

@@ -1,12 +1,18 @@
 """Layouts that several parts of an engine share: words, replies, addresses and bundles."""
 
 from amaranth import signed
-from amaranth.lib import data
+from amaranth.hdl import ShapeLike
+from amaranth.lib import data, stream
 
 from tmesh.core.isa import packets
 
 #: Bits of a tag.
 TAG = 8 * packets.HEADER["tag"].itemsize
+
+
+def pulses(shape: ShapeLike) -> stream.Signature:
+    """Return the signature of a stream without back pressure: its receiver is always ready."""
+    return stream.Signature(shape, always_ready=True)
 
 
 def word_layout(link: int) -> data.StructLayout:

@@ -1,9 +1,8 @@
-"""The engine: gateware that executes command packets, and keeps agents' states on the chip."""
+"""The engine: gateware that receives command packets, and hands them to the units."""
 
 from typing import Any
 
 from tmesh.core.config import CoreConfig
-from tmesh_hw.legacy.microcode import MicrocodedEngine
 from tmesh_hw.matrix import Core
 
 from .engine import Engine
@@ -21,6 +20,8 @@ def component(config: CoreConfig, digest: int = 0) -> Any:
     `digest` is a 128-bit number by which an engine identifies its build to the host.
     """
     if config.microcoded:
+        from tmesh_hw.legacy.microcode import MicrocodedEngine
+
         return MicrocodedEngine(config=config, digest=digest)
     if config.has_engine:
         return Engine(config=config, digest=digest)

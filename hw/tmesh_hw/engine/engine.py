@@ -1,8 +1,13 @@
-"""The engine: hardware that executes command packets on states in its memory, and replies."""
+"""The engine: hardware that executes command packets, and replies.
+
+A unit of `tmesh_hw.legacy` is imported only for a configuration that has it.
+"""
+
+from __future__ import annotations
 
 import dataclasses
 import operator
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from amaranth import Array, Cat, Const, Module, Mux, Signal, Value
 from amaranth.lib import data, stream, wiring
@@ -26,13 +31,13 @@ from tmesh_hw.engine.packet_io import BundleReader, ReplyWriter
 from tmesh_hw.engine.spectra_port import SpectraPort
 from tmesh_hw.geometry import PauliSweeps
 from tmesh_hw.layouts import word_layout
-from tmesh_hw.legacy.resident import Resident
-from tmesh_hw.legacy.resident.resident import read_latency
-from tmesh_hw.legacy.rounds.rounds import Rounds
-from tmesh_hw.legacy.sweeps import SweepUnit
-from tmesh_hw.legacy.sweeps.formats import QUBIT
 from tmesh_hw.numbers import onehot_mux
 from tmesh_hw.vendor import vendor_of
+
+if TYPE_CHECKING:
+    from tmesh_hw.legacy.resident import Resident
+    from tmesh_hw.legacy.rounds import Rounds
+    from tmesh_hw.legacy.sweeps import SweepUnit
 
 
 @dataclasses.dataclass(frozen=True)
@@ -126,7 +131,11 @@ class Engine(wiring.Component):
         lanes = self.config.gossip_lanes
         if lanes:
             return 1 / lanes
-        return (PauliSweeps if Unit.GEOMETRY.available(self.config) else SweepUnit).interval
+        if Unit.GEOMETRY.available(self.config):
+            return PauliSweeps.interval
+        from tmesh_hw.legacy.sweeps import SweepUnit
+
+        return SweepUnit.interval
 
     def elaborate(self, platform: Any) -> Module:
         m = Module()
@@ -166,22 +175,33 @@ class Engine(wiring.Component):
         Returns them, bundled with the signals that they share.
         """
         config = self.config
-        lanes, rows, states = config.gossip_lanes, config.rows, None
+        lanes, rows = config.gossip_lanes, config.rows
+        states = rounds = sweeps = None
         if lanes:
+            from tmesh_hw.legacy.resident import Resident
+
             states = StateParts(
                 bundles=BundleReader(link=config.link, lanes=lanes, rows=rows),
                 operators=Operators(config=config),
                 resident=Resident(f=config.f, lanes=lanes, rows=rows),
             )
+        if config.rounds:
+            from tmesh_hw.legacy.rounds import Rounds
+
+            rounds = Rounds(config=config)
+        if Unit.SWEEPS.available(config):
+            from tmesh_hw.legacy.sweeps import SweepUnit
+
+            sweeps = SweepUnit(config=config)
         parts = Parts(
             decoder=Decoder(config=config),
             body=BodyReader(config=config),
             states=states,
             counters=Counters(),
             replies=ReplyWriter(link=config.link, results=config.f + 2 if config.lanes else 0),
-            rounds=Rounds(config=config) if config.rounds else None,
+            rounds=rounds,
             matrices=MatrixPort(config=config) if config.lanes else None,
-            sweeps=SweepUnit(config=config) if Unit.SWEEPS.available(config) else None,
+            sweeps=sweeps,
             spectra=SpectraPort(config=config) if Unit.SPECTRA.available(config) else None,
             geometry=GeometryPort(config=config) if Unit.GEOMETRY.available(config) else None,
         )
@@ -215,6 +235,8 @@ class Engine(wiring.Component):
 
     def _connect_states(self, m: Module, parts: Parts, resident: Resident) -> None:
         """Share the state memory's ports between READ_STATE, WRITE_STATE and the `Rounds` unit."""
+        from tmesh_hw.legacy.resident.resident import read_latency
+
         rounds = parts.rounds
         row, bank = packets.place(parts.decoder.o.payload.argument)
         for port, uses in ((resident.read, parts.reads), (resident.write, parts.writes)):
@@ -477,6 +499,8 @@ class Engine(wiring.Component):
             m.d.sync += [state[n].eq(states.resident.r[n] if n < 3 else 0) for n in range(4)]
             unit_bodies[Command.READ_STATE] = state.as_value()
         if parts.sweeps:
+            from tmesh_hw.legacy.sweeps.formats import QUBIT
+
             count |= parts.skipped
             qubit, stored = Signal(answer.body.shape()), parts.sweeps.o.payload.qubit
             m.d.comb += [qubit[n].eq(stored[name]) for n, name in enumerate(QUBIT)]

@@ -14,8 +14,7 @@ from tmesh.core.isa.spectra import BATCH, count_words
 from tmesh_hw.blocks import Queue
 from tmesh_hw.engine.record_reader import ORDER, RecordReader
 from tmesh_hw.geometry import Align, Compose, PauliSweeps, pauli_sweeps
-from tmesh_hw.layouts import word_layout
-from tmesh_hw.legacy.sweeps.formats import pulses
+from tmesh_hw.layouts import pulses, word_layout
 from tmesh_hw.numbers import onehot_mux
 
 #: More replies than the engine can hold before this unit.

@@ -11,8 +11,7 @@ from tmesh.core.isa.commands import GEOMETRY
 from tmesh.core.isa.packets import Status
 from tmesh.core.isa.spectra import BATCH, count_words
 from tmesh_hw.geometry.formats import kind_layout, numbers
-from tmesh_hw.layouts import word_layout
-from tmesh_hw.legacy.sweeps.formats import pulses
+from tmesh_hw.layouts import pulses, word_layout
 from tmesh_hw.numbers import onehot_mux
 
 #: The announcement of a packet: its command, one-hot, and the number of its records minus one.

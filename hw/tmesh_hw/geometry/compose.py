@@ -11,8 +11,8 @@ from tmesh.core.numeric import BoolArray, IntArray
 from tmesh_hw.blocks import Queue
 from tmesh_hw.geometry.formats import numbers
 from tmesh_hw.geometry.vector_mac import VectorMac
-from tmesh_hw.legacy.sweeps.formats import delay_pulse, hold
 from tmesh_hw.numbers import onehot_mux, saturate
+from tmesh_hw.numbers.pipeline import delay_pulse, hold
 
 #: The components of a and b in the terms of each row of Hamilton's product. The fourth term is
 #: subtracted. The row of w has three negative terms, so this table gives −w.

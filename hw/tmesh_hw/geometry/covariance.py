@@ -9,8 +9,9 @@ from amaranth.lib.wiring import In, Out
 from tmesh.core.golden.cordic import CordicFormat
 from tmesh_hw.geometry.formats import numbers
 from tmesh_hw.geometry.moments import sums_layout
-from tmesh_hw.legacy.sweeps.formats import delay_pulse, exceeds
 from tmesh_hw.numbers import onehot_mux, round_shift
+from tmesh_hw.numbers.pipeline import delay_pulse
+from tmesh_hw.numbers.rounding import exceeds
 from tmesh_hw.vendor import vendor_of
 from tmesh_hw.vendor.vendor import MULTIPLY_LATENCY
 

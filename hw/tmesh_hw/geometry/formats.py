@@ -7,7 +7,7 @@ from amaranth import Cat, Module, Value, signed
 from amaranth.lib import data
 
 from tmesh.core.isa.commands import Command
-from tmesh_hw.legacy.sweeps.formats import exceeds
+from tmesh_hw.numbers.rounding import exceeds
 
 
 def numbers(f: int, *shape: int) -> Any:

@@ -13,8 +13,9 @@ from tmesh_hw.eigen.program import Program, size_banks
 from tmesh_hw.eigen.real_datapath import RealDatapath
 from tmesh_hw.eigen.real_lane import build_microcode
 from tmesh_hw.geometry.formats import numbers
-from tmesh_hw.legacy.sweeps.formats import exceeds, pulses
+from tmesh_hw.layouts import pulses
 from tmesh_hw.numbers import round_shift
+from tmesh_hw.numbers.rounding import exceeds
 from tmesh_hw.vendor import vendor_of
 
 

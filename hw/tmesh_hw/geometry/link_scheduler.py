@@ -8,7 +8,7 @@ from amaranth.lib.wiring import In, Out
 
 from tmesh_hw.blocks import BlockMemory
 from tmesh_hw.geometry.formats import numbers
-from tmesh_hw.legacy.sweeps.formats import pulses
+from tmesh_hw.layouts import pulses
 
 
 class LinkScheduler(wiring.Component):

@@ -8,8 +8,8 @@ from amaranth.lib import data, stream, wiring
 from amaranth.lib.wiring import In, Out
 
 from tmesh_hw.geometry.formats import numbers
-from tmesh_hw.legacy.sweeps.formats import delay_pulse
 from tmesh_hw.numbers import round_shift
+from tmesh_hw.numbers.pipeline import delay_pulse
 from tmesh_hw.vendor import vendor_of
 from tmesh_hw.vendor.vendor import MULTIPLY_LATENCY
 

@@ -13,8 +13,8 @@ from tmesh_hw.geometry.formats import kind_layout, narrow, numbers
 from tmesh_hw.geometry.link_scheduler import LinkScheduler
 from tmesh_hw.geometry.pauli_step import PauliStep
 from tmesh_hw.geometry.rotation_matrix import RotationMatrix
-from tmesh_hw.legacy.sweeps.formats import delay_pulse, hold
 from tmesh_hw.numbers import round_shift
+from tmesh_hw.numbers.pipeline import delay_pulse, hold
 from tmesh_hw.vendor import vendor_of
 
 #: The commands whose records this unit takes.

@@ -7,6 +7,7 @@ import dataclasses
 import hashlib
 import re
 from pathlib import Path
+from typing import TYPE_CHECKING
 
 from tmesh.core.config import CONFIGS, CoreConfig, core_config
 from tmesh.support.errors import InvalidInput
@@ -17,7 +18,9 @@ from tmesh_hw.export.portable_verilog import portable_verilog
 from tmesh_hw.ip import design
 from tmesh_hw.ip.registers import REGISTERS
 from tmesh_hw.ip.top import IpTop, ports
-from tmesh_hw.legacy.microcode import MicrocodedEngine
+
+if TYPE_CHECKING:
+    from tmesh_hw.legacy.microcode import MicrocodedEngine
 
 
 def module_name(config: str | CoreConfig) -> str:
@@ -32,13 +35,13 @@ def module_name(config: str | CoreConfig) -> str:
     return f"tmesh_{config.replace('-', '_')}"
 
 
-def to_rtlil(engine: Engine | MicrocodedEngine) -> str:
+def to_rtlil(engine: "Engine | MicrocodedEngine") -> str:
     """Wrap `engine` in its AXI ports, and return the design as RTLIL, Yosys's netlist format."""
     top = IpTop(engine)
     return convert(top, ports=list(top.signals.values()))
 
 
-def verilog(engine: Engine | MicrocodedEngine, name: str) -> str:
+def verilog(engine: "Engine | MicrocodedEngine", name: str) -> str:
     """Return the Verilog of `engine` with AXI ports, as one module called `name`.
 
     The same engine always gives the same text.

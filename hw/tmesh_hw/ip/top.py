@@ -1,6 +1,6 @@
 """The exported top module: an engine with AXI4-Stream and AXI4-Lite ports."""
 
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from amaranth import Const, Elaboratable, Module, Mux, ResetInserter, Signal
 from amaranth.lib.wiring import In
@@ -11,7 +11,9 @@ from tmesh_hw.axi import add_axi_reset
 from tmesh_hw.engine import Engine
 from tmesh_hw.ip.design import Port
 from tmesh_hw.ip.registers import ADDRESS_BITS, MAGIC, AxiLiteRegisters
-from tmesh_hw.legacy.microcode import MicrocodedEngine
+
+if TYPE_CHECKING:
+    from tmesh_hw.legacy.microcode import MicrocodedEngine
 
 
 def ports(config: CoreConfig) -> list[Port]:
@@ -66,7 +68,7 @@ class IpTop(Elaboratable):
     do not count a reply that ends during the reset.
     """
 
-    def __init__(self, engine: Engine | MicrocodedEngine) -> None:
+    def __init__(self, engine: "Engine | MicrocodedEngine") -> None:
         self.engine = engine
         self.signals = {
             port.name: Signal(port.width, name=port.name) for port in ports(engine.config)

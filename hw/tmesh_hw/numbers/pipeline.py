@@ -23,6 +23,24 @@ def add_delays(
     return values
 
 
+def delay_pulse(m: Module, pulse: ValueLike, cycles: int) -> Value:
+    """Add a shift register for the bit `pulse`, and return all its `cycles` + 1 taps.
+
+    Bit n of the result is `pulse` delayed by n cycles, so bit 0 is `pulse` itself.
+    """
+    history = Signal(cycles)
+    m.d.sync += history.eq(Cat(pulse, history))
+    return Cat(pulse, history)
+
+
+def hold(m: Module, value: ValueLike, load: ValueLike) -> Signal:
+    """Return a register that loads `value` whenever `load` is high."""
+    register = Signal.like(value, name="held", reset_less=True)
+    with m.If(load):
+        m.d.sync += register.eq(value)
+    return register
+
+
 class Pipeline:
     """A helper that builds pipelined arithmetic in a module, with a register after each stage.
 

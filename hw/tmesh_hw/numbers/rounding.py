@@ -68,3 +68,9 @@ def clip(
     limit = ~value[-1].replicate(width - 1)
     flags = Cat(far, by_one & Mux(value[-1], near[1], near[0]))
     return Cat(Mux(fits, value[:-1], limit), value[-1]).as_signed(), flags
+
+
+def exceeds(value: Value, width: int) -> Value:
+    """Return a bit that is high if the signed `value` does not fit into `width` bits."""
+    high_bits = value[width - 1 :]
+    return high_bits.any() & ~high_bits.all()

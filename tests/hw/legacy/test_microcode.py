@@ -14,8 +14,8 @@ from amaranth.sim import Simulator
 from tmesh.core.config import CONFIGS, CoreConfig
 from tmesh.core.golden import fractions
 from tmesh_hw import yosys
-from tmesh_hw.engine import MicrocodedEngine
 from tmesh_hw.export import to_rtlil
+from tmesh_hw.legacy.microcode import MicrocodedEngine
 from tmesh_hw.legacy.microcode.assembler import Assembler
 from tmesh_hw.legacy.microcode.instruction import DEPTH, LAYOUT, Flow, Operand, Operation
 from tmesh_hw.legacy.microcode.layout import Layout, Page, table

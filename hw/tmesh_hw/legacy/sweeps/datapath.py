@@ -6,7 +6,8 @@ from amaranth import Module, Signal
 from amaranth.lib import wiring
 from amaranth.lib.wiring import In, Out
 
-from tmesh_hw.legacy.sweeps.formats import pulses, qubit_layout
+from tmesh_hw.layouts import pulses
+from tmesh_hw.legacy.sweeps.formats import qubit_layout
 from tmesh_hw.legacy.sweeps.kronecker_columns import KroneckerColumns
 from tmesh_hw.legacy.sweeps.scaled_exchange import ScaledExchange
 from tmesh_hw.legacy.sweeps.tangent_normalise import TangentNormalise

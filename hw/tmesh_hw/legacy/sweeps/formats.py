@@ -5,9 +5,8 @@ The sweep unit is the part of the core that runs gossip along a stored list of m
 
 from collections.abc import Sequence
 
-from amaranth import Cat, Module, Signal, Value, signed
-from amaranth.hdl import ShapeLike, ValueLike
-from amaranth.lib import data, stream
+from amaranth import Value, signed
+from amaranth.lib import data
 
 from tmesh.core.isa.packets import AXES
 from tmesh_hw.numbers import Complex
@@ -26,11 +25,6 @@ QUBIT = ("z", "re", "im")
 Term = tuple[int, Value]
 
 
-def pulses(shape: ShapeLike) -> stream.Signature:
-    """Return the signature of a stream without back pressure: its receiver is always ready."""
-    return stream.Signature(shape, always_ready=True)
-
-
 def qubit_layout(f: int) -> data.StructLayout:
     """Return the layout of a 2×2 density matrix ρ as three numbers: ρ₀₀ − ½, Re ρ₀₁, Im ρ₀₁."""
     return data.StructLayout(dict.fromkeys(QUBIT, signed(f + 1)))
@@ -39,30 +33,6 @@ def qubit_layout(f: int) -> data.StructLayout:
 def column_layout(f: int) -> data.StructLayout:
     """Return the layout of a matrix column: four complex Q(2, f) entries and an overflow flag."""
     return data.StructLayout({"entries": data.ArrayLayout(Complex(f + 2), 4), "overflow": 1})
-
-
-def delay_pulse(m: Module, pulse: ValueLike, cycles: int) -> Value:
-    """Add a shift register for the bit `pulse`, and return all its `cycles` + 1 taps.
-
-    Bit n of the result is `pulse` delayed by n cycles, so bit 0 is `pulse` itself.
-    """
-    history = Signal(cycles)
-    m.d.sync += history.eq(Cat(pulse, history))
-    return Cat(pulse, history)
-
-
-def hold(m: Module, value: ValueLike, load: ValueLike) -> Signal:
-    """Return a register that loads `value` whenever `load` is high."""
-    register = Signal.like(value, name="held", reset_less=True)
-    with m.If(load):
-        m.d.sync += register.eq(value)
-    return register
-
-
-def exceeds(value: Value, width: int) -> Value:
-    """Return a bit that is high if the signed `value` does not fit into `width` bits."""
-    high_bits = value[width - 1 :]
-    return high_bits.any() & ~high_bits.all()
 
 
 def add_terms(pipeline: Pipeline, terms: Sequence[Term]) -> Value:

@@ -6,17 +6,11 @@ from amaranth import Array, Cat, Module, Mux, Signal, Value, signed
 from amaranth.lib import data, wiring
 from amaranth.lib.wiring import In, Out
 
-from tmesh_hw.legacy.sweeps.formats import (
-    STEP_CYCLES,
-    column_layout,
-    delay_pulse,
-    exceeds,
-    hold,
-    pulses,
-    qubit_layout,
-)
+from tmesh_hw.layouts import pulses
+from tmesh_hw.legacy.sweeps.formats import STEP_CYCLES, column_layout, qubit_layout
 from tmesh_hw.numbers import round_shift
-from tmesh_hw.numbers.pipeline import Pipeline
+from tmesh_hw.numbers.pipeline import Pipeline, delay_pulse, hold
+from tmesh_hw.numbers.rounding import exceeds
 from tmesh_hw.vendor import MULTIPLY_LATENCY
 
 

@@ -10,8 +10,10 @@ from amaranth import Cat, Module, Signal, Value, signed
 from amaranth.lib import data, wiring
 from amaranth.lib.wiring import In, Out
 
-from tmesh_hw.legacy.sweeps.formats import LINK_CYCLES, Term, delay_pulse, hold, pulses
+from tmesh_hw.layouts import pulses
+from tmesh_hw.legacy.sweeps.formats import LINK_CYCLES, Term
 from tmesh_hw.numbers import onehot_mux, round_shift
+from tmesh_hw.numbers.pipeline import delay_pulse, hold
 from tmesh_hw.vendor import MULTIPLY_LATENCY, vendor_of
 
 #: The ten numbers that make up G = (u ⊗ u†) SWAP, from the quaternion (w, x, y, z) of u.

@@ -7,8 +7,10 @@ from amaranth.lib import data, wiring
 from amaranth.lib.wiring import In, Out
 
 from tmesh.core.isa.packets import AXES, COUPLINGS
-from tmesh_hw.legacy.sweeps.formats import LINK_CYCLES, STEP_CYCLES, delay_pulse, pulses
+from tmesh_hw.layouts import pulses
+from tmesh_hw.legacy.sweeps.formats import LINK_CYCLES, STEP_CYCLES
 from tmesh_hw.numbers import onehot_mux
+from tmesh_hw.numbers.pipeline import delay_pulse
 from tmesh_hw.vendor import vendor_of
 
 

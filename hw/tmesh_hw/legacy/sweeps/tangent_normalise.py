@@ -7,17 +7,12 @@ from amaranth.lib import data, wiring
 from amaranth.lib.wiring import In, Out
 
 from tmesh.core.golden.sweep_unit import count_window_bits
-from tmesh_hw.legacy.sweeps.formats import (
-    QUBIT,
-    STEP_CYCLES,
-    delay_pulse,
-    exceeds,
-    hold,
-    pulses,
-    qubit_layout,
-)
+from tmesh_hw.layouts import pulses
+from tmesh_hw.legacy.sweeps.formats import QUBIT, STEP_CYCLES, qubit_layout
 from tmesh_hw.legacy.sweeps.traced_mac import traces_layout
 from tmesh_hw.numbers import round_shift
+from tmesh_hw.numbers.pipeline import delay_pulse, hold
+from tmesh_hw.numbers.rounding import exceeds
 from tmesh_hw.vendor import MULTIPLY_LATENCY, vendor_of
 
 

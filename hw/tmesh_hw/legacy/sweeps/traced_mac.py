@@ -6,20 +6,12 @@ from amaranth import Cat, Module, Mux, Signal, Value, signed
 from amaranth.lib import data, wiring
 from amaranth.lib.wiring import In, Out
 
-from tmesh_hw.legacy.sweeps.formats import (
-    QUBIT,
-    STEP_CYCLES,
-    Term,
-    add_terms,
-    column_layout,
-    delay_pulse,
-    exceeds,
-    hold,
-    pulses,
-)
+from tmesh_hw.layouts import pulses
+from tmesh_hw.legacy.sweeps.formats import QUBIT, STEP_CYCLES, Term, add_terms, column_layout
 from tmesh_hw.legacy.sweeps.scaled_exchange import select_entry, unitary_layout
 from tmesh_hw.numbers import Complex, onehot_mux, round_shift
-from tmesh_hw.numbers.pipeline import Pipeline
+from tmesh_hw.numbers.pipeline import Pipeline, delay_pulse, hold
+from tmesh_hw.numbers.rounding import exceeds
 from tmesh_hw.vendor import MULTIPLY_LATENCY
 
 

@@ -12,8 +12,10 @@ from tmesh.core.isa.packets import AXES, COUPLINGS, Status
 from tmesh.support.errors import InvalidInput
 from tmesh_hw.blocks import BlockMemory
 from tmesh_hw.legacy.sweeps.datapath import SweepDatapath
-from tmesh_hw.legacy.sweeps.formats import LINK_CYCLES, delay_pulse, exceeds, hold, qubit_layout
+from tmesh_hw.legacy.sweeps.formats import LINK_CYCLES, qubit_layout
 from tmesh_hw.legacy.sweeps.sequencer import SweepSequencer
+from tmesh_hw.numbers.pipeline import delay_pulse, hold
+from tmesh_hw.numbers.rounding import exceeds
 from tmesh_hw.vendor import vendor_of
 
 #: Cycles from the address of a qubit to its value: a register before the memory, and one behind.
