@@ -1,7 +1,8 @@
 """Mutants of Python packages: one function with one change each, made and run by mutmut.
 
-The package's own tests run on each mutant. The tests of its users run on each survivor. Decorated
-functions and texts stay as they are.
+The package's own tests run on each mutant, but for the slow ones. The tests of its users run on
+each survivor. Texts, constants and decorated functions stay as they are: properties, cached
+functions and compiled kernels. Class methods and static methods do get mutants.
 """
 
 import dataclasses
@@ -45,47 +46,23 @@ class Package:
 #: A mutant may send to any address that its test knows. These tests give nodes loopback addresses
 #: only. Zenoh, processes and the perturbation runs stay out.
 NODE_TESTS = (
-    "archive",
-    "control",
-    "deciders",
-    "decisions",
-    "exchange",
-    "feeds",
     "handover",
-    "health",
-    "hostile_handover",
-    "limits",
-    "members",
-    "outbox",
-    "session",
+    "network/test_exchange.py",
+    "network/test_session.py",
     "storage",
+    "test_control.py",
+    "test_deciders.py",
+    "test_decisions.py",
+    "test_feeds.py",
+    "test_health.py",
+    "test_limits.py",
+    "test_members.py",
+    "test_outbox.py",
 )
 
+#: These are measured if the command names none.
 PACKAGES = {
-    "finality": Package(
-        "tmesh/consensus/finality/*",
-        ("tests/sw/consensus/finality",),
-        ("tests/sw/legacy/rounds/agent",),
-    ),
-    "ledger": Package("tmesh/legacy/ledger/*", ("tests/sw/legacy/ledger",)),
-    "wire": Package(
-        "tmesh/consensus/wire/*",
-        ("tests/sw/consensus/wire", "tests/sw/legacy/ledger"),
-        ("tests/sw/consensus/finality",),
-    ),
-    "storage": Package(
-        "tmesh/node/storage/*", ("tests/sw/node/storage",), ("tests/sw/legacy/ledger",)
-    ),
-    "genesis": Package(
-        "tmesh/consensus/genesis/*",
-        ("tests/sw/consensus/genesis",),
-        ("tests/sw/legacy/rounds/agent",),
-    ),
-    "agent": Package("tmesh/legacy/rounds/agent/*", ("tests/sw/legacy/rounds/agent",)),
-    "sheaf": Package(
-        "tmesh/legacy/sheaf/*", ("tests/sw/fusion/sheaf", "tests/sw/fusion/test_frames.py")
-    ),
-    "transport": Package("tmesh/core/link/*", ("tests/sw/core/link/test_link.py",)),
+    "numeric": Package("tmesh/core/numeric/*", ("tests/sw/core/numeric",)),
     "golden": Package(
         "tmesh/core/golden/*",
         (
@@ -103,21 +80,15 @@ PACKAGES = {
         ),
         skipped=("verilated_core_gives_the_bits_of_the_model",),
     ),
-    "numeric": Package("tmesh/core/numeric/*", ("tests/sw/core/numeric",)),
-    "sections": Package(
-        "tmesh/consensus/sections/*", ("tests/sw/consensus/sections",), skipped=("test_schedules",)
-    ),
+    "transport": Package("tmesh/core/link/*", ("tests/sw/core/link/test_link.py",)),
     "fusion": Package(
-        "tmesh/fusion/*",
-        ("tests/sw/fusion",),
-        skipped=(
-            "verilated_core",
-            "loads_no_device",
-        ),
+        "tmesh/fusion/*", ("tests/sw/fusion",), skipped=("verilated_core", "loads_no_device")
     ),
+    "consensus": Package("tmesh/consensus/*", ("tests/sw/consensus",), skipped=("test_schedules",)),
+    "storage": Package("tmesh/node/storage/*", ("tests/sw/node/storage",)),
     "node": Package(
         "tmesh/node/*",
-        tuple(f"tests/sw/node/test_{name}.py" for name in NODE_TESTS),
+        tuple(f"tests/sw/node/{name}" for name in NODE_TESTS),
         skipped=(
             "example_in_cpp",
             "many_decisions_at_once",
@@ -126,8 +97,22 @@ PACKAGES = {
             "neighbours_relay_along_a_line",
             "strangers_inherit_a_value",
         ),
-        spared=("tmesh/node/network/zenoh.py", "tmesh/node/testnet.py"),
+        spared=(
+            "tmesh/node/network/zenoh.py",
+            "tmesh/node/ros/*",
+            "tmesh/node/storage/*",
+            "tmesh/node/testnet.py",
+        ),
     ),
+    "agent": Package("tmesh/legacy/rounds/agent/*", ("tests/sw/legacy/rounds/agent",)),
+    "ledger": Package("tmesh/legacy/ledger/*", ("tests/sw/legacy/ledger",)),
+    "sheaf": Package("tmesh/legacy/sheaf/*", ("tests/sw/legacy/test_sheaf.py",)),
+}
+
+#: Everything that a command may name: the packages, and each folder of `consensus` by itself.
+NAMED = PACKAGES | {
+    name: dataclasses.replace(PACKAGES["consensus"], files=f"tmesh/consensus/{name}/*")
+    for name in ("wire", "genesis", "finality", "sections")
 }
 
 
@@ -167,7 +152,7 @@ class Mutant:
 
 def measure(name: str, sample: int, seed: int) -> list[tuple[str, bool]]:
     """Drawn mutants of a package, and whether a test notices each."""
-    package, stage = PACKAGES[name], _stage(name)
+    package, stage = NAMED[name], _stage(name)
     # It makes all mutants, and notes which tests call which function. None has this name.
     _mutmut(stage, "run", "none")
     every = [one for one in _mutants(stage) if not (one.textual or one.equivalent)]
@@ -176,21 +161,23 @@ def measure(name: str, sample: int, seed: int) -> list[tuple[str, bool]]:
     drawn = random.Random(seed).sample(every, min(sample, len(every)))
     workers = str(len(os.sched_getaffinity(0)))
     _mutmut(stage, "run", "--max-children", workers, *(one.name for one in drawn))
-    survivors = _survivors(stage)
-    return [
-        (str(one), one.name not in survivors or _fails(stage, one, package.wider)) for one in drawn
-    ]
+    survivors = _survivors(stage) & {one.name for one in drawn}
+    if survivors and package.wider:
+        if _fails(stage, "", package.wider):
+            raise ToolError(f"{name}: a test of its users fails without a mutant")
+        survivors = {one for one in survivors if not _fails(stage, one, package.wider)}
+    return [(str(one), one.name not in survivors) for one in drawn]
 
 
 def _stage(name: str) -> Path:
     """A copy of the project where mutmut finds modules under the names that Python has for them."""
-    package, stage = PACKAGES[name], BUILD / name
+    package, stage = NAMED[name], BUILD / name
     shutil.rmtree(stage, ignore_errors=True)
     # mutmut changes the sources, so tests of their text would fail.
     without = shutil.ignore_patterns("__pycache__", "test_source.py")
     for source, target in (("sw/tmesh", "tmesh"), ("tests", "tests"), ("docs", "docs")):
         shutil.copytree(ROOT / source, stage / target, ignore=without)
-    selection = list(package.tests)
+    selection = [*package.tests, "-m", "not slow"]
     if package.skipped:
         selection += ["-k", f"not ({' or '.join(package.skipped)})"]
     settings = {
@@ -249,12 +236,10 @@ def _mutants(stage: Path) -> Iterator[Mutant]:
             yield Mutant(f"{module}.{name}", *(changed or [("", "")])[0])
 
 
-def _fails(stage: Path, mutant: Mutant, tests: tuple[str, ...]) -> bool:
-    """Whether one of the tests fails."""
-    if not tests:
-        return False
+def _fails(stage: Path, mutant: str, tests: tuple[str, ...]) -> bool:
+    """Whether one of the tests fails with the named mutant, or with none."""
     mutated = stage / "mutants"
-    environment = {**os.environ, "MUTANT_UNDER_TEST": mutant.name, "PYTHONPATH": str(mutated)}
+    environment = {**os.environ, "MUTANT_UNDER_TEST": mutant, "PYTHONPATH": str(mutated)}
     command = [sys.executable, "-m", "pytest", "-x", "-q", *tests]
     done = subprocess.run(command, cwd=mutated, env=environment, capture_output=True, check=False)
     return done.returncode != 0

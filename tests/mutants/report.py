@@ -26,7 +26,7 @@ def measured(
 ) -> Iterator[tuple[str, list[tuple[str, bool]]]]:
     """The mutants of each name, and whether a test notices them: packages, then a block for each
     core."""
-    for name in (name for name in names if name in packages.PACKAGES):
+    for name in (name for name in names if name in packages.NAMED):
         yield name, packages.measure(name, sample, seed)
     some = [name for name in names if name in blocks.BLOCKS]
     with ProcessPoolExecutor() as pool:
@@ -37,12 +37,13 @@ def measured(
 def main() -> int:
     """Measure, print and write."""
     sample, seed, floor, *names = sys.argv[1:]
-    every = [*packages.PACKAGES, *blocks.BLOCKS]
+    every = [*packages.NAMED, *blocks.BLOCKS]
     for name in names:
         if name not in every:
             raise InvalidInput(f"there is no {name}, only {', '.join(every)}")
+    names = names or [*packages.PACKAGES, *blocks.BLOCKS]
     results, drawn, noticed = {}, 0, 0
-    for name, found in measured(names or every, int(sample), int(seed)):
+    for name, found in measured(names, int(sample), int(seed)):
         survivors = [text for text, seen in found if not seen]
         results[name] = {"seed": int(seed), "drawn": len(found), "survivors": survivors}
         write_text(Path("build/mutants.json"), json.dumps(results, indent=2, ensure_ascii=False))
