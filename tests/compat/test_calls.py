@@ -12,11 +12,12 @@ from amaranth.sim import Simulator
 
 import tmesh
 from tmesh import finality
-from tmesh.consensus.finality import Act, Decision, Vote
+from tmesh.consensus.finality import Act, Vote
 from tmesh.core.isa.opcodes import Opcode
 from tmesh.legacy.first_release.adversaries import Adversary
 from tmesh.legacy.first_release.scenario_keys import ADVICE
 from tmesh.legacy.ledger import Journal, KeySet
+from tmesh.legacy.rounds.decision import Decision
 from tmesh.legacy.rounds.swarm.result import Result
 from tmesh.legacy.rounds.voter import Voter
 from tmesh.simulation.network import Channel, Mesh, Topology

@@ -9,11 +9,12 @@ from pathlib import Path
 import cbor2
 import pytest
 
-from tmesh.consensus.finality import Act, Certificate, Decision, Vote
+from tmesh.consensus.finality import Act, Certificate, Vote
 from tmesh.consensus.genesis import Genesis
 from tmesh.consensus.sections import SlotCertificate
 from tmesh.legacy.ledger import Equivocation, Event, InvalidSignature, Journal, KeySet, Kind, Ledger
 from tmesh.legacy.rounds.agent.proof import Proof
+from tmesh.legacy.rounds.decision import Decision
 from tmesh.legacy.rounds.voter import Voter
 from tmesh.node.handover.seal import Seal
 from tmesh.node.storage.archive import Archive

@@ -27,10 +27,11 @@ from tmesh.consensus.wire.reconciliation import Reconciler
 from tmesh.fusion import encode_evidence
 from tmesh.fusion.plain import parse_evidence
 from tmesh.legacy.rounds.agent.message import VERSION
+from tmesh.legacy.rounds.rules import RULES
 from tmesh.node.control import Control
 from tmesh.node.handover.seal import Seal
 from tmesh.node.home import SETTINGS, Home
-from tmesh.node.members import RULES, Swarm
+from tmesh.node.members import Swarm
 from tmesh.node.network import multicast
 from tmesh.node.network.envelope import Envelope, Subject
 from tmesh.node.network.sender_keys import SenderKeys

@@ -26,7 +26,7 @@ import pytest
 from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 
-from tmesh.consensus.finality import Act, Certificate, Decision, Vote
+from tmesh.consensus.finality import Act, Certificate, Vote
 from tmesh.consensus.genesis import Genesis
 from tmesh.consensus.wire import KeySet
 from tmesh.consensus.wire.reconciliation import Reconciler
@@ -53,9 +53,11 @@ from tmesh.legacy.rounds.agent import (
 from tmesh.legacy.rounds.agent.opinion import Opinions
 from tmesh.legacy.rounds.agent.proof import Kind as Fraud
 from tmesh.legacy.rounds.agent.records import Record, RecordKind
+from tmesh.legacy.rounds.decision import Decision
 from tmesh.legacy.rounds.rules import SwarmRules
 from tmesh.legacy.rounds.voter import Summary, Voter, pack, unpack
-from tmesh.node.members import Member, Swarm, link_key
+from tmesh.node.cards import link_key
+from tmesh.node.members import Member, Swarm
 from tmesh.node.network.exchange import Exchange
 from tmesh.node.network.parts import WHOLE, Receiver, Sender
 from tmesh.node.storage import Journal

@@ -17,8 +17,8 @@ from typing import Any, NamedTuple
 import numpy as np
 
 from tmesh.fusion import Attitude, Direction, Evidence, Frames, Point
+from tmesh.legacy.rounds.rules import RULES
 from tmesh.node.client import Client
-from tmesh.node.members import RULES
 from tmesh.node.testnet import BEAT, Process, folders, running
 from tmesh.simulation.swarm.sensors import draw_noise, measure_links
 from tmesh.support import checks

@@ -11,9 +11,9 @@ from typing import Any
 
 import numpy as np
 
-from tmesh.consensus.finality import Decision
 from tmesh.core.devices import open_device
 from tmesh.legacy.rounds.agent import Agent
+from tmesh.legacy.rounds.decision import Decision
 from tmesh.legacy.rounds.swarm.simulation import Simulation
 from tmesh.node.home import Home
 from tmesh.node.testnet import folders

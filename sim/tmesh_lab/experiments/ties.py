@@ -11,11 +11,11 @@ from typing import Any
 import numpy as np
 
 from tmesh.cli.report.watch import counted
-from tmesh.consensus.finality import Decision
 from tmesh.consensus.genesis import Genesis
 from tmesh.consensus.wire import KeySet
 from tmesh.legacy.rounds.adversaries import kind
 from tmesh.legacy.rounds.agent.coin import Coin
+from tmesh.legacy.rounds.decision import Decision
 from tmesh.legacy.rounds.model.course import course, falls
 from tmesh.legacy.rounds.model.rounds import Adversary
 from tmesh.legacy.rounds.rules import SwarmRules

@@ -9,7 +9,7 @@ from collections import deque
 from collections.abc import Iterator
 from typing import Any
 
-from tmesh.consensus.finality import Act, Decision, Vote
+from tmesh.consensus.finality import Act, Vote
 from tmesh.consensus.genesis import Genesis
 from tmesh.consensus.wire import KeySet, Signer
 from tmesh.legacy.rounds.agent import (
@@ -29,6 +29,7 @@ from tmesh.legacy.rounds.agent.message import Bundle, decode
 from tmesh.legacy.rounds.agent.opinion import Opinions
 from tmesh.legacy.rounds.agent.proof import Kind
 from tmesh.legacy.rounds.agent.statement import Place
+from tmesh.legacy.rounds.decision import Decision
 from tmesh.legacy.rounds.rules import SwarmRules
 from tmesh.legacy.rounds.voter import pack
 

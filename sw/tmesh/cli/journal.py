@@ -21,11 +21,19 @@ def show(
 
     The node may run meanwhile.
     """
-    from tmesh.legacy.first_release.library_files import describe_library_journal
     from tmesh.node.home import Home
     from tmesh.node.storage.journal_reader import describe_journal
+    from tmesh.support.errors import InvalidInput
     from tmesh.support.text import escape_controls
 
     path = Home(folder).journal if folder.is_dir() else folder
-    for line in describe_library_journal(path) or describe_journal(path):
+    try:
+        lines = describe_journal(path)
+    except InvalidInput:  # a program may have written it without a node
+        from tmesh.legacy.first_release.library_files import describe_library_journal
+
+        if (library_lines := describe_library_journal(path)) is None:
+            raise
+        lines = iter(library_lines)
+    for line in lines:
         print(escape_controls(line))

@@ -9,6 +9,7 @@ from pathlib import Path
 from typing import Any
 
 from tmesh.consensus.finality import Certificate, ValueCertificate
+from tmesh.consensus.finality.certificate import VALUE_CERTIFICATE
 from tmesh.consensus.sections import Provisional
 from tmesh.consensus.wire.bitmasks import BYTES
 from tmesh.fusion import Evidence, Sightings
@@ -17,7 +18,7 @@ from tmesh.node.client import Client
 from tmesh.node.own_frame import get_frames_digest
 from tmesh.node.replies import describe_result
 from tmesh.support.errors import InvalidInput
-from tmesh.support.files import read_at_most
+from tmesh.support.files import named, read_at_most
 from tmesh.support.settings import within
 from tmesh.support.text import escape_controls
 
@@ -34,6 +35,14 @@ def read_certificate(path: Path) -> Certificate:
     data = read_at_most(path, BYTES)
     with within(path):
         return Certificate.decode(data)
+
+
+def may_be_old(path: Path) -> bool:
+    """Tell whether a file lacks the tag of today's certificates. A pipe is left unread."""
+    if not path.is_file():
+        return False
+    with named(path), path.open("rb") as file:
+        return VALUE_CERTIFICATE.encode() not in file.read(32)
 
 
 def parse_words(

@@ -24,16 +24,18 @@ def verify(
     ] = None,
 ) -> None:
     """Check a certificate with the swarm file alone, and print the outcome."""
-    from tmesh.cli.node_text import print_notes, print_result, read_certificate
-    from tmesh.legacy.first_release.library_files import is_of_first_release, verify_library_file
+    from tmesh.cli.node_text import may_be_old, print_notes, print_result, read_certificate
     from tmesh.node.members import Swarm
     from tmesh.support.errors import InvalidCertificate, InvalidInput
     from tmesh.support.text import escape_controls
 
-    if keys is not None or is_of_first_release(certificate):
-        for finding in verify_library_file(certificate, keys):
-            print(json.dumps(finding) if as_json else escape_controls(finding["text"]))
-        return
+    if keys is not None or may_be_old(certificate):
+        from tmesh.legacy.first_release import library_files
+
+        if keys is not None or library_files.is_of_first_release(certificate):
+            for finding in library_files.verify_library_file(certificate, keys):
+                print(json.dumps(finding) if as_json else escape_controls(finding["text"]))
+            return
     result = read_certificate(certificate)
     if not swarm.exists():
         raise InvalidInput(f"{swarm}: No such file; name the swarm file with --swarm")
@@ -46,6 +48,5 @@ def verify(
         ) from None
     print_result(result, as_json, named=True)
     if not as_json:
-        deciders = result.decision.agents.bit_count()
-        print(f"{result.signers.bit_count()} of {deciders} members signed it")
+        print(f"{result.signers.bit_count()} of {result.deciders.size} members signed it")
         print_notes(result)

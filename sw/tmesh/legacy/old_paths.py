@@ -33,9 +33,16 @@ MOVED = {
         "heritage membership seal seal_transfer successors", "tmesh.node", "tmesh.node.handover"
     ),
     **_move("campaigns network scenarios swarm", "tmesh", "tmesh.simulation"),
-    **_move(
-        "colluders false_links lone tampering", "tmesh.adversaries", "tmesh.simulation.adversaries"
-    ),
+    **_move("colluders false_links tampering", "tmesh.adversaries", "tmesh.simulation.adversaries"),
+    "tmesh.adversaries.lone": "tmesh.node.faults",
+    **{
+        f"tmesh.node.members:{name}": f"tmesh.node.cards:{name}"
+        for name in ("DOMAIN", "LARGEST_CARD", "LONGEST_ADDRESS", "VOTE_KEY_DOMAIN", "VoteCard")
+    },
+    "tmesh.node.members:link_key": "tmesh.node.cards:link_key",
+    "tmesh.node.members:name_reserved_slot": "tmesh.node.protocols:name_reserved_slot",
+    "tmesh.finality.certificate:LABELS": "tmesh.consensus.finality.labels:LABELS",
+    "tmesh.finality.certificate:LABEL_BYTES": "tmesh.consensus.finality.labels:LABEL_BYTES",
     "tmesh.swarm.section_result": "tmesh.simulation.swarm.result",
     "tmesh.swarm.section_simulation": "tmesh.simulation.swarm.simulation",
     "tmesh.swarm.section_world": "tmesh.simulation.swarm.world",
@@ -50,6 +57,17 @@ MOVED = {
         f"tmesh.finality:{name}": f"tmesh.legacy.rounds.voter:{name}"
         for name in ("Signed", "Summary", "Voter", "pack", "unpack")
     },
+    **{
+        f"tmesh.finality.certificate:{name}": f"tmesh.legacy.rounds.decision:{name}"
+        for name in ("DECISION", "Decision", "FIRST_DECISION", "FirstDecision", "VOTE")
+    },
+    "tmesh.finality:Decision": "tmesh.legacy.rounds.decision:Decision",
+    "tmesh.node.members:RULES": "tmesh.legacy.rounds.rules:RULES",
+    "tmesh.node.members:succession": "tmesh.legacy.rounds.decision:succession",
+    "tmesh.node.catch_up:concerns": "tmesh.legacy.rounds.host:concerns",
+    "tmesh.adversaries.lone:build_rounds_adversary": (
+        "tmesh.legacy.rounds.host:build_rounds_adversary"
+    ),
     "tmesh.genesis:SwarmRules": "tmesh.legacy.rounds.rules:SwarmRules",
     "tmesh.swarm:Result": "tmesh.legacy.rounds.swarm.result:Result",
     "tmesh.swarm:linear": "tmesh.legacy.rounds.swarm.linear:linear",
@@ -78,7 +96,9 @@ MOVED = {
             ("unused", "UNUSED_IN_ROUND_MODEL"),
         )
     },
-    "tmesh.swarm.studies.measures:play_questions": "tmesh.simulation.studies.measures:play_messages",
+    "tmesh.swarm.studies.measures:play_questions": (
+        "tmesh.simulation.studies.measures:play_messages"
+    ),
     "tmesh.swarm.simulation": "tmesh.legacy.rounds.swarm.simulation",
     "tmesh.swarm.round_model": "tmesh.legacy.rounds.model",
     "tmesh.swarm.rounds_sampler": "tmesh.legacy.rounds.swarm.sampler",
@@ -268,9 +288,7 @@ SUCCESSORS = {
 }
 
 #: Modules whose classes and functions had other members or arguments, each with its `patches`.
-PATCHES = {
-    "tmesh.legacy.rounds.voter": ["finality"],
-}
+PATCHES = {}
 
 #: Modules that `python -m` ran, each with its command of `tmesh` and its renamed flags.
 SCRIPTS: dict[str, tuple[str, dict[str, str]]] = {

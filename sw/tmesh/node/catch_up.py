@@ -12,32 +12,23 @@ import cbor2
 
 from tmesh.consensus.finality import Certificate
 from tmesh.consensus.wire.encoding import array, loaded, number, octets, shown
-from tmesh.legacy.rounds.agent.message import LARGEST, VERSION
+from tmesh.node.network.parts import LARGEST
 from tmesh.node.storage.archive import Archive
 from tmesh.support.errors import InvalidInput
+
+#: The version of the messages.
+VERSION = 1
 
 #: The most certificates in one request, and the most bytes of certificates in one answer.
 WANTED, BYTES = 512, 1 << 18
 
 
 class Kind(enum.IntEnum):
-    """The types of the messages by which a node fetches missed certificates.
-
-    Their numbers differ from those of the agent's own message types, so that a receiver can tell
-    the two protocols apart.
-    """
+    """The types of message. Those of an agent of *rounds* share their link, with other numbers."""
 
     RANGES = 4  # a message of a `Reconciler`
     WANTED = 5  # ids of decisions
     CERTIFICATES = 6  # certificates, as bytes
-
-
-_KINDS = frozenset(Kind)
-
-
-def concerns(message: bytes) -> bool:
-    """Return whether a message belongs to the catch-up protocol rather than to the agent."""
-    return message[1:2] == bytes([VERSION]) and message[2:3] in {bytes([kind]) for kind in _KINDS}
 
 
 class CatchUp:

@@ -122,8 +122,7 @@ class Control:
                 in_time = node.answer(name, parse_evidence(fields), fields.get("number", 0))
                 yield {"late": not in_time}
             case {"final": {"resource": str(name)} as fields}:
-                decision = node.decision(name, (), fields.get("number", 0))
-                yield describe_result(await node.final(decision))
+                yield describe_result(await node.final(name, fields.get("number", 0)))
             case {"provisional": {"resource": str(name)} as fields}:
                 yield describe_result(await node.provisional(name, fields.get("number", 0)))
             case {"amend": {"swarm": str(text)}}:

@@ -6,13 +6,14 @@ from typing import Any
 
 from tmesh.consensus.genesis import SectionRules
 from tmesh.core.config import ARITHMETICS
-from tmesh.legacy.rounds.rules import SwarmRules
-from tmesh.node.members import RULES, Member, Swarm, seat_members
+from tmesh.node.charter import ROUNDS_TABLE
+from tmesh.node.members import Member, ProtocolRules, Swarm, seat_members
+from tmesh.node.protocols import load_rounds
 from tmesh.support import checks
 from tmesh.support.errors import InvalidInput
 from tmesh.support.settings import read_toml, within
 
-_ROUNDS_ONLY = SwarmRules.model_fields.keys() - SectionRules.model_fields.keys()
+_ROUNDS_ONLY = ROUNDS_TABLE.keys() - SectionRules.model_fields.keys()
 
 
 def draft_swarm(
@@ -62,8 +63,8 @@ def draft_swarm(
     seated, numbers = seat_members(old, members)
     with within(rules_file or Path("rules")):
         if runs_rounds:
-            kept = (present.rules if present else RULES).model_dump()
-            rules: SwarmRules | SectionRules = SwarmRules(**kept | changes)
+            kept = dict(present.rounds_table if present else ROUNDS_TABLE)
+            rules: ProtocolRules = load_rounds().rules_type(**kept | changes)
         else:
             rules = _change_section_rules(present, seated, numbers, changes)
     return (
@@ -80,7 +81,7 @@ def _change_section_rules(
     if present is None:
         kept = {}
     elif present.sections is None:
-        kept = {"beat": present.rules.beat, "f": present.rules.f}
+        kept = {"beat": present.protocol.beat, "f": present.protocol.f}
     else:
         rules = present.sections if "teams" in changes else present.sections.renumber_teams(numbers)
         kept = rules.model_dump()

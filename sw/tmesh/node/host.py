@@ -5,20 +5,25 @@ import asyncio
 import contextlib
 import errno
 import logging
+import reprlib
 from collections import deque
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import AsyncGenerator, Callable, Iterable, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from functools import partial
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
-from tmesh.consensus.finality import Certificate, Decision
+from tmesh.consensus.finality import Certificate, ValueCertificate
+from tmesh.consensus.finality.labels import check_labels
 from tmesh.consensus.finality.slot import Slot
 from tmesh.consensus.seam import Machine, Persist, Send, SetTimer
+from tmesh.consensus.sections import Provisional
 from tmesh.core.devices import Device, choose_config, open_device
-from tmesh.fusion import Evidence
+from tmesh.fusion import Choice, Evidence
+from tmesh.fusion.plain import read_weights, to_plain
 from tmesh.node.catch_up import CatchUp
 from tmesh.node.feeds import Feed
 from tmesh.node.home import BELIEFS, SWARM, Home
+from tmesh.node.inquiry import Inquiry
 from tmesh.node.members import Swarm
 from tmesh.node.network.transport import Messenger
 from tmesh.node.storage.archive import Archive
@@ -27,6 +32,9 @@ from tmesh.node.storage.journal import Journal
 from tmesh.node.storage.records import Records
 from tmesh.support.errors import FileError, InvalidInput, TMeshError
 from tmesh.support.text import escape_controls
+
+if TYPE_CHECKING:
+    from tmesh.legacy.rounds.decision import Decision
 
 log = logging.getLogger("tmesh.node")
 
@@ -113,13 +121,6 @@ class Host(abc.ABC):
             self.stopped.set_exception(error)
             self.stopped.exception()  # only callers that wait for it need to see it
 
-    async def wait_final(self, decision: Decision) -> Certificate:
-        """Wait for the certificate of a decision's slot. Raises `LinkError` if the node stops."""
-        with self._news.subscribe(decision.slot) as news:
-            while (certificate := self._find_final(decision)) is None:
-                await news.get()
-        return certificate
-
     def describe_health(self) -> dict[str, Any]:
         """Report whether this node hears enough members to decide, as a dict for its status.
 
@@ -137,11 +138,28 @@ class Host(abc.ABC):
         """Store evidence for all decisions about a resource; see `tmesh.Node.believe`."""
 
     @abc.abstractmethod
-    async def decide(self, decision: Decision, evidence: Evidence | None) -> Certificate:
-        """Submit this node's evidence for a decision, and wait for the certificate.
+    async def decide(self, slot: Slot, evidence: Evidence | None) -> Certificate:
+        """Submit evidence for a slot, and wait for its certificate; see `tmesh.Node.decide`."""
 
-        This implements `tmesh.Node.decide`.
-        """
+    @abc.abstractmethod
+    def answer(self, slot: Slot, evidence: Evidence | None) -> bool:
+        """Submit evidence for a slot. Return False if it is too late to count."""
+
+    @abc.abstractmethod
+    def stream_inquiries(self) -> AsyncGenerator[Inquiry, None]:
+        """Yield the slots that wait for this node's evidence, now or later."""
+
+    @abc.abstractmethod
+    async def find_provisional(self, slot: Slot) -> Provisional | Certificate:
+        """Return a slot's certificate, or else the fusion of its evidence so far."""
+
+    @abc.abstractmethod
+    async def wait_final(self, slot: Slot) -> Certificate:
+        """Wait for a slot's certificate. Raises `LinkError` if the node stops."""
+
+    @abc.abstractmethod
+    async def wait_decision(self, decision: "Decision") -> Certificate:
+        """Wait for a slot's certificate, with the labels of `decision` if that is possible."""
 
     @abc.abstractmethod
     async def amend(self, proposal: Swarm) -> Certificate:
@@ -180,10 +198,6 @@ class Host(abc.ABC):
     @abc.abstractmethod
     def _settle(self, certificate: Certificate) -> None:
         """Record a verified certificate, and end the agent's work on its decision."""
-
-    @abc.abstractmethod
-    def _find_final(self, decision: Decision) -> Certificate | None:
-        """Return the archived certificate for a decision, or None if it is not final yet."""
 
     @abc.abstractmethod
     def _release(self, archived: list[bytes]) -> None:
@@ -254,14 +268,14 @@ class Host(abc.ABC):
 
         Returns None if they name `model`, the software model of the core, which needs no opening.
         """
-        settings, bits = self.home.settings, (self.swarm.sections or self.swarm.rules).f
+        settings, protocol = self.home.settings, self.swarm.protocol
         if settings.device == "model":
             return None
-        arithmetic = self.swarm.sections.arithmetic if self.swarm.sections else 1
-        config = choose_config(settings.device, settings.config, arithmetic)
+        config = choose_config(settings.device, settings.config, protocol.arithmetic)
         device = stack.enter_context(open_device(settings.device, config))
-        if device.config.f != bits and (device.config.lanes or self.swarm.sections is None):
-            raise InvalidInput(f"device: it has {device.config.f} fraction bits, the swarm {bits}")
+        if not protocol.accepts_device(device.config):
+            bits = device.config.f
+            raise InvalidInput(f"device: it has {bits} fraction bits, the swarm {protocol.f}")
         return device
 
     async def _close(self) -> None:
@@ -271,11 +285,18 @@ class Host(abc.ABC):
 
     # Certificates and members
 
+    async def _wait_for(self, slot: Slot, find: Callable[[], Certificate | None]) -> Certificate:
+        """Call `find` after each event in `slot`, until it returns a certificate."""
+        with self._news.subscribe(slot) as news:
+            while (certificate := find()) is None:
+                await news.get()
+        return certificate
+
     def _announce(self, certificate: Certificate) -> None:
         """Archive a certificate, and wake the callers that wait for it."""
         self._flush_outbox()  # the certificate may hold a vote of this node that is not on disk yet
         if self.archive.add(certificate):
-            log.info("%s", escape_controls(f"{certificate.decision.name}: {certificate.label}"))
+            log.info("%s", escape_controls(f"{certificate.name}: {_summarise(certificate)}"))
             self.certificates.publish(certificate)
             self._news.publish(certificate, certificate.slot)
 
@@ -337,6 +358,21 @@ class Host(abc.ABC):
             report, state = (log.info, "a") if self._had_quorum else (log.warning, "no")
             counts = health["reachable"], health["quorum"]
             report("%s quorum: %d members are reachable, and %d are needed", state, *counts)
+
+
+def _summarise(certificate: Certificate) -> str:
+    """Describe a certified value for the log: the winner of a choice, or else its first numbers."""
+    if isinstance(certificate, ValueCertificate) and not certificate.labels:
+        value = to_plain(certificate.value)
+        return "inconclusive" if value is None else reprlib.repr(value)
+    return certificate.label
+
+
+def list_labels(evidence: Evidence | None) -> tuple[str, ...]:
+    """Return the sorted labels of a choice, or none. Raises `InvalidInput` for bad ones."""
+    if isinstance(evidence, Choice | Mapping | str):
+        return check_labels(sorted(read_weights(evidence)))
+    return ()
 
 
 def find_case_clash(labels: Iterable[str]) -> tuple[str, ...]:

@@ -1,147 +1,39 @@
-"""The members of a swarm as files: a card for each machine, and the swarm file made of them."""
+"""The swarm file: a swarm's members and rules, and the chain of geneses that led to them."""
 
-import hashlib
 import logging
-import re
 from collections.abc import Callable, Iterator, Sequence
-from functools import cached_property, partial
+from functools import cached_property
 from pathlib import Path
-from typing import Annotated, Any, Self
+from typing import TYPE_CHECKING, Annotated, Any, Self, TypeAlias
 
-import cbor2
-from cryptography.hazmat.primitives.asymmetric.x25519 import X25519PrivateKey, X25519PublicKey
-from pydantic import AfterValidator, Field, SerializerFunctionWrapHandler, model_serializer
+from pydantic import Field
 
-from tmesh.consensus.finality import Certificate, Decision, ValueCertificate, tolerated
-from tmesh.consensus.finality.slot import SUCCESSION, Slot
+from tmesh.consensus.finality import Certificate, tolerated
 from tmesh.consensus.genesis import Genesis, SectionRules
-from tmesh.consensus.wire import KeySet, Signer
-from tmesh.consensus.wire.bls import BLS_KEY_BYTES, BLS_SIGNATURE_BYTES
-from tmesh.consensus.wire.keys import NO_SWARM
-from tmesh.consensus.wire.vote_keys import VoteKey, VoteKeys, VoteSigner
-from tmesh.legacy.rounds.rules import SwarmRules
-from tmesh.node.network.addresses import check_distinct, check_reachable, checked_address
+from tmesh.consensus.wire import KeySet
+from tmesh.consensus.wire.vote_keys import VoteKeys
+from tmesh.node.cards import Key, check_cards, read_vote_key
+from tmesh.node.cards import Member as Member
+from tmesh.node.charter import Charter, build_rounds_table
+from tmesh.node.network.addresses import check_distinct, check_reachable
+from tmesh.node.protocols import NodeProtocol, find_protocol, find_signing_protocol
 from tmesh.support.errors import InvalidCertificate, InvalidInput
 from tmesh.support.files import write_text
-from tmesh.support.settings import Settings, read_json, within
+from tmesh.support.settings import read_json, within
+
+if TYPE_CHECKING:
+    from tmesh.legacy.rounds.rules import SwarmRules
 
 log = logging.getLogger("tmesh.node")
 
-#: Domain separators, which start the bytes that a member signs.
-DOMAIN, VOTE_KEY_DOMAIN = "tmesh member 1", "tmesh vote key 1"
+#: The most bytes of a swarm file.
+LARGEST = 1 << 26
 
-#: The rules of *rounds* on nodes. All members reach each other. So averaging is short, and an
-#: agent that passes the frontier test has heard everybody's side, which no later update changes.
-RULES = SwarmRules(k=64, averaging=40, kappa=8, beta=1, early=True)
-
-#: The most bytes of a card, and of a swarm file.
-LARGEST_CARD, LARGEST = 1 << 12, 1 << 26
-
-#: The most letters of an address: a full domain name, and a port.
-LONGEST_ADDRESS = 260
+#: The rules of either protocol. Their type selects the protocol.
+ProtocolRules: TypeAlias = "SectionRules | SwarmRules"
 
 
-def _check_hex(size: int, text: str) -> str:
-    if not re.fullmatch(f"[0-9a-f]{{{2 * size}}}", text):
-        raise InvalidInput(f"it must have {2 * size} hexadecimal digits")
-    return text
-
-
-Key = Annotated[str, AfterValidator(partial(_check_hex, 32))]
-
-
-class VoteCard(Settings):
-    """A member's key for aggregate votes."""
-
-    key: Annotated[str, AfterValidator(partial(_check_hex, BLS_KEY_BYTES))]
-    """BLS12-381 public key."""
-    proof: Annotated[str, AfterValidator(partial(_check_hex, BLS_SIGNATURE_BYTES))]
-    """Proof of possession."""
-    signature: Annotated[str, AfterValidator(partial(_check_hex, 64))]
-    """The member's Ed25519 signature of the key."""
-
-
-class Member(Settings):
-    """A member's card: its public keys and address, signed by the member against forgery."""
-
-    key: Key
-    """Ed25519 public key, for statements and votes."""
-    link_key: Key
-    """X25519 public key, for datagrams."""
-    address: Annotated[str, Field(max_length=LONGEST_ADDRESS), AfterValidator(checked_address)]
-    """`HOST:PORT` at which the other members reach it."""
-    signature: Annotated[str, AfterValidator(partial(_check_hex, 64))]
-    """Signature of the fields above."""
-    votes: VoteCard | None = None
-    """Key for swarms with the rule `aggregate`."""
-
-    @model_serializer(mode="wrap")
-    def _omit_unused(self, serialise: SerializerFunctionWrapHandler) -> dict[str, Any]:
-        """Serialise the card without its unset fields, so that older releases can still read it."""
-        return {key: value for key, value in serialise(self).items() if value is not None}
-
-    def with_vote_key(self, secret: bytes) -> Self:
-        """Return a copy of this card with a BLS key for votes, derived from the node's `secret`.
-
-        Raises `NotSupported` if the BLS packages are not installed, and `InvalidInput` if `secret`
-        does not match the card's public key.
-        """
-        signer = Signer(0, secret)
-        if signer.public.hex() != self.key:
-            raise InvalidInput("card: it is not that of this node's secret key")
-        key, proof = VoteSigner(secret).prove_possession()
-        signature = signer.sign(_encode_vote_key(key.hex()))
-        votes = VoteCard(key=key.hex(), proof=proof.hex(), signature=signature.hex())
-        return self.model_copy(update={"votes": votes})
-
-    @classmethod
-    def of(cls, secret: bytes, address: str) -> Self:
-        """Make and sign the card for a secret key of 32 bytes and an address `HOST:PORT`."""
-        signer, link = Signer(0, secret), link_key(secret).public_key().public_bytes_raw()
-        signature = signer.sign(_signed(link.hex(), checked_address(address)))
-        return cls(
-            key=signer.public.hex(),
-            link_key=link.hex(),
-            address=address,
-            signature=signature.hex(),
-        )
-
-    @classmethod
-    def load(cls, path: Path) -> Self:
-        """Read a card from a JSON file, without verifying its signature.
-
-        Raises `InvalidInput`, naming the file, if it is unreadable, too large or malformed.
-        """
-        text = read_json(path, LARGEST_CARD)
-        with within(path):
-            return cls.model_validate_json(text)
-
-
-class _Charter(Settings):
-    """The fault bound and rules of one genesis."""
-
-    faults: Annotated[int, Field(ge=0)]
-    """Byzantine agents that a quorum tolerates, below a third."""
-    rules: SwarmRules = RULES
-    """Rules of *rounds*, which a swarm without `sections` runs. Any other repeats its `beat` and
-    `f` here, for programs that read them."""
-    sections: SectionRules | None = None
-    """Rules of *sections*."""
-
-    @model_serializer(mode="wrap")
-    def _omit_unused(self, serialise: SerializerFunctionWrapHandler) -> dict[str, Any]:
-        """Serialise the model, but omit the fields `sections` and `members` if they are empty.
-
-        Older releases cannot read a swarm file that has these empty fields.
-        """
-        fields = serialise(self)
-        for key in ("sections", "members"):
-            if not fields.get(key):
-                fields.pop(key, None)
-        return fields
-
-
-class Earlier(_Charter):
+class Earlier(Charter):
     """A former genesis in a swarm file, with the certificate of the vote that replaced it."""
 
     keys: Annotated[tuple[Key, ...], Field(strict=False, min_length=1)]
@@ -152,7 +44,7 @@ class Earlier(_Charter):
     """Certificate by which its members chose the next one, in hexadecimal digits."""
 
 
-class Swarm(_Charter):
+class Swarm(Charter):
     """The content of a swarm file: the members' cards by agent number, the fault bound and rules.
 
     If the swarm has changed its members, the file also lists all earlier geneses. Old certificates
@@ -170,17 +62,12 @@ class Swarm(_Charter):
         cls,
         members: Sequence[Member],
         faults: int | None = None,
-        rules: SwarmRules | SectionRules | None = None,
+        rules: "ProtocolRules | None" = None,
         earlier: Sequence[Earlier] = (),
     ) -> Self:
         """Make a swarm from the members' cards, numbered by public key.
 
-        `faults` is the number of Byzantine members to tolerate, by default the largest below a
-        third. The type of `rules` selects the protocol; the default is *sections*. `earlier` lists
-        the swarm's former geneses, oldest first, if it has any.
-
-        Raises `InvalidInput` if a card, `faults`, `rules` or `earlier` is invalid, or if a new
-        address is unusable or already taken.
+        See `in_order` for the arguments.
         """
         ordered = sorted(members, key=lambda member: member.key)
         return cls.in_order(ordered, faults, rules, earlier)
@@ -190,7 +77,7 @@ class Swarm(_Charter):
         cls,
         members: Sequence[Member],
         faults: int | None = None,
-        rules: SwarmRules | SectionRules | None = None,
+        rules: "ProtocolRules | None" = None,
         earlier: Sequence[Earlier] = (),
     ) -> Self:
         """Make a swarm from the members' cards, numbered in the order given.
@@ -202,14 +89,13 @@ class Swarm(_Charter):
         Raises `InvalidInput` if a card, `faults`, `rules` or `earlier` is invalid, or if a new
         address is unusable or already taken.
         """
-        sections = None
-        if not isinstance(rules, SwarmRules):
-            sections = rules or SectionRules()
-            rules = RULES.model_copy(update={"beat": sections.beat, "f": sections.f})
+        rules = rules or SectionRules()
+        sections = rules if isinstance(rules, SectionRules) else None
+        table: Any = rules if sections is None else build_rounds_table(sections)
         swarm = cls(
             members=tuple(members),
             faults=max(0, tolerated(len(members))) if faults is None else faults,
-            rules=rules,
+            rules=table,
             sections=sections,
             earlier=tuple(earlier),
         )
@@ -280,7 +166,7 @@ class Swarm(_Charter):
         self,
         members: Sequence[Member],
         faults: int | None = None,
-        rules: SwarmRules | SectionRules | None = None,
+        rules: "ProtocolRules | None" = None,
     ) -> Self:
         """Return a proposed new swarm, which replaces this one once the present members certify it.
 
@@ -289,7 +175,8 @@ class Swarm(_Charter):
         member's agent number and teams.
         """
         keys = tuple(member.key for member in self.members)
-        present = Earlier(keys=keys, faults=self.faults, rules=self.rules, sections=self.sections)
+        table: Any = dict(self.rounds_table)
+        present = Earlier(keys=keys, faults=self.faults, rules=table, sections=self.sections)
         if self.sections is None and not isinstance(rules, SectionRules):
             return self.of(members, faults, rules or self.rules, (*self.earlier, present))
         seated, numbers = seat_members(self.members, members)
@@ -325,12 +212,12 @@ class Swarm(_Charter):
         Raises `InvalidInput` for a card that its owner did not sign, for unusable keys, or if the
         members of an earlier genesis did not choose the next one.
         """
-        _check_cards(self.members, self.genesis)
+        check_cards(self.members, self.genesis)
         for old, genesis, successor in zip(
             self.earlier, self.geneses, self.geneses[1:], strict=False
         ):
             if successor.sections is not None or old.members:
-                _check_cards(old.members, genesis)
+                check_cards(old.members, genesis)
             if genesis.sections is not None:
                 genesis.sections.check_successor(successor.sections)
             if old.certificate or successor is not self.genesis:
@@ -349,10 +236,15 @@ class Swarm(_Charter):
             public, faults = make_keys([bytes.fromhex(key) for key in keys]), charter.faults
             sections, votes = charter.sections, None
             if sections is not None and sections.aggregate:
-                votes = VoteKeys(list(map(_read_vote_key, charter.members)))
+                votes = VoteKeys(list(map(read_vote_key, charter.members)))
                 votes = votes.check_proofs() if checks_keys else votes
             genesis = Genesis(
-                public, faults, None, charter.rules, previous, sections=sections, vote_keys=votes
+                public,
+                faults,
+                previous=previous,
+                sections=sections,
+                vote_keys=votes,
+                rounds_table=dict(charter.rounds_table),
             )
             yield genesis
             previous = genesis.id
@@ -364,6 +256,11 @@ class Swarm(_Charter):
         The signatures of the protocol cover its digest, so they are valid under no other genesis.
         """
         return self.geneses[-1]
+
+    @cached_property
+    def protocol(self) -> NodeProtocol:
+        """The consensus protocol of the present genesis, with its rules."""
+        return find_protocol(self.genesis)
 
     @property
     def generation(self) -> int:
@@ -437,57 +334,12 @@ def seat_members(
     return [cards[seats[seat]] for seat in sorted(seats, key=numbers.__getitem__)], numbers
 
 
-def succession(genesis: Genesis, successor: Genesis) -> Decision:
-    """Return the yes/no decision in which the members of `genesis` vote to adopt `successor`.
-
-    This is how a swarm that runs the protocol *rounds* changes its members or rules.
-    """
-    resource = SUCCESSION + successor.id.hex()
-    return Decision.of_all(resource.encode(), len(genesis.keys), genesis.faults)
-
-
-def name_reserved_slot(genesis: Genesis) -> Slot:
-    """Return the slot in which the members of `genesis` vote on the id of the next genesis.
-
-    This is how a swarm that runs the protocol *sections* changes its members or rules.
-    """
-    return Slot(f"{SUCCESSION}after {genesis.id.hex()}")
-
-
 def names_deciders_of(certificate: Certificate, genesis: Genesis) -> bool:
     """Return whether a certificate states the right voters and fault bound for its resource.
 
     The right ones are those that `genesis` assigns to that resource. Signatures are not checked.
     """
-    decision = certificate.decision
-    return (decision.agents, decision.faults) == genesis.find_deciders(decision.resource)
-
-
-def _check_cards(members: Sequence[Member], genesis: Genesis) -> None:
-    keys, probe = genesis.keys.within(NO_SWARM), X25519PrivateKey.generate()
-    if [member.key for member in members] != [keys[agent].hex() for agent in range(len(keys))]:
-        raise InvalidInput("earlier: its cards are not those of its keys")
-    for number, member in enumerate(members):
-        message = _signed(member.link_key, member.address)
-        if not keys.verify(number, message, bytes.fromhex(member.signature)):
-            raise InvalidInput(f"member {member.address}: its owner did not sign this card")
-        if (votes := member.votes) is not None:
-            message = _encode_vote_key(votes.key)
-            if not keys.verify(number, message, bytes.fromhex(votes.signature)):
-                raise InvalidInput(f"member {member.address}: its owner did not sign this vote key")
-        try:
-            probe.exchange(X25519PublicKey.from_public_bytes(bytes.fromhex(member.link_key)))
-        except ValueError:  # a point of low order
-            raise InvalidInput(f"member {member.address}: its link key is none") from None
-
-
-def _read_vote_key(member: Member) -> VoteKey:
-    if member.votes is None:
-        raise InvalidInput(
-            f"member {member.address}: the rule aggregate needs a vote key on its card: "
-            "run `tmesh node vote-key` on its folder, and copy the card again"
-        )
-    return VoteKey(bytes.fromhex(member.votes.key), bytes.fromhex(member.votes.proof))
+    return certificate.deciders == genesis.find_deciders(certificate.resource)
 
 
 def _check_succession(digits: str, genesis: Genesis, successor: Genesis) -> None:
@@ -498,11 +350,8 @@ def _check_succession(digits: str, genesis: Genesis, successor: Genesis) -> None
         _verify(certificate, genesis)
     except ValueError as error:
         raise InvalidInput(f"earlier: its members did not choose the next ones: {error}") from None
-    if not isinstance(certificate, ValueCertificate):
-        is_about, value = certificate.decision == succession(genesis, successor), "yes"
-    else:
-        is_about, value = certificate.slot == name_reserved_slot(genesis), successor.id.hex()
-    if not (is_about and certificate.final and certificate.value == value):
+    protocol = find_signing_protocol(certificate)
+    if not (certificate.final and protocol.approves(certificate, genesis, successor)):
         raise InvalidInput("earlier: its members chose others")
 
 
@@ -510,18 +359,3 @@ def _verify(certificate: Certificate, genesis: Genesis) -> None:
     if not names_deciders_of(certificate, genesis):
         raise InvalidCertificate("its decision is not of all members with their fault bound")
     certificate.verify(genesis.keys)
-
-
-def link_key(secret: bytes) -> X25519PrivateKey:
-    """Derive the X25519 key for datagrams from a node's secret key of 32 bytes."""
-    derived = hashlib.blake2b(b"link", key=secret, digest_size=32, person=b"tmesh node 1")
-    return X25519PrivateKey.from_private_bytes(derived.digest())
-
-
-def _signed(link: str, address: str) -> bytes:
-    """Return the bytes that a member signs on its card: its key for datagrams, and its address."""
-    return cbor2.dumps([DOMAIN, bytes.fromhex(link), address], canonical=True)
-
-
-def _encode_vote_key(key: str) -> bytes:
-    return cbor2.dumps([VOTE_KEY_DOMAIN, bytes.fromhex(key)], canonical=True)

@@ -5,23 +5,30 @@ import dataclasses
 import logging
 import math
 from collections import Counter
-from collections.abc import Iterable, Sequence
-from typing import Any, NoReturn
+from collections.abc import AsyncGenerator, Iterable, Sequence
+from functools import partial
+from typing import TYPE_CHECKING, Any, NoReturn
 
 import cbor2
 
-from tmesh.consensus.finality import Certificate, Decision, ValueCertificate
+from tmesh.consensus.finality import Certificate, ValueCertificate
+from tmesh.consensus.finality.slot import Slot
+from tmesh.consensus.sections import Provisional
 from tmesh.consensus.wire.encoding import array, loaded
 from tmesh.fusion import Evidence
 from tmesh.node.directory import Directory
 from tmesh.node.handover.membership import Letter, Membership
 from tmesh.node.home import Home
 from tmesh.node.host import Host, find_case_clash
+from tmesh.node.inquiry import Inquiry
 from tmesh.node.members import Swarm
 from tmesh.node.network.envelope import Envelope, Subject
 from tmesh.node.network.parts import LARGEST
 from tmesh.node.network.reach import Reach
 from tmesh.support.errors import InvalidInput
+
+if TYPE_CHECKING:
+    from tmesh.legacy.rounds.decision import Decision
 
 log = logging.getLogger("tmesh.node")
 
@@ -56,8 +63,23 @@ class MeshHost(Host):
     def believe(self, resource: str, evidence: Evidence | None) -> None:
         refuse_leaver()
 
-    async def decide(self, decision: Decision, evidence: Evidence | None) -> Certificate:
+    async def decide(self, slot: Slot, evidence: Evidence | None) -> Certificate:
         refuse_leaver()
+
+    def answer(self, slot: Slot, evidence: Evidence | None) -> bool:
+        refuse_leaver()
+
+    def stream_inquiries(self) -> AsyncGenerator[Inquiry, None]:
+        refuse_leaver()
+
+    async def find_provisional(self, slot: Slot) -> Provisional | Certificate:
+        refuse_leaver()
+
+    async def wait_final(self, slot: Slot, labels: Sequence[str] = ()) -> Certificate:
+        return await self._wait_for(slot, partial(self._find_final, slot, labels))
+
+    async def wait_decision(self, decision: "Decision") -> Certificate:
+        return await self.wait_final(decision.slot, decision.labels)
 
     async def amend(self, proposal: Swarm) -> Certificate:
         refuse_leaver()
@@ -185,19 +207,18 @@ class MeshHost(Host):
         if certificate.slot == self._membership.reserved_slot:
             self._advance_membership()
 
-    def _find_final(self, decision: Decision) -> Certificate | None:
-        """Return the certificate of a decision's slot, or None if it is not final yet.
+    def _find_final(self, slot: Slot, labels: Sequence[str] = ()) -> Certificate | None:
+        """Return a slot's certificate, or None if it is not final yet. A choice lists `labels`.
 
-        Raises `InvalidInput` if the slot can never be decided. That happens if the swarm earlier
-        ran the protocol *rounds*, and left conflicting or invalid outcomes in the slot.
+        Raises `InvalidInput` if *rounds* left the slot in a state that can never be decided.
         """
-        certificate = next(iter(self.archive.find(decision.slot)), None)
+        certificate = next(iter(self.archive.find(slot)), None)
         if not isinstance(certificate, ValueCertificate):
-            if conflict := self._membership.heritage.find_conflict(decision.slot):
-                raise InvalidInput(f"{decision.name!r}: {conflict}; decide it under another number")
+            if conflict := self._membership.heritage.find_conflict(slot):
+                raise InvalidInput(f"{slot.name!r}: {conflict}; decide it under another number")
             return certificate
-        warnings = find_case_clash([*certificate.decision.labels, *decision.labels])
-        labelled = certificate.with_labels(decision.labels) if decision.labels else certificate
+        warnings = find_case_clash([*certificate.labels, *labels])
+        labelled = certificate.with_labels(labels) if labels else certificate
         return dataclasses.replace(labelled, warnings=warnings)
 
     def _release(self, archived: list[bytes]) -> None:

@@ -6,28 +6,30 @@ import logging
 import resource as usage
 import sys
 import time
-from collections.abc import AsyncGenerator, Iterable, Mapping
+from collections.abc import AsyncGenerator, Iterable
 from pathlib import Path
-from typing import Any, Self
+from typing import TYPE_CHECKING, Any, Self
 
-from tmesh.consensus.finality import Certificate, Decision
+from tmesh.consensus.finality import Certificate
 from tmesh.consensus.finality.slot import SUCCESSION, Slot
 from tmesh.consensus.sections import Provisional
-from tmesh.fusion import Choice, Evidence
-from tmesh.fusion.plain import read_weights
-from tmesh.legacy.rounds.host import MOVE_HINT, RoundsHost
+from tmesh.fusion import Evidence
+from tmesh.node.cards import link_key
 from tmesh.node.handover.heritage import check_not_sealed
 from tmesh.node.home import Home
-from tmesh.node.host import Host
+from tmesh.node.host import Host, list_labels
 from tmesh.node.inquiry import Inquiry
-from tmesh.node.members import Swarm, link_key
-from tmesh.node.mesh_host import MeshHost, refuse_leaver
+from tmesh.node.members import Swarm
+from tmesh.node.mesh_host import MeshHost
 from tmesh.node.network.exchange import Exchange
 from tmesh.node.network.transport import Messenger, Wire
 from tmesh.node.network.udp import UdpWire
+from tmesh.node.protocols import load_rounds
 from tmesh.node.sections_host import SectionsHost
-from tmesh.node.warm_up import compile_fusion
-from tmesh.support.errors import InvalidInput, NotSupported
+from tmesh.support.errors import InvalidInput
+
+if TYPE_CHECKING:
+    from tmesh.legacy.rounds.decision import Decision
 
 log = logging.getLogger("tmesh.node")
 
@@ -70,11 +72,9 @@ class Node:
         secret, directory, settings = home.secret, home.directory, home.settings
         check_not_sealed(home)
         async with contextlib.AsyncExitStack() as stack:
-            if home.swarm.sections is None:
-                self._host = RoundsHost(home, stack)
-            else:
-                self._host = (MeshHost if self.agent is None else SectionsHost)(home, stack)
-            await compile_fusion(home.swarm.sections)
+            host = home.swarm.protocol.host or (MeshHost if self.agent is None else SectionsHost)
+            self._host = host(home, stack)
+            await home.swarm.protocol.prepare()
             while self._early_beliefs:
                 self._host.believe(*self._early_beliefs.popitem())
             keys = {peer: bytes.fromhex(directory.cards[peer].link_key) for peer in home.addresses}
@@ -96,7 +96,7 @@ class Node:
         try:
             if not self._host.stopped.done():
                 # Others may need the last votes, which leave after up to an eighth of a beat.
-                await asyncio.sleep((swarm.sections or swarm.rules).beat / 4)
+                await asyncio.sleep(swarm.protocol.beat / 4)
         finally:
             await self._stack.aclose()
 
@@ -116,20 +116,6 @@ class Node:
         """
         return hasattr(self, "_host") and self._host.succeeded
 
-    def decision(self, resource: str, outcomes: Iterable[str] = (), number: int = 0) -> Decision:
-        """Build the `Decision` that identifies slot `number` of `resource`.
-
-        Pass it to `Node.final` to wait for the slot's certificate. Raises `InvalidInput` for a bad
-        argument.
-        """
-        if not isinstance(resource, str):
-            raise InvalidInput(f"resource must be text, not {type(resource).__name__}")
-        slot, genesis = Slot(resource, number), self._home.swarm.genesis
-        if slot.is_reserved:
-            raise InvalidInput(f"resource: names with {SUCCESSION!r} are for `amend`")
-        name = slot.resource if genesis.sections else resource.encode()
-        return Decision(name, *genesis.find_deciders(name), tuple(sorted(outcomes)), number)
-
     def believe(self, resource: str, evidence: Evidence | None) -> None:
         """Set the evidence that this node submits when another member opens a slot of `resource`.
 
@@ -137,7 +123,8 @@ class Node:
         The setting is stored on disk until the next `believe` or `forget` for the resource. Raises
         `InvalidInput` for bad evidence.
         """
-        self.decision(resource, _list_labels(evidence))
+        list_labels(evidence)  # bad labels fail now, and not at the start
+        self._name_slot(resource)
         if self._is_running:
             self._host.believe(resource, evidence)
         else:
@@ -166,8 +153,8 @@ class Node:
         Returns
         -------
         Certificate
-            `label` is the winner of a choice, and `value` the result of any kind. On *sections* it
-            is a `tmesh.consensus.finality.ValueCertificate`. Its flag `late` is true if this call's
+            `value` is the result. On *sections* it is a
+            `tmesh.consensus.finality.ValueCertificate`. Its flag `late` is true if this call's
             evidence came too late to be signed, and so did not count.
 
         Raises
@@ -175,16 +162,15 @@ class Node:
         InvalidInput
             For bad evidence, or a resource of a team without this node.
         """
-        decision, begin = self.decision(resource, _list_labels(evidence), number), time.monotonic()
-        certificate = await self._host.decide(decision, evidence)
+        slot, begin = self._name_slot(resource, number), time.monotonic()
+        certificate = await self._host.decide(slot, evidence)
         self._decided_count += 1
         self._decided_seconds += time.monotonic() - begin
         return certificate
 
     def questions(self) -> AsyncGenerator[Inquiry, None]:
         """Yield each slot that another member opens while this node has no evidence for it."""
-        host = self._get_sections_host("questions")
-        return host.inquiries.stream(host.list_inquiries())
+        return self._host.stream_inquiries()
 
     def answer(self, resource: str, evidence: Evidence | None, number: int = 0) -> bool:
         """Submit this robot's evidence for one slot, without waiting for the result.
@@ -192,8 +178,7 @@ class Node:
         None abstains. Returns False if it is too late for the evidence to count. Raises
         `NotSupported` in a swarm of *rounds*.
         """
-        slot = self.decision(resource, (), number).slot
-        return self._get_sections_host("answer").answer(slot, evidence)
+        return self._host.answer(self._name_slot(resource, number), evidence)
 
     async def provisional(self, resource: str, number: int = 0) -> Provisional | Certificate:
         """Fuse the evidence that this node has for a slot so far, without waiting for a quorum.
@@ -201,8 +186,7 @@ class Node:
         If the slot is already final, return its certificate instead. Raises `InvalidInput` if the
         slot is not open at this node.
         """
-        decision = self.decision(resource, (), number)
-        return await self._get_sections_host("provisional").find_provisional(decision)
+        return await self._host.find_provisional(self._name_slot(resource, number))
 
     async def amend(self, proposal: Swarm) -> Certificate:
         """Approve a proposed change of members, and wait until the swarm certifies a change.
@@ -217,12 +201,19 @@ class Node:
             raise InvalidInput("swarm: it does not replace the present one")
         return await self._host.amend(proposal)
 
-    async def final(self, decision: Decision) -> Certificate:
+    async def final(self, decision: "str | Decision", number: int = 0) -> Certificate:
         """Wait for a slot's certificate, without submitting evidence or an abstention.
 
-        `decision` identifies the slot, in either protocol. Build it with `Node.decision`.
+        `decision` is the slot's resource. It may instead be the result of `Node.decision`.
         """
-        return await self._host.wait_final(decision)
+        if isinstance(decision, str):
+            return await self._host.wait_final(self._name_slot(decision, number))
+        return await self._host.wait_decision(decision)
+
+    def decision(self, resource: str, outcomes: Iterable[str] = (), number: int = 0) -> "Decision":
+        """Describe a slot and its `outcomes` as *rounds* does, for `Node.final`."""
+        slot = self._name_slot(resource, number)
+        return load_rounds().build_decision(self._home.swarm.genesis, slot, outcomes)
 
     def watch(self) -> AsyncGenerator[Certificate, None]:
         """Yield each certificate that this node obtains from now on."""
@@ -244,7 +235,7 @@ class Node:
             "peers": {str(agent): peers[s].status(now) for agent, s in stations if s in peers},
             **host.describe_agent(),
             "final": [
-                {"decision": certificate.decision.name, "outcome": certificate.label}
+                {"decision": certificate.name, "outcome": certificate.label}
                 for certificate in host.archive.last(SHOWN)
             ],
             "certificates": len(host.archive),
@@ -255,10 +246,13 @@ class Node:
             "memory_bytes": RSS_UNIT * usage.getrusage(usage.RUSAGE_SELF).ru_maxrss,
         }
 
-    def _get_sections_host(self, call: str) -> SectionsHost:
-        if isinstance(self._host, RoundsHost):
-            raise NotSupported(f"{call}: {MOVE_HINT}")
-        return self._host if isinstance(self._host, SectionsHost) else refuse_leaver()
+    def _name_slot(self, resource: str, number: int = 0) -> Slot:
+        """Return the slot that a call means. Raises `InvalidInput` for a bad argument."""
+        if not isinstance(resource, str):
+            raise InvalidInput(f"resource must be text, not {type(resource).__name__}")
+        if Slot(resource, number).is_reserved:
+            raise InvalidInput(f"resource: names with {SUCCESSION!r} are for `amend`")
+        return self._home.swarm.protocol.name_slot(resource, number)
 
     def _serve_metrics(self, address: str, stack: contextlib.AsyncExitStack) -> None:
         from tmesh.node.metrics import serve
@@ -281,7 +275,3 @@ class Node:
         from tmesh.node.network.zenoh import ZenohWire
 
         return ZenohWire(home.directory.network_id, home.settings.zenoh)
-
-
-def _list_labels(evidence: Evidence | None) -> Iterable[str]:
-    return read_weights(evidence) if isinstance(evidence, Choice | Mapping | str) else ()

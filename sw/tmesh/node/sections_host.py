@@ -3,10 +3,10 @@
 import contextlib
 import dataclasses
 import logging
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import AsyncGenerator, Iterable, Iterator, Mapping, Sequence
 from typing import Any
 
-from tmesh.consensus.finality import Certificate, Decision, ValueCertificate
+from tmesh.consensus.finality import Certificate, ValueCertificate
 from tmesh.consensus.finality.slot import Slot
 from tmesh.consensus.seam import Broadcast, Persist, Send
 from tmesh.consensus.sections import (
@@ -31,9 +31,10 @@ from tmesh.fusion import (
     collapse,
     encode_evidence,
 )
+from tmesh.node.faults import build_sections_adversary
 from tmesh.node.feeds import Feed
 from tmesh.node.home import Home
-from tmesh.node.host import warn_of_case
+from tmesh.node.host import list_labels, warn_of_case
 from tmesh.node.inquiry import Inquiry
 from tmesh.node.members import Swarm
 from tmesh.node.mesh_host import MeshHost
@@ -67,7 +68,7 @@ class SectionsHost(MeshHost):
         self._core = self._choose_core()
         self._map_core = self._choose_map_core()
         #: Publishes each slot that starts to wait for this node's evidence.
-        self.inquiries = Feed[Inquiry](self.stopped)
+        self._inquiries = Feed[Inquiry](self.stopped)
         self._provisionals: dict[Slot, Value] = {}
         self._own_reports: dict[Slot, bytes | None] = {}
         self._opened_duties: set[Slot] = set()
@@ -92,7 +93,6 @@ class SectionsHost(MeshHost):
                 self.act([asked])
 
     def answer(self, slot: Slot, evidence: Evidence | None) -> bool:
-        """Submit this node's evidence for a slot. Return False if it is too late to count."""
         self._encode_evidence(evidence)
         if self.archive.is_final(slot):
             return False
@@ -100,11 +100,11 @@ class SectionsHost(MeshHost):
         self.act(effects)
         return Late(slot) not in effects
 
-    async def decide(self, decision: Decision, evidence: Evidence | None) -> Certificate:
-        slot, report = decision.slot, self._encode_evidence(evidence)
+    async def decide(self, slot: Slot, evidence: Evidence | None) -> Certificate:
+        labels, report = list_labels(evidence), self._encode_evidence(evidence)
         has_opened = False
         with self._news.subscribe(slot) as news:
-            while (certificate := self._find_final(decision)) is None:
+            while (certificate := self._find_final(slot, labels)) is None:
                 if not has_opened and self._membership.admits_slot(slot):
                     has_opened = True
                     self.act(self.agent.open(slot, evidence))
@@ -117,12 +117,10 @@ class SectionsHost(MeshHost):
             certificate = self._own_frame.localise(certificate, evidence)
         return dataclasses.replace(certificate, late=is_late, warnings=warnings)
 
-    async def find_provisional(self, decision: Decision) -> Provisional | Certificate:
-        """Return the certificate of `decision`, or else the fusion of its evidence so far."""
-        slot = decision.slot
+    async def find_provisional(self, slot: Slot) -> Provisional | Certificate:
         with self._news.subscribe(slot) as news:
             self.act(self.agent.request_provisional(slot))
-            while (certificate := self._find_final(decision)) is None:
+            while (certificate := self._find_final(slot)) is None:
                 if slot.id not in self.agent.instances:
                     raise InvalidInput(
                         f"{slot.name!r}: it is not open at this node; call decide first"
@@ -134,14 +132,15 @@ class SectionsHost(MeshHost):
     async def amend(self, proposal: Swarm) -> Certificate:
         self._membership.successors.approve(proposal)
         self._run(self._advance_membership)
-        slot, genesis = self._membership.reserved_slot, self.swarm.genesis
-        certificate = await self.wait_final(Decision(slot.resource, *genesis.deciders[""]))
+        certificate = await self.wait_final(self._membership.reserved_slot)
         if certificate.value != proposal.genesis.id.hex():
             raise InvalidInput("swarm: the members chose another proposal")
         return certificate
 
-    def list_inquiries(self) -> Iterator[Inquiry]:
-        """Yield the slots that wait for this node's evidence."""
+    def stream_inquiries(self) -> AsyncGenerator[Inquiry, None]:
+        return self._inquiries.stream(self._list_inquiries())
+
+    def _list_inquiries(self) -> Iterator[Inquiry]:
         for asked in self.agent.list_unanswered():
             yield Inquiry.of_reports(asked.slot, asked.reports)
 
@@ -214,10 +213,6 @@ class SectionsHost(MeshHost):
             return SectionAgent(
                 genesis, signer, **stores, mandate=self._membership, frame_bytes=size
             )
-        from tmesh.simulation.adversaries.lone import (
-            build_sections_adversary,  # honest nodes never load it
-        )
-
         return build_sections_adversary(kind, genesis, signer, size)
 
     def _resume(self) -> None:
@@ -290,7 +285,7 @@ class SectionsHost(MeshHost):
             case Asked(slot) if slot in self.beliefs:
                 self._effects.extend(self.agent.believe(slot, self.beliefs.find(slot)))
             case Asked(slot, reports) if not slot.is_reserved:
-                self.inquiries.publish(Inquiry.of_reports(slot, reports))
+                self._inquiries.publish(Inquiry.of_reports(slot, reports))
             case Provisional(slot, verdict):
                 _remember(self._provisionals, slot, verdict)
                 self._news.publish(effect, slot)
@@ -318,11 +313,11 @@ class SectionsHost(MeshHost):
         self.agent.forget(certificate.slot)
         self.act(effects)
 
-    def _find_final(self, decision: Decision) -> Certificate | None:
-        certificate = super()._find_final(decision)
+    def _find_final(self, slot: Slot, labels: Sequence[str] = ()) -> Certificate | None:
+        certificate = super()._find_final(slot, labels)
         if not isinstance(certificate, ValueCertificate):
             return certificate
-        if provisional := self._provisionals.get(decision.slot):
+        if provisional := self._provisionals.get(slot):
             stood = provisional.answer == certificate.verdict.answer
             certificate = dataclasses.replace(certificate, stood=stood)
         if warnings := self._own_frame.find_renumbering(certificate):

@@ -12,7 +12,6 @@ from pathlib import Path
 from tmesh.node.control import Control
 from tmesh.node.home import Home
 from tmesh.node.node import Node
-from tmesh.node.warm_up import compile_fusion
 from tmesh.support.text import start_logging
 
 log = logging.getLogger("tmesh.node")
@@ -43,7 +42,7 @@ async def serve(folder: Path) -> None:
     async def run() -> None:
         home = Home(folder)
         _ = home.secret  # the clearest sign of a wrong folder
-        await compile_fusion(home.swarm.sections)
+        await home.swarm.protocol.prepare()
         gc.freeze()  # modules and compiled code are never garbage, and scanning them is slow
         await _run_node(folder)
 

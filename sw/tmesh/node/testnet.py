@@ -13,10 +13,9 @@ from functools import partial
 from pathlib import Path
 
 from tmesh.consensus.genesis import SectionRules
-from tmesh.legacy.rounds.rules import SwarmRules
 from tmesh.node.client import Client
 from tmesh.node.home import CARD, SECRET, SWARM, Home
-from tmesh.node.members import Member, Swarm
+from tmesh.node.members import Member, ProtocolRules, Swarm
 from tmesh.node.service import LIFELINE
 from tmesh.support.errors import InvalidInput, LinkError
 from tmesh.support.files import named
@@ -52,7 +51,7 @@ def folders(
     nodes: int,
     port: int,
     host: Callable[[int], str] = lambda node: "127.0.0.1",
-    rules: SwarmRules | SectionRules | None = None,
+    rules: "ProtocolRules | None" = None,
 ) -> list[Path]:
     """Return the folders of a testnet's nodes inside `folder`, creating them if it has none.
 

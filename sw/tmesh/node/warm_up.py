@@ -26,14 +26,13 @@ def open_model(rules: SectionRules) -> Device:
     return open_device("model", CoreConfig(f=rules.f).with_arithmetic(rules.arithmetic))
 
 
-async def compile_fusion(rules: SectionRules | None) -> None:
+async def compile_fusion(rules: SectionRules) -> None:
     """Compile each kind's fusion in a worker thread, or load it from the cache on disk.
 
-    That happens once in a process. A swarm of *rounds* has no `rules`, and fuses nothing.
+    That happens once in a process.
     """
-    if rules is not None:
-        config = open_model(rules).config
-        await asyncio.get_running_loop().run_in_executor(None, _compile, config)
+    config = open_model(rules).config
+    await asyncio.get_running_loop().run_in_executor(None, _compile, config)
 
 
 @functools.cache

@@ -17,8 +17,9 @@ from typer.testing import CliRunner
 import tmesh
 from tmesh.cli import app, main
 from tmesh.cli.node_text import print_notes, print_result
-from tmesh.consensus.finality import Act, Decision, ValueCertificate, Vote
-from tmesh.node.members import RULES
+from tmesh.consensus.finality import Act, ValueCertificate, Vote
+from tmesh.legacy.rounds.decision import Decision
+from tmesh.legacy.rounds.rules import RULES
 from tmesh.node.testnet import folders
 from tmesh.support.errors import InvalidInput
 from tmesh_lab.experiments.live import DELAY, Case

@@ -35,8 +35,9 @@ from tmesh.consensus.wire import Signer
 from tmesh.fusion import Point
 from tmesh.legacy.rounds.agent import Agent
 from tmesh.legacy.rounds.agent.message import parts
+from tmesh.legacy.rounds.rules import RULES
 from tmesh.node.home import CARD, SETTINGS, SWARM, Home
-from tmesh.node.members import RULES, Member, Swarm
+from tmesh.node.members import Member, Swarm
 from tmesh.node.node import Node
 from tmesh.node.storage.journal import Journal
 from tmesh.simulation.network import GilbertElliott, Medium

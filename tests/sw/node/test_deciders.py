@@ -7,9 +7,10 @@ from pathlib import Path
 import cbor2
 import pytest
 
-from tmesh.consensus.finality import Act, Certificate, Decision, Vote
+from tmesh.consensus.finality import Act, Certificate, Vote
 from tmesh.legacy.rounds.agent import Agent, Decided, Persist
 from tmesh.legacy.rounds.agent.message import VERSION, Bundle
+from tmesh.legacy.rounds.decision import Decision
 from tmesh.node.catch_up import Kind
 from tmesh.node.home import SWARM, Home
 from tmesh.node.node import Node

@@ -7,13 +7,14 @@ import socket
 import pytest
 
 import tmesh
-from tmesh.consensus.finality import Act, Certificate, Decision, Vote
+from tmesh.consensus.finality import Act, Certificate, Vote
 from tmesh.consensus.genesis import SectionRules
+from tmesh.legacy.rounds.decision import Decision
+from tmesh.legacy.rounds.rules import RULES
 from tmesh.node import control, host
 from tmesh.node.handover import successors
 from tmesh.node.handover.heritage import Heritage
 from tmesh.node.home import SETTINGS, Home
-from tmesh.node.members import RULES
 from tmesh.node.node import Node
 from tmesh.node.storage.archive import Archive
 from tmesh.support.errors import InvalidInput

@@ -13,8 +13,9 @@ import tmesh
 from tests.sw.node.handover.test_handover import change_members
 from tmesh.cli import main
 from tmesh.fusion import collapse
+from tmesh.legacy.rounds.rules import RULES
 from tmesh.node.home import SETTINGS, SWARM
-from tmesh.node.members import RULES, Swarm
+from tmesh.node.members import Swarm
 from tmesh.node.ros.settings import BridgeSettings
 from tmesh.support.errors import InvalidInput
 

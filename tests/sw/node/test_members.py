@@ -5,10 +5,12 @@ from pathlib import Path
 
 import pytest
 
-from tmesh.consensus.finality import Act, Certificate, Decision, Vote
+from tmesh.consensus.finality import Act, Certificate, Vote
 from tmesh.consensus.wire import Signer
+from tmesh.legacy.rounds.decision import Decision, succession
+from tmesh.node.cards import _signed
 from tmesh.node.home import Home
-from tmesh.node.members import Member, Swarm, _signed, succession
+from tmesh.node.members import Member, Swarm
 from tmesh.node.network.addresses import split_address
 from tmesh.support.errors import FileError, InvalidCertificate, InvalidInput
 

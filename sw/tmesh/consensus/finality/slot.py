@@ -1,13 +1,16 @@
-"""`Slot`: the resource and number that identify one decision."""
+"""The `Slot` that identifies one decision, and the `Deciders` that vote in it."""
 
 import dataclasses
 import hashlib
 import unicodedata
 from functools import cached_property
+from typing import NamedTuple
 
 import cbor2
 
+from tmesh.consensus.finality.rules import quorum
 from tmesh.consensus.wire import encoding
+from tmesh.consensus.wire.bitmasks import AGENTS
 from tmesh.support.errors import InvalidInput
 
 #: The most bytes of the name of a resource.
@@ -68,3 +71,30 @@ class Slot:
         """The resource as readable text, followed by the number unless that is 0."""
         text = self.resource.decode("utf-8", "backslashreplace")
         return f"{text} #{self.number}" if self.number else text
+
+
+class Deciders(NamedTuple):
+    """The agents that decide a slot, as a bitmask, and how many of them may be Byzantine."""
+
+    members: int
+    faults: int
+
+    @classmethod
+    def checked(cls, members: object, faults: object) -> "Deciders":
+        """Build deciders from untrusted fields. Raises `InvalidInput` unless they have a quorum."""
+        bitmask = encoding.number("agents", members, below=1 << AGENTS)
+        deciders = cls(bitmask, encoding.number("faults", faults))
+        if not bitmask:
+            raise InvalidInput("agents: the bitmap is empty")
+        quorum(deciders.size, deciders.faults)
+        return deciders
+
+    @property
+    def size(self) -> int:
+        """The number of agents that decide the slot."""
+        return self.members.bit_count()
+
+    @property
+    def quorum(self) -> int:
+        """The number of signatures in a lock or certificate."""
+        return quorum(self.size, self.faults)

@@ -2,21 +2,24 @@
 
 import hashlib
 import itertools
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from functools import cached_property
+from typing import TYPE_CHECKING, Any
 
 import cbor2
 
 from tmesh.consensus.finality import quorum
-from tmesh.consensus.finality.slot import SUCCESSION
-from tmesh.consensus.genesis.section_rules import Deciders, SectionRules
+from tmesh.consensus.finality.slot import SUCCESSION, Deciders
+from tmesh.consensus.genesis.section_rules import SectionRules
 from tmesh.consensus.wire import KeySet, Signer
 from tmesh.consensus.wire.bls import BLS_KEY_BYTES, BLS_SIGNATURE_BYTES
 from tmesh.consensus.wire.encoding import array, check_version, loaded, number, octets, shown
 from tmesh.consensus.wire.keys import KEY_BYTES, SWARM_BYTES
 from tmesh.consensus.wire.vote_keys import VoteKey, VoteKeys
-from tmesh.legacy.rounds.rules import SwarmRules
 from tmesh.support.errors import InvalidInput
+
+if TYPE_CHECKING:
+    from tmesh.legacy.rounds.rules import SwarmRules
 
 #: First in the bytes of a genesis: of the protocol *rounds*, and of *sections*.
 DOMAIN, SECTIONS_DOMAIN = "tmesh genesis 1", "tmesh genesis of sections 1"
@@ -33,7 +36,7 @@ class Genesis:
     - links: pairs (i, j) of agents that may hear each other, i < j, ascending. None stands for all.
     - previous: the id of the genesis that this one replaces, if any.
     - sections: the settings of the protocol *sections*. If None, the swarm runs *rounds*.
-    - rules: the settings of the protocol *rounds*.
+    - rules: the settings of the protocol *rounds*; `rounds_table` gives them as a plain table.
     - vote_keys: the agents' BLS keys, required if `sections.aggregate` is on, and otherwise None.
 
     `id`, the swarm id, is the SHA-256 of the encoded genesis. All signed messages begin with it, so
@@ -45,16 +48,18 @@ class Genesis:
         keys: KeySet,
         faults: int,
         links: Sequence[tuple[int, int]] | None = None,
-        rules: SwarmRules | None = None,
+        rules: "SwarmRules | None" = None,
         previous: bytes = b"",
         *,
         sections: SectionRules | None = None,
         vote_keys: VoteKeys | None = None,
+        rounds_table: Mapping[str, Any] | None = None,
     ) -> None:
-        rules = SwarmRules() if rules is None else rules
-        if not isinstance(keys, KeySet) or not isinstance(rules, SwarmRules):
+        has_bad_rules = rules is not None and not isinstance(rules, _load_swarm_rules())
+        if not isinstance(keys, KeySet) or has_bad_rules:
             raise InvalidInput("genesis: not a KeySet and SwarmRules")
-        self.faults, self.rules = number("faults", faults), rules
+        self.faults = number("faults", faults)
+        self._rules, self._rounds_table = rules, dict(rounds_table or {})
         quorum(len(keys), self.faults)
         self.links = None if links is None else _check_links(links, len(keys))
         public = [keys[agent] for agent in range(len(keys))]
@@ -65,7 +70,7 @@ class Genesis:
             public = [b"".join([key, *members[agent]]) for agent, key in enumerate(public)]
         self.sections = sections
         if sections is None:
-            parts = [DOMAIN, public, self.faults, self.links, rules.model_dump()]
+            parts = [DOMAIN, public, self.faults, self.links, self.rules.model_dump()]
         else:
             sections.check_members(len(keys))
             parts = [SECTIONS_DOMAIN, public, self.faults, self.links, sections.model_dump()]
@@ -91,7 +96,7 @@ class Genesis:
         if not isinstance(rules, dict) or not all(isinstance(key, str) for key in rules):
             raise InvalidInput("rules: no table")
         if domain == DOMAIN:
-            genesis = cls(KeySet(keys), faults, links, SwarmRules.model_validate(rules), previous)
+            genesis = cls(KeySet(keys), faults, links, None, previous, rounds_table=rules)
         else:
             sections = SectionRules.model_validate(rules)
             keys, votes = _split_keys(keys) if sections.aggregate else (keys, None)
@@ -101,6 +106,11 @@ class Genesis:
         if genesis.encoded != data:
             raise InvalidInput("genesis: the encoding is not canonical")
         return genesis
+
+    @cached_property
+    def rules(self) -> "SwarmRules":
+        """The settings of the protocol *rounds*, which a swarm of *sections* ignores."""
+        return self._rules or _load_swarm_rules().model_validate(self._rounds_table)
 
     def signer(self, author: int, secret: bytes) -> Signer:
         """Return the `Signer` of agent `author`. Raises `InvalidInput` for a wrong `secret`."""
@@ -154,6 +164,12 @@ class Genesis:
 
     def __hash__(self) -> int:
         return hash(self.id)
+
+
+def _load_swarm_rules() -> "type[SwarmRules]":
+    from tmesh.legacy.rounds.rules import SwarmRules
+
+    return SwarmRules
 
 
 def _split_keys(entries: Sequence[object]) -> tuple[list[bytes], VoteKeys]:

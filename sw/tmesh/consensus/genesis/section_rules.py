@@ -3,7 +3,7 @@
 import unicodedata
 from collections.abc import Mapping
 from functools import partial
-from typing import Annotated, Any, NamedTuple, Self
+from typing import Annotated, Any, Self
 
 from pydantic import (
     AfterValidator,
@@ -14,29 +14,13 @@ from pydantic import (
 )
 
 from tmesh.consensus.finality import quorum, tolerated
+from tmesh.consensus.finality.slot import Deciders
 from tmesh.consensus.wire.bitmasks import AGENTS, bitmap
 from tmesh.support.errors import InvalidInput
 from tmesh.support.settings import Settings
 
 Duration = Annotated[float, Field(gt=0, le=1e6, allow_inf_nan=False)]
 Member = Annotated[int, Field(ge=0, lt=AGENTS, strict=True)]
-
-
-class Deciders(NamedTuple):
-    """The agents that decide a slot, as a bitmask, and how many of them may be Byzantine."""
-
-    members: int
-    faults: int
-
-    @property
-    def size(self) -> int:
-        """The number of agents that decide the slot."""
-        return self.members.bit_count()
-
-    @property
-    def quorum(self) -> int:
-        """The number of signatures in a lock or certificate."""
-        return quorum(self.size, self.faults)
 
 
 class Team(Settings):

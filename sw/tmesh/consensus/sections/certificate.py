@@ -7,7 +7,7 @@ from typing import Any, Self
 
 import cbor2
 
-from tmesh.consensus.finality import Act, Decision, ValueCertificate, Vote
+from tmesh.consensus.finality import Act, ValueCertificate
 from tmesh.consensus.finality.certificate import split
 from tmesh.consensus.finality.slot import Slot
 from tmesh.consensus.genesis import Genesis
@@ -60,15 +60,20 @@ class SlotCertificate:
     @classmethod
     def from_labelled(cls, labelled: ValueCertificate) -> Self:
         """Convert a certificate from the form that nodes give users to the form that agents use."""
-        topic = Topic(Form(labelled.vote.act), labelled.vote.epoch)
+        topic = Topic(Form(labelled.act), labelled.epoch)
         return cls(labelled.slot, topic, labelled.verdict, labelled.signers, labelled.signatures)
 
     def to_labelled(self, genesis: Genesis) -> ValueCertificate:
         """Convert to the `ValueCertificate` that nodes hand out and `tmesh verify` reads."""
-        slot, vote = self.slot, Vote(Act(self.topic.form), self.epoch, 0)
-        decision = Decision(slot.resource, *genesis.find_deciders(slot.resource), (), slot.number)
-        proof = self.signers, self.signatures
-        return ValueCertificate.label_votes(decision, vote, *proof, self.verdict)
+        return ValueCertificate(
+            slot=self.slot,
+            deciders=genesis.find_deciders(self.slot.resource),
+            act=Act(self.topic.form),
+            epoch=self.epoch,
+            verdict=self.verdict,
+            signers=self.signers,
+            signatures=self.signatures,
+        )
 
     @property
     def value(self) -> Any:

@@ -2,24 +2,30 @@
 
 import contextlib
 import logging
+import random
 import unicodedata
-from collections.abc import Mapping, Sequence
+from collections import defaultdict
+from collections.abc import Callable, Mapping, Sequence
 from functools import partial
-from typing import Any
+from typing import Any, NoReturn
 
-from tmesh.consensus.finality import Certificate, Decision
+from tmesh.consensus.finality import Certificate
+from tmesh.consensus.finality.slot import Slot
+from tmesh.consensus.genesis import Genesis
+from tmesh.consensus.wire import Signer
 from tmesh.fusion import Choice, Evidence
 from tmesh.legacy.rounds.agent import Agent, Compute, Decided, Exposed, Failed, Persist, evaluate
 from tmesh.legacy.rounds.agent.agent import undecided
 from tmesh.legacy.rounds.agent.records import RecordKind
+from tmesh.legacy.rounds.decision import Decision, build_decision, succession
 from tmesh.legacy.rounds.evaluator import Evaluator
-from tmesh.node.catch_up import concerns
+from tmesh.node.catch_up import VERSION, Kind
 from tmesh.node.handover.successors import check_runnable
 from tmesh.node.home import NEXT, Home
-from tmesh.node.host import Host, warn_of_case
-from tmesh.node.members import Swarm, succession
+from tmesh.node.host import Host, list_labels, warn_of_case
+from tmesh.node.members import Swarm
 from tmesh.node.network.envelope import Envelope, Subject
-from tmesh.support.errors import InvalidInput
+from tmesh.support.errors import InvalidInput, NotSupported
 
 log = logging.getLogger("tmesh.node")
 
@@ -39,7 +45,6 @@ class RoundsHost(Host):
 
     def __init__(self, home: Home, stack: contextlib.AsyncExitStack) -> None:
         super().__init__(home, stack)
-        _ = self.swarm.rules.certain  # it takes a fifth of a second; no decision should wait for it
         self._proposal, self._statements = home.proposal, 0
         self._evaluator = None if self._device is None else Evaluator(self._device)
         self._archived: list[bytes] = []
@@ -48,11 +53,27 @@ class RoundsHost(Host):
     def believe(self, resource: str, evidence: Evidence | None) -> None:
         self.beliefs.store(resource, _check_choice(evidence))
 
-    async def decide(self, decision: Decision, evidence: Evidence | None) -> Certificate:
+    async def decide(self, slot: Slot, evidence: Evidence | None) -> Certificate:
+        decision = build_decision(self.swarm.genesis, slot, list_labels(evidence))
         probabilities = _to_probabilities(_check_choice(evidence), decision)
         if decision.id not in self.archive and not self.archive.is_final(decision.slot):
             self.act(self.agent.open(decision, probabilities))
-        return await self.wait_final(decision)
+        return await self.wait_decision(decision)
+
+    def answer(self, slot: Slot, evidence: Evidence | None) -> NoReturn:
+        raise NotSupported(f"answer: {MOVE_HINT}")
+
+    def stream_inquiries(self) -> NoReturn:
+        raise NotSupported(f"questions: {MOVE_HINT}")
+
+    async def find_provisional(self, slot: Slot) -> NoReturn:
+        raise NotSupported(f"provisional: {MOVE_HINT}")
+
+    async def wait_final(self, slot: Slot) -> Certificate:
+        return await self.wait_decision(build_decision(self.swarm.genesis, slot))
+
+    async def wait_decision(self, decision: Decision) -> Certificate:
+        return await self._wait_for(decision.slot, partial(self._find_final, decision))
 
     async def amend(self, proposal: Swarm) -> Certificate:
         check_runnable(proposal)
@@ -69,7 +90,7 @@ class RoundsHost(Host):
         self._proposal = proposal
         if not self._plan_succession():
             self.act(self.agent.open(decision, [0.0, 1.0]))
-        return await self.wait_final(decision)
+        return await self.wait_decision(decision)
 
     def describe_agent(self) -> dict[str, Any]:
         return {
@@ -89,10 +110,6 @@ class RoundsHost(Host):
         if not self.home.settings.byzantine:
             stores: dict[str, Any] = {"records": self._records, "archive": self.archive}
             return Agent(*given, self._find_evidence, **stores, subsets=False)
-        from tmesh.simulation.adversaries.lone import (
-            build_rounds_adversary,  # honest nodes never load it
-        )
-
         return build_rounds_adversary(self.home.settings.byzantine, *given, self._find_evidence)
 
     def _find_evidence(self, decision: Decision) -> Sequence[float]:
@@ -211,6 +228,25 @@ class RoundsHost(Host):
         if certificate is None or certificate.label != "yes":
             return None
         return self._proposal.certified(certificate)
+
+
+def build_rounds_adversary(
+    kind: str, genesis: Genesis, signer: Signer, evidence: Callable[[Decision], Sequence[float]]
+) -> Agent:
+    """Build a Byzantine agent of *rounds* that tries to force outcome 1 in every decision.
+
+    Raises `InvalidInput` for an unknown kind.
+    """
+    from tmesh.legacy.rounds import adversaries  # honest nodes never load it
+
+    wanted = defaultdict[bytes, int](lambda: 1)
+    plot = adversaries.Plot(1 << signer.author, wanted, random.Random())
+    return adversaries.kind(kind)(genesis, signer, plot, evidence)
+
+
+def concerns(message: bytes) -> bool:
+    """Return whether a message belongs to the catch-up protocol rather than to the agent."""
+    return message[1:2] == bytes([VERSION]) and message[2:3] in {bytes([kind]) for kind in Kind}
 
 
 def _check_choice(evidence: Evidence | None) -> Mapping[str, float]:

@@ -105,6 +105,11 @@ class SwarmRules(Settings):
         return _find_certainty_threshold(self.f, self.epsilon)
 
 
+#: The rules of *rounds* on nodes. All members reach each other. So averaging is short, and an
+#: agent that passes the frontier test has heard everybody's side, which no later update changes.
+RULES = SwarmRules(k=64, averaging=40, kappa=8, beta=1, early=True)
+
+
 @lru_cache(maxsize=64)
 def _find_certainty_threshold(f: int, epsilon: float) -> int:
     z = np.arange((1 << f) + 1)

@@ -20,14 +20,14 @@ import dataclasses
 import functools
 import itertools
 import operator
-from collections.abc import Container, Iterable, Mapping, Sequence
+from collections.abc import Callable, Container, Iterable, Mapping, Sequence
 from functools import cached_property
 from pathlib import Path
-from typing import Any, Protocol
+from typing import Any, NamedTuple, Protocol, SupportsIndex, TypeVar, cast
 
 import cbor2
 
-from tmesh.consensus.finality.certificate import Certificate, Decision, split
+from tmesh.consensus.finality.certificate import Certificate, split
 from tmesh.consensus.finality.rules import (
     HORIZON,
     Act,
@@ -45,6 +45,9 @@ from tmesh.consensus.wire import KeySet, Signer
 from tmesh.consensus.wire.bitmasks import AGENTS, BYTES, bitmap, bits, packed, unpacked
 from tmesh.consensus.wire.encoding import array, loaded, number, octets
 from tmesh.consensus.wire.keys import SIGNATURE_BYTES
+from tmesh.legacy.rounds.certificate import RoundsCertificate
+from tmesh.legacy.rounds.decision import Decision, FirstDecision
+from tmesh.support.deprecation import warn_deprecated
 from tmesh.support.errors import CorruptJournal, InvalidInput
 
 #: The most bytes of a voter's record.
@@ -68,10 +71,28 @@ class VoteJournal(Protocol):
 
 
 #: Votes with the signatures of their authors, by author.
-Signed = Mapping[Vote, Mapping[int, bytes]]
+SignedVotes = Mapping[Vote, Mapping[int, bytes]]
 
 
-def pack(votes: Signed) -> bytes:
+class Signed(NamedTuple):
+    """A vote with its author and signature. The first release passed votes as a list of these."""
+
+    author: int
+    vote: Vote
+    signature: bytes
+
+
+def _group_by_vote(votes: SignedVotes | Iterable[Signed]) -> SignedVotes:
+    if isinstance(votes, Mapping):
+        return votes
+    warn_deprecated("a list of Signed", "pass {vote: {author: signature}}")
+    grouped: dict[Vote, dict[int, bytes]] = {}
+    for author, vote, signature in votes:
+        grouped.setdefault(vote, {})[author] = signature
+    return grouped
+
+
+def pack(votes: SignedVotes | Iterable[Signed]) -> bytes:
     """Encode signed votes as CBOR for sending.
 
     `votes` maps each vote to its signatures by author. The encoding lists the votes in sorted
@@ -80,6 +101,7 @@ def pack(votes: Signed) -> bytes:
     Raises `InvalidInput` if a vote has no signature, or if a vote, author or signature is
     malformed. Also raises it if the encoding exceeds the size limit `BYTES`.
     """
+    votes = _group_by_vote(votes)
     if not votes:
         return NO_VOTES
     parts, checked = [], {Vote.checked(*vote): signed for vote, signed in votes.items()}
@@ -92,7 +114,7 @@ def pack(votes: Signed) -> bytes:
     return octets("votes", cbor2.dumps(parts, canonical=True), most=BYTES)
 
 
-def unpack(data: bytes) -> Signed:
+def unpack(data: bytes) -> SignedVotes:
     """Decode a message of signed votes, as `pack` encodes it, into signatures by vote and author.
 
     Raises `InvalidInput` for malformed or non-canonical bytes.
@@ -190,6 +212,28 @@ class Summary:
         return summary
 
 
+_Constructor = TypeVar("_Constructor", bound=Callable[..., None])
+
+
+def _accept_outcomes(construct: _Constructor) -> _Constructor:
+    """Let `Voter` take the first release's argument `outcomes`, by keyword or after `signer`."""
+
+    @functools.wraps(construct)
+    def translate(
+        self: "Voter", decision: Decision, keys: KeySet, signer: Signer, *rest: Any, **options: Any
+    ) -> None:
+        if rest and isinstance(rest[0], SupportsIndex):
+            options["outcomes"], rest = rest[0], rest[1:]
+        if "outcomes" in options:
+            warn_deprecated("the argument `outcomes` of Voter", "give the Decision its labels")
+            first = FirstDecision(decision.resource, decision.agents, decision.faults)
+            if operator.index(options.pop("outcomes")) > 2 and first == decision:
+                decision = first
+        construct(self, decision, keys, signer, *rest, **options)
+
+    return cast(_Constructor, translate)
+
+
 class Voter:
     """One agent's voting in one decision: it signs its votes, and verifies and counts the others'.
 
@@ -206,6 +250,7 @@ class Voter:
     records, one for every 32 distinct votes; a retry continues after the last one written.
     """
 
+    @_accept_outcomes
     def __init__(
         self,
         decision: Decision,
@@ -303,8 +348,17 @@ class Voter:
         """Handle the end of an epoch's timer: enter the next epoch, unless the timer is stale."""
         self._step(Expired(number("epoch", epoch)))
 
-    def hear(self, votes: Signed) -> int:
-        """Verify and count other agents' votes. Return the number of invalid signatures."""
+    def hear(
+        self,
+        votes: SignedVotes | Iterable[Signed] | None = None,
+        *,
+        heard: SignedVotes | Iterable[Signed] = (),
+    ) -> int:
+        """Verify and count other agents' votes. Return the number of invalid signatures.
+
+        `heard` is the first release's name of `votes`.
+        """
+        votes = _group_by_vote(heard if votes is None else votes)
         if self.state.final is not None:
             return 0
         refused, new = 0, dict[Vote, dict[int, bytes]]()
@@ -347,7 +401,7 @@ class Voter:
             self._summary = self.state, summary
         return summary
 
-    def lacking(self, summary: Summary, limit: int | None = None) -> Signed:
+    def lacking(self, summary: Summary, limit: int | None = None) -> SignedVotes:
         """Select the vote signatures to send to a neighbour, whose `summary` lists those it has.
 
         Once the decision is final, the result is the certificate's signatures that the neighbour
@@ -386,7 +440,7 @@ class Voter:
             missing.setdefault(vote, {})[author] = self._signatures[vote][author]
         return missing
 
-    def _select_final_proof(self, certificate: Certificate, summary: Summary) -> Signed:
+    def _select_final_proof(self, certificate: Certificate, summary: Summary) -> SignedVotes:
         """Return only those signatures of the final `certificate` that a neighbour is missing.
 
         `summary` lists the votes that the neighbour holds, with their signers. The result is empty
@@ -571,6 +625,6 @@ class _Draft:
 
     def _prove(self, vote: Vote) -> Certificate:
         signed = self._voter._signatures.get(vote, {}) | self.signatures.get(vote, {})
-        proof = Certificate.of(self._voter.decision, vote, signed)
+        proof = RoundsCertificate.assemble(self._voter.decision, vote, signed)
         self._proof = proof
         return proof

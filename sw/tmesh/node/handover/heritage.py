@@ -12,16 +12,16 @@ later lock, is for this value.
 
 import hashlib
 import logging
-import unicodedata
 from collections import defaultdict
 from pathlib import Path
 from typing import NamedTuple
 
 from tmesh.consensus.finality import Certificate, ValueCertificate
 from tmesh.consensus.finality.slot import Slot
-from tmesh.fusion import KINDS, Choice, Value
+from tmesh.fusion import Value
 from tmesh.node.handover.seal import MAX_SEAL_BYTES, Estate, Seal
 from tmesh.node.home import SEALS, SWARM, Home, write_nested
+from tmesh.node.protocols import find_signing_protocol
 from tmesh.node.storage.archive import Archive
 from tmesh.node.storage.journal_reader import read_quorums
 from tmesh.support.errors import InvalidInput
@@ -157,10 +157,10 @@ class Heritage:
         """
         if lock.slot.is_reserved:
             return
-        rank = self._swarm.find_generation(lock), lock.vote.epoch
-        locks, key = self._locks.setdefault(lock.slot, {}), lock.decision.id
+        rank = self._swarm.find_generation(lock), lock.epoch
+        locks, key = self._locks.setdefault(lock.slot, {}), _make_key(lock)
         if isinstance(lock, ValueCertificate):  # its labels are unsigned, so a liar can pad them
-            lock, key = lock.with_labels(()), b""
+            lock = lock.with_labels(())
         if key not in locks or locks[key].rank < rank:
             locks[key] = Inherited(rank, lock)
 
@@ -171,38 +171,25 @@ class Heritage:
     def find_values(self, slot: Slot) -> list[Value]:
         """Return the values that earlier geneses certified or locked in a slot.
 
-        There is usually at most one. The protocol *rounds* can leave several, because it treats
-        each list of outcomes for a slot as a separate decision.
+        Only the protocol *rounds* can leave more than one.
         """
-        quorums = self._archive.find(slot) + [lock for _, lock in self._prune_locks(slot)]
-        for quorum in quorums:
-            if isinstance(quorum, ValueCertificate):
-                return [quorum.verdict]
-        labels = sorted({unicodedata.normalize("NFC", quorum.label) for quorum in quorums})
-        return [Value.from_answer(KINDS["choice"], label, backed=False) for label in labels]
+        quorums = self._list_quorums(slot)
+        return find_signing_protocol(*quorums).list_values(quorums)
 
     def find_conflict(self, slot: Slot) -> str | None:
-        """Return why a slot cannot be decided after a move from *rounds* to *sections*, or None.
+        """Return why a slot cannot be decided after a move from *rounds* to *sections*, or None."""
+        quorums, is_final = self._list_quorums(slot), self._archive.is_final(slot)
+        return find_signing_protocol(*quorums).find_conflict(quorums, is_final=is_final)
 
-        *Rounds* may have decided or locked two different outcomes in that slot. It may also have
-        locked an outcome whose name is not a valid choice in *sections*.
-        """
-        labels = [value.result for value in self.find_values(slot) if value.kind == "choice"]
-        if len(labels) > 1:
-            return f"conflict: rounds decided or locked it as {' and as '.join(map(repr, labels))}"
-        if labels and not self._archive.is_final(slot):
-            try:
-                Choice(labels[0])
-            except InvalidInput as error:
-                return f"rounds locked it, but {error}"
-        return None
+    def _list_quorums(self, slot: Slot) -> list[Certificate]:
+        return self._archive.find(slot) + [lock for _, lock in self._prune_locks(slot)]
 
     def _prune_locks(self, slot: Slot) -> list[Inherited]:
         locks = self._locks.pop(slot, {})
         if not locks or slot.id in self._archive:
             return []
         for certificate in self._archive.find(slot):
-            locks.pop(certificate.decision.id, None)
+            locks.pop(_make_key(certificate), None)
         if locks:
             self._locks[slot] = locks
         return list(locks.values())
@@ -238,3 +225,7 @@ class Heritage:
             return True
         deciders = self._swarm.geneses[estate[0]].deciders[estate[1]]
         return self.authors[estate].bit_count() >= deciders.quorum
+
+
+def _make_key(quorum: Certificate) -> bytes:
+    return find_signing_protocol(quorum).make_key(quorum)

@@ -1,7 +1,6 @@
 """The archive: a node's final certificates, in an SQLite file."""
 
 import contextlib
-import hashlib
 import itertools
 import logging
 import sqlite3
@@ -12,6 +11,7 @@ from tmesh.consensus.finality import Certificate, ValueCertificate
 from tmesh.consensus.finality.slot import Slot
 from tmesh.consensus.wire.reconciliation import Reconciler
 from tmesh.node.members import Swarm, names_deciders_of
+from tmesh.node.protocols import find_signing_protocol
 from tmesh.support.errors import FileError, InvalidCertificate, UnknownVersion
 
 log = logging.getLogger("tmesh.node")
@@ -190,12 +190,8 @@ class Archive(Mapping[bytes, Certificate]):
         return len(self._keys)
 
     def _make_key(self, certificate: Certificate) -> bytes:
-        if isinstance(certificate, ValueCertificate):
-            return certificate.slot.id
-        if self._swarm is None or self._swarm.sections is None:
-            return certificate.decision.id
-        # Two geneses of *rounds* may have certified different outcomes of one decision.
-        return hashlib.sha256(certificate.decision.id + certificate.outcome.to_bytes(4)).digest()
+        inherited = self._swarm is not None and self._swarm.sections is not None
+        return find_signing_protocol(certificate).make_key(certificate, inherited=inherited)
 
     def _index(self, key: bytes, certificate: Certificate) -> None:
         self._keys[key] = None

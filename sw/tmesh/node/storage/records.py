@@ -6,12 +6,14 @@ from pathlib import Path
 import cbor2
 
 from tmesh.consensus.wire.encoding import array, loaded, octets
-from tmesh.legacy.rounds.agent.records import RecordKind
 from tmesh.node.storage import journal
 from tmesh.node.storage.journal import LARGEST, Journal
 
 #: The most bytes of a CBOR header. A batch has one for each record, and one for the list.
 _HEAD = 9
+
+#: The first byte of a fraud proof of *rounds*, which outlasts every decision.
+_FRAUD_PROOF = b"\x04"
 
 #: Bytes of obsolete records above which the journal is compacted.
 WASTE = 1 << 22
@@ -74,12 +76,8 @@ def stored(path: Path) -> list[bytes]:
 
 
 def _read_decision_id(record: bytes) -> bytes:
-    """Return the id of the decision or slot that a journal record belongs to.
-
-    The id is used to drop a decision's records once it is final. A fraud proof of the protocol
-    *rounds* must never be dropped, so the result for such a record is empty bytes.
-    """
-    return b"" if record[:1] == bytes([RecordKind.PROOF]) else record[1:33]
+    """Return the id of the slot whose certificate makes a record obsolete; empty if none does."""
+    return b"" if record[:1] == _FRAUD_PROOF else record[1:33]
 
 
 def _pack_batches(records: Iterable[bytes]) -> Iterator[bytes]:

@@ -8,8 +8,9 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from tmesh.consensus.finality import Act, Certificate, Decision, InvalidCertificate, Vote
+from tmesh.consensus.finality import Act, Certificate, InvalidCertificate, Vote
 from tmesh.consensus.wire import KeySet
+from tmesh.legacy.rounds.decision import Decision
 from tmesh.support.errors import InvalidInput
 
 KEYS, SIGNERS = KeySet.simulated(7, 0)

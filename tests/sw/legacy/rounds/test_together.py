@@ -8,9 +8,10 @@ from hypothesis import settings
 from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, invariant, rule
 
-from tmesh.consensus.finality import Act, Decision, Vote
+from tmesh.consensus.finality import Act, Vote
 from tmesh.consensus.wire import KeySet
 from tmesh.legacy.ledger import Event, Kind, Ledger, reconcile
+from tmesh.legacy.rounds.decision import Decision
 from tmesh.legacy.rounds.voter import Voter, pack, unpack
 from tmesh.node.storage import Journal
 

@@ -14,12 +14,12 @@ from hypothesis import strategies as st
 
 from tests.sw.crash_harness import crash_harness
 from tests.sw.memory import entries
-from tmesh.consensus.finality import Act, Certificate, Decision, Vote
-from tmesh.consensus.finality.certificate import VOTE
+from tmesh.consensus.finality import Act, Certificate, Vote
 from tmesh.consensus.finality.rules import HORIZON, State
 from tmesh.consensus.wire import KeySet
 from tmesh.legacy.ledger import CorruptJournal
-from tmesh.legacy.rounds.voter import Signed, Summary, Voter, pack, unpack
+from tmesh.legacy.rounds.decision import VOTE, Decision
+from tmesh.legacy.rounds.voter import SignedVotes, Summary, Voter, pack, unpack
 from tmesh.node.storage import Journal
 
 KEYS, SIGNERS = KeySet.simulated(4, 0)
@@ -193,7 +193,7 @@ def of_seven(agent: int) -> Voter:
     return Voter(OF_SEVEN, SEVEN, SEVEN_SIGNERS[agent])
 
 
-def far_votes(votes: Iterable[tuple[int, Vote]]) -> Signed:
+def far_votes(votes: Iterable[tuple[int, Vote]]) -> SignedVotes:
     found: dict[Vote, dict[int, bytes]] = {}
     for agent, vote in votes:
         found.setdefault(vote, {})[agent] = OF_SEVEN.sign(SEVEN_SIGNERS[agent], vote)
@@ -395,7 +395,8 @@ def test_an_agent_stands_by_what_it_signed(tmp_path: Path) -> None:
 #: a file that outlives it.
 AGENT = """
 import os, random, sys
-from tmesh.consensus.finality import Act, Certificate, Decision, Vote
+from tmesh.consensus.finality import Act, Certificate, Vote
+from tmesh.legacy.rounds.decision import Decision
 from tmesh.legacy.rounds.voter import Voter
 from tmesh.legacy.ledger import CorruptJournal
 from tmesh.node.storage import Journal

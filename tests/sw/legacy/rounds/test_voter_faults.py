@@ -10,8 +10,9 @@ import cbor2
 import pytest
 
 from tests.sw.faults import Disk, Life, each_failure
-from tmesh.consensus.finality import Act, Decision, Vote
+from tmesh.consensus.finality import Act, Vote
 from tmesh.consensus.wire import KeySet
+from tmesh.legacy.rounds.decision import Decision
 from tmesh.legacy.rounds.voter import Voter
 from tmesh.node.storage import Journal
 
@@ -105,7 +106,8 @@ def test_an_agent_ends_its_decision_whichever_write_fails(me: int) -> None:
 FULL = """
 import resource, signal, sys
 from pathlib import Path
-from tmesh.consensus.finality import Act, Decision, Vote
+from tmesh.consensus.finality import Act, Vote
+from tmesh.legacy.rounds.decision import Decision
 from tmesh.legacy.rounds.voter import Voter
 from tmesh.node.storage import Journal
 from tmesh.consensus.wire import KeySet

@@ -9,8 +9,9 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from tests.sw.node.test_node import EAST, WEST, running, swarm
-from tmesh.consensus.finality import Act, Certificate, Decision, Vote
+from tmesh.consensus.finality import Act, Certificate, Vote
 from tmesh.consensus.wire import KeySet
+from tmesh.legacy.rounds.decision import Decision
 from tmesh.node.catch_up import CatchUp, concerns
 from tmesh.node.home import Home
 from tmesh.node.storage.archive import Archive

@@ -5,7 +5,6 @@ import random
 from collections.abc import Callable, Sequence
 from typing import Any, ClassVar
 
-from tmesh.consensus.finality import Decision
 from tmesh.consensus.genesis import Genesis
 from tmesh.consensus.wire import Signer
 from tmesh.legacy.rounds.agent import Agent, Effect, Memo, Send
@@ -17,6 +16,7 @@ from tmesh.legacy.rounds.agent.opinion import Opinions, tree
 from tmesh.legacy.rounds.agent.records import Record
 from tmesh.legacy.rounds.agent.stage import Stage
 from tmesh.legacy.rounds.agent.statement import Place, Statement
+from tmesh.legacy.rounds.decision import Decision
 from tmesh.support import plugins
 
 #: Maps the bitmask of previously cited neighbours to the next ones to cite, or to None to wait.

@@ -5,7 +5,7 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 
 import cbor2
 
-from tmesh.consensus.finality import Certificate, Decision, tolerated
+from tmesh.consensus.finality import Certificate, tolerated
 from tmesh.consensus.genesis import Genesis
 from tmesh.consensus.wire import Signer
 from tmesh.consensus.wire.bitmasks import bits
@@ -17,6 +17,7 @@ from tmesh.legacy.rounds.agent.message import Bundle, Exposure, Message, Request
 from tmesh.legacy.rounds.agent.opinion import tree
 from tmesh.legacy.rounds.agent.proof import Proof
 from tmesh.legacy.rounds.agent.records import Record, RecordKind
+from tmesh.legacy.rounds.decision import Decision
 from tmesh.legacy.rounds.rules import SwarmRules
 from tmesh.support.errors import InvalidInput, InvalidProof
 

@@ -3,7 +3,7 @@
 import itertools
 from collections.abc import Iterable
 
-from tmesh.consensus.finality import Certificate, Decision
+from tmesh.consensus.finality import Certificate
 from tmesh.consensus.finality.rules import Begin, Final, Lock, Start
 from tmesh.consensus.wire.bitmasks import bits
 from tmesh.legacy.rounds.agent.context import Context, VoterJournal
@@ -19,6 +19,7 @@ from tmesh.legacy.rounds.agent.proof_requests import ProofRequests
 from tmesh.legacy.rounds.agent.records import Record, RecordKind
 from tmesh.legacy.rounds.agent.stage import Stage, StageParts
 from tmesh.legacy.rounds.agent.statement import Place, Statement
+from tmesh.legacy.rounds.decision import Decision
 from tmesh.legacy.rounds.voter import Summary, Voter
 
 #: The most statements and votes of one reply.

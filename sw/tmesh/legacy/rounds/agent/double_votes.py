@@ -2,10 +2,11 @@
 
 from collections.abc import Iterator
 
-from tmesh.consensus.finality import Act, Decision, Vote
+from tmesh.consensus.finality import Act, Vote
 from tmesh.consensus.finality.rules import HORIZON
 from tmesh.consensus.wire import KeySet
-from tmesh.legacy.rounds.voter import Signed
+from tmesh.legacy.rounds.decision import Decision
+from tmesh.legacy.rounds.voter import SignedVotes
 
 
 class DoubleVotes:
@@ -15,7 +16,7 @@ class DoubleVotes:
         self._decision, self._keys = decision, keys
         self._first: dict[tuple[Act, int], dict[int, tuple[Vote, bytes]]] = {}
 
-    def found(self, votes: Signed, epoch: int) -> Iterator[Signed]:
+    def found(self, votes: SignedVotes, epoch: int) -> Iterator[SignedVotes]:
         """Record votes, and yield each pair of contradicting votes by one author.
 
         Votes more than `HORIZON` epochs from `epoch`, the agent's current one, are ignored.

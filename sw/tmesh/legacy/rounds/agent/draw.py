@@ -13,9 +13,9 @@ from functools import cached_property, lru_cache, reduce
 import cbor2
 import numpy as np
 
-from tmesh.consensus.finality import Decision
 from tmesh.consensus.genesis import Genesis
 from tmesh.consensus.wire.bitmasks import bitmap, bits, packed
+from tmesh.legacy.rounds.decision import Decision
 from tmesh.support.errors import InvalidInput
 
 #: The most attempts to draw links that connect all agents that the mesh connects.

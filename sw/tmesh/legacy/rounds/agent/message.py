@@ -13,12 +13,12 @@ from functools import cached_property
 
 import cbor2
 
-from tmesh.consensus.finality import Decision
 from tmesh.consensus.wire.bitmasks import AGENTS, packed, unpacked
 from tmesh.consensus.wire.encoding import array, decoded_once, loaded, number, octets
 from tmesh.legacy.rounds.agent.proof import Proof
 from tmesh.legacy.rounds.agent.statement import Statement
-from tmesh.legacy.rounds.voter import NO_VOTES, Signed, Summary, pack, unpack
+from tmesh.legacy.rounds.decision import Decision
+from tmesh.legacy.rounds.voter import NO_VOTES, SignedVotes, Summary, pack, unpack
 from tmesh.support.errors import InvalidInput
 
 #: The version of all messages.
@@ -45,7 +45,7 @@ class Bundle:
     decision: bytes
     description: Decision | None = None
     statements: tuple[Statement, ...] = ()
-    votes: Signed = dataclasses.field(default_factory=dict)
+    votes: SignedVotes = dataclasses.field(default_factory=dict)
 
     @cached_property
     def encoded(self) -> bytes:

@@ -2,11 +2,11 @@
 
 from collections.abc import Iterator, Sequence
 
-from tmesh.consensus.finality import Decision
 from tmesh.legacy.rounds.agent.context import Context
 from tmesh.legacy.rounds.agent.message import Bundle
 from tmesh.legacy.rounds.agent.statement import Statement
-from tmesh.legacy.rounds.voter import Signed
+from tmesh.legacy.rounds.decision import Decision
+from tmesh.legacy.rounds.voter import SignedVotes
 
 #: Statements beyond these bytes go into a further message.
 MESSAGE_BYTES = 1 << 18
@@ -23,7 +23,7 @@ class Outbox:
         self._context, self._decision, self.acquainted = context, decision, 0
         self._last = Bundle(context.me, decision.id)
 
-    def send(self, other: int, statements: Sequence[Statement], votes: Signed) -> None:
+    def send(self, other: int, statements: Sequence[Statement], votes: SignedVotes) -> None:
         """Send statements and votes to agent `other`, in as many messages as they need."""
         description = None if self.acquainted >> other & 1 else self._decision
         for part in _split_statements(statements):

@@ -21,12 +21,12 @@ from functools import cached_property
 
 import cbor2
 
-from tmesh.consensus.finality import Decision
 from tmesh.consensus.genesis import Genesis
 from tmesh.consensus.wire.encoding import array, check_version, loaded, number, octets
 from tmesh.legacy.rounds.agent.statement import Statement, digest
 from tmesh.legacy.rounds.agent.step import PlaceRules
-from tmesh.legacy.rounds.voter import Signed, pack, unpack
+from tmesh.legacy.rounds.decision import Decision
+from tmesh.legacy.rounds.voter import SignedVotes, pack, unpack
 from tmesh.support.errors import InvalidInput, InvalidProof
 
 #: The domain separator that starts an encoded proof.
@@ -66,7 +66,7 @@ class Proof:
     kind: Kind
     decision: Decision
     statements: tuple[Statement, ...] = ()
-    votes: Signed = dataclasses.field(default_factory=dict)
+    votes: SignedVotes = dataclasses.field(default_factory=dict)
 
     def __post_init__(self) -> None:
         kind = number("kind", self.kind)

@@ -2,9 +2,9 @@
 
 from collections.abc import Sequence
 
-from tmesh.consensus.finality import Decision
 from tmesh.legacy.rounds.agent.context import Context
 from tmesh.legacy.rounds.agent.statement import Statement
+from tmesh.legacy.rounds.decision import Decision
 
 #: The most agents to ask in one beat. A Byzantine agent may falsely claim to have proofs.
 MOST = 3

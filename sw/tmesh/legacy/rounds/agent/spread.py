@@ -5,7 +5,7 @@ from collections.abc import Iterable
 from tmesh.consensus.finality import Vote
 from tmesh.legacy.rounds.agent.draw import Draw
 from tmesh.legacy.rounds.agent.statement import Statement
-from tmesh.legacy.rounds.voter import Signed
+from tmesh.legacy.rounds.voter import SignedVotes
 
 
 class Spread:
@@ -44,7 +44,7 @@ class Spread:
             queue += [citation for citation in citations if not hears >> citation.author & 1]
             queue.append(statement)
 
-    def add_votes(self, votes: Signed) -> None:
+    def add_votes(self, votes: SignedVotes) -> None:
         """Queue each vote for this agent's children in the broadcast tree rooted at its voter."""
         for vote, signed in votes.items():
             for author, signature in signed.items():
@@ -52,7 +52,7 @@ class Spread:
                     queue = self._votes.setdefault(other, {})
                     queue.setdefault(vote, {})[author] = signature
 
-    def take(self) -> list[tuple[int, list[Statement], Signed]]:
+    def take(self) -> list[tuple[int, list[Statement], SignedVotes]]:
         """Return (neighbour, statements, votes) for each queue, and empty the queues."""
         statements, self._statements = self._statements, {}
         votes, self._votes = self._votes, {}

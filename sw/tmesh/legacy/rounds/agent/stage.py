@@ -5,7 +5,6 @@ import functools
 import itertools
 from collections.abc import Callable, Iterable
 
-from tmesh.consensus.finality import Decision
 from tmesh.consensus.wire.bitmasks import bits
 from tmesh.legacy.rounds.agent.checker import Checked, Checker
 from tmesh.legacy.rounds.agent.coin import NO_TOSS, Coin, Toss, tossed
@@ -19,6 +18,7 @@ from tmesh.legacy.rounds.agent.sight import Sight
 from tmesh.legacy.rounds.agent.spread import Spread
 from tmesh.legacy.rounds.agent.statement import Place, Statement, digest, mark
 from tmesh.legacy.rounds.agent.step import PlaceRules
+from tmesh.legacy.rounds.decision import Decision
 from tmesh.support.errors import InvalidInput
 
 #: The arguments of a `Stage`.

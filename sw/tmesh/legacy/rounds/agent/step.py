@@ -4,13 +4,13 @@ import dataclasses
 from collections.abc import Sequence
 from functools import cached_property
 
-from tmesh.consensus.finality import Decision
 from tmesh.consensus.genesis import Genesis
 from tmesh.legacy.rounds.agent.coin import Coin, tossed
 from tmesh.legacy.rounds.agent.draw import Draw, draw
 from tmesh.legacy.rounds.agent.opinion import Tree, Work, evaluate, tree, updated, updates
 from tmesh.legacy.rounds.agent.sight import Frontier, Level, Sight, frontier, joined
 from tmesh.legacy.rounds.agent.statement import Place, Statement
+from tmesh.legacy.rounds.decision import Decision
 from tmesh.legacy.rounds.rules import SwarmRules
 
 

@@ -20,7 +20,6 @@ from typing import Any
 
 import numpy as np
 
-from tmesh.consensus.finality import Decision
 from tmesh.consensus.genesis import Genesis
 from tmesh.core.golden import fractions
 from tmesh.core.numeric import BoolArray, IntArray
@@ -28,6 +27,7 @@ from tmesh.legacy.rounds.adversaries import Byzantine
 from tmesh.legacy.rounds.agent.coin import Coin
 from tmesh.legacy.rounds.agent.draw import draw
 from tmesh.legacy.rounds.agent.statement import Place
+from tmesh.legacy.rounds.decision import Decision
 
 #: Stands for the round of an event that has not happened.
 NEVER = -1

@@ -6,8 +6,8 @@ from typing import Self
 
 import numpy as np
 
-from tmesh.consensus.finality import Decision
 from tmesh.core.numeric import BoolArray
+from tmesh.legacy.rounds.decision import Decision
 from tmesh.simulation.swarm.scenario import Scenario
 
 

@@ -20,7 +20,6 @@ import time
 from collections.abc import Iterator
 from typing import Any, NamedTuple
 
-from tmesh.consensus.finality import Decision
 from tmesh.consensus.genesis import Genesis
 from tmesh.consensus.wire import KeySet, Signer
 from tmesh.legacy.rounds.adversaries import Byzantine, Plot
@@ -45,6 +44,7 @@ from tmesh.legacy.rounds.agent.message import Bundle, decode
 from tmesh.legacy.rounds.agent.opinion import Opinions, Tree
 from tmesh.legacy.rounds.agent.proof import Proof
 from tmesh.legacy.rounds.agent.records import Record, RecordKind
+from tmesh.legacy.rounds.decision import Decision
 from tmesh.legacy.rounds.rules import SwarmRules
 
 if __package__:

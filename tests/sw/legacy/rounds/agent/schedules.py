@@ -13,7 +13,7 @@ from collections.abc import Callable, Iterable, Mapping
 from pathlib import Path
 from typing import Any
 
-from tmesh.consensus.finality import Certificate, Decision
+from tmesh.consensus.finality import Certificate
 from tmesh.consensus.genesis import Genesis
 from tmesh.consensus.wire import KeySet
 from tmesh.legacy.rounds.adversaries.byzantine import Byzantine, Plot
@@ -33,6 +33,7 @@ from tmesh.legacy.rounds.agent import (
     evaluate,
 )
 from tmesh.legacy.rounds.agent.draw import Draw, draw
+from tmesh.legacy.rounds.decision import Decision
 from tmesh.legacy.rounds.rules import SwarmRules
 from tmesh.simulation.campaigns import Campaign, Store
 

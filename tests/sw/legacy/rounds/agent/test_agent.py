@@ -8,7 +8,7 @@ from typing import cast
 import cbor2
 import pytest
 
-from tmesh.consensus.finality import Act, Decision, Vote
+from tmesh.consensus.finality import Act, Vote
 from tmesh.consensus.genesis import Genesis
 from tmesh.consensus.wire import KeySet
 from tmesh.consensus.wire.bitmasks import bits
@@ -20,6 +20,7 @@ from tmesh.legacy.rounds.agent.message import Bundle, Exposure, Request, decode,
 from tmesh.legacy.rounds.agent.opinion import Opinions
 from tmesh.legacy.rounds.agent.proof import Kind, Proof
 from tmesh.legacy.rounds.agent.statement import Place, Statement
+from tmesh.legacy.rounds.decision import Decision
 from tmesh.legacy.rounds.voter import Summary
 from tmesh.support.errors import InvalidInput
 

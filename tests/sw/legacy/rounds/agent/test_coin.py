@@ -7,7 +7,6 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from tmesh.consensus.finality import Decision
 from tmesh.consensus.genesis import Genesis
 from tmesh.consensus.wire import KeySet
 from tmesh.legacy.rounds.adversaries import Byzantine
@@ -16,6 +15,7 @@ from tmesh.legacy.rounds.agent.draw import draw
 from tmesh.legacy.rounds.agent.opinion import Opinions, tree
 from tmesh.legacy.rounds.agent.proof import Kind, Proof
 from tmesh.legacy.rounds.agent.statement import Place, Statement
+from tmesh.legacy.rounds.decision import Decision
 from tmesh.legacy.rounds.model.rounds import Adversary, average
 from tmesh.support.errors import InvalidInput, InvalidProof
 

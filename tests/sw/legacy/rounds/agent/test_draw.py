@@ -3,11 +3,11 @@
 import networkx as nx
 import pytest
 
-from tmesh.consensus.finality import Decision
 from tmesh.consensus.genesis import Genesis
 from tmesh.consensus.wire import KeySet
 from tmesh.consensus.wire.bitmasks import bits
 from tmesh.legacy.rounds.agent.draw import Draw, draw
+from tmesh.legacy.rounds.decision import Decision
 from tmesh.legacy.rounds.rules import SwarmRules
 
 N = 40

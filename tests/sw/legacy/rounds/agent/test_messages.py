@@ -16,7 +16,7 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from tmesh.consensus.finality import Act, Certificate, Decision, Vote
+from tmesh.consensus.finality import Act, Certificate, Vote
 from tmesh.consensus.wire import KeySet
 from tmesh.consensus.wire.reconciliation import Reconciler
 from tmesh.legacy.ledger import (
@@ -29,6 +29,7 @@ from tmesh.legacy.ledger import (
     Reference,
     event,
 )
+from tmesh.legacy.rounds.decision import Decision
 from tmesh.legacy.rounds.voter import Summary, Voter, pack, unpack
 from tmesh.support.errors import InvalidInput
 

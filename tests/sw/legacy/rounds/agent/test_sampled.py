@@ -8,7 +8,6 @@ import numpy as np
 import pytest
 
 import tmesh
-from tmesh.consensus.finality import Decision
 from tmesh.consensus.genesis import Genesis
 from tmesh.consensus.wire import KeySet
 from tmesh.consensus.wire.bitmasks import bits
@@ -24,6 +23,7 @@ from tmesh.legacy.rounds.agent.sight import Frontier, Level, frontier
 from tmesh.legacy.rounds.agent.spots import Spots
 from tmesh.legacy.rounds.agent.statement import LIMIT, Place, Statement, digest
 from tmesh.legacy.rounds.agent.step import PlaceRules
+from tmesh.legacy.rounds.decision import Decision
 from tmesh.legacy.rounds.model.course import decide
 from tmesh.legacy.rounds.model.rounds import average
 from tmesh.legacy.rounds.voter import Summary

@@ -1,0 +1,80 @@
+"""The fault bound and rules of one genesis, as the swarm file stores them."""
+
+from collections.abc import Mapping
+from functools import cached_property
+from typing import TYPE_CHECKING, Annotated, Any, Self
+
+from pydantic import (
+    BeforeValidator,
+    ConfigDict,
+    Field,
+    PlainSerializer,
+    SerializerFunctionWrapHandler,
+    model_serializer,
+)
+
+from tmesh.consensus.genesis import SectionRules
+from tmesh.node.protocols import load_rounds
+from tmesh.support.settings import Settings
+
+if TYPE_CHECKING:
+    from tmesh.legacy.rounds.rules import SwarmRules
+
+#: The default of the table `rules`, which every swarm file has and only *rounds* obeys.
+ROUNDS_TABLE: Mapping[str, Any] = {
+    **{"k": 64, "amplify": "purify", "kappa": 8, "epsilon": 0.1, "beta": 1, "f": 16, "cap": 0.5},
+    **{"averaging": 40, "level": "closure", "spot": 4, "horizon": 5, "beat": 0.1, "grace": 3},
+    **{"patience": 18, "epoch_beats": 600, "early": True},
+}
+
+Items = tuple[tuple[str, Any], ...]
+
+
+def build_rounds_table(sections: SectionRules) -> dict[str, Any]:
+    """Return the table `rules` of a swarm of *sections*, which repeats its `beat` and `f`."""
+    return {**ROUNDS_TABLE, "beat": sections.beat, "f": sections.f}
+
+
+def _read_rounds_table(rules: Any) -> Items:
+    """Validate the table `rules`. The table of a swarm of *sections* needs no code of *rounds*."""
+    if isinstance(rules, dict) and rules.keys() == ROUNDS_TABLE.keys():
+        table = build_rounds_table(SectionRules(beat=rules["beat"], f=rules["f"]))
+        if all(repr(rules[key]) == repr(value) for key, value in table.items()):  # 1 is not True
+            return tuple(table.items())
+    return tuple(load_rounds().rules_type.model_validate(rules).model_dump().items())
+
+
+class Charter(Settings):
+    """The fault bound and rules of one genesis."""
+
+    model_config = ConfigDict(serialize_by_alias=True)
+
+    faults: Annotated[int, Field(ge=0)]
+    """Byzantine agents that a quorum tolerates, below a third."""
+    rounds_table: Annotated[
+        Items, BeforeValidator(_read_rounds_table), PlainSerializer(lambda items: dict(items))
+    ] = Field(default=tuple(ROUNDS_TABLE.items()), alias="rules", repr=False)
+    """Rules of *rounds*, which a swarm without `sections` runs."""
+    sections: SectionRules | None = None
+    """Rules of *sections*."""
+
+    @cached_property
+    def rules(self) -> "SwarmRules":
+        """The rules of *rounds*. A swarm of *sections* repeats its `beat` and `f` here."""
+        return load_rounds().rules_type.model_validate(dict(self.rounds_table))
+
+    def model_copy(self, *, update: Mapping[str, Any] | None = None, deep: bool = False) -> Self:
+        """Return a copy with the values in `update`, whose keys are those of the file."""
+        fields = dict(update or {})
+        if "rules" in fields:
+            fields["rounds_table"] = _read_rounds_table(fields.pop("rules"))
+        return super().model_copy(update=fields, deep=deep)
+
+    @model_serializer(mode="wrap")
+    def _omit_unused(self, serialise: SerializerFunctionWrapHandler) -> dict[str, Any]:
+        """Omit the fields `sections` and `members` if empty, since older releases refuse them."""
+        fields = serialise(self)
+        for key in ("sections", "members"):
+            if not fields.get(key):
+                fields.pop(key, None)
+        return fields

@@ -1,0 +1,44 @@
+"""Injects faults into a real node for experiments, by its settings `channel` and `byzantine`.
+
+The faults come from the simulator, which a node without these settings never loads.
+"""
+
+import logging
+import random
+from typing import TYPE_CHECKING
+
+from tmesh.consensus.genesis import Genesis
+from tmesh.consensus.sections import SectionAgent
+from tmesh.consensus.wire import Signer
+from tmesh.node.protocols import load_rounds
+from tmesh.support.errors import InvalidInput
+
+if TYPE_CHECKING:
+    from tmesh.simulation.network.channel import Channel
+
+log = logging.getLogger("tmesh.node")
+
+
+def parse_channel(setting: object) -> "Channel":
+    """Return the channel model that a name or table describes. Raises `InvalidInput` otherwise."""
+    from tmesh.simulation.network.channel import Channel
+
+    if not isinstance(setting, str | dict | Channel):
+        raise InvalidInput("channel: it must be a name or a table")
+    return setting if isinstance(setting, Channel) else Channel.of(setting)
+
+
+def build_sections_adversary(
+    kind: str, genesis: Genesis, signer: Signer, frame_bytes: int | None
+) -> SectionAgent:
+    """Build a Byzantine agent without accomplices. Raises `InvalidInput` for an unknown `kind`.
+
+    With `frame_bytes`, it broadcasts radio frames of at most that size.
+    """
+    from tmesh.simulation.adversaries.colluders import COLLUDERS, Collusion, find_colluder
+
+    if kind not in COLLUDERS and kind in load_rounds().list_adversaries():
+        log.warning("byzantine: %s breaks a rule of rounds; this node is stubborn instead", kind)
+        kind = "stubborn"
+    collusion = Collusion({signer.author: signer}, random.Random(), frame_bytes=frame_bytes)
+    return find_colluder(kind)(genesis, signer.author, collusion)
