@@ -7,9 +7,10 @@ from typing import Any
 
 import numpy as np
 
+from tmesh.legacy.rounds.model.campaign import play_rounds
 from tmesh.simulation.campaigns import Campaign, Store
 from tmesh.simulation.studies.cells import encode_cell
-from tmesh.simulation.studies.measures import play_messages, play_rounds
+from tmesh.simulation.studies.measures import play_messages
 from tmesh.simulation.swarm import Scenario
 from tmesh.support.text import escape_controls
 

@@ -10,9 +10,8 @@ from scipy.spatial.transform import Rotation
 
 from tmesh.cli.report.map_outcome import measure_errors
 from tmesh.simulation.campaigns import Campaign, Store
-from tmesh.simulation.studies.cells import encode_cell
-from tmesh.simulation.studies.measures import run_questions
-from tmesh.simulation.swarm import Answer, Scenario, SectionResult
+from tmesh.simulation.studies.cells import encode_cell, open_cell
+from tmesh.simulation.swarm import Answer, Scenario, SectionResult, run
 from tmesh.simulation.swarm.sensors import frame_errors
 from tmesh.simulation.swarm.trials import get_weights
 from tmesh.support.errors import InvalidInput
@@ -43,7 +42,8 @@ def compare_errors(cell: Mapping[str, Any], seed: int) -> list[dict[str, Any]]:
 
     One row has the swarm's error. The other has the error of an estimate that trusts all evidence.
     """
-    result, rows = run_questions(cell, seed), []
+    with open_cell(cell) as scenario:
+        result, rows = run(scenario.varied(device="model"), seed=seed), []
     for number, answer in enumerate(result.answers, start=1):
         kind = answer.question.kind
         errors = {

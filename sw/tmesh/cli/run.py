@@ -22,13 +22,13 @@ from tmesh.cli.options import (
     write_json,
 )
 from tmesh.cli.outputs import check_files
-from tmesh.legacy.first_release.flags import OldGenesis
+from tmesh.support.deprecation import warn_deprecated
 from tmesh.support.extras import diagnose_verilator, require_package
 from tmesh.support.text import escape_controls
 
 if TYPE_CHECKING:
-    from tmesh.legacy.rounds.swarm.result import Result
-    from tmesh.simulation.swarm import Scenario, SectionResult
+    from tmesh.simulation.swarm import Scenario
+    from tmesh.simulation.swarm.protocols import RunReport
 
 
 def run(
@@ -72,20 +72,21 @@ def run(
             "nothing.",
         ),
     ] = False,
-    genesis: OldGenesis = None,
+    genesis: Annotated[bool, typer.Option("--genesis", hidden=True)] = False,
 ) -> None:
     """Run a swarm until every honest agent holds its certificates."""
     from tmesh.cli.report.plurals import format_count
-    from tmesh.cli.report.run_summary import format_run
+    from tmesh.cli.report.run_report import SectionReport
     from tmesh.cli.report.watch import run_note, watched
     from tmesh.core.devices import choose_config, open_device
-    from tmesh.legacy.rounds.report.table import summary
     from tmesh.simulation import swarm
     from tmesh.simulation.studies.cells import list_inputs
 
     if report is not None and _is_folder(report):
         report /= "index.html"
     outputs = {"--json": json_path, "--picture": picture_path, "--report": report}
+    if genesis:
+        warn_deprecated("--genesis", "use --linear")
     if baseline or genesis:
         check_files(outputs, [scenario])
         if any((scenario, device, config, picture_path, report)):
@@ -94,7 +95,8 @@ def run(
         return
     chosen = _choose_scenario(scenario, device, config)
     check_files(outputs, [scenario, *list_inputs(chosen)])
-    _check_drawing(chosen, picture_path, report)
+    view: RunReport = chosen.protocol.report or SectionReport()
+    _check_drawing(view, picture_path, report)
     print_file_notes(chosen.list_file_notes())
     warn_of_unused_settings(chosen)
     if chosen.faulty > chosen.declared:
@@ -111,26 +113,28 @@ def run(
         start = time.monotonic()
 
         def progress(row: dict[str, float]) -> bool:
-            show(row["decided"], run_note(row, chosen.seconds, time.monotonic() - start))
+            stage, elapsed = view.describe_stage(row), time.monotonic() - start
+            show(row["decided"], run_note(stage, row["time"], chosen.seconds, elapsed))
             return stopped()
 
         result = swarm.run(chosen, opened, seed, progress)
     try:
         write_json(json_path, result.to_dict())
         if picture_path is not None:
-            _save_picture(result, picture_path)
+            view.save_picture(result, picture_path)
         if report is not None:
-            _save_page(result, chosen, report)
+            view.save_page(result, chosen, report)
     finally:  # also where the disk is full
-        if chosen.question is None:
-            console.print(summary(result))
-        else:
-            print(format_run(result))
+        view.print_summary(result)
     for name, path in (("picture", picture_path), ("page", report)):
         if path is not None:
             console.print(escape_controls(f"{name}: {path}"))
     if stopped():
         raise Interrupted(f"these are the results after {result.seconds:.1f} simulated seconds")
+    if scenario is None:
+        notes.print(
+            "tmesh: this was the older protocol rounds. For the main job, try: tmesh run map"
+        )
 
 
 def _choose_scenario(path: Path | None, device: str | None, config: str | None) -> "Scenario":
@@ -151,42 +155,18 @@ def _choose_scenario(path: Path | None, device: str | None, config: str | None) 
     return scenario.varied(**{key: value for key, value in options.items() if value is not None})
 
 
-def _check_drawing(scenario: "Scenario", picture: Path | None, page: Path | None) -> None:
+def _check_drawing(view: "RunReport", picture: Path | None, page: Path | None) -> None:
     """Check, before a long run starts, that its --picture and --report can be drawn.
 
     Raises if a plotting package is missing, or if the picture's file suffix is not supported.
     """
     if page is not None:
-        require_package("matplotlib" if scenario.question else "plotly", "plot", "--report")
+        require_package(view.page_package, "plot", "--report")
     if picture is not None:
         require_package("matplotlib", "plot", "--picture")
         from tmesh.support.figures import check_suffix  # Matplotlib writes to the home folder
 
         check_suffix(picture)
-
-
-def _save_picture(result: "Result | SectionResult", path: Path) -> None:
-    from tmesh.cli.report import run_picture as section_picture
-    from tmesh.legacy.rounds.report import picture
-    from tmesh.legacy.rounds.swarm.result import Result
-
-    if isinstance(result, Result):
-        picture.save(result, path)
-    else:
-        section_picture.save_picture(result, path)
-
-
-def _save_page(result: "Result | SectionResult", scenario: "Scenario", path: Path) -> None:
-    from tmesh.legacy.rounds.swarm.result import Result
-
-    if isinstance(result, Result):
-        from tmesh.legacy.rounds.report.page import save
-
-        save(result, scenario, path)
-    else:
-        from tmesh.cli.report.run_page import save_page
-
-        save_page(result, scenario, path)
 
 
 def _is_folder(path: Path) -> bool:

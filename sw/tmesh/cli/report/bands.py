@@ -7,8 +7,8 @@ import pandas
 from matplotlib.figure import Figure
 from scipy.stats import binomtest, quantile_test
 
-from tmesh.simulation.studies.measures import QUESTION_METRICS
-from tmesh.simulation.studies.study import METRICS, ONLY_MESSAGES, ONLY_ROUNDS, Study
+from tmesh.simulation.studies.study import METRICS, ONLY_ROUNDS, Study
+from tmesh.simulation.swarm.sections import QUESTION_METRICS
 from tmesh.support import checks
 from tmesh.support.errors import InvalidInput
 from tmesh.support.figures import check_suffix
@@ -88,5 +88,5 @@ def check_picture(study: Study, metric: str, path: Path) -> None:
         known = [name for name in known if name not in ONLY_ROUNDS] + columns
     if metric not in known:
         raise InvalidInput(f"metric: {metric!r} is none of {', '.join(known)}")
-    if study.model == "rounds" and metric in ONLY_MESSAGES:
-        raise InvalidInput(f"metric: runs in rounds have no {metric}")
+    if metric in study.find_model().missing_metrics:
+        raise InvalidInput(f"metric: runs in {study.model} have no {metric}")

@@ -5,7 +5,7 @@ import datetime
 import resource
 import sys
 import time
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Iterator
 from typing import Protocol
 
 from rich.console import Console
@@ -58,20 +58,15 @@ def counted(total: int, note: Callable[[], str] = lambda: "") -> Iterator[Callab
         yield step
 
 
-def run_note(row: Mapping[str, float], limit: float, elapsed: float) -> str:
+def run_note(stage: str, seconds: float, limit: float, elapsed: float) -> str:
     """Return the text beside a simulation's progress bar: its stage, simulated time and speed.
 
-    `row` holds the run's latest metrics. `limit` is the most simulated seconds that the run may
-    take, and `elapsed` the real seconds so far.
+    The run has simulated `seconds` of at most `limit`, in `elapsed` real seconds.
     """
-    if not row["time"]:
+    if not seconds:
         return "starting"
-    rate = row["time"] / max(elapsed, 1e-3)
-    pace = f"{row['time']:,.3f} s simulated (at most {limit:g}), {rate:.2g} × real time"
-    if "openings" in row:  # a run of *sections*
-        return f"{row['openings']:.0%} of the openings, {pace}"
-    phase = "voting" if row["settled"] >= 0.5 else "averaging"
-    return f"{phase}, {row['generation']:.0f} excluded, {pace}"
+    rate = seconds / max(elapsed, 1e-3)
+    return f"{stage}, {seconds:,.3f} s simulated (at most {limit:g}), {rate:.2g} × real time"
 
 
 def peak_memory() -> int:

@@ -20,7 +20,6 @@ def _declare_flag(flag: str, advice: str) -> Any:
     return typer.Option(flag, hidden=True, callback=warn_if_given)
 
 
-OldGenesis = Annotated[bool | None, _declare_flag("--genesis", "use --linear")]
 OldK = Annotated[int | None, _declare_flag("--k", "use --rule k=N")]
 OldKappas = Annotated[list[int] | None, _declare_flag("--kappa", "use --rule kappa=N")]
 OldRounds = Annotated[int | None, _declare_flag("--rounds", "use `seconds` in a scenario")]

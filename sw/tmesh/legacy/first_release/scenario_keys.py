@@ -62,8 +62,6 @@ def translate_keys(values: dict[str, Any], folder: Path = Path()) -> dict[str, A
     `folder`. Raises `InvalidInput` if a value, or a file that it names, cannot be converted.
     """
     old = {key: value for key, value in values.items() if key in ADVICE}
-    if not old:
-        return values
     for key in old:
         warn_deprecated(f"the scenario key `{key}`", ADVICE[key])
     new = {key: value for key, value in values.items() if key not in old}

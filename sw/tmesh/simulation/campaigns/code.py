@@ -7,7 +7,7 @@ import marshal
 import sys
 from collections.abc import Callable, Mapping
 from importlib import metadata
-from importlib.resources import files
+from importlib.util import find_spec
 from pathlib import Path
 from typing import Any, NamedTuple
 
@@ -109,7 +109,9 @@ def sources_digest() -> bytes:
     """Return a 32-byte hash of T-MESH's source files, to tell which code produced a result."""
     digest = hashlib.sha256()
     for package in ("tmesh", "tmesh_lab"):
-        digest_sources(digest, Path(str(files(package))))
+        spec = find_spec(package)  # this finds the files without loading the package
+        if spec is not None and spec.origin is not None:
+            digest_sources(digest, Path(spec.origin).parent)
     return digest.digest()
 
 

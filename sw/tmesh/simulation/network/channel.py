@@ -8,6 +8,7 @@ from pydantic import Field, model_validator
 
 from tmesh.simulation.network.radio_profiles import RADIOS, RadioProfile
 from tmesh.support import plugins
+from tmesh.support.deprecation import warn_deprecated
 from tmesh.support.errors import InvalidInput
 from tmesh.support.settings import Settings
 
@@ -47,6 +48,13 @@ class Channel(Settings, abc.ABC):
     """Name of the channel model, or `file:Class`; by default `gilbert-elliott`."""
     minimum: Annotated[Seconds, Field(gt=0)] = 0.001
     """Least delay of a message, in seconds."""
+
+    def __new__(cls, /, *arguments: Any, **fields: Any) -> Any:
+        """Make a `GilbertElliott` for the deprecated call `Channel(...)`."""
+        if cls is Channel:
+            warn_deprecated("Channel(...)", "use tmesh.simulation.network.GilbertElliott")
+            return super().__new__(GilbertElliott)
+        return super().__new__(cls)
 
     @model_validator(mode="before")
     @classmethod

@@ -10,6 +10,7 @@ from tmesh.core.numeric import BoolArray, FloatArray, IntArray
 from tmesh.simulation.network.channel import Seconds
 from tmesh.simulation.network.trace import Trace
 from tmesh.support import checks
+from tmesh.support.deprecation import warn_deprecated
 from tmesh.support.errors import InvalidInput
 from tmesh.support.settings import Settings
 
@@ -59,7 +60,7 @@ class Mesh:
     the unit square for a geometric mesh, and is None otherwise.
 
     Raises `InvalidInput` if the links in `ever` do not connect all agents, or if an edge joins an
-    agent to itself.
+    agent to itself. The deprecated fifth argument, `k`, is the fewest neighbours in `edges`.
     """
 
     def __init__(
@@ -68,6 +69,8 @@ class Mesh:
         agents: int,
         rng: np.random.Generator,
         edges: IntArray | FloatArray | None = None,
+        *positional_k: int | None,
+        k: int | None = None,
     ) -> None:
         agents = checks.integer("agents", agents, least=1)
         self.topology, self.agents = topology, agents
@@ -93,6 +96,13 @@ class Mesh:
         if edges is not None and np.shape(edges)[1] == 3:
             self._trace = Trace(np.asarray(edges, dtype=np.float64), agents)
             self.neighbours = self._trace.list_neighbours()
+        if (k := next(iter(positional_k), k)) is not None:
+            warn_deprecated(
+                "the argument `k` of Mesh", "agents draw among the neighbours they have"
+            )
+            for agent, near in enumerate(self.neighbours if edges is not None else ()):
+                if len(near) < k:
+                    raise InvalidInput(f"k: {k} neighbours, but agent {agent} has {len(near)}")
 
     def advance(self, now: float) -> bool:
         """Update the links to the time `now`, in seconds. Return whether they may have changed."""
@@ -165,6 +175,18 @@ class Mesh:
     def _connect_in_range(self, positions: FloatArray) -> nx.Graph:
         places = dict(enumerate(positions.tolist()))
         return nx.random_geometric_graph(self.agents, self.topology.radius, pos=places)
+
+
+def links_of(mesh: Mesh) -> list[tuple[int, int]] | None:
+    """Return the pairs of agents that ever hear each other; None for a complete or moving mesh."""
+    if mesh.topology.speed or all(len(near) == mesh.agents - 1 for near in mesh.ever):
+        return None
+    return [
+        (agent, other)
+        for agent, near in enumerate(mesh.ever)
+        for other in np.sort(near).tolist()
+        if agent < other
+    ]
 
 
 def _build_regular_graph(kind: str, n: int) -> nx.Graph:

@@ -10,27 +10,16 @@ from typing import Annotated, Any, Literal, Self
 import numpy as np
 from pydantic import BeforeValidator, Field, PrivateAttr, model_validator
 
-from tmesh.legacy.rounds.model.course import check_round_model
 from tmesh.simulation.campaigns import Campaign, Effort, Run, Store, spawn_seeds
 from tmesh.simulation.campaigns.campaign import check_run_count
 from tmesh.simulation.campaigns.cluster import open_cluster
 from tmesh.simulation.studies.cells import encode_cell, list_inputs
-from tmesh.simulation.studies.measures import (
-    name_columns,
-    play_messages,
-    play_questions,
-    play_rounds,
-)
+from tmesh.simulation.studies.measures import MESSAGE_MODEL, name_columns
 from tmesh.simulation.studies.variation import Values, flatten_keys, vary_scenario
 from tmesh.simulation.swarm import Scenario
-from tmesh.simulation.swarm.limits import check_message_limits
+from tmesh.simulation.swarm.protocols import CampaignModel
 from tmesh.simulation.swarm.scenario import is_shipped
-from tmesh.simulation.swarm.unused import (
-    UNUSED_IN_ROUND_MODEL,
-    describe_unused,
-    find_unused_keys,
-    find_unused_settings,
-)
+from tmesh.simulation.swarm.unused import describe_unused, find_unused_keys, find_unused_settings
 from tmesh.support.errors import InvalidInput, TMeshError
 from tmesh.support.settings import Settings, read_toml, within
 from tmesh.support.text import escape_controls
@@ -45,9 +34,6 @@ METRICS = {
     "bytes": "bytes that all agents sent",
     "seconds": "simulated seconds until the last honest agent has a certificate",
 }
-
-#: Results that only runs with messages have.
-ONLY_MESSAGES = ("bytes", "seconds")
 
 #: Results that runs with a question lack.
 ONLY_ROUNDS = ("rounds", "generations")
@@ -64,7 +50,7 @@ class Study(Settings):
     campaign varies `default`."""
     model: Literal["rounds", "messages"] = "messages"
     """Simulation of each run: `messages` simulates every message, and the faster `rounds` only
-    synchronous rounds."""
+    the synchronous rounds of the protocol *rounds*."""
     seeds: Annotated[int, Field(ge=1)] = 10
     """Number of runs for each combination of the varied values, each with a different seed."""
     vary: Annotated[dict[str, Values], BeforeValidator(flatten_keys), Field(min_length=1)]
@@ -99,6 +85,10 @@ class Study(Settings):
         """The folder of the campaign file."""
         return self._source.parent
 
+    def find_model(self) -> CampaignModel:
+        """Return the model that simulates the campaign's runs."""
+        return self._choose_model(self._combinations[0][1])
+
     def combinations(self) -> Iterator[tuple[dict[str, Any], Scenario]]:
         """Yield (varied values, scenario) for each combination of the campaign's values.
 
@@ -122,8 +112,7 @@ class Study(Settings):
     def list_warnings(self) -> list[str]:
         """Return a warning for each setting, varied or in the scenario file, that has no effect."""
         ignored = {"device": "campaigns compute on the device model"}
-        if self.model == "rounds":
-            ignored |= UNUSED_IN_ROUND_MODEL
+        ignored |= self.find_model().unused_keys
         settings = find_unused_settings(self._base) if self._list_scenario_files() else {}
         varied = dict.fromkeys(self.vary, "")
         for _, scenario in self.combinations():
@@ -140,10 +129,7 @@ class Study(Settings):
         readers = {(varied.edges, varied.evidence): varied for _, varied in self.combinations()}
         notes = list[str]()
         for scenario in readers.values():
-            notes += scenario.list_file_notes()
-            edges = scenario.edges_given() if self.model == "rounds" else None
-            if edges is not None and edges.shape[1] == 3:
-                notes.append(f"{scenario.edges}: in the round model, all links always hold")
+            notes += scenario.list_file_notes() + self.find_model().list_notes(scenario)
         return list(dict.fromkeys(notes))
 
     def _list_scenario_files(self) -> list[Path]:
@@ -161,19 +147,14 @@ class Study(Settings):
             chosen = dict(zip(self.vary, values, strict=True))
             try:
                 scenario = vary_scenario(base, chosen, sources)
-                self._check_model(scenario)
+                self._choose_model(scenario).check(scenario)
             except InvalidInput as error:
                 raise InvalidInput(f"{self._source}: {_name_values(chosen)}: {error}") from None
             combinations.append((chosen, scenario))
         return combinations
 
-    def _check_model(self, scenario: Scenario) -> None:
-        if self.model == "messages":
-            check_message_limits(scenario)
-        elif scenario.question is not None:
-            raise InvalidInput('model: a scenario with a question needs "messages"')
-        else:
-            check_round_model(scenario)
+    def _choose_model(self, scenario: Scenario) -> CampaignModel:
+        return MESSAGE_MODEL if self.model == "messages" else scenario.protocol.get_round_model()
 
 
 def _explain_unused(key: str, unused: Mapping[str, str], scenario: Scenario) -> str:
@@ -206,11 +187,8 @@ class Runs:
             for chosen, scenario in study.combinations()
         ]
         cells = [cell for *_, cell in self._cells]
-        play = play_messages if study.model == "messages" else play_rounds
         self._question_columns = study.list_question_columns()
-        if self._question_columns:
-            play = play_questions
-        self._campaign = Campaign(play, cells, self._seeds, store)
+        self._campaign = Campaign(study.find_model().play, cells, self._seeds, store)
         self._new = self._decided = 0
 
     @property

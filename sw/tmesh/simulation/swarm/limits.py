@@ -15,9 +15,6 @@ MAX_AGENTS = 1 << 14
 #: Links of a mesh: all pairs of 4,096 agents. A genesis could not list many more.
 MAX_LINKS = 1 << 23
 
-#: Limits of agents × decisions, and of agents × decisions × outcomes.
-MAX_DELIBERATIONS, MAX_PROBABILITIES = 1 << 20, 1 << 24
-
 MAX_KILLS, MAX_PARTITIONS, MAX_QUESTIONS = 100_000, 4096, 64
 
 #: The shortest step of the simulated clock, in seconds. Agents check for losses at every beat.
@@ -30,13 +27,9 @@ _HOPELESS_ISOLATED, _LARGE_MESH = 20, 1000
 def check_limits(scenario: "Scenario") -> None:
     """Raise `InvalidInput` if a scenario is too large to simulate, naming the exceeded limit."""
     agents = scenario.agents
-    _check_size("agents", agents, MAX_AGENTS)
-    _check_size("kills", scenario.kills, MAX_KILLS)
-    _check_size("partitions", len(scenario.partitions), MAX_PARTITIONS)
-    decisions = scenario.decisions + sum(subset.decisions for subset in scenario.subsets)
-    _check_size("agents × decisions", agents * decisions, MAX_DELIBERATIONS)
-    probabilities = agents * decisions * scenario.outcomes
-    _check_size("agents × decisions × outcomes", probabilities, MAX_PROBABILITIES)
+    check_size("agents", agents, MAX_AGENTS)
+    check_size("kills", scenario.kills, MAX_KILLS)
+    check_size("partitions", len(scenario.partitions), MAX_PARTITIONS)
     beat = scenario.rules.get("beat", scenario.channel.mean)
     if isinstance(beat, int | float) and 0 < max(beat, scenario.channel.minimum) < MIN_STEP:
         raise InvalidInput(f"channel: its delays and the beat are below the limit of {MIN_STEP} s")
@@ -60,7 +53,7 @@ def check_question_count(question: Any) -> None:
         count += 1
         is_table = isinstance(question, dict)
         question = question.get("then") if is_table else getattr(question, "then", None)
-    _check_size("questions", count, MAX_QUESTIONS)
+    check_size("questions", count, MAX_QUESTIONS)
 
 
 def estimate_links(topology: Topology, agents: int) -> int:
@@ -82,7 +75,7 @@ def _check_mesh(topology: Topology, agents: int) -> None:
     if topology.kind == "edges":
         return
     links = estimate_links(topology, agents)
-    _check_size(f"topology: links of this {topology.kind} mesh", links, MAX_LINKS)
+    check_size(f"topology: links of this {topology.kind} mesh", links, MAX_LINKS)
     isolated = agents * math.exp(-2 * links / agents)
     # A mesh is drawn 100 times before it is called unconnected, which takes minutes at this size.
     if topology.kind == "geometric" and agents > _LARGE_MESH and isolated > _HOPELESS_ISOLATED:
@@ -92,6 +85,7 @@ def _check_mesh(topology: Topology, agents: int) -> None:
         )
 
 
-def _check_size(name: str, size: int, limit: int) -> None:
+def check_size(name: str, size: int, limit: int) -> None:
+    """Raise `InvalidInput`, with `name` and both numbers, if `size` is over `limit`."""
     if size > limit:
         raise InvalidInput(f"{name}: {size:,}, over the limit of {limit:,}")

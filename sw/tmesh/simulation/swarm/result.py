@@ -17,13 +17,45 @@ from tmesh.core.numeric import BoolArray, FloatArray
 from tmesh.formats import EvidenceTable
 from tmesh.fusion import Evidence, Fused, Value, collapse, states
 from tmesh.fusion.plain import to_plain
-from tmesh.legacy.rounds.swarm.result import Suspect
 from tmesh.simulation.swarm.least_squares import fit_least_squares
 from tmesh.simulation.swarm.question import Question
 from tmesh.simulation.swarm.site import Site
 
 #: The most reports that the baseline of a map fits. More would take it minutes.
 MAX_BASELINE_REPORTS = 256
+
+
+@dataclasses.dataclass(frozen=True)
+class Suspect:
+    """A Byzantine agent of a run, and how soon honest agents held a fraud proof against it.
+
+    `proven_by` counts the honest agents with a proof. `first` and `last` are the simulated seconds
+    at which the first and the last of them got it; None without a proof.
+    """
+
+    agent: int
+    kind: str
+    proven_by: int
+    first: float | None
+    last: float | None
+
+    @classmethod
+    def list_all(
+        cls, kinds: Mapping[int, str], exposed: Mapping[tuple[int, int], float]
+    ) -> tuple["Suspect", ...]:
+        """Return a `Suspect` for each Byzantine agent, with the times at which it was exposed.
+
+        `kinds` maps each Byzantine agent to the name of its attack. `exposed` has the time at which
+        each fraud proof arrived, by (receiving agent, accused agent).
+        """
+        times: dict[int, list[float]] = {agent: [] for agent in kinds}
+        for (holder, author), seconds in exposed.items():
+            if author in kinds and holder not in kinds:
+                times[author].append(seconds)
+        return tuple(
+            cls(agent, kinds[agent], len(seen), min(seen, default=None), max(seen, default=None))
+            for agent, seen in times.items()
+        )
 
 
 @dataclasses.dataclass(frozen=True)

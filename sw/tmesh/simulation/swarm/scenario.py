@@ -16,17 +16,15 @@ from tmesh.core.numeric import BoolArray, FloatArray, IntArray
 from tmesh.formats import EdgeList, EdgeOptions
 from tmesh.formats.ids import check_same_ids
 from tmesh.fusion import ARITHMETIC, KINDS
-from tmesh.legacy.first_release.scenario_keys import translate_keys
-from tmesh.legacy.rounds.adversaries import kind
-from tmesh.legacy.rounds.rules import SwarmRules
-from tmesh.legacy.rounds.swarm.conflict_sets import MOST_DECISIONS, Subset
-from tmesh.simulation.adversaries.colluders import find_colluder
 from tmesh.simulation.network import PROFILES, Channel, Partition, RadioChannel, Topology
 from tmesh.simulation.network.network import Agents
 from tmesh.simulation.swarm import tables
 from tmesh.simulation.swarm.limits import check_limits, check_question_count
 from tmesh.simulation.swarm.paths import resolve_paths
+from tmesh.simulation.swarm.protocols import SimulatedProtocol, choose_protocol
 from tmesh.simulation.swarm.question import Question
+from tmesh.simulation.swarm.released import OLD_KEYS, ReleasedMembers, translate_old_keys
+from tmesh.simulation.swarm.subsets import MOST_DECISIONS, Subset
 from tmesh.support import checks
 from tmesh.support.errors import InvalidInput
 from tmesh.support.settings import Settings, read_toml, within
@@ -51,7 +49,7 @@ def is_shipped(name: str | Path, folder: Path = Path()) -> bool:
     return str(name) in SHIPPED and not (folder / name).is_file()
 
 
-class Scenario(Settings):
+class Scenario(Settings, ReleasedMembers):
     """The settings of a simulated run: agents, evidence, liars, mesh, channel and faults.
 
     In a scenario file, paths are relative to its folder.
@@ -71,14 +69,6 @@ class Scenario(Settings):
     map, `arithmetic` is 3 by default."""
     outcomes: Annotated[int, Field(ge=2, le=1024)] = 2
     """Number of possible outcomes of each decision."""
-    decisions: Annotated[int, Field(ge=0, le=MOST_DECISIONS)] = 1
-    """Number of decisions that the whole swarm takes."""
-    successive: bool = False
-    """If true, an agent opens each decision only once it holds the previous one's certificate.
-    Otherwise it opens all decisions at once."""
-    subsets: Annotated[tuple[Subset, ...], Field(strict=False)] = ()
-    """Further decisions among some agents. The mesh must connect these agents without the
-    others."""
     majority: Share = 0.6
     """Share of the agents that prefer outcome 0."""
     confidence: Share = 0.6
@@ -92,8 +82,8 @@ class Scenario(Settings):
     each agent, or an NPZ with an array `evidence`."""
     byzantine: Annotated[dict[str, Count | Agents], Field(strict=False)] = Field(default={})
     """Kinds of Byzantine agents, each with a count or a list of agent numbers, such as
-    `{ stubborn = 3 }`. A kind is a name from `tmesh.legacy.rounds.adversaries`, or `module:Class`
-    with a module beside the scenario."""
+    `{ stubborn = 3 }`. A kind is the name of an attack on the scenario's protocol, or
+    `module:Class` with a module beside the scenario."""
     topology: Topology = Topology()
     """The mesh."""
     edges: str | None = None
@@ -122,13 +112,21 @@ class Scenario(Settings):
     """Device that does the agents' arithmetic."""
     config: str = "default"
     """Name of the configuration of the device's core."""
+    decisions: Annotated[int, Field(ge=0, le=MOST_DECISIONS)] = 1
+    """Only for *rounds*: the number of decisions that the whole swarm takes."""
+    successive: bool = False
+    """Only for *rounds*: an agent opens each decision once it holds the previous one's certificate,
+    instead of all at once."""
+    subsets: Annotated[tuple[Subset, ...], Field(strict=False)] = ()
+    """Only for *rounds*: further decisions among some agents. The mesh must connect these agents
+    without the others."""
 
     @model_validator(mode="before")
     @classmethod
     def _translate_values(cls, values: Any) -> Any:
         if not isinstance(values, dict):
             return values
-        values = translate_keys(values)
+        values = translate_old_keys(values)
         check_question_count(values.get("question"))
         channel = values.get("channel")
         if isinstance(channel, str | dict):
@@ -141,12 +139,7 @@ class Scenario(Settings):
         device_name(self.device)
         core_config(self.config)
         quorum(self.agents, self.declared)
-        if self.question is None:
-            self.swarm_rules(16)
-            if isinstance(self.channel, RadioChannel):
-                raise InvalidInput("channel: a shared radio needs a scenario with a [question]")
-        else:
-            self._check_question(self.question)
+        self.protocol.check()
         if self.stand_in and not self.rules.get("aggregate"):
             raise InvalidInput("stand_in: it needs aggregate = true in the table [rules]")
         if "f" in self.rules:
@@ -156,7 +149,6 @@ class Scenario(Settings):
         for key in ("edges_header", "edges_where"):
             if getattr(self, key) and (self.edges is None or tables.is_npz(Path(self.edges))):
                 raise InvalidInput(f"{key}: it describes a table, but `edges` names none")
-        self._check_subsets()
         self._check_byzantine()
         for partition in self.partitions:
             for agent in (agent for group in partition.groups for agent in group):
@@ -164,37 +156,14 @@ class Scenario(Settings):
                     raise InvalidInput(f"partitions: there is no agent {agent}")
         return self
 
-    def _check_question(self, question: Question) -> None:
-        if self.section_rules(16, diameter=1).teams:
-            raise InvalidInput("rules: teams: all agents of a scenario decide its question")
-        if self.subsets or self.decisions != 1 or self.successive:
-            raise InvalidInput(
-                "question: decisions, successive and subsets belong to scenarios without it; "
-                "[question.then] adds a decision"
-            )
-        if self.evidence is not None and all(q.kind != "choice" or q.file for q in question.chain):
-            raise InvalidInput("evidence: it would not be read; name it as `file` in [question]")
+    @property
+    def protocol(self) -> SimulatedProtocol:
+        """The protocol that runs this scenario: *sections* with a question, else *rounds*."""
+        return choose_protocol(self)
 
     def find_adversary(self, name: str) -> type:
         """Return the class of a kind of Byzantine agent, in this scenario's protocol."""
-        return kind(name) if self.question is None else find_colluder(name)
-
-    def _check_subsets(self) -> None:
-        if not (self.decisions or self.subsets):
-            raise InvalidInput("decisions: there are none")
-        count = self.decisions + sum(subset.decisions for subset in self.subsets)
-        if count > MOST_DECISIONS:
-            raise InvalidInput(
-                f"decisions: {count:,} with those of subsets, over {MOST_DECISIONS:,}"
-            )
-        names = [subset.name for subset in self.subsets]
-        for subset in self.subsets:
-            if names.count(subset.name) > 1:
-                raise InvalidInput(f"subsets: two are called {subset.name!r}")
-            if not max(subset.agents) < self.agents:
-                raise InvalidInput(
-                    f"subsets: {subset.name}: there is no agent {max(subset.agents)}"
-                )
+        return self.protocol.find_adversary(name)
 
     def _check_byzantine(self) -> None:
         named = list[int]()
@@ -220,19 +189,10 @@ class Scenario(Settings):
         entries = self.byzantine.values()
         return sum(len(entry) if isinstance(entry, tuple) else entry for entry in entries)
 
-    def swarm_rules(self, f: int) -> SwarmRules:
-        """Return the rules of *rounds*, for opinions with `f` fraction bits."""
-        try:
-            return SwarmRules.model_validate(
-                {"beat": BEAT * self.channel.mean, **self.rules, "f": f}
-            )
-        except InvalidInput as error:
-            raise InvalidInput(f"rules: {error}") from None
-
     @property
     def arithmetic(self) -> int:
         """The version of the core's fixed-point arithmetic that this scenario's rules require."""
-        return 1 if self.question is None else self.section_rules(16, diameter=1).arithmetic
+        return self.protocol.arithmetic
 
     @property
     def _default_arithmetic(self) -> int:
@@ -267,6 +227,12 @@ class Scenario(Settings):
         fields = {name: getattr(self, name) for name in self.model_fields_set}
         return type(self)(**{**fields, **changes})
 
+    def model_copy(self, *, update: Mapping[str, Any] | None = None, deep: bool = False) -> Self:
+        """Return a copy. It is validated only if `update` has deprecated keys to translate."""
+        if update and not OLD_KEYS.isdisjoint(update):
+            return self.varied(**update)
+        return super().model_copy(update=update, deep=deep)
+
     def kinds(self, rng: np.random.Generator) -> dict[int, str]:
         """Map each Byzantine agent's number to the name of its behaviour.
 
@@ -292,7 +258,7 @@ class Scenario(Settings):
         source = Path(path)
         values = read_toml(source)
         with within(source):
-            return cls(**resolve_paths(translate_keys(values, source.parent), source))
+            return cls(**resolve_paths(translate_old_keys(values, source.parent), source))
 
     @classmethod
     def default(cls) -> Self:

@@ -6,7 +6,7 @@ import math
 from collections import Counter
 from collections.abc import Mapping
 from pathlib import Path
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 import numpy as np
 from scipy.spatial.transform import RigidTransform, Rotation
@@ -19,17 +19,19 @@ from tmesh.simulation.adversaries.false_links import LINK_LIES
 from tmesh.simulation.adversaries.false_worlds import MAP_LIES
 from tmesh.simulation.network import Mesh
 from tmesh.simulation.swarm.question import Question
-from tmesh.simulation.swarm.scenario import Scenario
 from tmesh.simulation.swarm.sensors import draw_noise, frame_errors, measure_links
 from tmesh.simulation.swarm.site import SENSORS, Site, Surveyor, get_point, select_placed
 from tmesh.support.errors import InvalidInput
+
+if TYPE_CHECKING:
+    from tmesh.simulation.swarm.scenario import Scenario
 
 
 @dataclasses.dataclass(frozen=True)
 class Scene:
     """The ground truth of a run, which no agent knows: positions, orientations and liars."""
 
-    scenario: Scenario
+    scenario: "Scenario"
     mesh: Mesh
     #: The places of the agents, (agents, 2). A mesh without places has them on a circle.
     positions: FloatArray

@@ -1,6 +1,6 @@
 """Finding the keys of a scenario that have no effect on its run, to warn the user."""
 
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 
 from tmesh.simulation.network import PROFILES, GilbertElliott
 from tmesh.simulation.network.topology import REGULAR
@@ -8,17 +8,6 @@ from tmesh.simulation.swarm.scenario import Scenario
 
 #: Dotted keys, separated by spaces, and the reason why they have no effect.
 _Finding = tuple[str, str]
-
-#: The keys that the round model ignores.
-UNUSED_IN_ROUND_MODEL = {
-    "channel": "the round model has no channel",
-    "config": "the round model has no core",
-    "rules.early": "the round model has no votes",
-    **dict.fromkeys(
-        ("seconds", "rules.beat", "rules.grace", "rules.patience", "rules.epoch_beats"),
-        "the round model has no time",
-    ),
-}
 
 
 def find_unused_keys(scenario: Scenario) -> dict[str, str]:
@@ -58,11 +47,7 @@ def _is_set(scenario: Scenario, key: str) -> bool:
 
 
 def _check_beliefs(scenario: Scenario) -> Iterator[_Finding]:
-    chain = scenario.question.chain if scenario.question else []
-    if chain and all(question.kind != "choice" or question.file for question in chain):
-        yield "outcomes majority confidence", "no question is a choice with generated evidence"
-        yield "noise", "it belongs to generated choices; other questions have question.noise"
-    elif scenario.evidence is not None:
+    if scenario.evidence is not None:
         yield "majority confidence noise", "the file `evidence` replaces it"
     elif not scenario.confidence:
         yield "majority", "with confidence = 0, no agent prefers an outcome"
@@ -99,39 +84,7 @@ def _check_times(scenario: Scenario) -> Iterator[_Finding]:
             yield f"partitions.{number}", f"the run ends after {scenario.seconds:g} s, before it"
         elif partition.start == partition.end:
             yield f"partitions.{number}", "it ends when it starts"
-    decisions = scenario.decisions + sum(subset.decisions for subset in scenario.subsets)
-    if scenario.question is None and decisions == 1:
-        yield "successive", "there is only one decision"
 
 
-def _check_protocol(scenario: Scenario) -> Iterator[_Finding]:
-    if scenario.question is None:
-        rules = scenario.swarm_rules(16)
-        if rules.amplify != "purify":
-            yield "rules.kappa", 'only amplify = "purify" takes a power'
-        if rules.level != "sampled":
-            yield "rules.spot rules.horizon", 'it belongs to level = "sampled"'
-        return
-    for depth, question in enumerate(scenario.question.chain):
-        table, kind = "question" + ".then" * depth, question.kind
-        if question.file or kind != "map":
-            keys = f"{table}.sensor {table}.measures {table}.wrong_identities"
-            yield keys, "it belongs to maps with generated evidence"
-        if kind == "map":
-            yield f"{table}.noise {table}.tolerance_degrees", "the sensor sets it for a map"
-        elif question.file:
-            yield f"{table}.noise", "the question's file replaces it"
-        elif kind == "choice":
-            yield f"{table}.noise", "a choice takes the scenario's noise"
-        if kind in ("choice", "point"):
-            yield f"{table}.tolerance_degrees", f"a {kind} has no angles"
-        if kind != "frames":
-            yield f"{table}.one_sided", "only frames have links"
-        if kind == "choice":
-            yield f"{table}.lie", "the lie in a choice is another label"
-        elif kind == "map":
-            yield f"{table}.lie", "the lies about a map have fixed sizes"
-        elif not scenario.faulty:
-            yield f"{table}.lie", "no agent is Byzantine"
-        if min(question.provisional, default=0) > scenario.seconds:
-            yield f"{table}.provisional", f"the run ends after {scenario.seconds:g} s, before it"
+def _check_protocol(scenario: Scenario) -> Iterable[_Finding]:
+    return scenario.protocol.list_unused()

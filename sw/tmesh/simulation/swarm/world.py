@@ -3,6 +3,7 @@
 import random
 from collections import defaultdict
 from collections.abc import Callable
+from typing import TYPE_CHECKING
 
 import networkx as nx
 import numpy as np
@@ -15,19 +16,20 @@ from tmesh.core.devices import Device
 from tmesh.core.numeric import FloatArray
 from tmesh.fusion import Evidence, Value, check_device
 from tmesh.fusion.core import BLOCKS
-from tmesh.legacy.rounds.swarm.result import Suspect
 from tmesh.simulation.adversaries.colluders import Colluder, Collusion, MuteColluder, find_colluder
 from tmesh.simulation.network import Mesh, Network, RadioChannel, RadioNetwork
 from tmesh.simulation.network.radio import RadioMedium
+from tmesh.simulation.network.topology import links_of
 from tmesh.simulation.swarm.event_loop import KILLING
-from tmesh.simulation.swarm.outcomes import links_of
-from tmesh.simulation.swarm.result import Air, Answer, Estimate, SectionResult
-from tmesh.simulation.swarm.scenario import Scenario
+from tmesh.simulation.swarm.result import Air, Answer, Estimate, SectionResult, Suspect
 from tmesh.simulation.swarm.signatures import CountingKeys
 from tmesh.simulation.swarm.simulation import SectionSimulation
 from tmesh.simulation.swarm.stand_in import StandIn
 from tmesh.simulation.swarm.trials import Scene, draw_trial
 from tmesh.support.errors import NotSupported
+
+if TYPE_CHECKING:
+    from tmesh.simulation.swarm.scenario import Scenario
 
 #: A simulated body has any heading, and pitches and rolls by up to this many degrees.
 TILT_DEGREES = 20
@@ -39,7 +41,7 @@ class SectionWorld:
     #: The class of the honest agents. An experiment may replace it.
     agent_class = SectionAgent
 
-    def __init__(self, scenario: Scenario, device: Device, seed: int) -> None:
+    def __init__(self, scenario: "Scenario", device: Device, seed: int) -> None:
         assert scenario.question is not None
         questions, agents = scenario.question.chain, scenario.agents
         for question in questions:

@@ -39,13 +39,8 @@ def test_ctrl_c_ends_a_run_and_shows_what_is_there(
 
 
 @pytest.mark.parametrize(
-    ("time", "settled", "note"),
-    [
-        (0, 0, "starting"),
-        (1, 0.1, "averaging, 3 excluded, 1.000 s simulated (at most 10), 0.1 × real time"),
-        (2, 0.5, "voting, 3 excluded, 2.000 s simulated (at most 10), 0.2 × real time"),
-    ],
+    ("seconds", "note"),
+    [(0, "starting"), (2, "voting, 2.000 s simulated (at most 10), 0.2 × real time")],
 )
-def test_a_run_shows_its_phase_and_its_pace(time: float, settled: float, note: str) -> None:
-    row = {"time": time, "settled": settled, "generation": 3}
-    assert watch.run_note(row, limit=10, elapsed=10) == note
+def test_a_run_shows_its_stage_and_its_pace(seconds: float, note: str) -> None:
+    assert watch.run_note("voting", seconds, limit=10, elapsed=10) == note

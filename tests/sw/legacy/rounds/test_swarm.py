@@ -16,9 +16,9 @@ from tmesh.legacy.rounds.agent.message import Bundle, Exposure, Request, decode
 from tmesh.legacy.rounds.swarm.linear import linear
 from tmesh.legacy.rounds.swarm.result import Result
 from tmesh.legacy.rounds.swarm.roster import Roster
+from tmesh.legacy.rounds.swarm.runner import World
 from tmesh.simulation.network import GilbertElliott, Partition, Topology
 from tmesh.simulation.swarm import Scenario
-from tmesh.simulation.swarm.runner import World
 
 COMPLETE = Topology(kind="complete")
 NORTH, SOUTH = tuple(range(7)), (10, 11, 12, 13)

@@ -25,8 +25,6 @@ TOO_LARGE = {
     "links of this ring mesh: 16,000,000": {"agents": 16_000, "topology": RING | {"hops": 1000}},
     "links of this torus mesh": {"agents": 16_000, "topology": {"kind": "torus", "hops": 40}},
     "not connected with radius 0.001": {"agents": 16_000, "topology": {"radius": 0.001}},
-    "agents × decisions: 4,096,000": {"agents": 1000, "decisions": 4096},
-    "agents × decisions × outcomes: 268,435,456": {"decisions": 4096, "outcomes": 1024},
     "partitions: 5,000": {"partitions": [{"start": 0, "end": 1, "groups": [[0]]}] * 5000},
     "questions: 2,000": {"question": chain_questions(2000)},
     "below the limit of 1e-06 s": {"channel": {"minimum": 1e-12, "spread": 0}},
@@ -46,7 +44,6 @@ def test_a_scenario_beyond_a_limit_is_refused_with_its_size(reason, values):
         {"agents": 4096, "topology": {"radius": 2}},
         {"agents": 16_384, "topology": COMPLETE},
         {"agents": 16_384, "topology": RING, "kills": 100_000},
-        {"agents": 256, "decisions": 4096},
         {"question": chain_questions(64)},
     ],
 )

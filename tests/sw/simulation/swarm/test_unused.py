@@ -5,15 +5,10 @@ from pathlib import Path
 import pytest
 
 from tmesh.cli import main
-from tmesh.legacy.rounds.model.course import decide
 from tmesh.simulation.studies.variation import vary_scenario
 from tmesh.simulation.swarm import Scenario, run
 from tmesh.simulation.swarm.scenario import SHIPPED
-from tmesh.simulation.swarm.unused import (
-    UNUSED_IN_ROUND_MODEL,
-    find_unused_keys,
-    find_unused_settings,
-)
+from tmesh.simulation.swarm.unused import find_unused_keys, find_unused_settings
 
 SMALL = Scenario(agents=4, device="model", topology={"kind": "complete"}, seconds=0.03)
 
@@ -78,13 +73,6 @@ def test_other_values_of_all_unused_keys_give_the_same_run(values, expected):
     other = vary_scenario(scenario, {key: OTHER_VALUES[key] for key in unused}, [])
     assert find_unused_settings(other).keys() == unused
     assert summarise_run(other) == summarise_run(scenario)
-
-
-def test_the_round_model_ignores_the_keys_that_it_is_said_to():
-    values = {"channel": "lora", "config": "icebreaker", "seconds": 1e-3, "rules.early": True}
-    values |= {f"rules.{key}": 1 for key in ("beat", "grace", "patience", "epoch_beats")}
-    assert values.keys() == UNUSED_IN_ROUND_MODEL.keys()
-    assert decide(vary_scenario(SMALL, values, [])) == decide(SMALL)
 
 
 @pytest.mark.parametrize("name", SHIPPED)

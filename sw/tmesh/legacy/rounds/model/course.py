@@ -5,7 +5,6 @@ from collections.abc import Callable, Sequence
 
 import numpy as np
 
-from tmesh.consensus.finality import Decision
 from tmesh.consensus.genesis import Genesis
 from tmesh.consensus.wire import KeySet, Signer
 from tmesh.core.numeric import BoolArray, IntArray
@@ -14,9 +13,11 @@ from tmesh.legacy.rounds.agent.coin import Coin, side
 from tmesh.legacy.rounds.agent.opinion import quantise_lead
 from tmesh.legacy.rounds.agent.statement import Place
 from tmesh.legacy.rounds.agent.step import PlaceRules
+from tmesh.legacy.rounds.decision import Decision
 from tmesh.legacy.rounds.model.rounds import Adversary, Averaging, average
+from tmesh.legacy.rounds.swarm.outcomes import preferred, rival
 from tmesh.simulation.network import Mesh
-from tmesh.simulation.swarm.outcomes import links_of, preferred, rival
+from tmesh.simulation.network.topology import links_of
 from tmesh.simulation.swarm.scenario import Scenario
 from tmesh.support import checks
 from tmesh.support.errors import InvalidInput

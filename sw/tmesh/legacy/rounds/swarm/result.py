@@ -1,54 +1,25 @@
 """The result of a simulated run of *rounds*."""
 
 import dataclasses
+import functools
 import json
-from collections.abc import Mapping
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 import numpy as np
 
-from tmesh.consensus.finality import Certificate, Decision
+from tmesh.consensus.finality import Certificate
 from tmesh.consensus.genesis import Genesis
 from tmesh.core.numeric import BoolArray, ComplexArray, FloatArray, IntArray
 from tmesh.core.numeric.states import density
+from tmesh.legacy.first_release.result_fields import translate_fields
 from tmesh.legacy.rounds.agent.proof import Proof
 from tmesh.legacy.rounds.agent.statement import Statement
+from tmesh.legacy.rounds.decision import Decision
 from tmesh.legacy.rounds.evaluator import Spent
 from tmesh.legacy.rounds.swarm import metrics
+from tmesh.simulation.swarm.result import Suspect
+from tmesh.support.deprecation import warn_deprecated
 from tmesh.support.settings import plain
-
-
-@dataclasses.dataclass(frozen=True)
-class Suspect:
-    """A Byzantine agent of a run, and how soon honest agents held a fraud proof against it.
-
-    `proven_by` counts the honest agents with a proof. `first` and `last` are the simulated seconds
-    at which the first and the last of them got it; None without a proof.
-    """
-
-    agent: int
-    kind: str
-    proven_by: int
-    first: float | None
-    last: float | None
-
-    @classmethod
-    def list_all(
-        cls, kinds: Mapping[int, str], exposed: Mapping[tuple[int, int], float]
-    ) -> tuple["Suspect", ...]:
-        """Return a `Suspect` for each Byzantine agent, with the times at which it was exposed.
-
-        `kinds` maps each Byzantine agent to the name of its attack. `exposed` has the time at which
-        each fraud proof arrived, by (receiving agent, accused agent).
-        """
-        times: dict[int, list[float]] = {agent: [] for agent in kinds}
-        for (holder, author), seconds in exposed.items():
-            if author in kinds and holder not in kinds:
-                times[author].append(seconds)
-        return tuple(
-            cls(agent, kinds[agent], len(seen), min(seen, default=None), max(seen, default=None))
-            for agent, seen in times.items()
-        )
 
 
 @dataclasses.dataclass(frozen=True)
@@ -69,8 +40,8 @@ class Snapshot:
 
 
 @dataclasses.dataclass(frozen=True)
-class Result:
-    """The result of a simulated run of *rounds*: outcomes, certificates, proofs and costs."""
+class _Fields:
+    """The fields of `Result`, whose own constructor also takes those of the first release."""
 
     device: str
     seed: int
@@ -145,6 +116,19 @@ class Result:
     snapshots: tuple[Snapshot, ...]
     #: Attestations by honest agents of outcomes that lost.
     tombstones: int = 0
+
+
+@dataclasses.dataclass(frozen=True, init=False)
+class Result(_Fields):
+    """The result of a simulated run of *rounds*: outcomes, certificates, proofs and costs."""
+
+    if not TYPE_CHECKING:  # type checkers derive the signature from the fields
+
+        @functools.wraps(_Fields.__init__)
+        def __init__(self, *arguments: Any, **fields: Any) -> None:
+            arguments, fields, extra = translate_fields(arguments, fields)
+            super().__init__(*arguments, **fields)
+            vars(self).update(extra)
 
     @property
     def states(self) -> ComplexArray:
@@ -281,6 +265,8 @@ class Result:
                 for row in self.opinions.tolist()
             ],
             "genesis": self.genesis.encoded.hex(),
+            "accused": list(vars(self).get("accused", self._list_accused())),
+            "heals": list(vars(self).get("heals", self._list_heals())),
         }
 
     def _repr_html_(self) -> str:
@@ -301,6 +287,65 @@ class Result:
     def to_json(self) -> str:
         """Return `to_dict` as JSON text."""
         return json.dumps(self.to_dict(), indent=2, default=_convert_for_json)
+
+    # The attributes of the first release
+
+    @property
+    def lying(self) -> BoolArray:
+        """Deprecated: the old name of `byzantine`."""
+        return self._read_old("lying", "use `byzantine`", self.byzantine)
+
+    @property
+    def updates(self) -> IntArray:
+        """Deprecated: an old name of `statements`."""
+        return self._read_old("updates", "use `statements`", self.statements)
+
+    @property
+    def round_counts(self) -> IntArray:
+        """Deprecated: an old name of `statements`."""
+        return self._read_old("round_counts", "use `statements`", self.statements)
+
+    @property
+    def accused(self) -> tuple[int, ...]:
+        """Deprecated: the agents that `proofs` name."""
+        return self._read_old("accused", "use `proofs`", self._list_accused())
+
+    @property
+    def heals(self) -> tuple[dict[str, float | None], ...]:
+        """Deprecated: the time to finish after each partition."""
+        return self._read_old("heals", "use `history` and `glued`", self._list_heals())
+
+    @property
+    def entropies(self) -> FloatArray:
+        """Deprecated: the entropy of each of `opinions`, in nats."""
+        f = self.fraction_bits
+        units = np.rint(np.nan_to_num(self.opinions) * 2.0**f).astype(np.int64)
+        nats = metrics.entropies(units.ravel(), f).reshape(units.shape)
+        return self._read_old("entropies", "use `opinions`", np.where(self.members, nats, np.nan))
+
+    def _read_old(self, name: str, advice: str, computed: Any) -> Any:
+        """Warn, and return the value that an old program gave the constructor, or `computed`."""
+        warn_deprecated(f"Result.{name}", advice)
+        return vars(self).get(name, computed)
+
+    def _list_accused(self) -> tuple[int, ...]:
+        return tuple(proof.author for proof in self.proofs)
+
+    def _list_heals(self) -> tuple[dict[str, float | None], ...]:
+        """List how long a simulated swarm took to finish after each network partition ended.
+
+        Each entry has the seconds and the rounds from the partition's end to the run's last
+        certificate. The list is empty if the run did not decide.
+        """
+        last, heals = self.history[-1:], list[dict[str, float | None]]()
+        for end in sorted(end for _, end in self.partitions):
+            if last and last[0]["decided"] == 1 and end <= self.seconds:
+                then = [row for row in self.history if row["time"] <= end or row is self.history[0]]
+                rounds = last[0]["rounds"] - then[-1]["rounds"]
+                # Nothing reconciles events any more, and the history counts no bytes.
+                uncounted = {"bytes": None, "events": None}
+                heals.append({"seconds": self.seconds - end, "rounds": rounds, **uncounted})
+        return tuple(heals)
 
 
 def _convert_for_json(value: object) -> object:

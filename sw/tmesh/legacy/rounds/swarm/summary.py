@@ -10,9 +10,11 @@ from tmesh.core.numeric import FloatArray
 from tmesh.legacy.rounds.adversaries import kind
 from tmesh.legacy.rounds.agent.records import Record, RecordKind
 from tmesh.legacy.rounds.agent.statement import Statement
-from tmesh.legacy.rounds.swarm.result import Result, Suspect
+from tmesh.legacy.rounds.certificate import mark_run
+from tmesh.legacy.rounds.swarm.result import Result
 from tmesh.legacy.rounds.swarm.sampler import Sampler
 from tmesh.legacy.rounds.swarm.world import RoundsSwarm
+from tmesh.simulation.swarm.result import Suspect
 
 
 def summarise_run(swarm: RoundsSwarm, sampler: Sampler, cycles: int | None) -> Result:
@@ -50,7 +52,7 @@ def summarise_run(swarm: RoundsSwarm, sampler: Sampler, cycles: int | None) -> R
         hypergraph=_collect_statements(swarm),
         failed=dict(simulation.failed),
         genesis=swarm.genesis,
-        certificates=tuple(certificates.values()),
+        certificates=tuple(mark_run(each, swarm.genesis.id) for each in certificates.values()),
         statements=np.array(simulation.statements),
         depths=np.array(simulation.depths),
         generations=max((state.starts for state in states), default=0),

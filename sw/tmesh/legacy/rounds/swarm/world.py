@@ -4,18 +4,19 @@ import random
 
 import numpy as np
 
-from tmesh.consensus.finality import Decision
 from tmesh.consensus.genesis import Genesis
 from tmesh.core.devices import Device
 from tmesh.core.numeric import BoolArray, FloatArray
 from tmesh.legacy.rounds.adversaries import Plot, kind
 from tmesh.legacy.rounds.agent import Agent, Memo
 from tmesh.legacy.rounds.agent.deliberation import Deliberation
+from tmesh.legacy.rounds.decision import Decision
+from tmesh.legacy.rounds.swarm.outcomes import preferred, rival
 from tmesh.legacy.rounds.swarm.roster import Roster
 from tmesh.legacy.rounds.swarm.simulation import Simulation
 from tmesh.simulation.network import Mesh, Network
+from tmesh.simulation.network.topology import links_of
 from tmesh.simulation.swarm.event_loop import KILLING
-from tmesh.simulation.swarm.outcomes import links_of, preferred, rival
 from tmesh.simulation.swarm.scenario import Scenario
 from tmesh.simulation.swarm.signatures import CountingKeys
 from tmesh.support.errors import InvalidInput

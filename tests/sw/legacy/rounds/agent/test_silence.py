@@ -7,9 +7,9 @@ from tmesh.legacy.rounds.agent import Statement
 from tmesh.legacy.rounds.agent.draw import draw
 from tmesh.legacy.rounds.agent.records import Record, RecordKind
 from tmesh.legacy.rounds.swarm.result import Result
+from tmesh.legacy.rounds.swarm.runner import World
 from tmesh.simulation.network import Topology
 from tmesh.simulation.swarm import Scenario
-from tmesh.simulation.swarm.runner import World
 
 SILENT = (1, 5, 8, 13, 17, 22)
 

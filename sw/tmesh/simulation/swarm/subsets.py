@@ -14,7 +14,7 @@ MOST_DECISIONS = 4096
 
 
 class Subset(Settings):
-    """A group of agents that takes decisions without the rest of the swarm."""
+    """A group of agents that takes decisions without the rest of the swarm, in *rounds*."""
 
     name: Annotated[str, Field(min_length=1)]
     """Name of the subset in results."""

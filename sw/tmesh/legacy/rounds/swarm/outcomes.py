@@ -1,9 +1,8 @@
-"""Helpers to set up a run: the outcomes that agents prefer, and the links of a mesh."""
+"""The outcomes that most agents prefer at the start of a decision."""
 
 import numpy as np
 
 from tmesh.core.numeric import BoolArray, FloatArray
-from tmesh.simulation.network import Mesh
 
 
 def preferred(belief: FloatArray, there: BoolArray) -> int:
@@ -22,18 +21,6 @@ def rival(belief: FloatArray, there: BoolArray) -> int:
     counts = _count_favourites(belief, there)
     counts[np.argmax(counts)] = -1
     return int(np.argmax(counts))
-
-
-def links_of(mesh: Mesh) -> list[tuple[int, int]] | None:
-    """Return the pairs of agents that ever hear each other; None for a complete or moving mesh."""
-    if mesh.topology.speed or all(len(near) == mesh.agents - 1 for near in mesh.ever):
-        return None
-    return [
-        (agent, other)
-        for agent, near in enumerate(mesh.ever)
-        for other in np.sort(near).tolist()
-        if agent < other
-    ]
 
 
 def _count_favourites(

@@ -1,0 +1,114 @@
+"""*Sections* in the simulator: the checks, the run and the metrics of a scenario with questions."""
+
+import dataclasses
+from collections.abc import Callable, Iterator, Sequence
+from typing import TYPE_CHECKING, Any, NoReturn
+
+from tmesh.core.devices import Device
+from tmesh.simulation.adversaries.colluders import find_colluder
+from tmesh.simulation.swarm.question import Question
+from tmesh.simulation.swarm.result import SectionResult
+from tmesh.simulation.swarm.world import SectionWorld
+from tmesh.support.errors import InvalidInput, NotSupported
+
+if TYPE_CHECKING:
+    from tmesh.simulation.swarm.scenario import Scenario
+
+#: The columns that each question adds to the results of a campaign.
+QUESTION_METRICS = {
+    "error": "distance from the truth, as the root mean square over the honest agents",
+    "worst_error": "largest distance from the truth of any honest agent",
+    "pruned": "pruned sightings of a map, links of frames, or reports",
+    "backed": "the value has enough witnesses for the promise of its kind",
+    "contested": "a link was pruned, or an author of a map is a suspect",
+    "ambiguous": "a very different value explains the reports nearly as well",
+}
+
+
+@dataclasses.dataclass(frozen=True)
+class SimulatedSections:
+    """Implements `SimulatedProtocol` for a scenario and the chain of its questions."""
+
+    scenario: "Scenario"
+    questions: Sequence[Question]
+
+    report = None
+
+    @property
+    def arithmetic(self) -> int:
+        return self.scenario.section_rules(16, diameter=1).arithmetic
+
+    def check(self) -> None:
+        scenario = self.scenario
+        if scenario.section_rules(16, diameter=1).teams:
+            raise InvalidInput("rules: teams: all agents of a scenario decide its question")
+        if scenario.subsets or scenario.decisions != 1 or scenario.successive:
+            raise InvalidInput(
+                "question: decisions, successive and subsets belong to scenarios without it; "
+                "[question.then] adds a decision"
+            )
+        if scenario.evidence is not None and not self._reads_beliefs:
+            raise InvalidInput("evidence: it would not be read; name it as `file` in [question]")
+
+    def find_adversary(self, name: str) -> type:
+        return find_colluder(name)
+
+    def list_unused(self) -> Iterator[tuple[str, str]]:
+        if not self._reads_beliefs:
+            yield "outcomes majority confidence", "no question is a choice with generated evidence"
+            yield "noise", "it belongs to generated choices; other questions have question.noise"
+        for depth, question in enumerate(self.questions):
+            yield from self._list_unused_in(question, "question" + ".then" * depth)
+
+    def run(
+        self, device: Device, seed: int, progress: Callable[[dict[str, float]], object] | None
+    ) -> SectionResult:
+        if device.info.arithmetic == "float64":
+            raise NotSupported(f"{device.info.device}: agents sign the bits of exact devices")
+        return SectionWorld(self.scenario, device, seed).run(progress)
+
+    def measure(self, result: SectionResult) -> dict[str, Any]:
+        verdicts = [answer.right for answer in result.answers if answer.right is not None]
+        figures = {
+            "decided": result.decided == 1,
+            "followed": all(verdicts) if verdicts else None,
+            "split": result.disagreements > 0,
+            "bytes": result.bytes,
+            "seconds": result.seconds,
+        }
+        for depth, answer in enumerate(result.answers):
+            record = answer.to_dict() | {"pruned": answer.fused and len(answer.fused.pruned)}
+            figures |= {"then." * depth + metric: record[metric] for metric in QUESTION_METRICS}
+        return figures
+
+    def get_round_model(self) -> NoReturn:
+        raise InvalidInput('model: a scenario with a question needs "messages"')
+
+    @property
+    def _reads_beliefs(self) -> bool:
+        """Whether a question takes its evidence from `Scenario.beliefs`."""
+        return any(question.kind == "choice" and not question.file for question in self.questions)
+
+    def _list_unused_in(self, question: Question, table: str) -> Iterator[tuple[str, str]]:
+        kind, seconds = question.kind, self.scenario.seconds
+        if question.file or kind != "map":
+            keys = f"{table}.sensor {table}.measures {table}.wrong_identities"
+            yield keys, "it belongs to maps with generated evidence"
+        if kind == "map":
+            yield f"{table}.noise {table}.tolerance_degrees", "the sensor sets it for a map"
+        elif question.file:
+            yield f"{table}.noise", "the question's file replaces it"
+        elif kind == "choice":
+            yield f"{table}.noise", "a choice takes the scenario's noise"
+        if kind in ("choice", "point"):
+            yield f"{table}.tolerance_degrees", f"a {kind} has no angles"
+        if kind != "frames":
+            yield f"{table}.one_sided", "only frames have links"
+        if kind == "choice":
+            yield f"{table}.lie", "the lie in a choice is another label"
+        elif kind == "map":
+            yield f"{table}.lie", "the lies about a map have fixed sizes"
+        elif not self.scenario.faulty:
+            yield f"{table}.lie", "no agent is Byzantine"
+        if min(question.provisional, default=0) > seconds:
+            yield f"{table}.provisional", f"the run ends after {seconds:g} s, before it"
