@@ -17,7 +17,8 @@ def test_tables_runs_and_intervals_agree(tmp_path: Path, monkeypatch: pytest.Mon
     command = "protocols --agents 20 --seeds 2 --adversary none|stubborn --picture all.svg --only"
     done = CliRunner().invoke(app, [*command.split(), "T-MESH$|PBFT|linear"])
     assert done.exit_code == 0, done.output
-    assert done.output.count("| none | T-MESH | ") == done.output.count("| none | PBFT | ") == 2
+    assert done.output.count("| none | T-MESH rounds, early | ") == 2
+    assert done.output.count("| none | PBFT | ") == 2
     assert done.output.count("| 4 stubborn | linear gossip | ") == 2
     with Path("build/protocols.csv").open() as text:
         runs = list(csv.DictReader(text))
@@ -32,10 +33,11 @@ def test_tables_runs_and_intervals_agree(tmp_path: Path, monkeypatch: pytest.Mon
         costs = row["medians"]
         assert costs["signed"] < costs["checked"]
     ours, _, pbft = rows[:3]
+    assert ours["protocol"] == "T-MESH"  # as released
     # PBFT sends 2n(n − 1) messages, each a signature and some more, at 54 Mbit/s.
     assert 64 < pbft["medians"]["airtime_seconds"] * 54e6 / 8 / (2 * 20 * 19) < 200
     bytes_, more = (pbft["medians"]["bytes"] / ours["medians"]["bytes"], pbft["shares"]["wrong"][0])
-    line = next(one for one in done.output.splitlines() if "| none | PBFT / T-MESH |" in one)
+    line = next(one for one in done.output.splitlines() if "| none | PBFT / T-MESH r" in one)
     assert line.split(" | ")[3] == f"{bytes_:.2f}"
     assert line.endswith(f" | 0 | {100 * more:.0f} |")  # T-MESH is right in all runs
     assert "<svg" in Path("all.svg").read_text()
@@ -45,6 +47,21 @@ def test_a_partial_mesh_leaves_out_protocols_that_need_all_links() -> None:
     names = {one["protocol"] for one in Comparison(20, 1, "wifi", "geometric").cells}
     assert "flooded sum" in names
     assert not names & {"PBFT", "HotStuff-2", "Ben-Or"}
+
+
+@pytest.mark.parametrize(
+    ("only", "names"),
+    [
+        ("T-MESH$", ["T-MESH"]),
+        ("rounds", ["T-MESH, rounds"]),
+        ("T-MESH rounds, early|PBFT", ["T-MESH", "PBFT"]),
+    ],
+)
+def test_a_protocol_is_chosen_by_released_name_or_label(
+    only: str, names: list[str]
+) -> None:
+    cells = Comparison(20, 1, "wifi", "complete", only, "none").cells
+    assert [cell["protocol"] for cell in cells] == names
 
 
 def test_rounds_have_the_same_columns_and_mark_their_estimates() -> None:

@@ -5,6 +5,7 @@ agents, evidence, mesh, Byzantine agents, channel and seeds.
 """
 
 import dataclasses
+import re
 from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import Any, Self
@@ -18,7 +19,7 @@ from tmesh.core.devices import open_device
 from tmesh.core.numeric import BoolArray
 from tmesh.legacy.rounds.model.course import decide
 from tmesh.legacy.rounds.model.traffic import Traffic
-from tmesh.node.members import RULES
+from tmesh.legacy.rounds.rules import RULES
 from tmesh.simulation.campaigns import Campaign, Store
 from tmesh.simulation.network import Channel, Mesh, Network, Topology
 from tmesh.simulation.studies.cells import encode_cell, open_cell
@@ -31,10 +32,10 @@ from tmesh_lab.experiments.flooding import FloodingWorld
 from tmesh_lab.experiments.questions import SECTIONS
 from tmesh_lab.protocols import PROTOCOLS, Ending, Game, events, rounds
 
-#: The variants of T-MESH that the round model has. Agents audit all statements, or samples.
+#: The variants of *rounds* that the round model has. Agents audit all statements, or samples.
 CLOSURE, SAMPLED = "T-MESH, rounds", "T-MESH, sampled"
 
-#: The rules of each variant of T-MESH. The first has those of `tmesh node`.
+#: The rules of each variant of *rounds*. The first has those of a node.
 OURS: dict[str, dict[str, Any]] = {
     "T-MESH": RULES.model_dump(exclude={"f", "beat"}),
     CLOSURE: {},
@@ -42,10 +43,18 @@ OURS: dict[str, dict[str, Any]] = {
     "T-MESH, unchecked": {"level": "off"},
 }
 
+#: The variants of *rounds* in tables and pictures. Files of results keep the released names.
+LABELS = {
+    "T-MESH": "T-MESH rounds, early",
+    CLOSURE: "T-MESH rounds",
+    SAMPLED: "T-MESH rounds, sampled",
+    "T-MESH, unchecked": "T-MESH rounds, unchecked",
+}
+
 #: The variants of *sections*. The second shows how much of its gain is better relaying.
 WORLDS = {SECTIONS: SectionWorld, "sections with flooding": FloodingWorld}
 
-#: The variant of T-MESH that hears as many agents as a protocol; for the others, the first one.
+#: The variant of *rounds* that hears as many agents as a protocol; for the others, the first one.
 PEERS = {"snowflake": SAMPLED, "snowball": SAMPLED}
 
 #: Messages behind the last round until a certificate: attestations and commits.
@@ -256,7 +265,7 @@ class Comparison:
         )
         dense = Topology.model_validate({"kind": topology}).kind == "complete"
         others = [name for name, baseline in PROTOCOLS.items() if dense or not baseline.complete]
-        protocols = checks.matching("only", only, [*ours, *others])
+        protocols = _select_protocols(only, [*ours, *others])
         self.cells: list[dict[str, Any]] = [
             {
                 "protocol": protocol,
@@ -309,6 +318,19 @@ class Comparison:
         return [_row(*pair) for pair in zip(self.cells, results, strict=True)], runs
 
 
+def _select_protocols(pattern: str, names: Sequence[str]) -> list[str]:
+    """Return the names that contain a match of `pattern`, or whose whole label matches it."""
+    try:
+        chosen = [n for n in names if re.search(pattern, n) or re.fullmatch(pattern, _label(n))]
+    except re.error:
+        chosen = []
+    return chosen or checks.matching("only", pattern, names)  # this says what is wrong
+
+
+def _label(protocol: str) -> str:
+    return LABELS.get(protocol, protocol)
+
+
 def _row(cell: Mapping[str, Any], ends: list[dict[str, Any]]) -> Row:
     def share(key: str) -> tuple[float, float, float]:
         count = sum(end[key] for end in ends)
@@ -354,7 +376,7 @@ def tables(rows: Sequence[Row]) -> Iterator[str]:
         yield f"{_start(row)} | {' | '.join(work)} |"
     yield from _relations(rows, "time" if timed else "rounds", time)
     if any(row.estimated for row in rows):
-        yield "\nT-MESH's bytes and signatures are estimates, without repeated messages."
+        yield "\nBytes and signatures of T-MESH rounds are estimates, without repeated messages."
 
 
 def _relations(rows: Sequence[Row], title: str, time: str) -> Iterator[str]:
@@ -380,11 +402,11 @@ def _relations(rows: Sequence[Row], title: str, time: str) -> Iterator[str]:
         cells = [_ratio(row.medians[key], base.medians[key]) for key in keys]
         cells.append(_points(base.shares["decided"], row.shares["decided"]))
         cells.append(_points(row.shares["wrong"], base.shares["wrong"]))
-        yield f"{_start(row)} / {base.protocol} | {' | '.join(cells)} |"
+        yield f"{_start(row)} / {_label(base.protocol)} | {' | '.join(cells)} |"
 
 
 def _start(row: Row) -> str:
-    return f"| {_who(row)} | {row.protocol}"
+    return f"| {_who(row)} | {_label(row.protocol)}"
 
 
 def _who(row: Row) -> str:
@@ -415,7 +437,7 @@ def draw(rows: Sequence[Row], path: Path) -> None:
     axes.set_xticks(
         range(len(columns)), [f"{count} {kind}" if count else "none" for count, kind in columns]
     )
-    axes.set_yticks(range(len(lines)), lines)
+    axes.set_yticks(range(len(lines)), list(map(_label, lines)))
     axes.tick_params(length=0, top=True, labeltop=True, bottom=False, labelbottom=False)
     for (line, column), share in np.ndenumerate(shares):
         axes.text(column, line, f"{share:.0f}", ha="center", va="center")
