@@ -5,27 +5,22 @@ The faults come from the simulator, which a node without these settings never lo
 
 import logging
 import random
-from typing import TYPE_CHECKING
+from typing import Any
 
 from tmesh.consensus.genesis import Genesis
 from tmesh.consensus.sections import SectionAgent
 from tmesh.consensus.wire import Signer
+from tmesh.node.network.channel import ChannelModel
 from tmesh.node.protocols import load_rounds
-from tmesh.support.errors import InvalidInput
-
-if TYPE_CHECKING:
-    from tmesh.simulation.network.channel import Channel
 
 log = logging.getLogger("tmesh.node")
 
 
-def parse_channel(setting: object) -> "Channel":
+def parse_channel(setting: str | dict[str, Any]) -> ChannelModel:
     """Return the channel model that a name or table describes. Raises `InvalidInput` otherwise."""
     from tmesh.simulation.network.channel import Channel
 
-    if not isinstance(setting, str | dict | Channel):
-        raise InvalidInput("channel: it must be a name or a table")
-    return setting if isinstance(setting, Channel) else Channel.of(setting)
+    return Channel.of(setting)
 
 
 def build_sections_adversary(

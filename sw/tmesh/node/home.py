@@ -7,7 +7,7 @@ from functools import cached_property
 from pathlib import Path
 from typing import Annotated, Any, Self
 
-from pydantic import AfterValidator, Field, model_validator
+from pydantic import AfterValidator, Field, SerializeAsAny, model_validator
 
 from tmesh.consensus.genesis import Genesis
 from tmesh.consensus.wire import Signer
@@ -18,6 +18,7 @@ from tmesh.node.directory import Directory
 from tmesh.node.faults import parse_channel
 from tmesh.node.members import Member, Swarm
 from tmesh.node.network.addresses import check_reachable, checked_address, split_address
+from tmesh.node.network.channel import ChannelModel
 from tmesh.support.errors import FileError, InvalidInput
 from tmesh.support.files import named, read_at_most, replacing, sync_folder, write_text
 from tmesh.support.settings import Settings, read_toml, within
@@ -66,7 +67,7 @@ class NodeSettings(Settings):
     All nodes of a swarm must set it, or none. Only the protocol *sections* uses it."""
     metrics: Annotated[str, AfterValidator(lambda text: text and checked_address(text))] = ""
     """`HOST:PORT` at which the node serves its metrics to Prometheus. By default it serves none."""
-    channel: Any = None
+    channel: SerializeAsAny[ChannelModel] | None = None
     """For experiments: a simulated channel that delays and drops the node's outgoing messages. It
     is written like `channel` in a scenario file."""
     byzantine: str = ""
@@ -80,7 +81,7 @@ class NodeSettings(Settings):
     @model_validator(mode="before")
     @classmethod
     def _parse_channel(cls, values: Any) -> Any:
-        if isinstance(values, dict) and values.get("channel") is not None:
+        if isinstance(values, dict) and isinstance(values.get("channel"), str | dict):
             return {**values, "channel": parse_channel(values["channel"])}
         return values
 

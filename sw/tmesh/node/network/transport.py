@@ -7,15 +7,13 @@ import time
 from collections import deque
 from collections.abc import Callable, Iterable
 from concurrent.futures import Future
-from typing import TYPE_CHECKING, Protocol, Self, TypeVar
+from typing import Protocol, Self, TypeVar
 
 import numpy as np
 
 from tmesh.node.network.addresses import Address
+from tmesh.node.network.channel import ChannelModel
 from tmesh.node.network.exchange import SILENCE, Datagram, Exchange
-
-if TYPE_CHECKING:
-    from tmesh.simulation.network.channel import Channel
 
 log = logging.getLogger("tmesh.node")
 
@@ -139,7 +137,7 @@ class Messenger:
     """
 
     def __init__(
-        self, exchange: Exchange, wire: Wire, read: Reader, channel: "Channel | None" = None
+        self, exchange: Exchange, wire: Wire, read: Reader, channel: ChannelModel | None = None
     ) -> None:
         self.exchange, self.sent = exchange, 0
         self._medium = None if channel is None else channel.open(np.random.default_rng())

@@ -1,16 +1,17 @@
 """Channel models: delay, loss and copies of single messages, or a radio that all agents share."""
 
 import abc
-from typing import Annotated, Any, ClassVar, Literal, Protocol, Self
+from typing import Annotated, Any, ClassVar, Literal, Self
 
 import numpy as np
 from pydantic import Field, model_validator
 
+from tmesh.node.network.channel import ChannelModel
+from tmesh.node.network.channel import Medium as Medium
 from tmesh.simulation.network.radio_profiles import RADIOS, RadioProfile
 from tmesh.support import plugins
 from tmesh.support.deprecation import warn_deprecated
 from tmesh.support.errors import InvalidInput
-from tmesh.support.settings import Settings
 
 #: A time. Its limit keeps sums of many times far from the largest float.
 Seconds = Annotated[float, Field(ge=0, le=1e9, allow_inf_nan=False)]
@@ -23,14 +24,7 @@ BLOCK = 1 << 12
 RADIO_LOAD = 0.3
 
 
-class Medium(Protocol):
-    """A channel model's state during one run, which decides the fate of each message."""
-
-    def transmit(self, source: int, target: int) -> list[float]:
-        """Return the delay in seconds of each copy of a message that arrives; empty if lost."""
-
-
-class Channel(Settings, abc.ABC):
+class Channel(ChannelModel):
     """The base class of channel models, which decide how messages are delayed and lost.
 
     A scenario selects a model with the key `model` of its table `[channel]`: a subclass's `name`,
@@ -43,11 +37,6 @@ class Channel(Settings, abc.ABC):
 
     models: ClassVar[dict[str, type["Channel"]]] = {}
     name: ClassVar[str] = ""
-
-    model: str = ""
-    """Name of the channel model, or `file:Class`; by default `gilbert-elliott`."""
-    minimum: Annotated[Seconds, Field(gt=0)] = 0.001
-    """Least delay of a message, in seconds."""
 
     def __new__(cls, /, *arguments: Any, **fields: Any) -> Any:
         """Make a `GilbertElliott` for the deprecated call `Channel(...)`."""
@@ -98,10 +87,6 @@ class Channel(Settings, abc.ABC):
     @abc.abstractmethod
     def mean(self) -> float:
         """The mean delay of a message, in seconds. The agents' default timeouts scale with it."""
-
-    @abc.abstractmethod
-    def open(self, rng: np.random.Generator) -> Medium:
-        """Return a fresh `Medium` for one run. All its randomness comes from `rng`."""
 
 
 class GilbertElliott(Channel):
