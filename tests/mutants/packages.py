@@ -51,7 +51,6 @@ NODE_TESTS = (
     "network/test_session.py",
     "storage",
     "test_control.py",
-    "test_deciders.py",
     "test_decisions.py",
     "test_feeds.py",
     "test_health.py",

@@ -15,7 +15,7 @@ from tmesh.consensus.genesis import Team
 from tmesh.legacy.rounds.rules import RULES
 from tmesh.node.home import Home
 from tmesh.node.inquiry import Inquiry
-from tmesh.support.errors import InvalidCertificate, InvalidInput, NotSupported
+from tmesh.support.errors import InvalidCertificate, InvalidInput
 
 from .swarms import EAST, WEST, Air, decide_all, make_swarm, now, running, simulated, split
 
@@ -83,14 +83,6 @@ async def test_the_caller_is_warned_of_case_and_of_another_kind(tmp_path, caplog
     assert "'East' and 'east' differ in case alone" in cased.warnings[0]
     assert "differ in case alone" in caplog.text
     assert "kind choice, not point" in point.warnings[0]
-
-
-@simulated
-async def test_a_node_of_rounds_warns_of_a_belief_in_another_case(tmp_path, caplog):
-    async with running(make_swarm(tmp_path, rules=RULES)) as nodes:
-        nodes[1].believe("pad", {"East": 0.2, "West": 0.8})
-        await nodes[0].decide("pad", EAST)
-    assert "'East' and 'east' differ in case alone" in caplog.text
 
 
 @simulated
@@ -215,21 +207,6 @@ async def test_many_decisions_at_once_end_and_leave_nothing_behind(tmp_path):
         host = nodes[0]._host
         assert (host.agent.instances, host.agent.certificates, list(host._records)) == ({}, {}, [])
         assert not host._news._subscriptions
-
-
-@simulated
-async def test_rounds_keeps_a_final_slot_and_names_the_way_to_other_kinds(tmp_path):
-    async with running(make_swarm(tmp_path, rules=RULES)) as nodes:
-        await decide_all(nodes, "pad", EAST)
-        assert (await nodes[1].decide("pad", {"north": 0.9, "west": 0.1})).label == "east"
-        rogue = nodes[3]._host
-        rogue.act(rogue.agent.open(nodes[3].decision("pad", ["north", "west"]), [1.0, 0.0]))
-        await asyncio.sleep(3)
-        assert (nodes[0].status()["open"], nodes[0].status()["certificates"]) == ([], 1)
-        with pytest.raises(InvalidInput, match="--protocol sections"):
-            await nodes[0].decide("meet", tmesh.Point([1]))
-        with pytest.raises(NotSupported, match="--protocol sections"):
-            nodes[0].questions()
 
 
 @simulated

@@ -3,45 +3,34 @@
 import asyncio
 import contextlib
 import socket
-from collections.abc import AsyncIterator, Sequence
+from collections.abc import Sequence
+from functools import partial
 from pathlib import Path
 from urllib.request import urlopen
 
 import pytest
 
+from tmesh.consensus.genesis import SectionRules
 from tmesh.legacy.rounds.rules import SwarmRules
-from tmesh.node.home import CARD, SETTINGS, SWARM, Home
-from tmesh.node.members import Member, Swarm
+from tmesh.node.home import SETTINGS, SWARM, Home
+from tmesh.node.members import Swarm
 from tmesh.node.node import Node
 from tmesh.node.storage.journal import Journal
-from tmesh.support.errors import InvalidInput, LinkError
+from tmesh.support.errors import LinkError
 
-EAST, WEST = {"east": 0.8, "west": 0.2}, {"east": 0.2, "west": 0.8}
-
-
-def swarm(folder: Path, nodes: int = 4) -> list[Path]:
-    """Folders of a new swarm, by agent."""
-    with contextlib.ExitStack() as stack:
-        taken = [stack.enter_context(socket.socket(type=socket.SOCK_DGRAM)) for _ in range(nodes)]
-        for one in taken:
-            one.bind(("127.0.0.1", 0))
-        ports = [one.getsockname()[1] for one in taken]
-    homes = [Home.create(folder / str(port), f"127.0.0.1:{port}") for port in ports]
-    made = Swarm.of(
-        [Member.load(home.folder / CARD) for home in homes], rules=SwarmRules(beat=0.05)
-    )
-    for home in homes:
-        (home.folder / SWARM).write_text(made.model_dump_json())
-    return [home.folder for home in sorted(homes, key=lambda home: home.signer.author)]
+from .real_time import make_swarm, running
+from .swarms import EAST, WEST
 
 
-@contextlib.asynccontextmanager
-async def running(folders: Sequence[Path]) -> AsyncIterator[list[Node]]:
-    async with asyncio.timeout(60), contextlib.AsyncExitStack() as stack:
-        yield [await stack.enter_async_context(Node(folder)) for folder in folders]
+@pytest.fixture(
+    params=[SectionRules(window=0.3), SwarmRules(beat=0.05)], ids=["sections", "rounds"]
+)
+def swarm(request):
+    """A function that makes the folders of a swarm, for each protocol in turn."""
+    return partial(make_swarm, rules=request.param)
 
 
-def test_all_nodes_get_certificates_of_several_decisions_at_once(tmp_path: Path) -> None:
+def test_all_nodes_get_certificates_of_several_decisions_at_once(tmp_path: Path, swarm) -> None:
     async def work() -> None:
         async with running(folders := swarm(tmp_path)) as nodes:
             pads = await asyncio.gather(*(node.decide("pad", EAST) for node in nodes))
@@ -59,7 +48,7 @@ def test_all_nodes_get_certificates_of_several_decisions_at_once(tmp_path: Path)
     asyncio.run(work())
 
 
-def test_evidence_counts_whoever_opens_the_decision(tmp_path: Path) -> None:
+def test_evidence_counts_whoever_opens_the_decision(tmp_path: Path, swarm) -> None:
     async def work() -> None:
         async with running(swarm(tmp_path)) as nodes:
             for node in nodes[1:]:
@@ -71,24 +60,7 @@ def test_evidence_counts_whoever_opens_the_decision(tmp_path: Path) -> None:
     asyncio.run(work())
 
 
-def test_five_nodes_certify_the_undisputed_favourite_of_three_outcomes(tmp_path: Path) -> None:
-    clear = {"east": 0.02, "north": 0.01, "west": 0.97}
-    narrow = {"east": 0.333333, "north": 0.333333, "west": 0.333334}
-    shared = {"east": 0.30, "north": 0.25, "west": 0.45}
-
-    async def work() -> None:
-        async with running(swarm(tmp_path, 5)) as nodes:
-            certificates = await asyncio.gather(
-                nodes[0].decide("clear", clear),
-                nodes[0].decide("narrow", narrow),
-                *(node.decide("shared", shared) for node in nodes),
-            )
-        assert [certificate.label for certificate in certificates] == ["west"] * 7
-
-    asyncio.run(work())
-
-
-def test_a_node_that_was_killed_continues_from_its_journal(tmp_path: Path) -> None:
+def test_a_node_that_was_killed_continues_from_its_journal(tmp_path: Path, swarm) -> None:
     """It comes back with all that it signed, and decides with the others."""
 
     async def work() -> None:
@@ -110,7 +82,7 @@ def test_a_node_that_was_killed_continues_from_its_journal(tmp_path: Path) -> No
     asyncio.run(work())
 
 
-def test_a_node_that_was_away_gets_the_certificate(tmp_path: Path) -> None:
+def test_a_node_that_was_away_gets_the_certificate(tmp_path: Path, swarm) -> None:
     async def work() -> None:
         folders = swarm(tmp_path)
         async with running(folders[:3]) as nodes:
@@ -125,7 +97,7 @@ def full(self: Journal, record: bytes) -> None:
     raise OSError(28, "No space left on device")
 
 
-def test_the_disk_is_full(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_the_disk_is_full(tmp_path: Path, swarm, monkeypatch: pytest.MonkeyPatch) -> None:
     """The node stops with the reason, and sends nothing that it could forget."""
 
     async def work() -> None:
@@ -140,7 +112,7 @@ def test_the_disk_is_full(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> No
 
 
 def test_everybody_who_waits_learns_that_the_node_stopped(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+    tmp_path: Path, swarm, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """The disk fills while a decision is open."""
 
@@ -163,7 +135,7 @@ def test_everybody_who_waits_learns_that_the_node_stopped(
     asyncio.run(work())
 
 
-def test_an_invitation_that_was_lost_is_repeated(tmp_path: Path) -> None:
+def test_an_invitation_that_was_lost_is_repeated(tmp_path: Path, swarm) -> None:
     """The others start long after the decision was opened."""
 
     async def work() -> None:
@@ -179,82 +151,7 @@ def test_an_invitation_that_was_lost_is_repeated(tmp_path: Path) -> None:
     asyncio.run(work())
 
 
-def test_members_change_while_decisions_run(tmp_path: Path) -> None:
-    """A broken machine is replaced. Each user approves the same file, one after another."""
-
-    async def work() -> None:
-        folders = swarm(tmp_path / "a")
-        present = Home(folders[0]).swarm
-        new = swarm(tmp_path / "b", 1)[0]
-        staying = [one for number, one in enumerate(present.members) if number != 3]
-        proposal = present.successor([*staying, Member.load(new / CARD)])
-        async with running(folders[:3]) as nodes:
-            old = await nodes[0].decide("pad", EAST)
-            busy = asyncio.create_task(nodes[1].decide("pad", WEST, 1))
-            with pytest.raises(InvalidInput, match="does not replace"):
-                await nodes[0].amend(present)
-            approved = list[asyncio.Task[object]]()
-            for node in nodes:
-                approved.append(asyncio.create_task(node.amend(proposal)))
-                await asyncio.sleep(0.1)
-            with pytest.raises(InvalidInput, match="approved other members"):
-                await nodes[0].amend(present.successor(staying))
-            await asyncio.gather(*approved, busy)
-            for node in nodes:
-                await node.wait()
-                assert node.succeeded
-        # The new machine gets the file of another one.
-        (new / SWARM).write_text((folders[0] / SWARM).read_text())
-        async with running([*folders[:3], new]) as nodes:
-            later = await asyncio.gather(*(node.decide("pad", WEST, 2) for node in nodes))
-        latest = Swarm.load(new / SWARM)
-        assert {one.label for one in later} == {"west"}
-        for certificate in (old, later[0]):
-            latest.verify(certificate)
-        (folders[3] / SWARM).write_text((new / SWARM).read_text())
-        with pytest.raises(InvalidInput, match="none of its 4 members"):
-            await Node(folders[3]).__aenter__()
-
-    asyncio.run(work())
-
-
-def test_a_node_that_was_killed_before_it_changed_its_members_does_so_later(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    async def work() -> None:
-        (folder,) = swarm(tmp_path / "a", 1)
-        (new,) = swarm(tmp_path / "b", 1)
-        present = Home(folder).swarm
-        proposal = present.successor([*present.members, Member.load(new / CARD)])
-        monkeypatch.setattr("tmesh.legacy.rounds.host.FAREWELL", 1e6)
-        async with running([folder]) as (node,):
-            assert (await node.amend(proposal)).label == "yes"
-        assert len(Home(folder).swarm.members) == 1
-        monkeypatch.setattr("tmesh.legacy.rounds.host.FAREWELL", 1)
-        async with running([folder]) as (node,):
-            await node.wait()
-        assert len(Home(folder).swarm.members) == 2
-
-    asyncio.run(work())
-
-
-def test_bad_evidence_is_refused_and_the_node_stays_usable(tmp_path: Path) -> None:
-    async def work() -> None:
-        async with running(swarm(tmp_path, 1)) as (node,):
-            with pytest.raises(InvalidInput, match="weight of 'west'"):
-                await node.decide("pad", {"east": 0.8, "west": -0.8})
-            with pytest.raises(InvalidInput, match="positive sum"):
-                node.believe("pad", {"east": 0, "west": 0})
-            with pytest.raises(InvalidInput, match="for `amend`"):
-                await node.decide("tmesh members " + 64 * "0", {"no": 0.0, "yes": 1.0})
-            with pytest.raises(InvalidInput, match="labels"):
-                await node.decide("pad", {"east": 1.0})
-            assert (await node.decide("pad", EAST)).label == "east"
-
-    asyncio.run(work())
-
-
-def test_an_address_in_use_and_a_second_node_of_a_folder_are_refused(tmp_path: Path) -> None:
+def test_an_address_in_use_and_a_second_node_of_a_folder_are_refused(tmp_path: Path, swarm) -> None:
     async def work() -> None:
         folders = swarm(tmp_path)
         async with running(folders[:1]):
@@ -275,7 +172,7 @@ def configured(folders: Sequence[Path], lines: Sequence[str]) -> None:
         path.write_text(f"{line}\n{path.read_text()}")
 
 
-def test_datagrams_travel_over_zenoh(tmp_path: Path) -> None:
+def test_datagrams_travel_over_zenoh(tmp_path: Path, swarm) -> None:
     """The others know the first node alone; Zenoh tells them about each other."""
     pytest.importorskip("zenoh", exc_type=ImportError)
 
@@ -297,7 +194,7 @@ def test_datagrams_travel_over_zenoh(tmp_path: Path) -> None:
     asyncio.run(work())
 
 
-def test_prometheus_gets_figures(tmp_path: Path) -> None:
+def test_prometheus_gets_figures(tmp_path: Path, swarm) -> None:
     async def work() -> str:
         folders = swarm(tmp_path)[:1]
         with socket.socket() as free:

@@ -1,6 +1,5 @@
 """Certificates on disk, and their way to a node that missed them."""
 
-import asyncio
 import contextlib
 from pathlib import Path
 
@@ -8,14 +7,12 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from tests.sw.node.test_node import EAST, WEST, running, swarm
 from tmesh.consensus.finality import Act, Certificate, Vote
 from tmesh.consensus.wire import KeySet
 from tmesh.legacy.rounds.decision import Decision
-from tmesh.node.catch_up import CatchUp, concerns
-from tmesh.node.home import Home
+from tmesh.legacy.rounds.host import concerns
+from tmesh.node.catch_up import CatchUp
 from tmesh.node.storage.archive import Archive
-from tmesh.node.storage.journal import Journal
 from tmesh.support.errors import FileError, InvalidInput
 
 KEYS, SIGNERS = KeySet.simulated(4, 0)
@@ -79,34 +76,3 @@ def test_bad_messages_break_no_node(tmp_path_factory: pytest.TempPathFactory, da
             with contextlib.suppress(InvalidInput):
                 assert all(concerns(answer) for answer in side.receive(head + data))
         assert not archive
-
-
-def test_a_node_that_was_away_learns_of_decisions_that_it_never_heard_of(tmp_path: Path) -> None:
-    async def work() -> None:
-        folders = swarm(tmp_path)
-        async with running(folders[:3]) as nodes:
-            made = [await nodes[0].decide("pad", EAST, number) for number in range(5)]
-            async with running(folders[3:]) as (late,):
-                for one in made:
-                    assert (await late.final(one.decision)).label == "east"
-                assert late.status()["certificates"] == 5
-
-    asyncio.run(work())
-
-
-def test_final_decisions_leave_memory_and_journal_but_not_the_disk(tmp_path: Path) -> None:
-    async def work() -> None:
-        folders = swarm(tmp_path)
-        async with running(folders) as nodes:
-            first = await nodes[0].decide("pad", EAST)
-            while any(node._host.agent.deliberations for node in nodes):
-                await asyncio.sleep(0.1)
-            again = await nodes[1].decide("pad", WEST)  # it is final already
-            assert again.outcome == first.outcome
-            assert nodes[1].status()["open"] == []
-        async with running(folders) as nodes:
-            assert (await nodes[2].final(first.decision)).outcome == first.outcome
-        with Journal(Home(folders[2]).journal) as journal:
-            assert journal.records == []
-
-    asyncio.run(work())
