@@ -22,6 +22,4 @@ for robot in range(5):
 fused = tmesh.fuse(evidence, faults=1)
 pad = fused.value.seen_from(0).landmarks["pad"]
 print(f"robot 0 finds the pad at {pad.round(2)} in its own frame")
-print(f"{fused.value.support['pad']} robots saw it there; pruned sightings: {fused.pruned}")
-assert abs(np.linalg.norm(pad) - np.linalg.norm(places["pad"])) < 0.2
-assert fused.pruned == ((4, "pad"),)
+print(f"{fused.value.support['pad']} robots saw it there; pruned sightings: {list(fused.pruned)}")

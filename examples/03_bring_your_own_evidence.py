@@ -1,23 +1,33 @@
-"""Twelve agents choose one of three pads, each with its own belief."""
+"""Fuse your own measurements: from a table, in a simulated swarm, and from Python values."""
 
-import tempfile
 from pathlib import Path
 
-import numpy as np
-
 import tmesh
+from tmesh.formats import read_evidence
 
-rng = np.random.default_rng(0)
-beliefs = rng.dirichlet([6, 3, 1], size=12)  # (agents, outcomes); most prefer pad 0
+# Seven ground robots measured ranges and bearings. The header tells the kind of question.
+file = Path(__file__).with_name("sightings.csv")
+table = read_evidence(file)
+fused = tmesh.fuse(table.evidence)
+for name, place in fused.value.landmarks.items():
+    print(f"the {name} is at {place.round(1)} in the frame of {table.names[0]}")
+for robot, target in fused.pruned:
+    print(f"pruned: {table.names[robot]}'s sighting of {target}")
 
-with tempfile.TemporaryDirectory() as folder:
-    evidence = Path(folder, "beliefs.csv")
-    np.savetxt(evidence, beliefs, delimiter=",", header="north,east,south", comments="")
-    scenario = tmesh.Scenario(
-        agents=12, outcomes=3, evidence=str(evidence), topology={"kind": "complete"}
-    )
-    with tmesh.open_device("model") as device:
-        result = tmesh.run(scenario, device)
+# A simulated swarm certifies the map from the same table, over a lossy radio.
+scenario = tmesh.Scenario(
+    agents=7,
+    question={"kind": "map", "file": str(file)},
+    topology={"kind": "complete"},
+    channel="wifi",
+    device="model",
+)
+[answer] = tmesh.run(scenario).answers
+print("the swarm certifies the pad at", answer.value.landmarks["pad"].round(1))
 
-print("mean belief:", beliefs.mean(axis=0).round(2))
-print("decided:", ["north", "east", "south"][result.outcome])
+# Other kinds of evidence. Each list has one entry for each of four agents, and the last one lies.
+beliefs = [{"east": 0.9, "west": 0.1}, {"east": 0.7, "west": 0.3}, "east", "west"]
+points = [tmesh.Point(xy) for xy in ([12.0, 4.5], [12.2, 4.4], [11.9, 4.6], [500, 500])]
+rays = [tmesh.Direction(ray) for ray in ([1, 0, 0], [1, 0.02, 0], [1, 0, -0.03], [0, 1, 0])]
+choice, point, direction = (tmesh.fuse(evidence).value for evidence in (beliefs, points, rays))
+print(f"choice: {choice}, point: {point}, direction: {direction.round(2)}")

@@ -1,29 +1,37 @@
-"""A new kind of Byzantine agent: honest for four rounds, then it signs the opposite."""
+"""Two new kinds of Byzantine agent attack a map: one alters its evidence, and one its messages."""
 
 import dataclasses
 
 import tmesh
-from tmesh.legacy.rounds.adversaries import Byzantine
+from tmesh.consensus.sections.items import OPENINGS
+from tmesh.simulation.adversaries.colluders import Colluder
 
 
-class Turncoat(Byzantine):
-    """Signs the opposite of its opinion from its fifth statement on."""
+class Decoy(Colluder):
+    """Reports the pad 5 m ahead of itself, and otherwise follows the protocol."""
 
-    name = "turncoat"
-
-    @classmethod
-    def lies(cls, count, amplified, rank, gone):
-        return count >= 4
-
-    def lie(self, statement, stage):
-        opposite = tuple(-z for z in statement.opinions.z)
-        opinions = statement.opinions._replace(z=opposite)
-        return dataclasses.replace(statement, opinions=opinions)
+    def open_with_lie(self, slot, true, false):
+        lie = dataclasses.replace(true, seen={**true.seen, "pad": [5, 0, 0]})
+        return self.open(slot, lie)
 
 
-scenario = tmesh.Scenario(agents=10, topology={"kind": "complete"}, byzantine={"turncoat": 2})
-with tmesh.open_device("model") as device:
-    result = tmesh.run(scenario, device, seed=3)
-for one in result.suspects:
-    print(f"agent {one.agent}: proven to {one.proven_by} of 8 honest agents")
-assert result.disagreements == 0
+class TwoFaced(Colluder):
+    """Signs its sightings for neighbours with even numbers, and an abstention for the others."""
+
+    def forge(self, to, slot, item):
+        return b"" if item.topic == OPENINGS and to % 2 else item.body
+
+
+scenario = tmesh.Scenario(
+    agents=10,
+    question={"kind": "map", "measures": ["up"]},
+    byzantine={"__main__:Decoy": [2, 5], "__main__:TwoFaced": [7]},  # as module:Class
+    topology={"kind": "complete"},
+    device="model",
+)
+result = tmesh.run(scenario, seed=0)
+[answer] = result.answers
+
+print(f"the map is {answer.error:.2f} m from the truth")
+print("pruned sightings:", list(answer.fused.pruned))
+print("proven to have signed two versions:", result.excluded)

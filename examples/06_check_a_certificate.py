@@ -1,25 +1,33 @@
-"""Check a certificate offline, with the public keys and the expected decision."""
+"""Check a certificate offline. It takes only the swarm's public file, and no node or secret key.
+
+The nodes of 05_run_real_nodes.py signed this one: the file holds `certificate.encoded`.
+`tmesh verify` makes the same check on the command line.
+"""
+
+import math
+import sys
+from pathlib import Path
 
 import tmesh
 from tmesh.consensus.finality import Certificate
+from tmesh.node.members import Swarm
 
-scenario = tmesh.Scenario(agents=7, topology={"kind": "complete"})
-with tmesh.open_device("model") as device:
-    result = tmesh.run(scenario, device)
-data = result.certificates[0].encoded  # bytes, as a robot would send them
-asked = result.certificates[0].decision  # the question, its agents and f, known before
+folder = Path(__file__).with_name("certificate")
+swarm = Swarm.load(folder / "swarm.json")  # get this file from a source that you trust
+data = (folder / "where.cert").read_bytes()  # this one may come from anybody
 
 certificate = Certificate.decode(data)
-certificate.verify(result.genesis.keys)  # raises if a quorum did not sign it
-assert certificate.decision == asked  # anyone can make a certificate of another question
-assert certificate.final  # and a lock is not final
-print(
-    f"{len(data)} bytes, {certificate.signers.bit_count()} signatures, final: {certificate.final}"
-)
+swarm.verify(certificate)  # raises unless a quorum of this swarm made the value final
+if (certificate.slot.resource, certificate.slot.number) != (b"where", 0):
+    sys.exit("the certificate is valid, but answers another question")
+if not certificate.backed:
+    sys.exit("the certificate is valid, but too few robots witnessed the map")
 
-forged = bytearray(data)
-forged[-1] ^= 1
+landmarks = certificate.value.landmarks
+print(f"valid: {len(data)} bytes, signed by {certificate.signers.bit_count()} robots")
+print(f"the pad is {math.dist(landmarks['pad'], landmarks['gate']):.1f} m from the gate")
+
 try:
-    Certificate.decode(bytes(forged)).verify(result.genesis.keys)
+    swarm.verify(Certificate.decode(data.replace(b"pad", b"pit")))
 except tmesh.TMeshError as error:
-    print("a changed byte:", error)
+    print("with a landmark renamed:", error)

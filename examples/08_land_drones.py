@@ -87,7 +87,7 @@ def decide_goal(
 def decide_backed(node: tmesh.Client, resource: str, evidence: Evidence) -> Certificate:
     """Decide, and refuse a value that the liar alone could have chosen."""
     certificate = node.decide(resource, evidence)
-    if certificate.value is None or not certificate.verdict.backed:
+    if certificate.value is None or not certificate.backed:
         sys.exit(f"{resource}: too few drones agree, so none lands")
     return certificate
 

@@ -1,48 +1,257 @@
-"""The examples run, as a user starts them."""
+"""The examples give right answers. The truth, NumPy and SciPy are the judges."""
 
+import ast
+import itertools
 import json
+import math
+import re
+import runpy
+import shutil
 import subprocess
 import sys
 from importlib.metadata import distributions
 from pathlib import Path
-from typing import Any
+from types import SimpleNamespace
 
+import numpy as np
 import pytest
+from scipy.spatial.distance import pdist
+from scipy.spatial.transform import RigidTransform, Rotation
+from scipy.stats import entropy
 
-#: Packages whose data some examples read.
-DATA = {"10_replay_real_tracks": "traffic"}
+import tmesh
+from tests.public_data import find_data
+from tests.sw.cli.test_fuse_maps import TRUTH
+from tests.sw.node.ros.ports import find_free_ports
 
-#: The page that shows what these print.
-PAGE = Path(__file__).parents[2] / "docs" / "real-data.md"
+ROOT = Path(__file__).resolve().parents[2]
+EXAMPLES = ROOT / "examples"
+NOTEBOOK = json.loads((EXAMPLES / "tutorial.ipynb").read_text(encoding="utf-8"))
+CELLS = [cell for cell in NOTEBOOK["cells"] if cell["cell_type"] == "code"]
 
-#: test_robots.py runs these.
-ROBOTS = {"07_connect_ros2", "08_land_drones"}
 
-FOLDER = Path(__file__).parents[2] / "examples"
-EXAMPLES = sorted(path for path in FOLDER.glob("*.py") if path.stem not in ROBOTS)
+@pytest.fixture
+def run_example(tmp_path, monkeypatch, capsys):
+    """Run a program in this process. Return its global names, and its output as `printed`."""
+
+    def run(name, *arguments):
+        monkeypatch.chdir(tmp_path)
+        monkeypatch.setattr(sys, "argv", [name, *map(str, arguments)])
+        names = runpy.run_path(str(EXAMPLES / name), run_name="__main__")
+        return SimpleNamespace(**names, printed=capsys.readouterr().out)
+
+    return run
+
+
+def run_command(*command):
+    done = subprocess.run(command, capture_output=True, text=True, timeout=300)
+    assert done.returncode == 0, done.stdout + done.stderr
+    return done.stdout
+
+
+def run_plugin_example(name):
+    """Run a program in a new process, because a process remembers the plug-ins that it loaded."""
+    return run_command(sys.executable, "-W", "error", EXAMPLES / name)
+
+
+def read_numbers(text, label):
+    """Return the numbers that follow `label` on its line."""
+    [rest] = re.findall(f"{re.escape(label)}(.*)", text)
+    return [float(number) for number in re.findall(r"-?\d+\.?\d*", rest)]
+
+
+def measure_distortion(positions, true_positions, agents):
+    """Return the largest error of a distance between two agents, which needs no common frame."""
+    placed = [agent for agent in agents if agent in positions]
+    assert len(placed) > 0.8 * len(agents)
+    return np.abs(pdist([positions[i] for i in placed]) - pdist(true_positions[placed])).max()
+
+
+def test_five_robots_find_the_pad_without_the_lie(run_example):
+    example = run_example("01_fuse_a_map.py")
+    keys = list(example.places)
+    fused = example.fused.value.positions | example.fused.value.landmarks
+    distances = pdist([fused[key] for key in keys])
+    assert distances == pytest.approx(pdist([example.places[key] for key in keys]), abs=0.15)
+    pad = read_numbers(example.printed, "finds the pad at")
+    assert math.hypot(*pad) == pytest.approx(math.hypot(4, 4), abs=0.15)
+    assert "4 robots saw it there; pruned sightings: [(4, 'pad')]" in example.printed
+
+
+def test_the_simulated_drones_find_the_true_pad_and_the_liars(run_example):
+    example = run_example("02_simulate_a_swarm.py")
+    result, site = example.result, example.answer.truth
+    for drone in result.honest[:3]:
+        pad = read_numbers(example.printed, f"drone {drone} finds the pad at")
+        assert math.dist(site.poses[drone].apply(pad), site.landmarks["pad"]) < 1
+    assert read_numbers(example.printed, "suspects:") == np.flatnonzero(result.byzantine).tolist()
+    assert result.disagreements == 0
+
+
+def test_own_evidence_gives_the_world_behind_the_table_and_ignores_each_lie(run_example):
+    printed = run_example("03_bring_your_own_evidence.py").printed
+    for name in ("pad", "mast", "gate"):
+        assert math.dist(read_numbers(printed, f"the {name} is at"), [*TRUTH[name], 0]) < 0.4
+    assert read_numbers(printed, "certifies the pad at") == read_numbers(printed, "the pad is at")
+    assert re.findall("pruned: (.*)", printed) == ["echo's sighting of pad"]
+    point_and_direction = read_numbers(printed, "choice: east, point:")
+    assert point_and_direction[:2] == pytest.approx([12.05, 4.5], abs=0.15)
+    assert point_and_direction[2:] == pytest.approx([1, 0, 0], abs=0.03)
+
+
+def test_the_decoys_are_pruned_and_the_two_faced_agent_is_convicted():
+    printed = run_plugin_example("04_write_a_liar.py")
+    assert read_numbers(printed, "the map is")[0] < 0.5
+    assert "pruned sightings: [(2, 'pad'), (5, 'pad')]" in printed
+    assert read_numbers(printed, "two versions:") == [7]
+
+
+def test_each_real_node_finds_the_pad_in_its_own_frame(run_example):
+    example = run_example("05_run_real_nodes.py", "--port", find_free_ports(4))
+    first = example.VIEWS[0]
+    assert "pad" not in example.VIEWS[3]
+    for robot, view in enumerate(example.VIEWS):
+        rays = [
+            [np.subtract(seen[name], seen["gate"]) for name in ("mast", "tree")]
+            for seen in (view, first)
+        ]
+        turn, _ = Rotation.align_vectors(*rays)
+        pad = view["gate"] + turn.apply(np.subtract(first["pad"], first["gate"]))
+        assert read_numbers(example.printed, f"robot {robot}:") == pytest.approx(pad, abs=0.05)
+    assert example.printed.count("backed: True") == 4
+
+
+def test_the_certificate_holds_the_map_of_the_real_nodes_and_a_forgery_fails(run_example):
+    example = run_example("06_check_a_certificate.py")
+    view = runpy.run_path(str(EXAMPLES / "05_run_real_nodes.py"))["VIEWS"][0]
+    distances = pdist([example.landmarks[name] for name in view])
+    assert distances == pytest.approx(pdist(list(view.values())), abs=0.01)
+    assert read_numbers(example.printed, "the pad is") == [math.dist(view["pad"], view["gate"])]
+    assert re.search(r"with a landmark renamed: agent \d did not sign it", example.printed)
+
+
+def test_real_scans_lose_most_false_matches(run_example):
+    folder = find_data("room-scans")
+    logs = folder / "hotel1.3dmatch.log.gz", folder / "hotel1.gt.log.gz"
+    example = run_example("09_map_real_scans.py", *logs)
+    rows = np.loadtxt(folder / "hotel1.truth.csv.gz", delimiter=",", skiprows=1)
+    assert rows[:, 0].tolist() == list(range(55))
+    truth = RigidTransform.from_components(rows[:, 1:4], Rotation.from_quat(rows[:, 4:]))
+    positions = {scan: pose.translation for scan, pose in example.poses.items()}
+    assert measure_distortion(positions, truth.translation, range(55)) < 0.5
+    false = {
+        (i, j)
+        for (i, j), match in example.matches.items()
+        if not example.agree(match, truth[i].inv() * truth[j])
+    }
+    pruned = set(example.fused.pruned)
+    assert len(pruned & false) > 0.8 * max(len(pruned), len(false))
+    assert example.printed in (ROOT / "docs/real-data.md").read_text(encoding="utf-8")
+
+
+@pytest.mark.parametrize("content", [None, "0 1 55\n1 0 0", "scan,pose", ""])
+def test_the_example_of_scans_refuses_a_bad_file_in_one_line(run_example, tmp_path, content):
+    if content is not None:
+        (tmp_path / "bad.log").write_text(content, encoding="utf-8")
+    with pytest.raises(SystemExit, match=r"^[^\n]*bad\.log[^\n]*$"):
+        run_example("09_map_real_scans.py", "bad.log", "bad.log")
 
 
 @pytest.mark.slow
-def test_the_cells_of_the_notebook_run(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_the_aircraft_certify_a_point_among_the_honest_ones(run_example):
+    if not list(distributions(name="traffic")):
+        pytest.skip("the tracks need `pip install --no-deps traffic==2.13`")
+    example = run_example("10_replay_real_tracks.py")
+    answer, result = example.answer, example.result
+    honest = np.array([answer.stated[agent].coordinates for agent in result.honest])
+    assert np.all((honest.min(axis=0) <= answer.value) & (answer.value <= honest.max(axis=0)))
+    error = math.dist(answer.value, answer.truth)
+    assert read_numbers(example.printed, "certified point:") == pytest.approx([error], abs=0.05)
+    assert sorted(answer.decided_at) == result.honest
+    start = example.places[0]
+    pairs = itertools.combinations(range(len(start)), 2)
+    assert set(result.links) >= {(i, j) for i, j in pairs if math.dist(start[i], start[j]) < 120}
+    assert example.printed in (ROOT / "docs/real-data.md").read_text(encoding="utf-8")
+
+
+def test_the_core_prints_the_figures_of_quantum_mechanics(run_example):
+    printed = run_example("11_use_the_core.py").printed
+    spectrum = np.linalg.eigvalsh([[0.75, 0.3], [0.3, 0.25]])  # of the state `tilted`
+    assert read_numbers(printed, "up and down:") == [0.5, 0.5]
+    for kappa in (1, 2, 4):
+        expected = [entropy(spectrum**kappa)]
+        assert read_numbers(printed, f"κ = {kappa}:") == pytest.approx(expected, abs=3e-4)
+    assert read_numbers(printed, "⊗ up:") == pytest.approx([0, 0, *spectrum], abs=2e-4)
+    assert read_numbers(printed, "first qubit:") == pytest.approx([0.6, 0, 0.5], abs=2e-4)
+
+
+@pytest.mark.slow
+def test_the_exported_module_finds_the_eigenvalues_of_a_noisy_bell_state(run_example):
+    *files, _ = run_example("12_export_verilog.py").printed.splitlines()
+    assert all(Path(file).stat().st_size for file in files)
+    if shutil.which("iverilog") is None:
+        pytest.skip("iverilog is not on PATH (Debian: apt-get install iverilog)")
+    bench = EXAMPLES / "verilog/eigensolver_tb.v"
+    run_command("iverilog", "-g2005", "-o", "bell", bench, "build/solver/solver.v")
+    eigenvalues = re.findall(r"eigenvalue \d: (\S+)", run_command("vvp", "bell"))
+    assert eigenvalues == ["0.0500", "0.0500", "0.0500", "0.8500"]  # 0.2/4, and 0.8 more
+
+
+def test_rounds_follows_the_majority_and_convicts_both_turncoats():
+    printed = run_plugin_example("13_rounds.py")
+    assert read_numbers(printed, "chose outcome") == [0]
+    assert re.findall(r"[1-8] of 8 honest agents .* agent (\d)", printed) == ["3", "8"]
+
+
+@pytest.mark.slow
+def test_the_notebook_maps_the_site_where_least_squares_fails(monkeypatch):
     monkeypatch.setenv("MPLBACKEND", "agg")
-    cells = json.loads((EXAMPLES[0].parent / "tutorial.ipynb").read_text(encoding="utf-8"))["cells"]
-    names: dict[str, Any] = {}
-    for cell in cells:
-        if cell["cell_type"] == "code":
-            assert cell["outputs"] == []  # a user makes them
-            exec("".join(cell["source"]), names)
-    assert len(names["result"].proofs) == 6
-    assert "<th>excluded</th>" in names["result"]._repr_html_()
+    names = {}
+    for cell in CELLS:
+        assert cell["outputs"] == []  # a user makes them
+        exec("".join(cell["source"]), names)
+    names["plt"].close(names["figure"])
+    result, answer, site = names["result"], names["answer"], names["site"]
+    truth = site.poses.translation
+    assert measure_distortion(answer.value.positions, truth, result.honest) < 0.5
+    assert measure_distortion(answer.least_squares, truth, result.honest) > 10
+    assert list(answer.value.suspects) == np.flatnonzero(result.byzantine).tolist()
+    assert math.dist(site.poses[names["drone"]].apply(names["pad"]), site.landmarks["pad"]) < 0.5
 
 
-@pytest.mark.slow_cases(path=[path for path in EXAMPLES if path.stem >= "07"])
-@pytest.mark.parametrize("path", EXAMPLES, ids=lambda path: path.stem)
-def test_example_runs(path: Path, tmp_path: Path) -> None:
-    """In a separate process: other tests must not see an adversary that an example registers."""
-    data = DATA.get(path.stem)
-    if data is not None and not list(distributions(name=data)):
-        pytest.skip(f"pip install --no-deps {data}")
-    command = [sys.executable, "-W", "error", path]
-    done = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, timeout=600)
-    assert done.returncode == 0, done.stderr
-    assert data is None or done.stdout in PAGE.read_text(encoding="utf-8")
+def list_imports(source):
+    for node in ast.walk(ast.parse(source)):
+        if isinstance(node, ast.Import):
+            yield from (alias.name for alias in node.names)
+        elif isinstance(node, ast.ImportFrom):
+            yield node.module
+
+
+def test_examples_import_by_todays_paths_and_only_that_of_rounds_imports_legacy():
+    sources = {path.name: path.read_text(encoding="utf-8") for path in EXAMPLES.rglob("*.py")}
+    sources["notebook"] = "\n".join("".join(cell["source"]) for cell in CELLS)
+    for name, source in sources.items():
+        for module in (module for module in list_imports(source) if module.startswith("tmesh")):
+            path = ROOT.joinpath(
+                "hw" if module.startswith("tmesh_hw") else "sw", *module.split(".")
+            )
+            assert (path / "__init__.py").exists() or path.with_suffix(".py").exists(), module
+            assert "legacy" not in module or name == "13_rounds.py", (name, module)
+
+
+@pytest.mark.parametrize("name", ["drones.toml", "triangle.toml"])
+def test_a_scenario_file_gives_each_honest_drone_its_true_frame(name):
+    result = tmesh.run(tmesh.Scenario.load(EXAMPLES / name).varied(device="model"), seed=0)
+    frames, bodies, first = result.answers[0].value, result.bodies, result.honest[0]
+    for drone in result.honest:
+        error = frames[drone] * frames[first].inv() * bodies[first] * bodies[drone].inv()
+        assert math.degrees(error.magnitude()) < 4  # twice the noise of one link
+
+
+def test_each_program_has_a_test_and_a_row_in_the_readme():
+    tests = "".join(path.read_text(encoding="utf-8") for path in Path(__file__).parent.glob("*.py"))
+    readme = (EXAMPLES / "README.md").read_text(encoding="utf-8")
+    for program in EXAMPLES.glob("*.py"):
+        assert f'"{program.name}"' in tests
+        assert f"]({program.name})" in readme
+    assert all((EXAMPLES / link).exists() for link in re.findall(r"\]\(([^)#]+)\)", readme))
