@@ -1,4 +1,4 @@
-"""Writes the reference pages that come from the code: commands, and keys of scenario files.
+"""Writes the reference pages that come from the code: commands, keys of files, and ports.
 
 `make docs` runs it. A test fails while a page differs from the code.
 """
@@ -14,26 +14,27 @@ from typer.main import get_command
 from tmesh.cli import app
 from tmesh.consensus.genesis import SectionRules
 from tmesh.legacy.rounds.rules import SwarmRules
-from tmesh.legacy.rounds.swarm.conflict_sets import Subset
 from tmesh.node.home import NodeSettings
 from tmesh.simulation.network import Partition, Topology
 from tmesh.simulation.network.channel import GilbertElliott
-from tmesh.simulation.studies.measures import QUESTION_METRICS
 from tmesh.simulation.studies.study import METRICS, Study
 from tmesh.simulation.swarm.question import Question
 from tmesh.simulation.swarm.scenario import Scenario
+from tmesh.simulation.swarm.sections import QUESTION_METRICS
+from tmesh.simulation.swarm.subsets import Subset
 from tmesh.support.settings import Settings
+from tmesh_hw.ip import package
 
 #: Tables of a scenario file by the titles of their sections.
 TABLES = {
     "Keys": Scenario,
     "Table [question]": Question,
-    "Table [rules] with a question": SectionRules,
-    "Table [rules]": SwarmRules,
+    "Table [rules]": SectionRules,
     "Table [topology]": Topology,
     "Table [channel]": GilbertElliott,
     "Tables [[partitions]]": Partition,
-    "Tables [[subsets]]": Subset,
+    "Table [rules] of *rounds*": SwarmRules,
+    "Tables [[subsets]] of *rounds*": Subset,
 }
 
 
@@ -63,8 +64,8 @@ def keys() -> Iterator[str]:
     yield "# Scenario files\n"
     yield "A scenario is a TOML file for `tmesh run FILE`. Defaults are in parentheses."
     yield "A wrong key or value ends the run with one line that names it.\n"
-    yield '```toml\nagents = 20\nchannel = "wifi"\nbyzantine = { stubborn = 3 }\n'
-    yield '[topology]\nkind = "ring"\nhops = 4\n```'
+    yield '```toml\nagents = 20\nchannel = "wifi"\nbyzantine = { turn = 3 }\n'
+    yield '[question]\nkind = "map"\nsensor = "camera"\n\n[topology]\nradius = 0.6\n```'
     for title, table in TABLES.items():
         yield f"\n## {title}\n\n{_flowing(table.__doc__)}\n"
         yield from _fields(table)
@@ -92,6 +93,14 @@ def campaign() -> Iterator[str]:
     yield from (f"- `{name}`: {text}." for name, text in QUESTION_METRICS.items())
 
 
+def ports() -> Iterator[str]:
+    """The tables of the exported engine."""
+    yield "# Parameters, ports and registers\n"
+    yield "These belong to [the exported engine](../ip.md#the-engine). The parameters are the"
+    yield "fields of `tmesh.CoreConfig`. `tmesh verilog --tables` prints the same tables.\n"
+    yield package.tables()
+
+
 def _fields(table: type[Settings]) -> Iterator[str]:
     for name, field in table.model_fields.items():
         yield f"- `{name}`{_default(field)}: {_flowing(field.description)}"
@@ -114,6 +123,7 @@ PAGES: dict[str, Callable[[], Iterator[str]]] = {
     "scenario.md": keys,
     "node.md": node,
     "campaign.md": campaign,
+    "ports.md": ports,
 }
 
 

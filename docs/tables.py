@@ -5,10 +5,12 @@ rows that it prints. The page chooses the rows and the titles. docs/tables.json 
 each command with the commit that was measured. A test fails while a page shows other rows.
 
 Each argument selects commands: `area` all tables of `tmesh measure area`, `"tmesh measure area"`
-exactly that command, and any other text the commands that contain it.
+exactly that command, and any other text the commands that contain it. Commands on public data read
+the folder that the environment variable TMESH_DATA names.
 """
 
 import json
+import os
 import re
 import shlex
 import subprocess
@@ -31,7 +33,7 @@ TABLE = re.compile(
 
 def run_command(command: str, folder: Path) -> str:
     """Return the output of a command. `tmesh` is the one beside this interpreter."""
-    name, *arguments = shlex.split(command)
+    name, *arguments = map(os.path.expandvars, shlex.split(command))
     tool = Path(sys.executable).with_name(name) if name == "tmesh" else name
     process = subprocess.run([tool, *arguments], cwd=folder, stdout=subprocess.PIPE)
     if process.returncode:

@@ -11,14 +11,17 @@ from typer.main import get_command
 from typer.testing import CliRunner
 
 from tmesh.cli import app
-from tmesh.legacy.rounds.adversaries import Byzantine
+from tmesh.legacy.importer import find_moved_module
+from tmesh.legacy.old_paths import MOVED
 from tmesh.support.errors import InvalidInput
 from tmesh_lab.protocols import PROTOCOLS
 
 ROOT = Path(__file__).parents[1]
-PAGES = [*sorted(ROOT.glob("*.md")), *sorted((ROOT / "docs").rglob("*.md"))]
+PATTERNS = ("*.md", "docs/**/*.md", "examples/*.md", "sw/**/*.md")
+PAGES = [page for pattern in PATTERNS for page in sorted(ROOT.glob(pattern))]
 TEXTS = {str(page.relative_to(ROOT)): page.read_text(encoding="utf-8") for page in PAGES}
 TABLES = runpy.run_path(str(ROOT / "docs/tables.py"))
+OLD_NAMES = {old.replace(":", ".") for old in MOVED}
 BLOCKS = [
     (name, block)
     for name, text in TEXTS.items()
@@ -30,7 +33,6 @@ BLOCKS = [
 @pytest.mark.parametrize(("page", "block"), BLOCKS)
 def test_block_runs(page: str, block: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.chdir(tmp_path)
-    monkeypatch.setattr(Byzantine, "kinds", dict(Byzantine.kinds))  # a block may register one
     exec(compile(block, page, "exec"), {"__name__": "__main__"})
 
 
@@ -53,15 +55,13 @@ def exists(name: str) -> bool:
 def test_pages_name_only_things_that_exist() -> None:
     """Modules and their members, files, targets of make, and commands."""
     makefile = (ROOT / "Makefile").read_text(encoding="utf-8")
-    reports = re.search(r"REPORTS := (.*?)\n\S", makefile.replace("\\\n", ""), re.DOTALL)
-    assert reports is not None
-    targets = {*re.findall(r"^([a-z]+):", makefile, re.MULTILINE), *reports[1].split()}
+    targets = set(re.findall(r"^([a-z]+):", makefile, re.MULTILINE))
     commands = set(get_command(app).commands)  # type: ignore[attr-defined]
     missing = []
     for page, text in TEXTS.items():
         if page == "CHANGELOG.md":
             continue
-        for name in re.findall(r"`(tmesh(?:_hw|_sim)?(?:\.\w+)+)`", text):
+        for name in re.findall(r"`(tmesh(?:_hw|_sim|_lab)?(?:\.\w+)+)`", text):
             missing += [] if exists(name) else [(page, name)]
         for path in re.findall(r"`((?:hw|sw|sim|tests|docs|examples)/[\w./-]+)`", text):
             missing += [] if (ROOT / path).exists() else [(page, path)]
@@ -71,6 +71,33 @@ def test_pages_name_only_things_that_exist() -> None:
         for command in re.findall(r"(?:`|^    )tmesh ([a-z]+)(?! \d)\b", text, re.M):
             missing += [] if command in commands else [(page, f"tmesh {command}")]
     assert not missing
+
+
+def find_old_paths(text: str) -> list[str]:
+    """List the dotted names and imports in `text` that work only with a deprecation warning."""
+    names = re.findall(r"\btmesh(?:_hw|_sim)?(?:\.\w+)+", text)
+    for module, imported in re.findall(r"from (tmesh[\w.]*) import (.+)", text):
+        names += [f"{module}.{name}" for name in re.findall(r"\w+", imported)]
+    return [name for name in names if find_moved_module(name) or name in OLD_NAMES]
+
+
+def test_only_the_pages_on_releases_name_old_paths() -> None:
+    sample = "`tmesh.sections.Slot`, `tmesh.consensus.sections`\nfrom tmesh import Node, checks"
+    assert find_old_paths(sample) == ["tmesh.sections.Slot", "tmesh.checks"]
+    pages = TEXTS.keys() - {"CHANGELOG.md", "docs/upgrading.md"}
+    assert not [(page, name) for page in pages for name in find_old_paths(TEXTS[page])]
+
+
+def find_commit_hashes(text: str) -> list[str]:
+    """List the words outside fenced code that have 7 to 40 hexadecimal digits and a letter."""
+    prose = re.sub(r"```.*?```", "", text, flags=re.DOTALL)
+    return re.findall(r"\b(?=\w*\d)(?=\w*[a-f])[0-9a-f]{7,40}\b", prose)
+
+
+def test_no_page_names_a_commit() -> None:
+    """Releases have version numbers, and docs/tables.json has the commit of each table."""
+    assert find_commit_hashes("At `c4705b8`, 1000000 runs defaced Ed25519.") == ["c4705b8"]
+    assert not [(page, word) for page, text in TEXTS.items() for word in find_commit_hashes(text)]
 
 
 def test_the_page_of_protocols_names_all_of_them() -> None:
@@ -172,10 +199,16 @@ def test_sources_name_only_pages_that_exist() -> None:
     assert not missing
 
 
+def list_anchors(page: Path) -> set[str]:
+    titles = re.findall(r"^#+ (.+)", page.read_text(encoding="utf-8"), re.MULTILINE)
+    return {re.sub(r"[^\w -]", "", title.lower()).replace(" ", "-") for title in titles}
+
+
 def test_relative_links_lead_somewhere() -> None:
     broken = []
     for page, text in TEXTS.items():
-        for link in re.findall(r"\]\(([^)#\s]+)(?:#[\w-]+)?\)", text):
-            if "://" not in link and not (ROOT / page).parent.joinpath(link).exists():
-                broken.append((page, link))
+        for link, anchor in re.findall(r"\]\(([^):#\s]*)(?:#([\w-]+))?\)", text):
+            target = (ROOT / page).parent / link if link else ROOT / page
+            if not target.exists() or (anchor and anchor not in list_anchors(target)):
+                broken.append((page, link, anchor))
     assert not broken

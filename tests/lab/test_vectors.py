@@ -26,7 +26,7 @@ def test_the_code_makes_the_committed_vectors() -> None:
 def test_statements_verify_with_nothing_but_their_description(
     public: list[Ed25519PublicKey],
 ) -> None:
-    """Read as docs/formats.md says, without this project's code."""
+    """Read as sw/tmesh/legacy/FORMATS.md says, without this project's code."""
     swarm, seen = bytes.fromhex(VECTORS["swarm id"]), {}
     assert hashlib.sha256(bytes.fromhex(VECTORS["genesis"])).digest() == swarm
     for one in VECTORS["statements"]:

@@ -78,12 +78,6 @@ def test_each_configuration_has_a_name_of_its_own(tmp_path: Path) -> None:
     assert not any("MULT18X18D" in word or "SB_" in word for word in words), "a vendor is in it"
 
 
-def test_documented_tables_are_those_of_the_source() -> None:
-    parameters, _ports, registers = package.tables().split("\n\n")
-    for table in (parameters, registers):
-        assert table in DOCS.read_text(encoding="utf-8"), "docs/ip.md is not current"
-
-
 def test_addresses_and_names_are_unique() -> None:
     for field in ("address", "name"):
         values = [getattr(register, field) for register in REGISTERS]

@@ -221,7 +221,7 @@ def test_a_second_settled_statement_is_proven_in_either_order(ended: Run) -> Non
 
 
 def test_walks_go_where_the_digest_leads(ended: Run) -> None:
-    """The protocol's definition (docs/formats.md), so that other implementations take the same."""
+    """As sw/tmesh/legacy/FORMATS.md defines it, so that other implementations take the same."""
     rules = PlaceRules(ended.genesis, ended.decision, Place(ended.decision.id, 1, 0))
     history, spot = History(rules, 0), rules.rules.spot
     for one in sorted(ended.statements.values(), key=lambda one: one.round):
