@@ -11,13 +11,11 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Any
 
-import matplotlib.pyplot as plt
 import numpy as np
 
 import tmesh
 from tmesh.core.golden.reference import partial_swap
 from tmesh.support.errors import ToolError
-from tmesh.support.figures import write
 from tmesh.support.files import write_text
 from tmesh_hw.boards.board import BOARDS, Board, board
 from tmesh_hw.boards.build import Bitstream, build, route
@@ -112,8 +110,10 @@ def latest(records: Sequence[dict[str, Any]]) -> dict[str, list[dict[str, Any]]]
 def table(records: Sequence[dict[str, Any]]) -> str:
     """Return Markdown tables of each board's newest size and speed."""
     cells = ["| board | device | LUT | FF | DSP | BRAM | clock, MHz |", "|---|---|" + "--:|" * 5]
-    rates = ["| board | Fmax, MHz, minimum | Fmax, MHz, median | events/s | 4×4 eigen/s |"]
-    rates.append("|---|" + "--:|" * 4)
+    rates = [
+        "| board | Fmax, MHz, minimum | median | events/s on the chip | 4×4 eigen/s on the chip |",
+        "|---|" + "--:|" * 4,
+    ]
     for name, history in latest(records).items():
         if not history:
             continue
@@ -147,23 +147,8 @@ def changes(records: Sequence[dict[str, Any]]) -> str:
     return "\n".join(lines)
 
 
-def draw(records: Sequence[dict[str, Any]], path: Path) -> None:
-    """Plot each board's LUTs and worst clock rate over its records, into `path`."""
-    figure, axes = plt.subplots(1, 2, figsize=(9, 3.2), layout="constrained")
-    for name, history in latest(records).items():
-        x = range(len(history))
-        for axis, key in zip(axes, ("lut", "mhz_min"), strict=True):
-            axis.plot(x, [record[key] for record in history], "o-", label=BOARDS[name].title)
-    for axis, title in zip(axes, ("LUTs", "Fmax of the worst seed, MHz"), strict=True):
-        axis.set(title=title, xlabel="record", ylim=(0, None))
-        axis.xaxis.get_major_locator().set_params(integer=True)
-    axes[0].legend()
-    write(figure, path)
-    plt.close(figure)
-
-
 def update(file: Path, name: str | None, root: Path, seeds: int) -> None:
-    """Print and draw the records in `file`; first measure the board `name`, if one is given."""
+    """Print the records in `file`; first measure the board `name`, if one is given."""
     records = json.loads(file.read_text(encoding="utf-8")) if file.exists() else []
     if name is not None:
         source = commit()  # before the build, which takes long
@@ -172,6 +157,5 @@ def update(file: Path, name: str | None, root: Path, seeds: int) -> None:
         records = [r for r in records if any(r[key] != record[key] for key in same)] + [record]
         lines = ",\n".join(json.dumps(record) for record in records)
         write_text(file, f"[\n{lines}\n]\n")
-    draw(records, file.with_suffix(".svg"))
     print(table(records))
     print(changes(records))
