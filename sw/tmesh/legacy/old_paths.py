@@ -39,8 +39,11 @@ MOVED = {
         f"tmesh.node.members:{name}": f"tmesh.node.cards:{name}"
         for name in ("DOMAIN", "LARGEST_CARD", "LONGEST_ADDRESS", "VOTE_KEY_DOMAIN", "VoteCard")
     },
+    "tmesh.node.members:SUCCESSION": "tmesh.consensus.finality.slot:SUCCESSION",
+    "tmesh.node.members:checked_address": "tmesh.node.network.addresses:checked_address",
     "tmesh.node.members:link_key": "tmesh.node.cards:link_key",
     "tmesh.node.members:name_reserved_slot": "tmesh.node.protocols:name_reserved_slot",
+    "tmesh.finality.certificate:RESOURCE_BYTES": "tmesh.consensus.finality.slot:RESOURCE_BYTES",
     "tmesh.finality.certificate:LABELS": "tmesh.consensus.finality.labels:LABELS",
     "tmesh.finality.certificate:LABEL_BYTES": "tmesh.consensus.finality.labels:LABEL_BYTES",
     "tmesh.swarm.section_result": "tmesh.simulation.swarm.result",

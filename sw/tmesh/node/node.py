@@ -153,9 +153,8 @@ class Node:
         Returns
         -------
         Certificate
-            `value` is the result. On *sections* it is a
-            `tmesh.consensus.finality.ValueCertificate`. Its flag `late` is true if this call's
-            evidence came too late to be signed, and so did not count.
+            A `tmesh.consensus.finality.ValueCertificate` on *sections*. Its `value` is the result.
+            Its flag `late` is true if this call's evidence came too late to count.
 
         Raises
         ------
