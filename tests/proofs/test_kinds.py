@@ -13,12 +13,12 @@ from amaranth.hdl import Assert, Elaboratable
 from amaranth.lib import wiring
 
 from tmesh.core.config import CoreConfig
-from tmesh_hw.engine import Engine, engine
+from tmesh_hw.engine import Engine
 from tmesh_hw.legacy.resident import Resident
 from tmesh_hw.legacy.rounds.rounds import Rounds
 from tmesh_sim.solver import proven
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.long
 
 CONFIG = CoreConfig(
     f=8, lanes=0, gossip_lanes=1, agents=4, operators=1, rounds=2, link=64, cordics=0
@@ -111,8 +111,8 @@ def check(hasty_lanes: bool = False, hasty_rounds: bool = False) -> bool:
     real = Resident(f=CONFIG.f, lanes=CONFIG.gossip_lanes, rows=CONFIG.rows)
     lanes, rounds = AnyLanes(real, hasty_lanes), AnyRounds(Rounds(config=CONFIG), hasty_rounds)
     with pytest.MonkeyPatch.context() as patch:
-        patch.setattr(engine, "Resident", lambda **parameters: lanes)
-        patch.setattr(engine, "Rounds", lambda **parameters: rounds)
+        patch.setattr("tmesh_hw.legacy.resident.Resident", lambda **parameters: lanes)
+        patch.setattr("tmesh_hw.legacy.rounds.Rounds", lambda **parameters: rounds)
         return proven(Proof(Engine(config=CONFIG), lanes, rounds))
 
 

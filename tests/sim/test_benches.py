@@ -12,16 +12,15 @@ from tmesh_hw.export import TOP, simulation_verilog, verilog
 from tmesh_sim.benches import rate, runner
 from tmesh_sim.benches.runner import BENCHES, run
 from tmesh_sim.engine_packets import engine_config
-from tmesh_sim.vectors import LARGE
 
-#: Each block but the large ones, once. `make sim` runs all benches.
-SOME = [case for case in BENCHES if case[1:] == (14, 1) and case[0] not in LARGE]
+#: The benches of `make test`: the four blocks. tests/hw checks every block without cocotb.
+QUICK = ("kronecker", "operator_mac", "partial_trace_0", "jacobi_2")
 
-#: The bench of `make test`, which compares the other blocks with their models without cocotb.
-QUICK = ("kronecker",)
+#: The benches that `make slow` adds: the four blocks' other forms, and the engine's units.
+CHECKED = ("partial_trace_1", "jacobi_4", "real_jacobi", "geometry", "ip", "spectra_port")
 
-#: The benches that `make check` adds.
-CHECKED = ("geometry", "ip", "spectra_port", "sweep_unit")
+#: Each block once, but the whole core. `tmesh check sim` runs all benches.
+SOME = [case for case in BENCHES if case[1:] == (14, 1) and case[0] != "core"]
 
 
 @pytest.mark.long_cases(name=[name for name, *_ in SOME if name not in QUICK + CHECKED])

@@ -20,7 +20,7 @@ from tmesh_sim.benches.axi_rules import WAITS
 from tmesh_sim.benches.coverage import covered
 from tmesh_sim.payload_rows import Field, fields, pack
 from tmesh_sim.toolchain import runtime, runtime_variables, verilator_environment
-from tmesh_sim.vectors import build, cases, vectors
+from tmesh_sim.vectors import build, cases, share, vectors
 
 #: Ports that the bench of a block drives or reads.
 PORTS = ["aclk", "aresetn"] + [
@@ -87,7 +87,8 @@ def stimuli(name: str, dut: Any, folder: Path, transactions: int, seed: int) -> 
 
     Returns the environment variables that give this file and the seed to the cocotb bench.
     """
-    sent, expected = vectors(name, dut, transactions, seed)
+    # The bench has four patterns of stalls, and each needs an input.
+    sent, expected = vectors(name, dut, max(transactions, 4 * share(name, dut)), seed)
     i, o = (fields(port.payload.shape()) for port in (dut.i, dut.o))
     folder.mkdir(parents=True, exist_ok=True)
     archive = folder / "vectors.npz"
