@@ -3,14 +3,11 @@
 import numpy as np
 import pytest
 
-from tmesh.core.isa.commands import Command
 from tmesh.core.isa.opcodes import Opcode
-from tmesh.core.numeric import IntArray
 from tmesh_hw.blocks import Normalise, Reciprocal, RoundedProduct
 from tmesh_hw.matrix import EntrywisePartialTrace, Kronecker, OperatorMac, PartialTrace
 from tmesh_sim.amaranth_bench import run
 from tmesh_sim.batches import check, check_clocks, transactions, verilated
-from tmesh_sim.engine_packets import packet
 from tmesh_sim.payload_rows import rows
 from tmesh_sim.vectors import BLOCKS, build, cases, vectors
 
@@ -35,21 +32,6 @@ def test_equals_the_model(name: str, f: int, lanes: int) -> None:
     with verilated(dut) as core:
         check(core, name, dut, vectors(name, dut, transactions(name), seed=f + lanes))
         check_clocks(core, name, dut)
-
-
-def test_a_microcoded_engine_keeps_its_states_in_a_reset() -> None:
-    """It clears its memory at power-up only."""
-    dut = build("microcoded_engine", 14, 1)
-
-    def words(command: Command, *body: list[int]) -> IntArray:
-        sent = packet(dut.config, command, 1, *body).astype(np.int64)
-        return np.column_stack([sent, np.arange(len(sent)) == len(sent) - 1])
-
-    with verilated(dut) as core:
-        core.run(words(Command.WRITE_STATE, [5, 6, 7, 0]), 6)
-        core.reset()
-        reply, _ = core.run(words(Command.READ_STATE), 6)
-    np.testing.assert_array_equal(reply[2:5, 0], [5, 6, 7])
 
 
 @pytest.mark.slow_cases(lanes=[4, 16])

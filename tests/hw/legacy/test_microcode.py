@@ -5,6 +5,7 @@ import dataclasses
 import re
 from typing import Any
 
+import numpy as np
 import pytest
 from amaranth import Module, Signal, signed
 from amaranth.lib import data, stream, wiring
@@ -13,6 +14,8 @@ from amaranth.sim import Simulator
 
 from tmesh.core.config import CONFIGS, CoreConfig
 from tmesh.core.golden import fractions
+from tmesh.core.isa.commands import Command
+from tmesh.core.numeric import IntArray
 from tmesh_hw import yosys
 from tmesh_hw.export import to_rtlil
 from tmesh_hw.legacy.microcode import MicrocodedEngine
@@ -22,7 +25,9 @@ from tmesh_hw.legacy.microcode.layout import Layout, Page, table
 from tmesh_hw.legacy.microcode.memory import SinglePortMemory
 from tmesh_hw.legacy.microcode.program import Program
 from tmesh_hw.vendor import Ice40
-from tmesh_sim.engine_packets import DIGEST, engine_config
+from tmesh_sim.batches import verilated
+from tmesh_sim.engine_packets import DIGEST, engine_config, packet
+from tmesh_sim.vectors import build
 
 #: Registers of an ``SB_MAC16`` that has one, between 8×8 products and their sum, and that sum as
 #: its output. `tmesh_hw.boards.build.UNTIMED` assumes this.
@@ -210,3 +215,18 @@ def test_the_program_is_of_one_format(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(fractions, "WEIGHT_BITS", fractions.WEIGHT_BITS + 1)
     with pytest.raises(ValueError, match="the least weight must be 2097152 in microcode, not 10"):
         Program(config)
+
+
+def test_a_microcoded_engine_keeps_its_states_in_a_reset() -> None:
+    """It clears its memory at power-up only."""
+    dut = build("microcoded_engine", 14, 1)
+
+    def words(command: Command, *body: list[int]) -> IntArray:
+        sent = packet(dut.config, command, 1, *body).astype(np.int64)
+        return np.column_stack([sent, np.arange(len(sent)) == len(sent) - 1])
+
+    with verilated(dut) as core:
+        core.run(words(Command.WRITE_STATE, [5, 6, 7, 0]), 6)
+        core.reset()
+        reply, _ = core.run(words(Command.READ_STATE), 6)
+    np.testing.assert_array_equal(reply[2:5, 0], [5, 6, 7])

@@ -1,5 +1,8 @@
 """The host's share of a call: checks without LAPACK, and no round trips for counters."""
 
+import subprocess
+import sys
+
 import numpy as np
 import pytest
 
@@ -99,3 +102,12 @@ def test_saturations_are_counted_like_the_model_does():
             dev._gossip(pairs, np.ones((8, 16)), True)
             counts[-1].append(dev.saturations)
     assert counts[0] == counts[1] == [2, 8, 10, 16]
+
+
+def test_opening_the_model_imports_no_other_device() -> None:
+    program = "import sys, tmesh; tmesh.open_device('model'); print(*sys.modules)"
+    loaded = subprocess.check_output([sys.executable, "-c", program], text=True).split()
+    others = ("client", "engine", "link", "netlist", "reference", "verilator")
+    unwanted = (*(f"tmesh.core.devices.{name}" for name in others), "tmesh.core.link", "tmesh_")
+    assert "tmesh.core.devices.model" in loaded
+    assert [name for name in loaded if name.startswith(unwanted)] == []
