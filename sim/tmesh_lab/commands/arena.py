@@ -69,7 +69,7 @@ def arena(
     coin: flags.OldCoin = None,
     finality: flags.OldFinality = None,
 ) -> None:
-    """Measure how well a simulated swarm decides against every kind of Byzantine agent.
+    """Measure how well the protocol rounds decides against every kind of Byzantine agent.
 
     Runs use a fast model without messages; --events adds runs that simulate every message. The
     scenario's network partitions and killed agents are ignored.

@@ -14,7 +14,7 @@ def reality(
     ] = 50,
     json_path: JsonPath = Path("build/reality.json"),
 ) -> None:
-    """Time the same decisions in simulation and on real nodes, and compare the two."""
+    """Time the same decisions of the protocol rounds in simulation and on real nodes."""
     from tmesh_lab.experiments.reality import report
 
     check_outputs(json_path)

@@ -15,7 +15,7 @@ def scale(
     seed: Seed = 0,
     json_path: JsonPath = None,
 ) -> None:
-    """Measure time and memory of the round model as swarms grow."""
+    """Measure time and memory of the protocol rounds, in its round model, as swarms grow."""
     from tmesh_lab.experiments.scale import AGENTS, report
 
     check_outputs(json_path)

@@ -17,11 +17,11 @@ def swarms(
     ] = 5,
     json_path: JsonPath = Path("build/swarms.json"),
 ) -> None:
-    """Measure how reliably and fast 64 agents decide on four meshes, under Byzantine attacks.
+    """Measure how reliably and fast 64 agents of the protocol rounds decide under attack.
 
-    Each scenario runs 50 times in a fast model without messages. Scenarios on the random geometric
-    mesh also run --seeds times with every message simulated. Each of these seeds adds about five
-    minutes on one processor core.
+    Each scenario runs 50 times on four meshes, in a fast model without messages. Scenarios on the
+    random geometric mesh also run --seeds times with every message simulated. Each of these seeds
+    adds about five minutes on one processor core.
 
     build/swarms.jsonl keeps finished runs, so repeating the command resumes it.
     """

@@ -54,7 +54,7 @@ class Study(Settings):
     seeds: Annotated[int, Field(ge=1)] = 10
     """Number of runs for each combination of the varied values, each with a different seed."""
     vary: Annotated[dict[str, Values], BeforeValidator(flatten_keys), Field(min_length=1)]
-    """Keys of the scenario, such as `byzantine.stubborn` or `question.then.noise`, with the values
+    """Keys of the scenario, such as `byzantine.turn` or `question.then.noise`, with the values
     of each: a list, or equal steps as `{ first = 0, last = 12, step = 3 }`. Paths are
     relative to the campaign file."""
 

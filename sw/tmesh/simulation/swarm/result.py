@@ -228,7 +228,7 @@ class SectionResult:
     #: The agents' positions (agents, 2), and the rotations from the world into their bodies.
     positions: FloatArray
     bodies: Rotation
-    #: The pairs in radio range at the start.
+    #: The pairs in radio range at the start; with a timed file of `edges`, at any time.
     links: tuple[tuple[int, int], ...]
     partitions: tuple[tuple[float, float], ...]
     #: One row for each beat: `time`, and the honest agents' shares of `openings` and `decided`.

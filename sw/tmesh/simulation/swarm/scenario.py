@@ -82,8 +82,8 @@ class Scenario(Settings, ReleasedMembers):
     each agent, or an NPZ with an array `evidence`."""
     byzantine: Annotated[dict[str, Count | Agents], Field(strict=False)] = Field(default={})
     """Kinds of Byzantine agents, each with a count or a list of agent numbers, such as
-    `{ stubborn = 3 }`. A kind is the name of an attack on the scenario's protocol, or
-    `module:Class` with a module beside the scenario."""
+    `{ turn = 3 }`. A kind is the name of a colluder (docs/swarm.md), or `module:Class` with a
+    module beside the scenario. *Rounds* has its own kinds (docs/rounds.md)."""
     topology: Topology = Topology()
     """The mesh."""
     edges: str | None = None
