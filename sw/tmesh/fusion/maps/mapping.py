@@ -41,7 +41,7 @@ def build_map(testimony: Testimony[View], core: CountingCore) -> tuple[Atlas, Di
 
     layout, links, finding = search_layout(survey, core)
     if count > 1 and not len(links):
-        return Atlas(), Diagnostics()
+        return Atlas(), Diagnostics(pruned=tuple(survey.dropped))
 
     trusted, course = links.select(finding.kept), trace if testimony.traced else None
     rotations = average_rotations(trusted, finding.poses.rotations, core, course)
@@ -61,7 +61,7 @@ def build_map(testimony: Testimony[View], core: CountingCore) -> tuple[Atlas, Di
     granted[:count] &= linked | registered | (count == 1)
     granted[:count] &= entropies < _compute_entropy_limits(kept, core.f)
     if not granted.any():
-        return Atlas(), Diagnostics()
+        return Atlas(), Diagnostics(pruned=tuple(survey.dropped))
 
     located = granted | (np.bincount(survey.ends[1, layout.kept], minlength=len(granted)) > 0)
     anchor = fit_positions(layout, located, faults, core)
@@ -77,8 +77,10 @@ def build_map(testimony: Testimony[View], core: CountingCore) -> tuple[Atlas, Di
         ambiguous=ambiguous,
         backed=bool(np.count_nonzero(backers) > 2 * faults and not ambiguous),
     )
+    rejected = [*zip(*keys[survey.ends[:, pruned]], strict=True), *survey.dropped]
+    rejected.sort(key=lambda pair: (pair[0], isinstance(pair[1], str), pair[1]))
     return atlas, Diagnostics(
-        pruned=tuple(zip(*keys[survey.ends[:, pruned]], strict=True)),
+        pruned=tuple(rejected),
         entropy=float(entropies.sum() / max(np.count_nonzero(linked), 1)) / 2**core.f,
         links=tuple(zip(*keys[kept.ends], strict=True)),
         trace=tuple(trace),

@@ -40,6 +40,7 @@ class Survey:
     """
 
     keys: list[Key]  #: of each node
+    dropped: list[tuple[Key, Key]]  #: author and key of each sighting that the table leaves out
     ends: IntArray  #: (2, s): the author and the node that it sees, ascending by author
     points: FloatArray  #: (3, s): in the author's frame
     ranges: FloatArray  #: (s,): their lengths
@@ -66,7 +67,8 @@ class Survey:
         rows = [view.agents + view.landmarks for view in views.values()]
         counts = [len(row) for row in rows]
         authors = np.repeat(np.arange(len(views)), counts)
-        targets = np.array([nodes.get(key, -1) for row in rows for key in row], np.int64)
+        stated = [key for row in rows for key in row]
+        targets = np.array([nodes.get(key, -1) for key in stated], np.int64)
         points = np.frombuffer(b"".join([view.points for view in views.values()]), ">i4")
         points = np.ascontiguousarray(points.reshape(-1, 3).T) / UNITS_PER_METRE
 
@@ -84,12 +86,14 @@ class Survey:
         angles = np.maximum(sensors[5:], LEAST_NOISE_SHARE * median[5:])
         ranges = np.sqrt(motions.dot(points, points))
         reach = median[4] + math.sqrt(SIGHTING_LIMIT) * (median[0] + median[1] * median[4])
-        used = np.flatnonzero((targets >= 0) & (ranges <= reach))
+        usable = (targets >= 0) & (ranges <= reach)
+        used = np.flatnonzero(usable)
         ups = np.array([view.up or (0, 0, 0) for view in views.values()], np.float64).T
         located = np.array([view.position is not None for view in views.values()])
         positions = np.array([view.position or (0, 0, 0) for view in views.values()]).T
         return cls(
             keys=keys,
+            dropped=[(keys[authors[row]], stated[row]) for row in np.flatnonzero(~usable)],
             ends=np.array([authors[used], targets[used]]),
             points=points.take(used, axis=1),
             ranges=ranges[used],

@@ -10,9 +10,6 @@ import tmesh
 from tests.public_data import find_data
 from tmesh import Sensor, Sightings, fuse
 from tmesh.formats import read_evidence
-from tmesh.fusion.sheaf.doubt import weigh_doubt
-from tmesh.fusion.sheaf.links import Links, Poses
-from tmesh.fusion.sheaf.motions import make_identities
 from tmesh.simulation.swarm.least_squares import fit_least_squares
 from tmesh_lab.experiments.public_maps import LEAST_COSTS, compute_cost, count_right, read_scene
 from tmesh_lab.experiments.worlds import LIES, draw_world
@@ -206,7 +203,8 @@ def test_vague_and_distant_sightings_give_no_support():
     evidence = [Sightings(sight(truth, i), Sensor(max_range=50)) for i in range(7)]
     evidence[1] = Sightings(sight(truth, 1, marks=marks), extra_metres={"pad": 20})
     fused = fuse(evidence)
-    assert (fused.value.support["pad"], fused.value.support["mast"], fused.pruned) == (6, 7, ())
+    assert (fused.value.support["pad"], fused.value.support["mast"]) == (6, 7)
+    assert (fused.pruned, fused.contested) == (((1, "star"),), False)
     assert "star" not in fused.value.landmarks
 
 
@@ -251,23 +249,6 @@ def test_two_contradictory_links_spoil_a_map_only_if_they_move_over_f_agents(spl
     assert tmesh.fusion.Value.decode(fused.verdict.encoded).ambiguous == ambiguous
     if not ambiguous:
         assert_poses(fused.value, truth, range(9))
-
-
-def test_small_doubts_that_add_up_make_a_ring_ambiguous_and_unplace_nobody():
-    """Each rival moves three agents of twelve, which alone f = 3 would allow."""
-    ends = np.array([[*range(12), 0, 6], [*range(1, 12), 0, 3, 9]])
-    anchors = np.zeros((2, 3, 14))
-    anchors[0, 0, 12:] = 9  # two false chords
-    links = Links(12, ends, make_identities(14), anchors, *np.full((2, 14), 1e-4))
-    rivals = [
-        Poses(make_identities(12), np.outer([9.0, 0, 0], np.isin(np.arange(12), moved)))
-        for moved in ([2, 3, 4], [8, 9, 10])
-    ]
-    kept = np.arange(14) < 12
-    ambiguous, doubtful = weigh_doubt(links, kept, rivals[:1], faults=3)
-    assert (ambiguous, np.flatnonzero(doubtful).tolist()) == (False, [2, 3, 4])
-    ambiguous, doubtful = weigh_doubt(links, kept, rivals, faults=3)
-    assert (ambiguous, doubtful.any()) == (True, False)
 
 
 def locate(evidence, positions):
