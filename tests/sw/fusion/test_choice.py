@@ -9,6 +9,7 @@ from hypothesis import strategies as st
 
 from tmesh import Point, fuse, open_device
 from tmesh.fusion import collapse, early_value, encode_evidence
+from tmesh.fusion.reports import decode_report
 
 LABELS = st.sampled_from("abc")
 WEIGHTS = st.dictionaries(LABELS, st.floats(0, 1e308), min_size=1).filter(
@@ -73,3 +74,19 @@ def test_an_early_value_stands_whatever_the_last_f_agents_report(late: list) -> 
 def test_fewer_than_n_minus_f_favourites_give_no_early_value(third: object) -> None:
     reports = {i: encode_evidence(entry, i) for i, entry in enumerate(["a", "a", third])}
     assert early_value(reports, 4, 1) is None
+
+
+@pytest.mark.parametrize(
+    ("agents", "faults", "needed"), [(4, 1, 3), (7, 2, 5), (4, 2, 3), (3, 2, 3)]
+)
+def test_an_early_value_takes_n_minus_f_favourites_and_over_f(agents, faults, needed) -> None:
+    reports = {author: encode_evidence("a", author) for author in range(needed)}
+    early = early_value(reports, agents, faults)
+    assert (early.result, early.backed) == ("a", True)
+    assert early_value(reports | {0: b""}, agents, faults) is None
+    assert early_value(dict.fromkeys(reports, b""), agents, faults) is None
+
+
+def test_shares_round_down_to_multiples_of_2_to_the_minus_40() -> None:
+    _, report = decode_report(encode_evidence(dict.fromkeys("abc", 1), 0), 0, 1)
+    assert report.reading.shares == dict.fromkeys("abc", 366_503_875_925)

@@ -5,15 +5,13 @@ import pytest
 from scipy.spatial.transform import Rotation
 from scipy.stats import entropy
 
+from tests.sw.fusion.builders import turn_about_z
 from tmesh import Attitude, Direction, Frames, InvalidInput, fuse, open_device
-from tmesh.fusion.states import compute_entropy_limit
+from tmesh.fusion import Value
+from tmesh.fusion.states import compute_entropy_limit, compute_scatter_entropies
 from tmesh.simulation.swarm.sensors import draw_noise
 
 EAST = np.array([1.0, 0, 0])
-
-
-def turn_about_z(degrees: float) -> Rotation:
-    return Rotation.from_euler("z", degrees, degrees=True)
 
 
 def measure_angle(a: Rotation | np.ndarray, b: Rotation | np.ndarray) -> float:
@@ -109,3 +107,39 @@ def test_agents_report_and_read_in_their_own_frames() -> None:
         fuse([Direction(EAST)]).verdict.in_frame(frames, 0)
     with pytest.raises(InvalidInput, match="choice cannot be read in another frame"):
         fuse(["a"]).verdict.in_frame(frames, 0)
+
+
+@pytest.mark.parametrize(("heading", "pruned"), [(7.99, ()), (8.01, (8,))])
+def test_the_cluster_ends_at_the_tolerance(report_heading, heading: float, pruned: tuple) -> None:
+    fused = fuse([*[report_heading(0)] * 8, report_heading(heading)])
+    assert (fused.pruned, fused.trace) == (pruned, ())
+    assert (fused.contested, fused.ambiguous) == (False, False)
+
+
+def test_pruning_ends_at_a_bare_majority(report_heading) -> None:
+    fused = fuse([report_heading(heading) for heading in (-7.9, -7.9, 0, 7.9, 7.9, 90, 180)])
+    assert (fused.value, len(fused.pruned)) == (None, 3)
+    assert Value.decode(fused.verdict.encoded) == fused.verdict
+
+
+def test_a_trace_starts_with_the_entropy_of_all_reports(report_heading) -> None:
+    fused = fuse([report_heading(heading) for heading in (0, 0, 0, 180)], trace=True)
+    assert np.allclose(fused.trace, [(0, entropy([3, 1])), (1, 0)], atol=1e-3)
+    fused = fuse([report_heading(heading) for heading in (-3, 3)], trace=True)
+    assert fused.trace == ((0, fused.entropy),)
+
+
+def test_a_direction_is_a_unit_vector() -> None:
+    assert fuse([Direction([3, -4, 12])]).value == pytest.approx([3 / 13, -4 / 13, 12 / 13], 1e-3)
+
+
+def test_an_inconclusive_value_stays_so_in_each_frame() -> None:
+    frames = fuse([Frames({1 - author: Rotation.identity()}) for author in range(2)])
+    split = fuse([Direction(sign * EAST, frames=frames) for sign in (1, -1)]).verdict
+    assert split.in_frame(frames, 1) is fuse([None]).verdict.in_frame(frames, 1) is None
+
+
+def test_rotations_that_scatter_evenly_have_at_most_the_entropy_of_four_equal_states() -> None:
+    expected = [0.001, entropy([0.97, 0.01, 0.01, 0.01]), np.log(4)]
+    entropies = compute_scatter_entropies(np.array([0, 0.12, 99]), 16)
+    assert entropies / 2**16 == pytest.approx(expected, abs=1e-4)

@@ -17,6 +17,7 @@ def test_the_result_is_the_exact_lower_median(points: list[tuple[float, float]])
 
 def test_both_zeros_give_one_value() -> None:
     assert fuse([Point([-0.0])]).verdict == fuse([Point([0])]).verdict
+    assert not np.signbit(fuse([Point([-0.0])]).value).any()
 
 
 def test_backing_takes_2f_plus_1_witnesses_of_one_dimension() -> None:

@@ -5,10 +5,12 @@ import numpy as np
 import pytest
 from scipy.spatial.transform import Rotation
 
+from tests.sw.fusion.builders import stand_at, state_yaws, to_poses
 from tmesh import Frames, fuse, open_device
-from tmesh.fusion import Value
+from tmesh.fusion import Value, synchronisation
 from tmesh.fusion.averaging import average_rotations
 from tmesh.fusion.core import CountingCore
+from tmesh.fusion.sheaf.attempts import search_poses
 from tmesh.fusion.sheaf.links import Links
 from tmesh.simulation.swarm.sensors import frame_errors
 from tmesh_lab.experiments.meshes import draw_mesh, measure_graph
@@ -99,3 +101,23 @@ def test_gossip_survives_axes_that_overflow():
     device.run_pauli_sweeps = lambda axes, *_: np.full_like(axes, -(2**17))
     rotations = average_rotations(links, half_turns, CountingCore(device), None)
     assert np.linalg.norm(rotations, axis=0) == pytest.approx(1)
+
+
+def test_an_attempt_blames_both_ends_of_a_false_link_and_twice_the_end_with_more(monkeypatch):
+    blames = []
+
+    def search(links, priors, blame, compose):
+        blames.extend(blame(to_poses(stand_at(*[(0, 0, 0)] * 8))).tolist())
+        return search_poses(links, priors, blame, compose)
+
+    monkeypatch.setattr(synchronisation, "search_poses", search)
+    false = [(0, 2), (1, 2), (2, 3), (4, 5)]
+    yaws = dict.fromkeys(nx.complete_graph(8).edges, 0) | dict.fromkeys(false, 90)
+    fuse(state_yaws(yaws), arithmetic=3)
+    assert blames == [1, 1, 2, 1, 2, 1, 0, 0]
+
+
+def test_an_agent_between_two_contradictory_links_gets_no_frame():
+    yaws = dict.fromkeys(nx.complete_graph(4).edges, 0) | {(0, 4): 0, (1, 4): 90}
+    fused = fuse(state_yaws(yaws), faults=1, arithmetic=3)
+    assert (list(fused.value), fused.ambiguous, fused.backed) == ([0, 1, 2, 3], False, True)

@@ -33,3 +33,9 @@ def test_links_of_one_colour_share_no_agent(graph: Graph, oracle: nx.Graph) -> N
     colours = graph.colour_links()
     for colour in set(colours):
         assert np.bincount(np.array(oracle.edges)[colours == colour].ravel()).max() == 1
+
+
+def test_ties_go_to_the_part_of_the_lowest_agent_and_the_lowest_free_colour() -> None:
+    graph = Graph(8, np.array([(0, 7), (1, 2), (1, 3), (2, 3), (4, 5), (5, 6)]))
+    assert graph.find_largest_part() == [1, 2, 3]
+    assert graph.colour_links().tolist() == [0, 0, 1, 2, 0, 1]

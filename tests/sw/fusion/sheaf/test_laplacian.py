@@ -38,3 +38,42 @@ def test_a_step_lowers_the_cost_as_far_as_dense_least_squares(nodes):
         best, rel=1e-3
     )
     assert fall == pytest.approx(best, rel=1e-3)
+
+
+@pytest.mark.parametrize(("nodes", "cells"), [(11, 1), (12, 2), (23, 2), (24, 4), (800, 64)])
+def test_cells_are_up_to_64_equal_halves_along_the_longest_side(nodes, cells):
+    ranks = np.random.default_rng(0).permutation(nodes)
+    numbers = divide_cells(np.array([np.arange(nodes) % 2 + 900, ranks, np.zeros(nodes)]))
+    assert np.all(np.diff(numbers[np.argsort(ranks)]) >= 0)
+    sizes = np.bincount(numbers)
+    assert (len(sizes), sizes.min(), np.ptp(sizes) <= 1) == (cells, nodes // cells, True)
+
+
+def test_nodes_at_one_place_are_divided_by_their_numbers():
+    positions = np.outer([1, 0, 0], np.arange(48) % 2)
+    assert divide_cells(positions).tolist() == [4 * (node % 2) + node // 12 for node in range(48)]
+
+
+def relax_pair(places, wanted=(0, 0, 0), turns=(0, 0, 0), vertical=(0, 0, 0)):
+    """Relax two nodes that a stiff spring joins. A plumb pulls the first by `turns`."""
+    zeros, stiff = np.zeros((3, 1)), np.full(1, 1e3)
+    shifts = np.reshape(wanted, (3, 1)).astype(float)
+    springs = Springs(np.array([[0], [1]]), shifts, zeros, stiff, stiff, zeros, stiff)
+    plumbs = Plumbs(np.outer(turns, [1.0, 0]), np.array([4.0, 0]), np.array(vertical, float))
+    poses = Poses(make_identities(2), np.array(places, float).T.copy())
+    return relax_poses(poses, np.zeros(2, int), springs, plumbs)
+
+
+def test_a_plumb_turns_a_map_rigidly_by_a_large_angle():
+    """By Cayley's formula, the twist 2 turns by 90°."""
+    poses, fall = relax_pair([(1e6, 0, 0), (1e6, 5, 0)], turns=(2, 0, 0), vertical=(0, 0, 1))
+    assert np.diff(poses.positions).ravel() == pytest.approx([0, 0, 5], abs=0.01)
+    assert np.allclose(poses.rotations.T, [0.5**0.5, 0.5**0.5, 0, 0], atol=1e-3)
+    assert fall == pytest.approx(4 * 2**2, rel=1e-3)
+
+
+def test_no_step_or_coordinate_exceeds_a_billion_kilometres():
+    poses, fall = relax_pair([(1, 2, 3)] * 2, wanted=(1e13, 0, 0))
+    assert (poses.positions.T.tolist(), fall) == ([[1, 2, 3]] * 2, 0)
+    poses, _ = relax_pair([(1e12, -1e12, 0)] * 2, wanted=(8, -8, 0))
+    assert poses.positions[:2, 1].tolist() == [1e12, -1e12]

@@ -14,6 +14,7 @@ from tmesh.fusion.maps.view import encode_view, read_view
 from tmesh.fusion.plain import describe_evidence, describe_value, parse_evidence
 
 POINT, POSE = (1, 2, 3), RigidTransform.identity()
+FAR_POSE = RigidTransform.from_translation([0, 0, 1e6])
 
 
 @pytest.mark.parametrize(
@@ -21,6 +22,9 @@ POINT, POSE = (1, 2, 3), RigidTransform.identity()
     [
         (lambda: Sightings([POINT]), "seen must be a dict"),
         (lambda: Sightings({1.0: POINT}), "an agent in seen must be an integer"),
+        (lambda: Sightings({-1: POINT}), "an agent in seen must be from 0 to 65535"),
+        (lambda: Sightings({1: FAR_POSE}), "agent 1 must lie within ±100,000 metres"),
+        (lambda: Sensor(up_degrees="1"), "up_degrees must be"),
         (lambda: Sightings({1: (1, 2)}), "sighting of agent 1 must be x, y and z"),
         (lambda: Sightings({"pad": (1, 2, np.nan)}), "sighting of landmark 'pad'"),
         (lambda: Sightings({1: (1e6, 0, 0)}), "agent 1 must lie within ±100,000 metres"),
@@ -48,6 +52,15 @@ def test_bad_evidence_is_named_in_one_line(make, message):
     with pytest.raises(InvalidInput, match=message) as refusal:
         make()
     assert "\n" not in str(refusal.value)
+
+
+def test_checked_points_cannot_change():
+    point = np.ones(3)
+    evidence = Sightings({"pad": point})
+    point[0] = np.nan
+    with pytest.raises(ValueError, match="read-only"):
+        evidence.seen["pad"][1] = np.nan
+    assert evidence.seen["pad"].tolist() == [1, 1, 1]
 
 
 def test_fuse_refuses_a_device_that_cannot_compute_the_map():

@@ -1,0 +1,149 @@
+"""Builds the inputs of single steps of a fusion from a known truth, which SciPy holds."""
+
+import numpy as np
+from scipy.spatial.transform import RigidTransform, Rotation
+
+from tmesh import Frames, Sensor, Sightings, open_device
+from tmesh.fusion.core import CountingCore
+from tmesh.fusion.maps.gluing import Layout
+from tmesh.fusion.maps.survey import Survey
+from tmesh.fusion.maps.view import round_sightings
+from tmesh.fusion.sheaf.cocycle import Cocycle
+from tmesh.fusion.sheaf.links import Links, Poses
+
+#: It errs by 1/8 m along every axis and at any distance, which keeps the variances exact.
+ROUND = Sensor(metres=0.125, range_share=0, bearing_degrees=0)
+
+
+def open_core(config="ecpix5-map"):
+    return CountingCore(open_device("model", config))
+
+
+def shift(x, y=0, z=0):
+    return RigidTransform.from_translation([x, y, z])
+
+
+def turn(radians, axis="z"):
+    return RigidTransform.from_rotation(Rotation.from_euler(axis, radians))
+
+
+def stand_at(*places):
+    """Return the poses of robots that all face the same way."""
+    return RigidTransform.from_translation(np.array(places, float))
+
+
+def scatter(count):
+    """Return poses with any rotation, within some ten metres."""
+    rng = np.random.default_rng(count)
+    places = rng.uniform(-10, 10, (count, 3))
+    return RigidTransform.from_components(places, Rotation.random(count, rng=rng))
+
+
+def move(poses, motions):
+    """Move some of the `poses` in the common frame, by the `motions` of their numbers."""
+    moved = [motions[i] * pose if i in motions else pose for i, pose in enumerate(poses)]
+    return RigidTransform.concatenate(moved)
+
+
+def to_batch(rotations):
+    return np.atleast_2d(rotations.as_quat(scalar_first=True)).T.copy()
+
+
+def to_scipy(batch):
+    return Rotation.from_quat(np.transpose(batch), scalar_first=True)
+
+
+def to_poses(transforms):
+    return Poses(to_batch(transforms.rotation), transforms.translation.T.copy())
+
+
+def to_transforms(poses):
+    return RigidTransform.from_components(poses.positions.T, to_scipy(poses.rotations))
+
+
+def make_links(pairs, truth=None, errors=None, anchors=0.0, turning=1e-4, shifting=1e-2):
+    """Link `pairs` of agents. Without a `truth`, they all stand at the origin.
+
+    `errors` moves the second end of some links, by their indices. Both the errors and the `anchors`
+    (m, 3) are in the common frame. `turning` and `shifting` are the variances.
+    """
+    ends = np.array([*pairs]).T.copy()
+    count = ends.shape[1]
+    truth = RigidTransform.identity(ends.max() + 1) if truth is None else truth
+    matrices = truth[ends[1]].as_matrix()
+    for link, error in (errors or {}).items():
+        matrices[link] = error.as_matrix() @ matrices[link]
+    first, second = truth[ends[0]], RigidTransform.from_matrix(matrices)
+    anchors = np.zeros((count, 3)) + anchors
+    return Links(
+        len(truth),
+        ends,
+        to_batch(first.rotation.inv() * second.rotation),
+        np.array([end.inv().apply(anchors).T for end in (first, second)], order="C"),
+        np.zeros(count) + turning,
+        np.zeros(count) + shifting,
+    )
+
+
+def turn_about_z(degrees):
+    return Rotation.from_euler("z", degrees, degrees=True)
+
+
+def state_yaws(yaws):
+    """Return the evidence of agents that state each planar link alike from both ends."""
+    links = [{} for _ in range(np.max(list(yaws)) + 1)]
+    for (i, j), yaw in yaws.items():
+        links[i][j], links[j][i] = turn_about_z(yaw), turn_about_z(-yaw)
+    return [Frames(stated) for stated in links]
+
+
+def to_quaternions(degrees):
+    """Return turns about z as quaternions (m, 4) with 30 fraction bits."""
+    rotations = Rotation.from_euler("z", np.c_[list(degrees)], degrees=True)
+    return np.rint(rotations.as_quat(scalar_first=True) * 2**30).astype(np.int64)
+
+
+def to_degrees(quaternions):
+    """Undo `to_quaternions`, to a hundredth of a degree."""
+    assert np.allclose(np.linalg.norm(quaternions, axis=1), 2**30)
+    return to_scipy(quaternions.T).as_rotvec(degrees=True)[:, 2].round(2).tolist()
+
+
+def make_cocycle(yaws):
+    """Link agents for arithmetic 1 and 2. The link (i, j) has i's heading less j's, in degrees."""
+    pairs = sorted(yaws)
+    return Cocycle(np.unique(pairs), np.array(pairs), to_quaternions(map(yaws.get, pairs)))
+
+
+def look(truth, marks=None, keys=None):
+    """Return what each robot sees: the `keys` of its number, or else all robots and `marks`."""
+    places = dict(enumerate(truth.translation)) | (marks or {})
+    views = []
+    for author, inverse in enumerate(truth.inv()):
+        seen = dict(zip(places, inverse.apply(np.array([*places.values()], float)), strict=True))
+        views.append({key: seen[key] for key in (keys or {}).get(author, seen) if key != author})
+    return views
+
+
+def make_survey(views):
+    """Tabulate a list of `Sightings`. A plain dict gets the sensor `ROUND`."""
+    stated = [view if isinstance(view, Sightings) else Sightings(view, ROUND) for view in views]
+    return Survey.from_views(dict(enumerate(map(round_sightings, stated))))
+
+
+def make_layout(views, poses, unplaced=()):
+    """Put the authors of `views` at `poses`, and keep every sighting of the placed ones."""
+    layout = Layout(make_survey(views), ~np.isin(range(len(views)), unplaced))
+    layout.set_authors(to_poses(poses))
+    layout.kept = layout.active.copy()
+    return layout
+
+
+def list_sightings(survey, mask=slice(None)):
+    """List the author and the key of the sightings in `mask`."""
+    return [(author, survey.keys[node]) for author, node in survey.ends.T[mask].tolist()]
+
+
+def list_marked(mask):
+    assert mask.dtype == bool
+    return np.flatnonzero(mask).tolist()

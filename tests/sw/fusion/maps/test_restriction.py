@@ -1,0 +1,128 @@
+"""Which authors get a link, with which motion and uncertainty, and with how much trust."""
+
+import dataclasses
+import itertools
+
+import numpy as np
+import pytest
+
+from tests.sw.fusion.builders import (
+    ROUND,
+    look,
+    make_survey,
+    open_core,
+    scatter,
+    stand_at,
+    to_transforms,
+)
+from tmesh import Sightings
+from tmesh.fusion.maps.registration import to_poses
+from tmesh.fusion.maps.restriction import find_links
+
+MARKS = {"a": (9, 0, 0), "b": (0, 9, 0), "c": (0, 0, 9), "d": (-9, 0, 0), "e": (0, -9, 0)}
+
+
+def link(views):
+    return find_links(make_survey(views), open_core())
+
+
+def list_links(views):
+    return [tuple(pair) for pair in link(views)[0].ends.T.tolist()]
+
+
+def assert_true_motions(links, truth):
+    expected = truth[links.ends[0]].inv() * truth[links.ends[1]]
+    assert np.allclose(to_transforms(to_poses(links)).as_matrix(), expected.as_matrix(), atol=0.01)
+
+
+@pytest.mark.parametrize(
+    ("keys", "linked"),
+    [
+        (["abc", "abc"], True),
+        (["abc", "abd"], False),
+        ([["a", "b", 1], "ab"], True),
+        ([["a", 1], ["a", 0]], True),
+        ([[1], [0]], False),
+    ],
+)
+def test_a_link_needs_three_common_points_and_an_origin_is_one(keys, linked):
+    links, _ = link(look(truth := scatter(2), MARKS, dict(enumerate(keys))))
+    assert len(links) == linked
+    if linked:
+        assert_true_motions(links, truth)
+
+
+def test_a_vague_sighting_makes_no_link():
+    views = look(scatter(3), MARKS, dict.fromkeys(range(3), "abc"))
+    views[1] = Sightings(views[1], ROUND, extra_metres={"c": 1.3})
+    assert list_links(views) == [(0, 2)]
+
+
+def test_a_seen_pose_makes_one_link_with_the_noise_of_its_author():
+    truth, degrees = scatter(4), [2, 3, 4, 2]
+    seen = [{j: truth[i].inv() * truth[j] for j in js} for i, js in enumerate([[2], [], [1], [1]])]
+    sensors = [dataclasses.replace(ROUND, orientation_degrees=noise) for noise in degrees]
+    links, _ = link(list(map(Sightings, seen, sensors)))
+    assert links.ends.T.tolist() == [[0, 2], [1, 2], [1, 3]]
+    assert_true_motions(links, truth)
+    assert links.turn_variances == pytest.approx(np.radians([2, 4, 2]) ** 2, rel=0.01)
+    assert links.shift_variances == pytest.approx([0.125**2] * 3, rel=0.01)
+
+
+def test_a_seen_pose_is_no_common_point_of_other_links():
+    truth = scatter(3)
+    views = look(truth, MARKS, {0: ["a", "b", 2], 1: ["a", "b", 2], 2: []})
+    assert list_links(views) == [(0, 1)]
+    views[0][2] = truth[0].inv() * truth[2]
+    assert list_links(views) == [(0, 2)]
+
+
+def test_the_ups_of_both_ends_fix_the_turn_about_their_line():
+    truth = scatter(3)
+    views = look(truth, keys={0: [1, 2], 1: [0], 2: [0]})
+    line = truth.translation[1] - truth.translation[0]
+    ups = [*truth.rotation[:2].inv().apply(np.cross(line, [0, 0, 1])), None]
+    sensors = [dataclasses.replace(ROUND, up_degrees=noise) for noise in (3, 4, 3)]
+    links, _ = link(list(map(Sightings, views, sensors, ups)))
+    assert links.ends.T.tolist() == [[0, 1]]
+    assert_true_motions(links, truth)
+    assert links.turn_variances == pytest.approx(np.radians(5) ** 2, rel=0.01)
+
+
+@pytest.mark.parametrize(
+    ("robots", "glance", "linked"), [(13, [], True), (14, [], False), (14, [0], True)]
+)
+def test_an_author_picks_the_robots_that_it_sees_and_up_to_12_with_most_in_common(
+    robots, glance, linked
+):
+    """Robots 0 and 5 share three points with each other, and four with everybody else."""
+    keys = dict.fromkeys(range(robots), "abcde") | {0: "abcd", 5: [*"abce", *glance]}
+    links = list_links(look(scatter(robots), MARKS, keys))
+    assert ((0, 5) in links) == linked
+    assert {(0, j) for j in range(1, robots) if j != 5} <= set(links)
+
+
+@pytest.mark.parametrize(
+    ("glances", "trust", "observers"), [(0, 1 / 64, 0), (1, 1 / 8, 1 / 3), (2, 1, 2 / 3)]
+)
+def test_trust_grows_with_glances_common_observers_explained_points_and_precision(
+    glances, trust, observers
+):
+    """Each robot observes itself, and robot 2 only robot 1. One landmark is false."""
+    keys = {0: [*MARKS, *[1][:glances]], 1: [*MARKS, *[0][: glances // 2]], 2: [1]}
+    views = look(scatter(3), MARKS, keys)
+    views[0]["e"] = views[0]["e"] + 30
+    views = [Sightings(seen, dataclasses.replace(ROUND, metres=0.4)) for seen in views]
+    links, (witnessed, plain) = link(views)
+    trust *= ((4 + glances) / (5 + glances)) ** 2 / (1 + links.turn_variances / 0.003)
+    assert plain == pytest.approx(trust**2, rel=1e-9, abs=0)
+    assert witnessed == pytest.approx(trust**2 * (observers + 0.01) ** 4, rel=1e-9, abs=0)
+
+
+def test_only_the_first_64_observers_of_a_robot_count():
+    """The two ends and 62 others see both ends. Two more see only one of them."""
+    keys = {0: [1, *MARKS], 1: [0, *MARKS]} | {i: [0, 1][: 1 + (i < 64)] for i in range(2, 66)}
+    poses = stand_at(*itertools.product(range(11), range(6), [1]))
+    links, (witnessed, plain) = link(look(poses, MARKS, keys))
+    assert links.ends.T.tolist() == [[0, 1]]
+    assert witnessed / plain == pytest.approx(1.01**4)

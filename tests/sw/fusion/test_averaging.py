@@ -1,0 +1,37 @@
+"""The gossip and the entropies of arithmetic 3, against floating point."""
+
+import networkx as nx
+import numpy as np
+import pytest
+from scipy.stats import entropy
+
+from tests.sw.fusion.builders import make_links, open_core, scatter, to_batch, to_scipy, turn
+from tmesh.fusion.averaging import average_rotations, measure_entropies
+from tmesh.fusion.sheaf.motions import make_identities
+
+
+def test_gossip_spreads_the_gap_of_a_cycle_evenly():
+    truth = scatter(4)
+    links = make_links([(0, 1), (1, 2), (2, 3), (3, 0)], truth, {3: turn(0.2)})
+    rotations = to_scipy(average_rotations(links, to_batch(truth.rotation), open_core(), None))
+    residuals = (
+        rotations[links.ends[0]] * to_scipy(links.rotations) * rotations[links.ends[1]].inv()
+    )
+    assert residuals.magnitude() == pytest.approx([0.05] * 4, abs=0.003)
+
+
+def test_an_agents_entropy_mixes_its_neighbours_predictions_by_their_precision():
+    """Predictions half a turn apart are orthogonal states."""
+    truth = scatter(3)
+    links = make_links([(0, 1), (1, 2)], truth, {1: turn(np.pi)}, turning=[1e-4, 3e-4])
+    entropies = measure_entropies(links, to_batch(truth.rotation), open_core())
+    assert entropies / 2**16 == pytest.approx([0, entropy([3, 1]), 0], abs=1e-3)
+
+
+def test_a_trace_has_the_linked_agents_mean_entropy_for_64_sweeps_and_then_each_projection():
+    """A ring of 14 takes 112 sweeps. At first, only the ends of its false link disagree."""
+    pairs = np.array(nx.cycle_graph(14).edges) + 1
+    links, trace = make_links(pairs, errors={0: turn(np.pi)}), []
+    average_rotations(links, make_identities(15), open_core(), trace)
+    assert [sweep for sweep, _ in trace] == [*range(65), 96, 112]
+    assert trace[0][1] == pytest.approx(2 * np.log(2) / 14, abs=1e-3)

@@ -1,0 +1,82 @@
+"""The arguments of `fuse`: the faults, the device, its configuration and its arithmetic."""
+
+import pytest
+
+from tests.sw.fusion.vectors import EVIDENCE
+from tmesh import InvalidInput, NotSupported, fuse, open_device
+from tmesh.core.config import core_config
+from tmesh.fusion import collapse, encode_evidence
+from tmesh.fusion.offline import choose_config
+from tmesh.fusion.section import warm_up
+
+
+@pytest.mark.parametrize(("agents", "faults"), [(3, 0), (4, 1), (6, 1), (7, 2)])
+def test_by_default_under_a_third_of_the_agents_may_lie(agents, faults):
+    swarms = (["a"] * k + [None] * (agents - k) for k in (faults, faults + 1))
+    assert [fuse(swarm).backed for swarm in swarms] == [False, True]
+
+
+def test_all_agents_but_one_may_lie():
+    assert fuse(["a", "a"], faults=1).backed
+
+
+@pytest.mark.parametrize(
+    ("is_map", "config", "arithmetic", "expected"),
+    [
+        (False, None, None, None),
+        (False, "narrow", None, "narrow"),
+        (True, None, None, "ecpix5-map"),
+        (True, "narrow", None, "narrow"),
+        (True, None, 3, "ecpix5-map"),
+        (False, None, 3, "ecpix5-map"),
+        (False, None, 2, core_config("default").with_arithmetic(2)),
+        (False, "narrow", 3, core_config("narrow").with_arithmetic(3)),
+    ],
+)
+def test_maps_and_version_3_default_to_the_core_for_maps(is_map, config, arithmetic, expected):
+    assert choose_config(is_map, config, arithmetic) == expected
+
+
+def test_a_configuration_gives_the_bits_of_a_device_with_it():
+    narrow = fuse(EVIDENCE["attitude"], config="narrow")
+    assert narrow == fuse(EVIDENCE["attitude"], device=open_device("model", "narrow"))
+    assert narrow.verdict != fuse(EVIDENCE["attitude"]).verdict
+
+
+def test_an_open_device_keeps_its_configuration_and_its_arithmetic():
+    device = open_device("model")
+    assert fuse(["a"], device=device, arithmetic=1).value == "a"
+    with pytest.raises(InvalidInput, match="has its own configuration"):
+        fuse(["a"], device=device, config="default")
+    with pytest.raises(NotSupported, match="lacks arithmetic 2"):
+        fuse(["a"], device=device, arithmetic=2)
+    with pytest.raises(InvalidInput, match="must be 3 for a map"):
+        fuse(EVIDENCE["map"], device=device, arithmetic=1)
+
+
+def test_without_witnesses_the_value_is_a_zero_byte_and_costs_nothing():
+    fused = fuse([None])
+    assert (fused.verdict.encoded, fused.contested, fused.ambiguous) == (b"\0", False, False)
+    assert fused.operations == dict.fromkeys(fuse(["a"]).operations, 0) != {}
+
+
+@pytest.mark.parametrize("kind", ["direction", "map"])
+def test_a_collapse_of_the_reports_gives_the_same_diagnostics_and_a_trace_only_if_asked(kind):
+    reports = {author: encode_evidence(e, author) for author, e in enumerate(EVIDENCE[kind])}
+    arguments = reports, len(reports), 1, open_device("model")
+    assert collapse(*arguments).trace == fuse(EVIDENCE[kind]).trace == ()
+    assert collapse(*arguments, trace=True).trace == fuse(EVIDENCE[kind], trace=True).trace != ()
+
+
+@pytest.mark.parametrize(
+    ("config", "kinds"),
+    [("default", ["direction", "attitude", "frames", "map"]), ("icebreaker", ["map"])],
+)
+def test_warming_up_fuses_each_kind_that_the_device_can_compute(monkeypatch, config, kinds):
+    fused = []
+    monkeypatch.setattr(
+        "tmesh.fusion.section.collapse", lambda *arguments: fused.append(collapse(*arguments))
+    )
+    warm_up(open_device("model", config))
+    assert [(each.kind, each.witnesses) for each in fused] == [(kind, 2) for kind in kinds]
+    assert all(each.value is not None for each in fused)
