@@ -6,7 +6,7 @@ from tmesh.cli.options import JsonPath, check_outputs, write_json
 
 
 def exclusions(json_path: JsonPath = Path("build/exclusions.json")) -> None:
-    """Measure how many hops a fraud proof of the protocol rounds takes to reach all honest agents."""
+    """Count the hops that a fraud proof of the protocol rounds takes to reach honest agents."""
     from tmesh_lab.experiments.exclusions import report
 
     check_outputs(json_path)
