@@ -9,6 +9,9 @@ from pathlib import Path
 import networkx as nx
 import pytest
 
+from tests.sw.node.links import find_free_port
+from tmesh.cli import main
+
 ROOT = Path(__file__).parents[1]
 MODULES = {
     ".".join(path.relative_to(ROOT / top).with_suffix("").parts).removesuffix(".__init__"): path
@@ -45,41 +48,175 @@ def graph() -> nx.DiGraph:
     )
 
 
-def test_no_module_imports_itself_through_others(graph) -> None:
-    assert graph.number_of_edges() > 500
-    assert [some for some in nx.strongly_connected_components(graph) if len(some) > 1] == []
+#: The rooms, from the bottom up. `tmesh` itself is the entry point above them.
+ROOMS = ("support", "core", "fusion", "consensus", "formats", "node", "simulation", "cli", "legacy")
+
+#: The modules of the product that may import `legacy`, each inside of a function.
+REACH_LEGACY = {
+    # The two interfaces
+    "tmesh.node.protocols",
+    "tmesh.simulation.swarm.protocols",
+    # Entry points that take files or flags of earlier releases
+    "tmesh.cli.journal",
+    "tmesh.cli.run",
+    "tmesh.cli.verify",
+    # Classes with released attributes
+    "tmesh.consensus.finality.certificate",
+    "tmesh.consensus.genesis.genesis",
+    "tmesh.simulation.swarm.released",
+}
 
 
-#: The rooms, from the bottom up. Any other module is a helper at the bottom.
-LAYERS = (
-    "numeric isa golden tuned link devices tmesh_hw tmesh_sim monogamy",
-    "sheaf fusion tables",
-    "wire storage ledger",
-    "genesis finality",
-    "agent sections evaluator",
-    "network adversaries swarm campaigns protocols",
-    "node ros",
-    "report",
-    "experiments",
-    "compat cli __main__ tmesh",
-)
+def is_within(module: str, *packages: str) -> bool:
+    return f"{module}.".startswith(tuple(f"{package}." for package in packages))
 
 
-def find_layer(module: str) -> int:
+def find_level(module: str) -> int:
+    """Return the position of a module's room. The gateware and its simulator count as `core`."""
+    if is_within(module, "tmesh_hw", "tmesh_sim"):
+        return ROOMS.index("core")
     room = module.removeprefix("tmesh.").partition(".")[0]
-    return next((level for level, rooms in enumerate(LAYERS) if room in rooms.split()), 0)
+    return ROOMS.index(room) if room in ROOMS else len(ROOMS)
 
 
-def test_no_module_imports_a_higher_layer(graph) -> None:
-    upwards = {
+def list_importers(graph: nx.DiGraph, package: str, *exempt: str) -> set[str]:
+    """List the modules outside `package` and `exempt` that import from `package`."""
+    importers = {name for name, other in graph.edges if is_within(other, package)}
+    return {name for name in importers if not is_within(name, package, *exempt)}
+
+
+def test_the_package_has_only_its_rooms() -> None:
+    children = {name.split(".")[1] for name in MODULES if name.startswith("tmesh.")}
+    assert children == {*ROOMS, "__main__"}
+
+
+@pytest.fixture(scope="module")
+def downwards(graph) -> nx.DiGraph:
+    """The graph without the imports on demand, which the tests below list."""
+    on_demand = [
         (name, other)
         for name, other in graph.edges
-        if other != "tmesh" and find_layer(other) > find_layer(name)
+        if (name in REACH_LEGACY and is_within(other, "tmesh.legacy"))
+        or (name == "tmesh.node.faults" and is_within(other, "tmesh.simulation"))
+        or (name == "tmesh.cli.protocols" and is_within(other, "tmesh_lab"))
+    ]
+    return nx.restricted_view(graph, [], on_demand)
+
+
+def test_no_module_imports_itself_through_others(downwards) -> None:
+    assert downwards.number_of_edges() > 500
+    assert [some for some in nx.strongly_connected_components(downwards) if len(some) > 1] == []
+
+
+def test_no_module_imports_a_higher_room(downwards) -> None:
+    upwards = {
+        (name, other)
+        for name, other in downwards.edges
+        if find_level(other) > find_level(name) and other != "tmesh"
     }
-    # A scenario is an entry point: it accepts the keys of earlier releases.
-    assert upwards == {
-        ("tmesh.simulation.swarm.scenario", "tmesh.legacy.first_release.scenario_keys")
+    assert upwards == set()
+
+
+def test_only_interfaces_entry_points_and_released_attributes_reach_legacy(graph) -> None:
+    assert list_importers(graph, "tmesh.legacy", "tmesh_lab") == {"tmesh", *REACH_LEGACY}
+
+
+def test_only_commands_reach_the_lab(graph) -> None:
+    """`tmesh measure` and `tmesh check` find theirs by name."""
+    assert list_importers(graph, "tmesh_lab") == {"tmesh.cli.protocols"}
+
+
+def test_only_the_engine_and_the_lists_of_units_reach_the_legacy_gateware(graph) -> None:
+    importers = list_importers(graph, "tmesh_hw.legacy", "tmesh.legacy", "tmesh_lab", "tmesh_sim")
+    assert importers == {
+        *("tmesh_hw.engine", "tmesh_hw.engine.engine", "tmesh.core.devices.verilator"),
+        *("tmesh_hw.catalogue", "tmesh_hw.ip.pace"),
+        *("tmesh_hw.asic.operands", "tmesh_hw.synthesis.timing"),
     }
+
+
+@pytest.mark.parametrize("room", ["tmesh.consensus", "tmesh.legacy.rounds.agent"])
+def test_agents_import_no_device_network_clock_or_randomness(room: str) -> None:
+    unwanted = ("asyncio", "os", "random", "socket", "subprocess", "threading", "time")
+    unwanted += ("tmesh.core.devices", "tmesh.node", "tmesh.simulation")
+    names = [name for name in MODULES if is_within(name, room)]
+    imports = {(name, other) for name in names for other in imported(name, MODULES[name])}
+    assert {pair for pair in imports if is_within(pair[1], *unwanted)} == set()
+
+
+#: The modules of all rooms but `legacy`. The bridge to ROS 2 needs an extra.
+PRODUCT = [
+    name
+    for name in MODULES
+    if is_within(name, *(f"tmesh.{room}" for room in ROOMS[:-1])) and ".ros." not in name
+]
+
+#: Programs, each with the rooms that it must not load besides `legacy` and the lab.
+PROGRAMS = {
+    "fuse": (
+        """
+seen = tmesh.Sightings({"a": [1, 0, 0], "b": [0, 2, 0], "c": [0, 0, 3], "d": [4, 4, 1]})
+assert tmesh.fuse([seen] * 4).backed
+""",
+        ("consensus", "node", "simulation", "cli"),
+    ),
+    "node": (
+        """
+async def decide():
+    async with tmesh.Node("robot") as node:
+        assert (await node.decide("pad", {"east": 1.0})).value == "east"
+        assert list((await node.decide("meet", tmesh.Point([1, 2, 3]))).value) == [1, 2, 3]
+        assert node.status()["certificates"] == 2
+asyncio.run(decide())
+""",
+        ("simulation", "cli"),
+    ),
+    "run": (
+        """
+scenario = tmesh.Scenario(agents=4, device="model", question={"kind": "point"})
+assert tmesh.run(scenario).decided
+""",
+        ("node.node", "cli"),
+    ),
+    "every module": (
+        f"""
+for name in {PRODUCT}:
+    importlib.import_module(name)
+""",
+        (),
+    ),
+}
+
+
+@pytest.mark.parametrize("name", PROGRAMS)
+def test_the_product_loads_only_the_table_of_old_paths_from_legacy(name, tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    assert main(["node", "init", "robot", "--address", f"127.0.0.1:{find_free_port()}"]) == 0
+    assert main(["genesis", "robot/member.json", "--output", "robot/swarm.json"]) == 0
+    program, rooms = PROGRAMS[name]
+    program = f"import asyncio, importlib, sys, tmesh\n{program}\nprint(*sys.modules)"
+    done = subprocess.run([sys.executable, "-c", program], capture_output=True, text=True)
+    assert done.returncode == 0, done.stderr
+    unwanted = ["tmesh_lab", "tmesh.legacy", *(f"tmesh.{room}" for room in rooms)]
+    loaded = {module for module in done.stdout.split() if is_within(module, *unwanted)}
+    assert loaded == {"tmesh.legacy", "tmesh.legacy.importer", "tmesh.legacy.old_paths"}
+
+
+def test_importing_legacy_changes_no_class_or_function_of_the_product() -> None:
+    legacy = [name for name in MODULES if is_within(name, "tmesh.legacy")]
+    program = f"""
+import importlib, inspect
+def list_members():
+    modules = [vars(importlib.import_module(name)) for name in {PRODUCT}]
+    classes = [vars(each) for names in modules for each in names.values() if inspect.isclass(each)]
+    spaces = [*modules, *(names for names in classes if "tmesh" in names.get("__module__", ""))]
+    return [[each for each in names.values() if inspect.isroutine(each)] for names in spaces]
+before = list_members()
+for name in {legacy}:
+    importlib.import_module(name)
+assert list_members() == before
+"""
+    subprocess.run([sys.executable, "-c", program], check=True)
 
 
 HEAVY = "numba networkx pydantic cryptography matplotlib scipy amaranth"

@@ -24,7 +24,7 @@ pytestmark = pytest.mark.filterwarnings("ignore::tmesh.support.deprecation.Depre
 TRANSLATED = {
     *("tmesh:Result", "tmesh.swarm:Result", "tmesh:Scenario", "tmesh.swarm:Scenario"),
     *("tmesh.finality:Voter", "tmesh.finality:Voter.hear"),
-    *("tmesh.network:Channel", "tmesh.network:Mesh"),
+    "tmesh.network:Channel",
     *("tmesh_hw.blocks:PauliLane", "tmesh_hw.blocks:PauliLane.latency_of"),
     "tmesh_hw.export:verilog",
 }

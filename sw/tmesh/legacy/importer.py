@@ -13,11 +13,11 @@ from importlib.machinery import ModuleSpec
 from types import CodeType, ModuleType
 from typing import Any
 
-from tmesh.legacy.old_paths import MOVED, PATCHES, SCRIPTS, SUCCESSORS
+from tmesh.legacy.old_paths import MOVED, SCRIPTS, SUCCESSORS
 from tmesh.support.deprecation import Deprecated, warn_deprecated
 
 #: The modules that have lost a name or a submodule, or that `python -m` ran.
-_WATCHED = {*(old.replace(":", ".").rpartition(".")[0] for old in MOVED), *PATCHES, *SCRIPTS}
+_WATCHED = {*(old.replace(":", ".").rpartition(".")[0] for old in MOVED), *SCRIPTS}
 
 
 def serve_old_paths() -> None:
@@ -72,8 +72,6 @@ class _Loader:
         if not isinstance(module, _StandIn):
             self._source.exec_module(module)
             _offer_lost_names(module)
-            for patch in PATCHES.get(module.__name__, ()):
-                importlib.import_module(f"tmesh.legacy.first_release.patches.{patch}")
 
     def get_code(self, name: str) -> CodeType:
         """Return the code that `python -m name` runs: a command of `tmesh`, or today's module."""

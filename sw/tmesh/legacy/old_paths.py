@@ -293,9 +293,6 @@ SUCCESSORS = {
     "tmesh.legacy.first_release.sweep": "tmesh campaign",
 }
 
-#: Modules whose classes and functions had other members or arguments, each with its `patches`.
-PATCHES = {}
-
 #: Modules that `python -m` ran, each with its command of `tmesh` and its renamed flags.
 SCRIPTS: dict[str, tuple[str, dict[str, str]]] = {
     "tmesh.report.growth": ("measure growth", {}),

@@ -60,7 +60,7 @@ class Mesh:
     the unit square for a geometric mesh, and is None otherwise.
 
     Raises `InvalidInput` if the links in `ever` do not connect all agents, or if an edge joins an
-    agent to itself. The deprecated fifth argument, `k`, is the fewest neighbours in `edges`.
+    agent to itself. The deprecated argument `k` is the fewest neighbours in `edges`.
     """
 
     def __init__(
@@ -69,7 +69,6 @@ class Mesh:
         agents: int,
         rng: np.random.Generator,
         edges: IntArray | FloatArray | None = None,
-        *positional_k: int | None,
         k: int | None = None,
     ) -> None:
         agents = checks.integer("agents", agents, least=1)
@@ -96,7 +95,7 @@ class Mesh:
         if edges is not None and np.shape(edges)[1] == 3:
             self._trace = Trace(np.asarray(edges, dtype=np.float64), agents)
             self.neighbours = self._trace.list_neighbours()
-        if (k := next(iter(positional_k), k)) is not None:
+        if k is not None:
             warn_deprecated(
                 "the argument `k` of Mesh", "agents draw among the neighbours they have"
             )
