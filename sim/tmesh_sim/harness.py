@@ -54,8 +54,6 @@ _FLAGS = (
     "-Wno-WIDTH",
     "-Werror-USERERROR",
 )
-#: -O2 takes twice as long to compile, and simulates no faster.
-CXXFLAGS = "-O1"
 #: All in one C++ file, since headers take a second or two. Code that seldom runs comes last, and
 #: is not optimised.
 _RULE = """\
@@ -66,8 +64,6 @@ all.cpp: $(addsuffix .cpp,$(VM_FAST) driver $(VM_SLOW))
 \tprintf '#pragma GCC optimize "O0"\\n' >> $@
 \tprintf '#include "%s.cpp"\\n' $(VM_SLOW) >> $@
 """
-#: As a library: no program replaces its functions, so they call each other directly.
-_LIBRARY = "-fPIC -fno-semantic-interposition -fno-plt"
 
 
 def _ports(i: list[Field], o: list[Field]) -> str:
@@ -134,8 +130,8 @@ def shared_library(
     flags = [*_FLAGS, *trace_flags]
     if source.library:
         flags += ["-v", str(source.library), f"-I{source.library.parent}"]
-    cxxflags = CXXFLAGS + defines
-    compiled = [*flags, _LIBRARY, cxxflags, RUNTIME_FLAGS, _RULE]
+    cxxflags = RUNTIME_FLAGS + defines
+    compiled = [*flags, cxxflags, _RULE]
     texts = [header, driver.read_text(), _SHARED_HEADER.read_text()]
     inputs = [source.key, *texts, compiled, tool_versions()]
     digest = hashlib.sha256(json.dumps(inputs).encode()).hexdigest()[:24]
@@ -152,7 +148,7 @@ def shared_library(
         (folder / "ports.h").write_text(header)
         shutil.copy(driver, folder / "driver.cpp")
         shutil.copy(_SHARED_HEADER, folder)
-        flags += ["--top-module", "tmesh", "-CFLAGS", f"{_LIBRARY} {cxxflags}"]
+        flags += ["--top-module", "tmesh", "-CFLAGS", cxxflags]
         try:
             variables = shared.result() if shared else []
             compile_verilated(folder, flags, _RULE, variables, target)
@@ -166,7 +162,7 @@ def shared_library(
 
 def _compile_shared_parts() -> list[str]:
     """Compile Verilator's headers and run-time library once. Return make variables to use them."""
-    header = precompile_headers(f"{_LIBRARY} {CXXFLAGS}")
+    header = precompile_headers(RUNTIME_FLAGS)
     return [f"USER_CPPFLAGS=-include {header}", *runtime_variables(runtime())]
 
 

@@ -28,8 +28,13 @@ _ARCHIVE = "runtime.a: $(VK_GLOBAL_OBJS)\n"
 _HEADERS = '#include <random>\n#include "verilated.h"\n'
 _PRECOMPILE = "headers.gch: headers.h\n\t$(CXX) $(OPT_FAST) $(CXXFLAGS) $(CPPFLAGS) -o $@ $<\n"
 
-#: How the run-time library is compiled.
-RUNTIME_FLAGS = "OPT_GLOBAL=-O2 -fPIC"
+#: How simulators and the run-time library are optimised. -O2 takes twice as long to compile, and
+#: simulates no faster.
+CXXFLAGS = "-O1"
+
+#: The flags of a shared library whose functions no program replaces, so they call each other
+#: directly. All C++ files have the same flags, so that they can share the precompiled headers.
+RUNTIME_FLAGS = f"-fPIC -fno-semantic-interposition -fno-plt {CXXFLAGS}"
 
 #: Tools that Verilator calls, each with its Debian package.
 _NEEDED = {"g++": "g++", "make": "make", "perl": "perl"}
@@ -219,8 +224,9 @@ def runtime(*, vpi: bool = False) -> Path:
     with building(target) as folder:
         if folder is not None:
             (folder / "tmesh.v").write_text(_EMPTY, encoding="utf-8")
-            flags = ["--vpi"] if vpi else []
-            compile_verilated(folder, flags, _ARCHIVE, [RUNTIME_FLAGS], target)
+            flags = ["-CFLAGS", RUNTIME_FLAGS, *(["--vpi"] if vpi else [])]
+            headers = f"USER_CPPFLAGS=-include {precompile_headers(RUNTIME_FLAGS)}"
+            compile_verilated(folder, flags, _ARCHIVE, [headers], target)
     return target
 
 

@@ -20,8 +20,8 @@ from tmesh_hw.ip import package, ports
 from tmesh_hw.layouts import word_layout
 from tmesh_hw.legacy.resident import distance
 from tmesh_sim.benches.runner import payloads, simulate
-from tmesh_sim.harness import CXXFLAGS
 from tmesh_sim.payload_rows import fields
+from tmesh_sim.toolchain import CXXFLAGS
 
 #: The builds to compare. Each has a name, whether cocotb sees only the ports, and variables for
 #: Verilator's makefile.

@@ -278,6 +278,7 @@ MOVED = {
     "tmesh_sim.echo": "tmesh_sim.loopback",
     "tmesh_sim.echo:Echo": "tmesh_sim.loopback:Loopback",
     "tmesh_sim.faults": "tmesh_sim.bad_wire",
+    "tmesh_sim.harness:CXXFLAGS": "tmesh_sim.toolchain:CXXFLAGS",
     "tmesh_sim.owners": "tmesh_sim.bench_adapters",
     "tmesh_sim.owners:PatientLane": "tmesh_hw.legacy.resident:PatientLane",
     "tmesh_sim.packing": "tmesh_sim.payload_rows",
