@@ -54,7 +54,7 @@ class BroadcastRelay(BaseRelay):
         self._station = scope.agent.station
         self._everyone = (1 << len(scope.agent.genesis.keys)) - 1
         self._neighbours: dict[int, Neighbour] = {}
-        self._limit = max(1, BURST_FRAMES * self._station.frame_bytes // ITEM_BYTES)
+        self._limit = BURST_FRAMES * self._station.frame_bytes // ITEM_BYTES
         self._orders = Orders(self._pool, self._neighbours, self._limit)
         self._turn, self._timer = 0, -1
         self._is_awake = self._is_hurrying = self._has_news = False
