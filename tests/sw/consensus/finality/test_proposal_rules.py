@@ -48,3 +48,22 @@ def test_no_schedule_of_two_epochs_has_two_final_values() -> None:
 @pytest.mark.parametrize("bug", [bug for bug, epochs in BUGS.items() if epochs == 2])
 def test_the_checker_catches_a_planted_bug(bug: type[ProposalRules]) -> None:
     assert find_conflict(bug)
+
+
+@pytest.mark.parametrize(("epoch", "outcome"), [(1, WEST), (2, WEST), (3, NORTH)])
+def test_no_earlier_lock_and_none_of_another_value_frees_an_agent(epoch: int, outcome: int) -> None:
+    bound = Expired(1), hear_attestations(2, EAST, 0b1110), Expired(2), Expired(3)
+    lock = hear_attestations(epoch, outcome, 0b1110)
+    assert list_last_votes(*bound, lock, Collapsed(4, WEST)) == []
+
+
+def test_an_agent_attests_once_and_only_in_its_present_epoch() -> None:
+    assert list_last_votes(Collapsed(1, EAST), Collapsed(1, WEST)) == []
+    assert list_last_votes(Collapsed(2, EAST)) == []
+    assert list_last_votes() == []  # the entry into epoch 1 needs no signature
+
+
+@pytest.mark.parametrize("last", [Vote(Act.COMMIT, 1, NORTH), Vote(Act.ATTEST, 2, NORTH)])
+def test_only_attestations_of_epoch_1_divide_it(last: Vote) -> None:
+    split = Collapsed(1, EAST), hear_attestations(1, WEST, 0b0010)
+    assert list_last_votes(*split, Heard(last, 0b0100)) == []

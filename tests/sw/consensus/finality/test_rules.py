@@ -8,6 +8,7 @@ from hypothesis import strategies as st
 
 from tmesh.consensus.finality.rules import (
     HORIZON,
+    LAST_EPOCH,
     Act,
     Begin,
     Collapsed,
@@ -112,6 +113,110 @@ def test_the_clock_starts_when_enough_are_there() -> None:
     state, replies = RULES.step(state, Heard(enter(1), 0b0100))
     assert replies == (Start(1),)
     assert RULES.step(state, Heard(enter(1), 0b1000))[1] == ()
+
+
+def hear(*tallies: tuple[Vote, int], epoch: int = 1) -> State:
+    """Return the state of agent 0 after it has entered `epoch` and heard these votes."""
+    state, _ = RULES.resume([enter(epoch)])
+    for vote, signers in tallies:
+        state, _ = RULES.step(state, Heard(vote, signers))
+    return state
+
+
+def test_a_quorum_needs_agents_and_rules_need_their_agent() -> None:
+    assert [quorum(1, 0), quorum(2, 0), quorum(5, 1)] == [1, 2, 4]
+    for agents, faults in ((0, 0), (4, -1)):
+        with pytest.raises(ValueError, match="faults"):
+            quorum(agents, faults)
+    with pytest.raises(ValueError, match="faults"):
+        Rules(0, 0b111, 1)
+    with pytest.raises(ValueError, match="agent 1 has no part"):
+        Rules(1, 0b11101, 1)
+
+
+@pytest.mark.parametrize(
+    ("good", "bad"),
+    [
+        ((2, 1, 0), (3, 1, 0)),
+        ((1, 1, 0), (True, 1, 0)),
+        ((0, 1, 0), (0, 1, 1)),
+        ((1, 1, 5), (1, 0, 5)),
+        ((1, LAST_EPOCH, 5), (1, 1 << 32, 5)),
+        ((1, 1, (1 << 32) - 1), (1, 1, 1 << 32)),
+    ],
+)
+def test_each_field_of_a_vote_has_its_range(good: tuple[int, ...], bad: tuple[int, ...]) -> None:
+    assert Vote.checked(*good) == good
+    with pytest.raises(ValueError, match=r"act|epoch|outcome"):
+        Vote.checked(*bad)
+
+
+def test_strangers_repeats_and_other_epochs_timers_change_nothing() -> None:
+    state = hear((attest(2, 1), 0b0010), epoch=2)
+    for message in (Heard(attest(2, 1), 0b110010), Expired(1), Expired(3)):
+        assert RULES.step(state, message) == (state, ())
+    last = hear(epoch=LAST_EPOCH)
+    assert RULES.step(last, Expired(LAST_EPOCH)) == (last, ())
+
+
+def test_a_vote_beyond_the_horizon_counts_only_as_an_entry() -> None:
+    near, far = attest(1 + HORIZON, 5), attest(2 + HORIZON, 5)
+    assert hear((near, 0b10)).tallies == ((enter(1), 1), (near, 0b10))
+    assert hear((far, 0b10)).tallies == ((enter(1), 1), (enter(far.epoch), 0b10))
+
+
+def test_only_entries_count_from_behind_the_horizon() -> None:
+    state = hear((commit(1, 5), 0b10), (commit(2, 5), 0b10), (enter(1), 0b100), epoch=2 + HORIZON)
+    entries = (enter(1), 0b100), (enter(2 + HORIZON), 1)
+    assert state.tallies == (*entries, (commit(2, 5), 0b10))
+    state, _ = RULES.step(state, Expired(2 + HORIZON))
+    assert state.tallies == (entries[0], (enter(3 + HORIZON), 1))
+
+
+def test_each_agent_keeps_only_its_latest_entry() -> None:
+    rules = Rules(0, 0b1111111, 2)
+    state, _ = rules.begin()
+    for vote, signers in ((commit(2, 5), 0b10), (enter(3), 0b110), (enter(5), 0b010)):
+        state, _ = rules.step(state, Heard(vote, signers))
+    state, _ = rules.step(state, Heard(enter(1), 0b1110))
+    entries = (enter(1), 0b1001), (enter(3), 0b100), (enter(5), 0b10)
+    assert state.tallies == (*entries, (commit(2, 5), 0b10))
+
+
+def test_a_third_outcome_of_one_author_counts_only_in_the_first_quorum() -> None:
+    two = (attest(1, 5), 0b0010), (attest(1, 6), 0b0110), (commit(1, 8), 0b0100)
+    assert hear(*two, (attest(1, 7), 0b0110)).signers(attest(1, 7)) == 0b0100
+    assert hear(*two, (attest(1, 7), 0b1100), (attest(1, 7), 0b0010)).locks == (Lock(1, 7),)
+    locked = hear(*two, (attest(1, 6), 0b1000), (attest(1, 7), 0b1110))
+    assert locked.signers(attest(1, 7)) == 0b1100
+
+
+def test_the_latest_lock_of_each_outcome_stays_in_the_order_of_arrival() -> None:
+    locks = [(2, 5), (4, 6), (3, 5), (1, 6), (1, 7)]
+    state = hear(*((attest(*lock), 0b1110) for lock in locks), epoch=9)
+    assert state.locks == (Lock(4, 6), Lock(3, 5), Lock(1, 7))
+    assert RULES.step(state, Expired(9))[1] == (Sign(enter(10)), Begin(10, (5, 6, 7)))
+
+
+@pytest.mark.parametrize(("locks", "held"), [([(1, 6)], 5), ([(4, 6), (3, 7)], 6)])
+def test_a_bound_agent_attests_the_latest_lock_after_its_commit(
+    locks: list[tuple[int, int]], held: int
+) -> None:
+    state, _ = RULES.resume([commit(1, 4), commit(2, 5), enter(9)])
+    for lock in locks:
+        state, _ = RULES.step(state, Heard(attest(*lock), 0b1110))
+    replies = Sign(enter(10)), Begin(10, (held,)), Sign(attest(10, held))
+    assert RULES.step(state, Expired(9))[1] == replies
+
+
+def test_a_restart_finds_the_locks_of_its_commits_and_signs_a_missing_entry() -> None:
+    state, replies = RULES.resume([attest(1, 4), commit(2, 5), attest(3, 5)])
+    assert (state.locks, replies) == ((Lock(2, 5),), (Sign(enter(3)), Begin(3, (5,))))
+
+
+def test_the_commits_of_a_final_decision_outlast_the_horizon() -> None:
+    state = hear((commit(1, 5), 0b1110), epoch=99)
+    assert (state.final, state.signers(commit(1, 5))) == (commit(1, 5), 0b1110)
 
 
 def votes_of(state: State, author: int) -> int:

@@ -1,11 +1,14 @@
 """Keys and signatures: one agent, one key, and no other agent signs for it."""
 
+import hashlib
+
 import numpy as np
 import pytest
-from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PublicKey
+from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey, Ed25519PublicKey
 
 from tmesh.consensus.wire import KeySet, Signer
-from tmesh.consensus.wire.curve import ORDER, P, flaw
+from tmesh.consensus.wire import keys as module
+from tmesh.consensus.wire.curve import ORDER, P, _decode_point, flaw
 
 KEYS, SIGNERS = KeySet.simulated(4, 0)
 PUBLIC = [signer.public for signer in SIGNERS]
@@ -127,3 +130,68 @@ def test_a_signature_counts_in_its_own_swarm_only() -> None:
         KeySet.of([here, SIGNERS[1]])
     with pytest.raises(ValueError, match="swarm: not 32 bytes"):
         SIGNERS[0].within(b"short")
+
+
+def test_the_base_point_and_its_negative_decode_to_the_coordinates_of_rfc_8032() -> None:
+    x = 15112221349535400772501151409588531511454012693041857206046113283949847762202
+    y = 4 * pow(5, -1, P) % P
+    for sign, expected in enumerate([x, P - x]):
+        point = _decode_point((y | sign << 255).to_bytes(32, "little"))
+        assert point == (expected, y, 1, expected * y % P)
+
+
+def test_each_small_point_is_refused_for_its_own_reason() -> None:
+    reasons = [flaw(bytes.fromhex(key)) for key in TORSION]
+    assert reasons.pop(2) == "is the neutral point"
+    assert set(reasons) == {"is a point of another order than the base point"}
+
+
+def test_a_simulated_key_depends_on_seed_and_agent_and_a_generated_one_on_nothing() -> None:
+    secret = hashlib.sha256(b"tmesh simulated key 7 2").digest()
+    assert KeySet.simulated(3, 7)[1][2].secret == secret
+    first, second = Signer.generate(5), Signer.generate(5)
+    assert (first.author, first.secret == second.secret) == (5, False)
+
+
+def test_only_hashing_may_skip_the_check_of_the_curve() -> None:
+    weak = bytes.fromhex(TORSION[0])
+    assert list(KeySet.skip_curve_check([PUBLIC[0], weak])) == [PUBLIC[0], weak]
+    with pytest.raises(ValueError, match="is the key of agent 0 too"):
+        KeySet.skip_curve_check([weak, weak])
+
+
+def test_a_key_set_has_a_whole_swarm_id_and_may_be_empty() -> None:
+    assert (len(KeySet.of([])), KeySet.of([]).swarm) == (0, bytes(32))
+    with pytest.raises(ValueError, match="swarm: not 32 bytes"):
+        KeySet(PUBLIC, bytes(31))
+
+
+@pytest.mark.parametrize(
+    ("swarm", "message", "valid"),
+    [
+        (bytes(32), b"\x85\x6ctmesh vote 1", [0, 1]),
+        (bytes(32), b"\x85\x6ctmesh vote 2", [1]),
+        (b"\1" * 32, b"\x85\x6ctmesh vote 1", [1]),
+    ],
+)
+def test_only_the_first_releases_messages_may_lack_a_swarm_id(
+    swarm: bytes, message: bytes, valid: list[int]
+) -> None:
+    bare = Ed25519PrivateKey.from_private_bytes(SIGNERS[0].secret).sign(message)
+    signed = {0: bare, 1: SIGNERS[1].within(swarm).sign(message), 2: bare}
+    assert KEYS.within(swarm).holding(message, signed) == {agent: signed[agent] for agent in valid}
+
+
+def test_a_verdict_is_remembered_for_its_key_message_and_signature_up_to_a_limit(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    checked, load = [], Ed25519PublicKey.from_public_bytes
+    monkeypatch.setattr(module, "_public", lambda key: checked.append(key) or load(key))
+    monkeypatch.setattr(module, "_verdicts", {})
+    monkeypatch.setattr(module, "REMEMBERED", 3)
+    good = SIGNERS[0].sign(b"a")
+    questions = [(0, b"a", good), (1, b"a", good), (0, b"b", good)]
+    assert [KEYS.verify(*question) for question in questions * 2] == [True, False, False] * 2
+    assert len(checked) == 3
+    assert not KEYS.verify(0, b"a", bytes(64))
+    assert len(module._verdicts) == 1
