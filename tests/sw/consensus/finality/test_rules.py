@@ -219,6 +219,36 @@ def test_the_commits_of_a_final_decision_outlast_the_horizon() -> None:
     assert (state.final, state.signers(commit(1, 5))) == (commit(1, 5), 0b1110)
 
 
+def test_each_epoch_gets_its_own_timer_and_the_others_votes_are_not_the_agents() -> None:
+    state = hear((enter(1), 0b1110))
+    state, replies = RULES.step(state, Heard(enter(2), 0b1110))
+    assert replies == (Sign(enter(2)), Begin(2, ()), Start(2))
+
+
+def test_a_repeated_vote_returns_the_very_same_state() -> None:
+    state = hear((attest(1, 5), 0b0110), (enter(2), 0b1000))
+    for message in (Heard(attest(1, 5), 0b0010), Heard(enter(2), 0b1000)):
+        assert RULES.step(state, message)[0] is state
+
+
+def test_a_second_quorum_of_an_epoch_gets_no_exception_from_the_horizon() -> None:
+    state = hear((attest(1, 5), 0b1110), (attest(1, 6), 0b1110), epoch=99)
+    assert state.locks == (Lock(1, 5),)
+
+
+def test_two_outcomes_of_an_author_count_whatever_lies_between_them() -> None:
+    rules = Rules(0, 0b1111111, 2)
+    state, _ = rules.begin()
+    for outcome, signers in enumerate([0b010, 0b100, 0b010, 0b1000, 0b110]):
+        state, _ = rules.step(state, Heard(attest(1, outcome), signers))
+    assert state.signers(attest(1, 4)) == 0b100
+
+
+def test_a_restart_keeps_the_latest_commit_of_an_outcome_in_any_order() -> None:
+    state, _ = RULES.resume([commit(3, 5), commit(1, 5)])
+    assert state.locks == (Lock(3, 5),)
+
+
 def votes_of(state: State, author: int) -> int:
     return sum(signers >> author & 1 for _, signers in state.tallies)
 

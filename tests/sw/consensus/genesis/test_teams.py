@@ -2,11 +2,12 @@
 
 from typing import Any
 
+import cbor2
 import pytest
 
 from tmesh.consensus.genesis import Genesis, SectionRules
 from tmesh.consensus.wire import KeySet
-from tmesh.support.errors import InvalidInput
+from tmesh.support.errors import InvalidInput, UnknownVersion
 
 KEYS, SIGNERS = KeySet.simulated(5, 0)
 
@@ -93,3 +94,24 @@ def test_a_genesis_names_its_predecessor_by_a_whole_id() -> None:
         assert Genesis.decode(successor.encoded).previous == previous
     with pytest.raises(InvalidInput, match="previous"):
         Genesis(KEYS, 1, previous=previous[1:])
+
+
+def test_a_genesis_of_sections_is_canonical_and_keeps_its_links() -> None:
+    genesis = Genesis(KEYS, 1, [(0, 1), (1, 4)], sections=SectionRules())
+    assert genesis.encoded == cbor2.dumps(cbor2.loads(genesis.encoded), canonical=True)
+    assert Genesis.decode(genesis.encoded).neighbours == (0b10, 0b10001, 0, 0, 0b10)
+    assert hash(genesis) == hash(Genesis.decode(genesis.encoded)) != hash(Genesis(KEYS, 1))
+
+
+@pytest.mark.parametrize("tag", ["tmesh genesis 9", "tmesh genesis of sections 9"])
+def test_a_genesis_of_a_later_release_says_so(tag: str) -> None:
+    with pytest.raises(UnknownVersion, match="version 9"):
+        Genesis.decode(cbor2.dumps([tag]))
+
+
+def test_a_genesis_has_one_predecessor_and_at_most_64_mib() -> None:
+    parts = cbor2.loads(Genesis(KEYS, 1, sections=SectionRules()).encoded)
+    with pytest.raises(InvalidInput, match="no array of 1"):
+        Genesis.decode(cbor2.dumps([*parts, bytes(32), bytes(32)]))
+    with pytest.raises(InvalidInput, match="more than 67108864"):
+        Genesis.decode(bytes((1 << 26) + 1))

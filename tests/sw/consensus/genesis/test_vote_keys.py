@@ -29,3 +29,12 @@ def test_vote_keys_must_fit_the_rule_and_the_members(rules, count):
     votes = VoteKeys.derive(SECRETS[:count]) if count else None
     with pytest.raises(InvalidInput, match="vote_keys"):
         Genesis(KEYS, 0, sections=rules, vote_keys=votes)
+
+
+def test_an_entry_of_another_length_is_refused():
+    parts = cbor2.loads(
+        Genesis(KEYS, 0, sections=RULES, vote_keys=VoteKeys.derive(SECRETS)).encoded
+    )
+    parts[1][0] += b"\0"
+    with pytest.raises(InvalidInput, match="keys: not 176 bytes"):
+        Genesis.decode(cbor2.dumps(parts, canonical=True))

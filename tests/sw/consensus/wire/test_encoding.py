@@ -118,8 +118,12 @@ def test_a_bitmask_is_little_endian_without_trailing_zeros(mask, data):
 
 
 def test_a_bitmask_is_bytes_for_at_most_a_million_agents():
-    assert unpacked("f", b"\xff" * (1 << 17)).bit_count() == 1 << 20
-    assert complain(unpacked, "f", bytes((1 << 17) + 1)).startswith("f: 131073 bytes")
+    class Field(bytes):
+        pass
+
+    for kind in (bytes, Field):
+        assert unpacked("f", kind(b"\xff" * (1 << 17))).bit_count() == 1 << 20
+    assert complain(unpacked, "f", bytes(131073)) == "f: 131073 bytes are more than 131072"
     assert complain(unpacked, "f", [1]) == "f: not bytes"
 
 

@@ -8,7 +8,7 @@ from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey,
 
 from tmesh.consensus.wire import KeySet, Signer
 from tmesh.consensus.wire import keys as module
-from tmesh.consensus.wire.curve import ORDER, P, _decode_point, flaw
+from tmesh.consensus.wire.curve import ORDER, P, _add_points, _decode_point, flaw
 
 KEYS, SIGNERS = KeySet.simulated(4, 0)
 PUBLIC = [signer.public for signer in SIGNERS]
@@ -195,3 +195,12 @@ def test_a_verdict_is_remembered_for_its_key_message_and_signature_up_to_a_limit
     assert len(checked) == 3
     assert not KEYS.verify(0, b"a", bytes(64))
     assert len(module._verdicts) == 1
+
+
+def test_a_sum_of_points_is_that_of_the_affine_formula() -> None:
+    one, other = (_decode_point(key) for key in PUBLIC[:2])
+    (x1, y1, _, _), (x2, y2, _, _) = one, other
+    term = -121665 * pow(121666, -1, P) * x1 * x2 * y1 * y2
+    x, y = (x1 * y2 + x2 * y1) * pow(1 + term, -1, P), (y1 * y2 + x1 * x2) * pow(1 - term, -1, P)
+    total = _add_points(one, other)
+    assert total == tuple(value * total[2] % P for value in (x, y, 1, x * y))

@@ -151,3 +151,10 @@ def test_an_exchange_finds_exactly_the_difference():
         surplus[turn % 2] |= they_lack
         turn += 1
     assert (message, surplus) == (None, [set(ids[:7]), set(ids[390:])])
+
+
+def test_an_id_may_be_of_a_subclass_of_bytes():
+    class Key(bytes):
+        pass
+
+    assert Reconciler([Key(IDS[0])]).open() == dumps([summarise(b"", TOP, IDS[:1])])

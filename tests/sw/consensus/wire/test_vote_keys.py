@@ -80,6 +80,7 @@ def test_the_weights_of_a_batch_have_128_bits_and_depend_on_every_claim():
         drawn += scheme.weights
     assert len(set(drawn)) == 12
     assert all(1 << 100 < weight <= 1 << 128 for weight in drawn)
+    assert max(drawn[2::3]) > 1 << 120
 
 
 @pytest.mark.parametrize("sizes", [(47, 96), (48, 97)])

@@ -1,0 +1,86 @@
+"""The limits of a certificate's fields, and the calls of earlier releases that build one."""
+
+import dataclasses
+
+import cbor2
+import pytest
+
+import tmesh
+from tmesh.consensus.finality import Act, Certificate, ValueCertificate, Vote
+from tmesh.consensus.finality.certificate import split
+from tmesh.consensus.finality.slot import Deciders, Slot
+from tmesh.consensus.wire import KeySet
+from tmesh.legacy.rounds.decision import Decision
+from tmesh.support.errors import InvalidCertificate, InvalidInput
+
+KEYS, SIGNERS = KeySet.simulated(4, 0)
+WEST = tmesh.fuse(["west"]).verdict
+SUBJECT = {"slot": Slot("pad", 2), "deciders": Deciders(0b1111, 1), "verdict": WEST}
+ITEMS = cbor2.loads(ValueCertificate(**SUBJECT).encoded)
+DECISION = Decision(b"pad", 0b1111, 1, ("east",), 2)
+
+
+def with_labels(count):
+    labels = [f"{number:04}" for number in range(count - 1)]
+    subject = [b"pad", 2, [*labels, "west"], b"\x0f", 1]
+    return cbor2.dumps([ITEMS[0], subject, 2, 1, count - 1, *ITEMS[5:]])
+
+
+def test_a_certificate_is_by_default_an_unsigned_commit_of_epoch_one():
+    assert ITEMS[2:7] == [2, 1, 0, b"", b""]
+
+
+def test_a_value_without_labels_has_outcome_zero():
+    point = tmesh.fuse([tmesh.Point([1])]).verdict
+    assert cbor2.loads(ValueCertificate(**SUBJECT | {"verdict": point}).encoded)[4] == 0
+
+
+def test_a_certificate_has_up_to_1024_labels_and_a_million_signers():
+    assert len(Certificate.decode(with_labels(1024)).labels) == 1024
+    assert ValueCertificate(**SUBJECT, signers=1 << (1 << 20) - 1).signers.bit_count() == 1
+    with pytest.raises(InvalidInput, match="signers"):
+        ValueCertificate(**SUBJECT, signers=1 << (1 << 20))
+
+
+@pytest.mark.parametrize(
+    ("data", "complaint"),
+    [
+        (with_labels(1025), "labels: 1025 is no number"),
+        (cbor2.dumps([*ITEMS, 0]), "certificate: no array of 8"),
+        (cbor2.dumps([ITEMS[0], ITEMS[1][:4], *ITEMS[2:]]), "decision: no array of 5"),
+        (cbor2.dumps(["tmesh value certificate 9"]), "version 9"),
+        (cbor2.dumps(["tmesh certificate 9"]), "version 9"),
+        (cbor2.dumps(["tmesh certificate 1"]), "no array"),
+        (cbor2.dumps(["tmesh certificate 2"]), "no array"),
+        (bytes((1 << 24) + 1), "more than 16777216"),
+    ],
+    ids=["labels", "items", "subject", "later", "later rounds", "first", "rounds", "size"],
+)
+def test_a_malformed_certificate_is_refused_with_its_reason(data, complaint):
+    with pytest.raises(InvalidCertificate, match=complaint):
+        Certificate.decode(data)
+
+
+def test_signatures_split_only_into_one_for_each_signer():
+    assert split(0b101, b"aabb", 2) == {0: b"aa", 2: b"bb"}
+    with pytest.raises(ValueError, match="longer"):
+        split(0b100, b"aabb", 2)
+
+
+def test_the_released_calls_build_a_certificate_of_a_value_from_a_decision():
+    made = ValueCertificate.label_votes(DECISION, Vote(Act.ATTEST, 5, 0), 0b11, b"signed", WEST)
+    proof = {"act": Act.ATTEST, "epoch": 5, "signers": 0b11, "signatures": b"signed"}
+    assert made == ValueCertificate(**SUBJECT, **proof, labels=["east"])
+    assert made.decision == dataclasses.replace(DECISION, labels=("east", "west"))
+    with pytest.raises(InvalidInput, match="not that of the signed value"):
+        ValueCertificate(DECISION, made.vote, 0b11, b"signed", WEST)
+    with pytest.raises(InvalidInput, match="vote: no array of 3"):
+        ValueCertificate(made.decision, made.vote[:2], 0b11, b"signed", WEST)
+
+
+def test_the_released_calls_build_and_read_a_certificate_of_rounds():
+    decision, vote = Decision.of_all(b"pad", 4), Vote(Act.COMMIT, 3, 1)
+    made = Certificate.of(decision, vote, {a: decision.sign(SIGNERS[a], vote) for a in (0, 2, 3)})
+    read = Certificate.decode(made.encoded)
+    read.verify(KEYS)
+    assert (read.decision, read.vote, read.signers) == (decision, vote, 0b1101)
