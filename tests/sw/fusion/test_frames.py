@@ -221,3 +221,12 @@ def test_a_value_has_the_specified_bytes() -> None:
 def test_a_value_beyond_a_limit_is_refused(body: str, reason: str) -> None:
     with pytest.raises(InvalidInput, match=reason):
         Value.decode(bytes.fromhex(f"05 00 {body}"))
+
+
+def test_a_trace_has_the_mean_entropy_of_each_sweep(fuse_frames) -> None:
+    """In the end, each link of the ring keeps a quarter of its gap."""
+    fused = fuse_frames(state_yaws({(0, 1): 0, (1, 2): 0, (2, 3): 0, (0, 3): 7}), trace=True)
+    sweeps, entropies = zip(*fused.trace, strict=True)
+    outside = np.sin(np.radians(7 / 4 / 2)) ** 2
+    assert sweeps == tuple(range(33))
+    assert entropies[-1] == pytest.approx(entropy([outside, 1 - outside]), abs=4e-4)

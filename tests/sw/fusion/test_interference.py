@@ -7,7 +7,7 @@ from scipy.stats import entropy
 
 from tests.sw.fusion.builders import turn_about_z
 from tmesh import Attitude, Direction, Frames, InvalidInput, fuse, open_device
-from tmesh.fusion import Value
+from tmesh.fusion import Value, states
 from tmesh.fusion.states import compute_entropy_limit, compute_scatter_entropies
 from tmesh.simulation.swarm.sensors import draw_noise
 
@@ -137,6 +137,17 @@ def test_an_inconclusive_value_stays_so_in_each_frame() -> None:
     frames = fuse([Frames({1 - author: Rotation.identity()}) for author in range(2)])
     split = fuse([Direction(sign * EAST, frames=frames) for sign in (1, -1)]).verdict
     assert split.in_frame(frames, 1) is fuse([None]).verdict.in_frame(frames, 1) is None
+
+
+def test_the_phase_of_an_eigenvector_does_not_change_its_direction_or_rotation() -> None:
+    def to_kets(amplitudes: list[complex]) -> np.ndarray:
+        ket = 2**16 * np.exp(0.7j) * np.array([amplitudes])
+        return np.rint(np.stack([ket.real, ket.imag], axis=-1)).astype(np.int64)
+
+    direction = states.to_directions(to_kets([0.8, 0.6j]))[0] / 2**30
+    assert direction == pytest.approx([0, 0.96, 0.28], abs=1e-4)
+    rotation = states.to_rotations(to_kets([0, 0.8, -0.6, 0]))[0] / 2**30
+    assert rotation == pytest.approx([0, 0.8, -0.6, 0], abs=1e-4)
 
 
 def test_rotations_that_scatter_evenly_have_at_most_the_entropy_of_four_equal_states() -> None:

@@ -5,7 +5,7 @@ import pytest
 from tests.sw.fusion.vectors import EVIDENCE
 from tmesh import InvalidInput, NotSupported, fuse, open_device
 from tmesh.core.config import core_config
-from tmesh.fusion import collapse, encode_evidence
+from tmesh.fusion import check_device, collapse, encode_evidence
 from tmesh.fusion.offline import choose_config
 from tmesh.fusion.section import warm_up
 
@@ -80,3 +80,9 @@ def test_warming_up_fuses_each_kind_that_the_device_can_compute(monkeypatch, con
     warm_up(open_device("model", config))
     assert [(each.kind, each.witnesses) for each in fused] == [(kind, 2) for kind in kinds]
     assert all(each.value is not None for each in fused)
+
+
+@pytest.mark.parametrize(("name", "config"), [("model", "default"), ("reference", "ecpix5-map")])
+def test_a_map_needs_both_an_exact_device_and_its_own_arithmetic(name, config):
+    with pytest.raises(NotSupported, match="with the arithmetic of ecpix5-map"):
+        check_device("map", open_device(name, config))

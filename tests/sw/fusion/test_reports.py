@@ -88,7 +88,7 @@ def test_a_value_that_is_not_canonical_is_refused(value: str) -> None:
         (lambda: fuse(["a"], faults=-1), "faults .* not -1"),
         (lambda: fuse(["a", "a"], faults=2), "faults must be from 0 to 1"),
         (lambda: collapse({}, 0, 0, open_device("model")), "agents must be from 1 to 65536"),
-        (lambda: encode_evidence("a", 65536), "author must be from 0 to 65535"),
+        (lambda: encode_evidence(None, 65536), "author must be from 0 to 65535"),
         (lambda: check_report(encode_evidence("a", 0), 4, 4), "author must be from 0 to 3"),
         (lambda: fuse([7]), "weights by label, Choice, Point"),
         (lambda: Choice({}), "number of labels must be from 1 to 1024"),
@@ -129,6 +129,13 @@ def test_bad_input_gets_one_line_that_names_it(call: Callable[[], object], messa
 def test_the_question_of_most_witnesses_wins_and_a_tie_ignores_the_order() -> None:
     assert fuse(["a", Point([1]), Point([2])]).kind == "point"
     assert fuse(["a", Point([1])]).kind == fuse([Point([1]), "a"]).kind == "choice"
+
+
+def test_evidence_may_reach_each_limit() -> None:
+    assert len(fuse([Point(range(8))]).value) == 8
+    assert fuse(["é" * 32]).value == "é" * 32
+    assert list(Frames(dict.fromkeys(range(65504, 65536), LEVEL)).links.values()) == [LEVEL] * 32
+    assert encode_evidence("a", 65535) == encode_evidence("a", 0)
 
 
 def test_a_report_may_take_60000_bytes_and_no_more() -> None:

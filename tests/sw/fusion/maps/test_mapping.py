@@ -9,6 +9,7 @@ from scipy.stats import entropy
 from tests.sw.fusion.builders import ROUND, look, scatter, shift, stand_at, turn
 from tmesh import Sensor, Sightings, fuse
 from tmesh.fusion.maps import mapping
+from tmesh.fusion.maps.gluing import Layout
 
 MARKS = {"a": (9, 0, 0), "b": (0, 9, 0), "c": (0, 0, 9), "d": (-9, 0, 0)}
 
@@ -118,6 +119,28 @@ def test_a_pose_needs_less_entropy_than_a_scatter_of_four_deviations(monkeypatch
 def test_the_entropy_is_the_mean_over_the_linked_authors(monkeypatch):
     monkeypatch.setattr(mapping, "measure_entropies", lambda *_: np.array([30, 50, 0]))
     assert fuse_views([{1: shift(5)}, {}, {}]).entropy == 40 / 2**16
+
+
+def test_an_author_whose_links_the_fit_prunes_gets_no_pose(monkeypatch):
+    settle = Layout.settle
+
+    def settle_apart(layout, *, soft):
+        settle(layout, soft=soft)
+        layout.poses.positions[0, 2] += 0 if soft else 9
+
+    monkeypatch.setattr(Layout, "settle", settle_apart)
+    fused = fuse_views([{1: shift(5)}, {2: shift(5)}, {}])
+    assert (list(fused.value.poses), fused.links, fused.contested) == ([0, 1], ((0, 1),), True)
+
+
+@pytest.mark.parametrize(("loner", "softs"), [([], [True, False]), ([{}], [True, True, False])])
+def test_each_rough_map_settles_softly_and_only_the_last_steps_prune(monkeypatch, loner, softs):
+    calls, settle = [], Layout.settle
+    monkeypatch.setattr(
+        Layout, "settle", lambda layout, soft: calls.append(soft) or settle(layout, soft=soft)
+    )
+    fuse_views([{1: shift(5)}, {}, *loner])
+    assert calls == softs
 
 
 def test_no_granted_pose_gives_no_map(monkeypatch):

@@ -67,6 +67,10 @@ def test_two_points_suffice_with_the_maps_vertical_and_a_good_up(degrees, vertic
     assert revise(views, vertical=(0, 0, vertical))[1] == [2] * fixed
 
 
+def test_an_author_without_up_is_placed_in_a_map_with_a_vertical():
+    assert revise(look(TRUTH, MARKS), vertical=(0, 0, 1))[1] == [2]
+
+
 def test_the_map_grows_in_at_most_four_rounds():
     """Each robot shares three landmarks with its predecessor only."""
     truth, points = scatter(7), scatter(21).translation

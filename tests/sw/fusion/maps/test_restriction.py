@@ -15,7 +15,7 @@ from tests.sw.fusion.builders import (
     stand_at,
     to_transforms,
 )
-from tmesh import Sightings
+from tmesh import Sensor, Sightings
 from tmesh.fusion.maps.registration import to_poses
 from tmesh.fusion.maps.restriction import find_links
 
@@ -52,6 +52,13 @@ def test_a_link_needs_three_common_points_and_an_origin_is_one(keys, linked):
         assert_true_motions(links, truth)
 
 
+def test_with_up_two_common_landmarks_make_a_link():
+    views = look(truth := scatter(2), MARKS, {0: "ab", 1: "ab"})
+    links, _ = link(list(map(Sightings, views, [ROUND] * 2, truth.rotation.inv().apply([0, 0, 1]))))
+    assert len(links) == 1
+    assert_true_motions(links, truth)
+
+
 def test_a_vague_sighting_makes_no_link():
     views = look(scatter(3), MARKS, dict.fromkeys(range(3), "abc"))
     views[1] = Sightings(views[1], ROUND, extra_metres={"c": 1.3})
@@ -67,6 +74,17 @@ def test_a_seen_pose_makes_one_link_with_the_noise_of_its_author():
     assert_true_motions(links, truth)
     assert links.turn_variances == pytest.approx(np.radians([2, 4, 2]) ** 2, rel=0.01)
     assert links.shift_variances == pytest.approx([0.125**2] * 3, rel=0.01)
+
+
+def test_a_links_turn_errs_by_the_mean_noise_of_both_ends_and_its_shift_by_the_worst():
+    """Both robots stand amid six landmarks, each 9 m away."""
+    views = look(stand_at((0, 0, 0), (0, 0, 0)), MARKS | {"f": (0, 0, -9)})
+    sensors = [Sensor(0.3, 0, 0.1, 0), Sensor(0.4, 0, 0.2, 0)]
+    del views[0][1], views[1][0]
+    links, _ = link(list(map(Sightings, views, sensors)))
+    along, across = 0.3**2 + 0.4**2, 0.1**2 + 0.2**2
+    assert links.turn_variances == pytest.approx((along + 2 * across) / 3 / (4 * 9**2), rel=1e-3)
+    assert links.shift_variances == pytest.approx(along / 6, rel=1e-3)
 
 
 def test_a_seen_pose_is_no_common_point_of_other_links():
@@ -117,6 +135,12 @@ def test_trust_grows_with_glances_common_observers_explained_points_and_precisio
     trust *= ((4 + glances) / (5 + glances)) ** 2 / (1 + links.turn_variances / 0.003)
     assert plain == pytest.approx(trust**2, rel=1e-9, abs=0)
     assert witnessed == pytest.approx(trust**2 * (observers + 0.01) ** 4, rel=1e-9, abs=0)
+
+
+def test_each_link_has_its_own_share_of_common_observers():
+    keys = {0: [1, *MARKS], 1: [0, 2, *MARKS], 2: MARKS}
+    _, (witnessed, plain) = link(look(scatter(3), MARKS, keys))
+    assert witnessed / plain == pytest.approx(np.add([1, 1 / 3, 1 / 3], 0.01) ** 4)
 
 
 def test_only_the_first_64_observers_of_a_robot_count():

@@ -73,8 +73,8 @@ def prune(views, pruned):
 @pytest.mark.parametrize(("total", "least"), [(2, 2), (4, 2), (5, 3), (12, 3), (13, 4), (64, 10)])
 def test_an_author_is_a_suspect_with_1_5_and_an_eighth_of_its_sightings_pruned(total, least):
     names = [str(k) for k in range(total)]
-    pruned = [(author, name) for author in range(3) for name in names[: least - (author == 1)]]
-    assert list_marked(mark_suspects(*prune([names] * 3, pruned))) == [0, 2]
+    pruned = [(author, name) for author in range(3) for name in names[: least - (author == 0)]]
+    assert list_marked(mark_suspects(*prune([names] * 3, pruned))) == [1, 2]
 
 
 @pytest.mark.parametrize(
@@ -89,6 +89,11 @@ def test_an_author_is_disputed_by_a_clear_majority_of_over_f(against, kept, faul
 def test_authors_that_misplace_themselves_make_no_suspects_of_their_observers():
     pruned = [(observer, liar) for observer in (2, 3) for liar in (0, 1)]
     assert list_marked(mark_suspects(*prune([[], [], [0, 1], [0, 1]], pruned))) == [0, 1]
+
+
+def test_only_sightings_of_a_disputed_author_are_excused():
+    pruned = [(observer, target) for observer in (2, 3) for target in (0, 1)]
+    assert list_marked(mark_suspects(*prune([[], [], *[[0, 1]] * 3], pruned))) == [2, 3]
 
 
 def test_suspects_cannot_make_a_suspect_of_the_author_that_they_see_elsewhere():

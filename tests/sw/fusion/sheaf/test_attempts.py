@@ -58,9 +58,9 @@ def test_priors_take_turns_and_later_attempts_weaken_agents_by_fixed_draws(searc
 
 
 def measure_closing(search, links):
-    """Return the factor by which its cycles change the trust in each link of a ring."""
+    """Return the factor by which its cycles change the trust in each link."""
     _, trusts = search(links, [to_poses(scatter(links.agents))])
-    return trusts[0] * 2.3**2
+    return trusts[0] * (np.bincount(links.ends.ravel())[links.ends] + 0.3).prod(axis=0)
 
 
 @pytest.mark.parametrize("share", [0.999, 1.001])
@@ -89,6 +89,14 @@ def test_a_cycle_may_stay_open_by_its_levers(search, gap, closed):
 def test_only_cycles_of_up_to_24_links_earn_trust(search, size, factor):
     links = make_links(nx.cycle_graph(size).edges)
     assert measure_closing(search, links) == pytest.approx([factor] * size)
+
+
+def test_cycles_of_different_lengths_close_side_by_side(search):
+    pairs = [*TRIANGLE, (2, 3), (3, 4), (4, 5), (5, 6), (3, 6)]
+    links = make_links(pairs, scatter(7), anchors=scatter(8).translation)
+    assert measure_closing(search, links) == pytest.approx(
+        [3.25 / 3.5] * 3 + [0.5] + [4.25 / 4.5] * 4
+    )
 
 
 def test_the_least_blame_wins_and_rivals_add_at_most_half_more_than_they_lift(search):

@@ -8,14 +8,14 @@ from tmesh.fusion.sheaf.links import Poses
 from tmesh.fusion.sheaf.motions import make_identities
 
 
-@pytest.mark.parametrize("nodes", [4, 40])
-def test_a_step_lowers_the_cost_as_far_as_dense_least_squares(nodes):
+@pytest.mark.parametrize(("nodes", "unit"), [(4, 1), (4, 1e-5), (40, 1)])
+def test_a_step_lowers_the_cost_as_far_as_dense_least_squares(nodes, unit):
     rng, edges = np.random.default_rng(nodes), 6 * nodes
     places, rays = rng.normal(0, 10, (3, nodes)), rng.normal(size=(3, edges))
     rays /= np.linalg.norm(rays, axis=0)
     ends = np.array([rng.choice(nodes, 2, replace=False) for _ in range(edges)]).T.copy()
     (shifts, turns), stiffness = rng.normal(0, 1e-4, (2, 3, edges)), rng.uniform(1, 50, (3, edges))
-    along, across, turning = stiffness
+    along, across, turning = unit * stiffness
 
     # The unknowns are each node's shift, and its turn about its own position.
     system, wanted = np.zeros((edges, 6, nodes, 6)), np.vstack([shifts, turns]).T.copy()
@@ -35,9 +35,9 @@ def test_a_step_lowers_the_cost_as_far_as_dense_least_squares(nodes):
     )
     step = np.vstack([moved.positions - places, 2 * moved.rotations[1:]]).T.ravel()
     assert np.sum(wanted**2) - np.sum((system @ step - wanted) ** 2) == pytest.approx(
-        best, rel=1e-3
+        best, rel=1e-3, abs=0
     )
-    assert fall == pytest.approx(best, rel=1e-3)
+    assert fall == pytest.approx(best, rel=1e-3, abs=0)
 
 
 @pytest.mark.parametrize(("nodes", "cells"), [(11, 1), (12, 2), (23, 2), (24, 4), (800, 64)])

@@ -38,8 +38,9 @@ def test_a_turn_is_explained_within_six_deviations():
 def test_a_shift_is_explained_up_to_six_deviations_and_one_of_the_lever(lever, limit):
     """Six deviations are 3 m, and one deviation of the turn moves a lever of 16 m by 4 m."""
     errors = {0: shift(limit), 1: shift(limit + 0.001)}
-    links = make_links(RING[:2], STILL, errors, (0, lever, 0), turning=1 / 16, shifting=1 / 4)
-    assert links.mark_explained(to_poses(STILL)).tolist() == [True, False]
+    truth = stand_at((0, 0, 0), (0, 50, 0), (7, 0, 0))
+    links = make_links([(0, 1), (0, 2)], truth, errors, (0, lever, 0), 1 / 16, shifting=1 / 4)
+    assert links.mark_explained(to_poses(truth)).tolist() == [True, False]
 
 
 @pytest.mark.parametrize("share", [0.999, 1.001])

@@ -41,6 +41,12 @@ def test_of_two_equal_groups_of_proposals_the_earlier_wins():
     assert grow(yaws | {(1, 5): 0, (2, 5): 50, (3, 5): 50, (4, 5): 0})[5] == 0
 
 
+@pytest.mark.parametrize("proposals", [(27, 20, 34), (20, 27, 34), (20, 34, 27)])
+def test_the_proposal_that_agrees_with_most_others_is_the_centre_of_the_mean(proposals):
+    yaws = dict.fromkeys(nx.complete_graph(4).edges, 0)
+    assert grow(yaws | {(i, 4): -yaw for i, yaw in enumerate(proposals, 1)})[4] == 27
+
+
 def test_an_agent_hears_its_first_32_neighbours():
     yaws = {(0, i): 0 for i in range(1, 41)} | {(i, i + 1): 0 for i in range(1, 40)}
     yaws |= {(i, 41): -9.0 * min(i, 33) for i in range(1, 41)}
