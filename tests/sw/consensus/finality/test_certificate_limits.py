@@ -27,7 +27,7 @@ def with_labels(count):
 
 
 def test_a_certificate_is_by_default_an_unsigned_commit_of_epoch_one():
-    assert ITEMS[2:7] == [2, 1, 0, b"", b""]
+    assert cbor2.loads(ValueCertificate(**SUBJECT).encoded)[2:7] == [2, 1, 0, b"", b""]
 
 
 def test_a_value_without_labels_has_outcome_zero():

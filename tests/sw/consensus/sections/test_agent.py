@@ -4,15 +4,18 @@ import pytest
 
 from tmesh.consensus.seam import Broadcast, Persist, Send, SetTimer
 from tmesh.consensus.sections import Asked, Collapse, Finalised, Late, SectionAgent, Slot
+from tmesh.consensus.sections.fragments import split_frame
 from tmesh.consensus.sections.frame import decode_frame, encode_frames
 from tmesh.consensus.sections.items import OPENINGS, Form, Topic
 from tmesh.consensus.sections.message import FINAL, Gossip
+from tmesh.consensus.sections.notes import Tally
+from tmesh.consensus.sections.proposal import draw_order
 from tmesh.consensus.sections.records import Content, JournalEntry
 from tmesh.fusion import encode_evidence
 from tmesh.support.errors import InvalidInput
 
 from .bench import ATTESTS, COMMITS, EAST, WEST, mask
-from .harness import PAD, RadioSwarm, Swarm
+from .harness import PAD, STAND_IN, RadioSwarm, Swarm
 
 RULES = {"beat": 0.5, "delta": 100, "window": 7}
 SWARM = Swarm(5, scripted=range(5), teams=[{"prefix": "pad", "agents": [0, 1, 2, 3]}], **RULES)
@@ -352,3 +355,30 @@ def test_only_an_established_slot_is_safe_from_later_offers(monkeypatch, witness
     tell(agent, 1, *(SWARM.sign_opening(author, "east") for author in witnesses))
     offer(agent, 1, SLOTS[0], 1)
     assert list(agent.instances) == [PAD.id if is_pinned else SLOTS[0].id]
+
+
+def test_a_liars_fragment_does_not_replace_that_of_another_neighbour():
+    agent, gossip = make_agent(frame_bytes=1452), Gossip(PAD, certificate=CERTIFICATE.encoded)
+    first, *rest = split_frame(*encode_frames(gossip, 5, 1452), 100)
+    for fragment, source in ((first, 1), (first[:-1] + b"?", 2), *((piece, 1) for piece in rest)):
+        agent.receive(fragment, source)
+    assert agent.find_certificate(PAD) == CERTIFICATE
+
+
+def test_a_tally_is_answered_to_the_neighbour_that_sent_it():
+    root, child, *others = draw_order(PAD.id, 0b1111)[::-1]
+    swarm = Swarm(scripted=[child, *others], scheme=STAND_IN)
+    swarm.call(root, "open", PAD, "east")
+    agent, question = swarm.hosts[root].agent, Tally(0, 1, root, True, Form.ATTEST, ())
+    for receivers in ({child, *others}, {child}):  # its first tally announces the root to all
+        (hold,) = agent.receive(
+            Gossip(PAD, {OPENINGS: 15}, notes=(question.encode(),)).encode(), child
+        )
+        (batch,) = agent.expire(hold.timer)
+        assert {send.to for send in agent.expire(batch.timer)} == receivers
+
+
+def test_the_votes_in_the_first_message_of_a_slot_count():
+    agent = make_agent()
+    tell(agent, 1, SWARM.sign_opening(1, "east"), *LOCK.votes)
+    assert agent.instances[PAD.id].scope.pool.authors[ATTESTS] == LOCK.signers

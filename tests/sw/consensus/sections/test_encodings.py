@@ -89,7 +89,7 @@ def test_a_message_has_twelve_fields_and_at_most_64_mib():
 def test_only_openings_and_proofs_have_epoch_zero(form):
     good, bad = ([0], [1]) if form in (3, 4) else ([1, LAST], [0, LAST + 1])
     assert [Topic.read(form, epoch) for epoch in good] == [(form, epoch) for epoch in good]
-    for fields in [*((form, epoch) for epoch in [*bad, True, 1.0, False]), (7, 1), (True, True)]:
+    for fields in [*((form, epoch) for epoch in [*bad, True, 1.0, False]), (7, 1), (True, 1)]:
         with pytest.raises(InvalidInput):
             Topic.read(*fields)
 

@@ -61,6 +61,8 @@ def test_items_fill_a_frame_before_the_next_begins():
         (b"\x06\x03\x00\x40\x0b\x01" + bytes(64), "part is no number below 11"),
         (b"\x06\x02\x01\x40\x08\x02x" + bytes(64), "body: not 32 bytes"),
         (b"\x00\x01\x00\x04\x01\x03\x00\x04\x04", "beyond its span"),
+        (b"\x05", "note is no number"),
+        (b"\x05\x02x", "a note"),
         (b"\x00\x01\x02\x03\x00", "span is no number below 3"),
         ((b"\x01\x00\x10" + b"\x03\x00\x02" * 16) * 100, "number of topics"),
     ],
@@ -278,6 +280,7 @@ def test_a_station_ignores_the_request_for_another():
     gossip = Gossip(PAD, span=0, to=1, asks=True, subscribed=15, ranges=b"r")
     (effect,) = make_station(0).pack(gossip)
     assert make_station(1).unpack(effect.frame, 0) == gossip
+    assert make_station(1).unpack(type("Frame", (bytes,), {})(effect.frame), 0) == gossip
     assert make_station(2).unpack(effect.frame, 0) == Gossip(PAD, span=0, to=1)
     with pytest.raises(InvalidInput, match="frame: not bytes"):
         make_station().unpack(bytearray(effect.frame), 0)

@@ -25,7 +25,7 @@ def test_items_are_selected_by_ascending_author():
     pool = fill((OPENINGS, 9), (OPENINGS, 0), (ATTESTS, 1), (OPENINGS, 4))
     assert [item.author for item in pool.select(OPENINGS)] == [0, 4, 9]
     assert [item.author for item in pool.select(OPENINGS, mask(9, 1, 0))] == [0, 9]
-    assert pool.select(PROOFS, 0) == []
+    assert pool.select(PROOFS, 1) == pool.select(OPENINGS, mask(1)) == []
 
 
 def test_only_identical_items_are_known():

@@ -192,9 +192,13 @@ def test_a_new_depth_goes_to_all_and_a_parent_without_votes_gets_no_farewell():
 def test_larger_sums_displace_those_that_overlap_and_loops_count_for_nothing(settled):
     settled.hear_child(A, settled.add(A, C))
     settled.hear_child(B, settled.add(B, C, D))
+    settled.hear_child(SECOND, settled.add(SECOND, A))
+    settled.hear_child(THIRD, settled.add(D))
     settled.hear_child(E, settled.add(E, ME, SECOND, THIRD))
     settled.hear_child(FOURTH, settled.add(FOURTH, form=COMMIT), form=COMMIT)
-    assert settled.listen(2) == [(1.25, ROOT, tally(1, ROOT, settled.add(ME, B, C, D), asks=True))]
+    assert settled.listen(2) == [
+        (1.25, ROOT, tally(1, ROOT, settled.add(ME, A, B, C, D, SECOND), asks=True))
+    ]
 
 
 def test_a_tally_has_the_own_value_first_and_then_the_strongest_other(settled):
@@ -329,3 +333,9 @@ def test_other_tallies_do_not_put_the_agents_tries_back():
         bench.listen(time)
         bench.hear(ROOT, tally(0, None))
     assert bench.listen(7) == [(6.25, ALL, tally(None, None, asks=True))]
+
+
+def test_a_parent_that_has_only_attestations_gets_no_farewell_after_the_lock(settled):
+    settled.hear(A, Quorum(ATTEST, settled.add(*SEVEN)))
+    settled.hear(ROOT, tally(None, None, form=COMMIT))
+    assert [time for time, _, _ in settled.listen(5)] == [1, 1.25]

@@ -378,3 +378,11 @@ def test_in_a_later_epoch_not_even_a_certain_choice_is_collapsed_without_a_propo
     voter.hear_votes(ENTER, 2)
     voter.close()
     assert voter.take(Collapse) == []
+
+
+def test_a_later_vote_leaves_the_lock_as_it_is():
+    voter = Voter(3)
+    voter.ballot.attest(1, EAST)
+    voter.hear_votes(ATTEST, 1, EAST, 2)
+    voter.hear_votes(ATTEST, 1, EAST, 3)
+    assert voter.ballot.best.signers == mask(0, 1, 3)

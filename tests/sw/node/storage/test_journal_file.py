@@ -73,9 +73,8 @@ def test_a_record_has_one_byte_to_two_mebibytes(path):
     with Journal(path) as journal:
         journal.rewrite(largest)
     assert stored(path) == largest
-    for unfit in (b"", bytes((1 << 21) + 1)):
-        path.write_bytes(build_file([b"one", unfit])[:80])
-        assert stored(path) == [b"one"]
+    path.write_bytes(build_file([b"one", b""]))
+    assert stored(path) == [b"one"]
 
 
 def test_a_single_stray_byte_before_the_last_record_is_damage(path):
@@ -108,8 +107,9 @@ def test_a_failed_write_leaves_no_bytes_behind_a_shorter_record(path, monkeypatc
         with monkeypatch.context() as patch:
             patch.setattr(os, "pwrite", lambda file, data, at: write(file, data[:-1], at))
             patch.setattr(os, "ftruncate", os.ftruncate if can_cut else fail)
-            with pytest.raises(FileError, match="log: No space left"):
+            with pytest.raises(FileError, match="log: No space left") as failure:
                 journal.append(b"a long record")
+        assert failure.value.errno == errno.ENOSPC
         journal.append(b"4")
         assert (path.stat().st_ino == file) == can_cut
     assert path.read_bytes() == build_file([*RECORDS, b"three", b"4"])
@@ -160,3 +160,13 @@ def test_a_journal_closes_each_of_its_files_once_whatever_fails(path, monkeypatc
             Journal(path)
     journal.close()
     assert (len(opened), sorted(closed)) == (4, sorted(opened))
+
+
+def test_a_rewrite_that_fails_after_its_rename_is_undone_by_the_next_append(path, monkeypatch):
+    with Journal(path) as journal:
+        with monkeypatch.context() as patch:
+            patch.setattr("tmesh.node.storage.journal.sync_folder", fail)
+            with pytest.raises(FileError, match="Input/output"):
+                journal.rewrite([b"new"])
+        journal.append(b"three")
+    assert stored(path) == [*RECORDS, b"three"]
