@@ -35,7 +35,8 @@ def run(
     scenario: Annotated[
         Path | None,
         typer.Argument(
-            help="Scenario file, or a shipped one: map, frames, thousand, or default (if omitted)."
+            help="Scenario file, or a shipped one: map, frames or thousand. If omitted, the scenario "
+            "default runs the older protocol rounds."
         ),
     ] = None,
     device: Annotated[
@@ -99,6 +100,8 @@ def run(
     _check_drawing(view, picture_path, report)
     print_file_notes(chosen.list_file_notes())
     warn_of_unused_settings(chosen)
+    if scenario is not None and chosen.question is None:
+        notes.print("tmesh: a scenario without [question] runs the older protocol rounds")
     if chosen.faulty > chosen.declared:
         notes.print(
             f"tmesh: {format_count(chosen.faulty, 'Byzantine agent')}, "

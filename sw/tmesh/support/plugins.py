@@ -37,9 +37,11 @@ def named(key: str, name: str, base: type, built_in: Mapping[str, type]) -> Any:
         return built_in[name]
     module, _, attribute = name.rpartition(":")
     try:
-        plugin = getattr(_load_module(module), attribute)
+        plugin = getattr(_load_module(module), attribute, None)
     except (Exception, SystemExit) as error:  # of a user's own module
         raise InvalidInput(f"{key}: {name}: {type(error).__name__}: {error}") from None
+    if plugin is None:
+        raise InvalidInput(f"{key}: {module} has no class {attribute}")
     if not (isinstance(plugin, type) and issubclass(plugin, base)):
         raise InvalidInput(f"{key}: {name} is no {base.__name__}")
     if missing := getattr(plugin, "__abstractmethods__", None):

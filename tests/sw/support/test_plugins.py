@@ -34,6 +34,7 @@ def users_folder(tmp_path, monkeypatch):
     Path("ring.csv").write_text("0,1\n1,2\n2,3\n3,0\n")
     Path("swarm.toml").write_text(
         "agents = 4\ndevice = 'model'\nedges = 'ring.csv'\nchannel.model = 'slow:Slow'\n"
+        "question.kind = 'choice'\n"
     )
 
 

@@ -76,7 +76,7 @@ class Layout:
                 self.vertical = median / np.sqrt(dot(median, median))
 
     def settle(self, *, soft: bool) -> None:
-        """Take Gauss–Newton steps until little changes, and update `kept`.
+        """Take Gauss–Newton steps until little changes, and prune the misfits from `kept`.
 
         `soft` steps only weaken a sighting that fits badly, so that a rough map can still reach it.
         """

@@ -8,6 +8,7 @@ from typer.testing import CliRunner
 
 from tmesh.cli import app, main
 from tmesh.simulation.swarm import Scenario
+from tmesh.support.errors import InvalidInput
 
 SMALL = Scenario(agents=4, majority=1.0, device="model", topology={"kind": "complete"})
 
@@ -18,9 +19,15 @@ def test_only_the_bare_command_points_to_the_map_and_its_output_stays(monkeypatc
     named = capsys.readouterr()
     assert main(["run"]) == 0
     bare = capsys.readouterr()
-    assert (bare.out, named.err) == (named.out, "")
+    assert bare.out == named.out
+    assert named.err == "tmesh: a scenario without [question] runs the older protocol rounds\n"
     [line] = bare.err.splitlines()
     assert line.endswith("tmesh run map")
+
+
+def test_a_colluder_of_sections_is_refused_with_the_missing_table() -> None:
+    with pytest.raises(InvalidInput, match=r"'turn' is none of .* without \[question\]"):
+        SMALL.varied(byzantine={"turn": 1})
 
 
 def test_the_old_flag_of_the_baseline_warns_and_runs_it(capsys) -> None:

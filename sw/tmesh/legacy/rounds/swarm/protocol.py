@@ -70,7 +70,10 @@ class SimulatedRounds:
                 raise InvalidInput(f"subsets: {subset.name}: there is no agent {last}")
 
     def find_adversary(self, name: str) -> type:
-        return kind(name)
+        try:
+            return kind(name)
+        except InvalidInput as error:
+            raise InvalidInput(f"{error}; a scenario without [question] runs rounds") from None
 
     def list_unused(self) -> Iterator[tuple[str, str]]:
         if self._count_decisions() == 1:
