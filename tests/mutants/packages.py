@@ -2,10 +2,12 @@
 
 The package's own tests run on each mutant, but for the slow ones. The tests of its users run on
 each survivor. Texts, constants and decorated functions stay as they are: properties, cached
-functions and compiled kernels. Class methods and static methods do get mutants.
+functions and compiled kernels. Class methods and static methods do get mutants, and the entry
+`kernels` covers the compiled functions of fusion.
 """
 
 import dataclasses
+import fnmatch
 import json
 import os
 import random
@@ -27,6 +29,9 @@ BUILD = ROOT / "build" / "mutants"
 #: A text in a line of Python.
 TEXT = re.compile(r'f?"[^"]*"')
 
+#: The decorator of a function that Numba compiles, and that function's name.
+KERNEL = re.compile(r"@(?:compiled|inlined)\n(?=def (\w+))")
+
 
 @dataclasses.dataclass(frozen=True)
 class Package:
@@ -34,6 +39,7 @@ class Package:
 
     skipped: parts of the names of own tests that are slow or start a process.
     spared: files without mutants.
+    kernels: only compiled functions get mutants, and they run as plain Python.
     """
 
     files: str
@@ -41,6 +47,7 @@ class Package:
     wider: tuple[str, ...] = ()
     skipped: tuple[str, ...] = ()
     spared: tuple[str, ...] = ()
+    kernels: bool = False
 
 
 #: A mutant may send to any address that its test knows. These tests give nodes loopback addresses
@@ -82,6 +89,12 @@ PACKAGES = {
     "transport": Package("tmesh/core/link/*", ("tests/sw/core/link/test_link.py",)),
     "fusion": Package(
         "tmesh/fusion/*", ("tests/sw/fusion",), skipped=("verilated_core", "loads_no_device")
+    ),
+    "kernels": Package(
+        "tmesh/fusion/*",
+        ("tests/sw/fusion/sheaf", "tests/sw/fusion/maps", "tests/sw/fusion/test_same_bits.py"),
+        skipped=("test_maps", "test_reports"),  # whole swarms take minutes without Numba
+        kernels=True,
     ),
     "consensus": Package("tmesh/consensus/*", ("tests/sw/consensus",), skipped=("test_schedules",)),
     "storage": Package("tmesh/node/storage/*", ("tests/sw/node/storage",)),
@@ -152,9 +165,11 @@ class Mutant:
 def measure(name: str, sample: int, seed: int) -> list[tuple[str, bool]]:
     """Drawn mutants of a package, and whether a test notices each."""
     package, stage = NAMED[name], _stage(name)
+    kernels = _uncompile(stage, package.files) if package.kernels else None
     # It makes all mutants, and notes which tests call which function. None has this name.
     _mutmut(stage, "run", "none")
     every = [one for one in _mutants(stage) if not (one.textual or one.equivalent)]
+    every = [one for one in every if kernels is None or one.function in kernels]
     if not every:
         raise ToolError(f"mutmut made no mutant; see {stage / 'mutmut.log'}")
     drawn = random.Random(seed).sample(every, min(sample, len(every)))
@@ -194,6 +209,17 @@ def _stage(name: str) -> Path:
     (stage / "pyproject.toml").write_text(text, encoding="utf-8")
     shutil.copy(Path(__file__).with_name("forget.py"), stage / "conftest.py")
     return stage
+
+
+def _uncompile(stage: Path, files: str) -> set[str]:
+    """Take the decorators off the compiled functions in `files`, and return their names."""
+    names = set()
+    for path in stage.rglob("*.py"):
+        if fnmatch.fnmatch(relative := path.relative_to(stage).as_posix(), files):
+            source, module = path.read_text(encoding="utf-8"), relative[:-3].replace("/", ".")
+            names |= {f"{module}.{name}" for name in KERNEL.findall(source)}
+            path.write_text(KERNEL.sub("", source), encoding="utf-8")
+    return names
 
 
 def _mutmut(stage: Path, *arguments: str) -> None:

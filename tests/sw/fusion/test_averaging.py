@@ -22,10 +22,10 @@ def test_gossip_spreads_the_gap_of_a_cycle_evenly():
 
 def test_an_agents_entropy_mixes_its_neighbours_predictions_by_their_precision():
     """Predictions half a turn apart are orthogonal states."""
-    truth = scatter(3)
-    links = make_links([(0, 1), (1, 2)], truth, {1: turn(np.pi)}, turning=[1e-4, 3e-4])
+    truth, variances = scatter(4), [1e-4, 3e-4, 1e-4]
+    links = make_links([(0, 1), (1, 2), (1, 3)], truth, {1: turn(np.pi)}, turning=variances)
     entropies = measure_entropies(links, to_batch(truth.rotation), open_core())
-    assert entropies / 2**16 == pytest.approx([0, entropy([3, 1]), 0], abs=1e-3)
+    assert entropies / 2**16 == pytest.approx([0, entropy([6, 1]), 0, 0], abs=1e-3)
 
 
 def test_a_trace_has_the_linked_agents_mean_entropy_for_64_sweeps_and_then_each_projection():
