@@ -121,9 +121,11 @@ PACKAGES = {
     "sheaf": Package("tmesh/legacy/sheaf/*", ("tests/sw/legacy/test_sheaf.py",)),
 }
 
-#: Everything that a command may name: the packages, and each folder of `consensus` by itself.
+#: Everything that a command may name: the packages, and each folder of `consensus` with its tests.
 NAMED = PACKAGES | {
-    name: dataclasses.replace(PACKAGES["consensus"], files=f"tmesh/consensus/{name}/*")
+    name: Package(
+        f"tmesh/consensus/{name}/*", (f"tests/sw/consensus/{name}",), skipped=("test_schedules",)
+    )
     for name in ("wire", "genesis", "finality", "sections")
 }
 
