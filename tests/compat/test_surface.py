@@ -114,7 +114,7 @@ def test_a_row_leads_to_a_present_place_with_a_warning(old, new):
         names = [name for name, value in vars(target).items() if not inspect.ismodule(value)]
         name = next((name for name in names if name[0] != "_"), None)
         if name is None:  # a package that exports nothing itself
-            assert importlib.import_module(old).__path__ == []
+            assert list(importlib.import_module(old).__path__) == list(target.__path__)
             return
         old, target = f"{old}:{name}", getattr(target, name)
     with pytest.warns(Deprecated, match=re.escape(old.replace(":", ".")) + " is deprecated: use"):

@@ -35,8 +35,8 @@ def run(
     scenario: Annotated[
         Path | None,
         typer.Argument(
-            help="Scenario file, or a shipped one: map, frames or thousand. If omitted, the scenario "
-            "default runs the older protocol rounds."
+            help="Scenario file, or a shipped one: map, frames or thousand. If omitted, the "
+            "scenario default runs the older protocol rounds."
         ),
     ] = None,
     device: Annotated[

@@ -5,6 +5,7 @@ module that still exists but lost a name gets a `__getattr__` (PEP 562). Nothing
 is used, so `import tmesh` stays fast.
 """
 
+import collections
 import importlib
 import importlib.util
 import sys
@@ -45,8 +46,10 @@ class _Finder:
         if new := find_moved_module(name):
             if (spec := importlib.util.find_spec(new)) is None:
                 return None
-            is_package = spec.submodule_search_locations is not None
-            return ModuleSpec(name, _Loader(spec.loader), is_package=is_package)  # type: ignore[arg-type]
+            stand_in = ModuleSpec(name, _Loader(spec.loader), origin=spec.origin)  # type: ignore[arg-type]
+            stand_in.submodule_search_locations = spec.submodule_search_locations
+            stand_in.has_location = spec.has_location
+            return stand_in
         if name not in _WATCHED:
             return None
         for finder in sys.meta_path:
@@ -84,7 +87,9 @@ class _Loader:
         return compile(program, name, "exec")
 
     def get_resource_reader(self, name: str) -> Any:
-        return self._source.get_resource_reader(find_moved_module(name) or name)
+        new = find_moved_module(name)
+        source: Any = importlib.import_module(new).__loader__ if new else self._source
+        return source.get_resource_reader(new or name)
 
     def __getattr__(self, name: str) -> Any:
         """Forward unknown attributes to the wrapped loader, for tracebacks."""
@@ -94,15 +99,17 @@ class _Loader:
 class _StandIn(ModuleType):
     """A module at its old path. Reading or setting a name acts on the name's present place."""
 
+    def __init__(self, name: str) -> None:
+        super().__init__(name)
+        vars(self)["__replaced__"] = collections.defaultdict(list)
+
     def __getattr__(self, name: str) -> Any:
         path = self.__name__
         if f"{path}:{name}" in MOVED:
             return _fetch_lost(path, name)
         if name == "__all__":
             return _list_names(path, self._import_present())
-        if name == "__file__":
-            return self._import_present().__file__
-        if name.startswith("__"):
+        if name.startswith("__"):  # tools probe these on every module, even during an import
             raise AttributeError(f"module {path!r} has no attribute {name!r}")
         present = self._import_present()
         value = getattr(present, name, present)
@@ -115,10 +122,17 @@ class _StandIn(ModuleType):
         if name.startswith("__"):
             super().__setattr__(name, value)
         elif not isinstance(value, _StandIn):  # `import` binds submodules, over equal names too
-            setattr(*self._locate(name), value)
+            place = self._locate(name)
+            if hasattr(*place):
+                self.__replaced__[name].append(getattr(*place))
+            setattr(*place, value)
 
     def __delattr__(self, name: str) -> None:
-        delattr(*self._locate(name))
+        """Undo the last assignment, which is how `mock.patch` restores a forwarded name."""
+        if replaced := self.__replaced__[name]:
+            setattr(*self._locate(name), replaced.pop())
+        else:
+            delattr(*self._locate(name))
 
     def __dir__(self) -> list[str]:
         return sorted({*self.__all__, *dir(self._import_present())})
@@ -143,7 +157,9 @@ def _fetch_lost(path: str, name: str) -> Any:
     old = f"{path}.{name}"
     if (new := find_moved_module(old)) and _has_submodule(sys.modules[path], name):
         warn_deprecated(old, f"use {new}")
-        return importlib.import_module(old if old in _WATCHED else new)
+        module = importlib.import_module(old)
+        is_plain = old not in _WATCHED and "__path__" not in vars(module)
+        return importlib.import_module(new) if is_plain else module
     raise AttributeError(f"module {path!r} has no attribute {name!r}")
 
 
@@ -155,14 +171,18 @@ def _fetch(old: str, module: str, name: str) -> Any:
 
 def _list_names(path: str, module: ModuleType) -> list[str]:
     """List the names that `from path import *` gives: those of `module`, and the lost ones."""
-    names = getattr(module, "__all__", None) or [name for name in vars(module) if name[0] != "_"]
+    names = vars(module).get("__all__") or [name for name in vars(module) if name[0] != "_"]
     lost = (old.partition(":")[2] for old in MOVED if old.startswith(f"{path}:"))
     return list(dict.fromkeys([*names, *lost]))
 
 
 def _offer_lost_names(module: ModuleType) -> None:
     path, names = module.__name__, vars(module)
-    names["__getattr__"] = lambda name: _fetch_lost(path, name)
+
+    def get_missing(name: str) -> Any:
+        return _list_names(path, module) if name == "__all__" else _fetch_lost(path, name)
+
+    names["__getattr__"] = get_missing
     if "__all__" in names:
         names["__all__"] = _list_names(path, module)
     # Importing the old module `numbers.multiply` would bind it in place of the function of that

@@ -70,6 +70,21 @@ class Charter(Settings):
             fields["rounds_table"] = _read_rounds_table(fields.pop("rules"))
         return super().model_copy(update=fields, deep=deep)
 
+    def model_dump(self, **options: Any) -> dict[str, Any]:
+        """Return the fields as a dict. `include` and `exclude` take the keys of the file."""
+        for option in ("include", "exclude"):
+            if "rules" in (keys := options.get(option) or ()):
+                keys = keys if isinstance(keys, Mapping) else dict.fromkeys(keys, True)
+                options[option] = {**keys, "rounds_table": keys["rules"]}
+        return super().model_dump(**options)
+
+    def __setstate__(self, state: dict[Any, Any]) -> None:
+        """Load a pickle. That of an earlier release has `rules` as a field."""
+        fields = state["__dict__"]
+        if "rounds_table" not in fields:
+            fields["rounds_table"] = _read_rounds_table(fields.pop("rules"))
+        super().__setstate__(state)
+
     @model_serializer(mode="wrap")
     def _omit_unused(self, serialise: SerializerFunctionWrapHandler) -> dict[str, Any]:
         """Omit the fields `sections` and `members` if empty, since older releases refuse them."""

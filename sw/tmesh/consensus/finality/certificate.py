@@ -3,6 +3,7 @@
 import abc
 import dataclasses
 import hashlib
+import inspect
 from collections.abc import Iterable, Mapping
 from functools import cached_property
 from typing import TYPE_CHECKING, Any, Self
@@ -147,13 +148,15 @@ class Certificate(abc.ABC):
         *more: object,
         **fields: object,
     ) -> Any:
-        """Let a call of this abstract class build a certificate of *rounds*."""
-        return super().__new__(_load_rounds_certificate() if cls is Certificate else cls)
+        """Let a call of an abstract class, such as this one, build a certificate of *rounds*."""
+        return super().__new__(_load_rounds_certificate(cls) if inspect.isabstract(cls) else cls)
 
-    @staticmethod
-    def of(decision: "Decision", vote: Vote, signed: Mapping[int, bytes]) -> "RoundsCertificate":
+    @classmethod
+    def of(
+        cls, decision: "Decision", vote: Vote, signed: Mapping[int, bytes]
+    ) -> "RoundsCertificate":
         """Build a certificate of *rounds*; see `RoundsCertificate.assemble`."""
-        return _load_rounds_certificate().assemble(decision, vote, signed)
+        return _load_rounds_certificate(cls).assemble(decision, vote, signed)
 
     @property
     def outcome(self) -> int:
@@ -291,6 +294,17 @@ class ValueCertificate(Certificate):
 
     # Released members, in the terms of *rounds*
 
+    __match_args__ = (
+        *Certificate.__match_args__,
+        *("verdict", "late", "stood", "own_value", "warnings"),
+    )
+
+    def __setstate__(self, state: dict[str, Any]) -> None:
+        """Load a pickle. That of an earlier release has only the released fields."""
+        if "deciders" not in state:
+            state = vars(ValueCertificate(*(state[name] for name in self.__match_args__)))
+        vars(self).update(state)
+
     @cached_property
     def decision(self) -> "Decision":  # type: ignore[override]
         """The slot, deciders and labels as a `Decision`."""
@@ -330,7 +344,7 @@ def _read_value_certificate(parts: list[Any]) -> ValueCertificate:
     )
 
 
-def _load_rounds_certificate() -> "type[RoundsCertificate]":
-    from tmesh.legacy.rounds.certificate import RoundsCertificate
+def _load_rounds_certificate(base: type = Certificate) -> "type[RoundsCertificate]":
+    from tmesh.legacy.rounds.certificate import complete_class
 
-    return RoundsCertificate
+    return complete_class(base)

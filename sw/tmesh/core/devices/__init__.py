@@ -1,10 +1,11 @@
 """Devices: one interface to the core's operations, in float64, integers, simulation or an FPGA."""
 
-import functools
 import pkgutil
+from collections import UserDict
 from collections.abc import Callable
 from os import PathLike
 from pathlib import Path
+from typing import Any
 
 from tmesh.core.config import CoreConfig, core_config
 from tmesh.core.devices.interface import Device, DeviceInfo
@@ -24,20 +25,22 @@ __all__ = [
 ]
 
 
-def _construct(path: str, *arguments: object, **options: object) -> Device:
-    """Import the class ``module:Class`` of this package, and call it. No other device loads."""
-    constructor: Callable[..., Device] = pkgutil.resolve_name(f"{__name__}.{path}")
-    return constructor(*arguments, **options)
+class _Constructors(UserDict[str, Any]):
+    """Classes by name. One given as ``module:Class`` is imported when it is looked up."""
+
+    def __getitem__(self, name: str) -> Callable[..., Device]:
+        entry = self.data[name]
+        return pkgutil.resolve_name(f"{__name__}.{entry}") if isinstance(entry, str) else entry
 
 
-#: The devices' constructors by name. `open_device` also takes ``netlist:VENDOR``, ``serial:PATH``
-#: and ``udp:HOST``.
-DEVICES: dict[str, Callable[..., Device]] = {
-    "reference": functools.partial(_construct, "reference:ReferenceDevice"),
-    "model": functools.partial(_construct, "model:ModelDevice"),
-    "verilator": functools.partial(_construct, "verilator:VerilatorDevice"),
-    "netlist": functools.partial(_construct, "netlist:NetlistDevice"),
-}
+#: The devices' classes by name. `open_device` also takes ``netlist:VENDOR``, ``serial:PATH`` and
+#: ``udp:HOST``.
+DEVICES = _Constructors(
+    reference="reference:ReferenceDevice",
+    model="model:ModelDevice",
+    verilator="verilator:VerilatorDevice",
+    netlist="netlist:NetlistDevice",
+)
 
 
 def device_name(name: str) -> str:
@@ -96,4 +99,6 @@ def open_device(
     except ModuleNotFoundError as error:
         raise NotSupported(f"{name} needs {error.name}: {suggest_install('hw')}") from None
     kind, _, path = name.partition(":")
-    return _construct("link:UdpDevice" if kind == "udp" else "link:SerialDevice", path, config)
+    from tmesh.core.devices.link import SerialDevice, UdpDevice
+
+    return (UdpDevice if kind == "udp" else SerialDevice)(path, config)

@@ -1,6 +1,7 @@
 """Certificates of the protocol *rounds*, which certify one outcome of a `Decision`."""
 
 import dataclasses
+import functools
 from collections.abc import Mapping
 from typing import Any, Self
 
@@ -118,6 +119,16 @@ class RoundsCertificate(Certificate):
 
     def _select_valid(self, keys: KeySet) -> dict[int, bytes]:
         return self.decision.holding(keys, self.vote, self.signed)
+
+
+@functools.cache
+def complete_class(base: type) -> type[RoundsCertificate]:
+    """Return the class that a call of `Certificate`, or of a user's subclass of it, builds."""
+    if base is Certificate:
+        return RoundsCertificate
+    if issubclass(base, RoundsCertificate):
+        return base
+    return type(base.__name__, (base, RoundsCertificate), {"__module__": base.__module__})
 
 
 def mark_run(certificate: Certificate, swarm_id: bytes) -> RoundsCertificate:
