@@ -68,7 +68,7 @@ def join_plainly(ends, offsets, trust):
 @pytest.mark.parametrize("seed", range(8))
 def test_the_link_with_the_greatest_lead_always_joins_its_groups(seed):
     rng, pairs = np.random.default_rng(seed), nx.random_regular_graph(5, 12, seed).edges
-    offsets, trust = rng.choice([0, 0, 10, -10], 30), rng.uniform(0.1, 1, 30)
+    offsets, trust = rng.choice([0, 0, 10, -10], 30), rng.uniform(1, 10, 30)
     links = make_links(pairs, errors=dict(enumerate(map(shift, offsets))))
     places = join_groups(links, trust).positions[0]
     assert places - places[0] == pytest.approx(join_plainly(links.ends, offsets, trust), abs=1e-6)
