@@ -55,11 +55,13 @@ class RecordReader(wiring.Component):
         # One-hot: the word of the record that comes next, and the word that completes it.
         turn, final = Signal(max(words)), Signal(max(words))
         reading, whole, remaining = Signal(), Signal(), Signal.like(self.order.last)
+        checking = Signal()
         m.d.comb += [
             self.i.ready.eq(reading & (~self.o.valid | self.o.ready)),
             self.o.payload.eq(record),
-            self.done.eq(~reading & ~self.o.valid),
+            self.done.eq(~reading & ~self.o.valid & ~checking),
         ]
+        m.d.sync += checking.eq(self.o.valid & self.o.ready)
         with m.If(self.o.ready):
             m.d.sync += self.o.valid.eq(0)
         with m.If(self.i.valid & self.i.ready):
@@ -80,7 +82,7 @@ class RecordReader(wiring.Component):
             m.d.sync += [self.order.eq(order), remaining.eq(order.last), turn.eq(1)]
             m.d.sync += final.eq(onehot_mux(order.kind.as_value(), [1 << n - 1 for n in words]))
             m.d.sync += [reading.eq(1), whole.eq(0)]
-        bad_address, bad_weights = self._check_addresses(m), self._check_sets(m)
+        bad_address, bad_weights = self._check_addresses(m), self._check_sets(m, checking)
         with m.If(~whole):
             m.d.comb += self.status.eq(Status.BAD_LENGTH)
         with m.Elif(bad_address):
@@ -101,19 +103,23 @@ class RecordReader(wiring.Component):
             m.d.sync += bad.eq(~self.start.valid)
         return bad
 
-    def _check_sets(self, m: Module) -> Value:
-        """Count `results`; return a bit that is high unless ALIGN's sets all end with weight 1."""
+    def _check_sets(self, m: Module, checking: Value) -> Value:
+        """Count `results`; return a bit that is high unless ALIGN's sets all end with weight 1.
+
+        A sum is compared while `checking`, in the cycle after its last record was taken.
+        """
         kind, weight, one = self.order.kind, self.o.payload[6], 1 << self.config.f
         total, bad, is_open = Signal(range(2 * one * BATCH)), Signal(), Signal()
-        ends, following = weight < 0, total + Mux(weight < 0, ~weight, weight).as_unsigned()
+        ends, summand = weight < 0, Mux(weight < 0, ~weight, weight).as_unsigned()
         answered = Cat(kind[c.name] for c in GEOMETRY if c.spec.result_numbers).any()
         with m.If(self.o.valid & self.o.ready):
             m.d.sync += [
-                total.eq(Mux(ends, 0, following)),
-                bad.eq(bad | (ends & (following != one))),
+                total.eq(Mux(is_open, total, 0) + summand),
                 is_open.eq(~ends),
                 self.results.eq(self.results + Mux(kind.ALIGN, ends, answered)),
             ]
+        with m.If(checking & ~is_open & (total != one)):
+            m.d.sync += bad.eq(1)
         with m.If(self.start.valid):
-            m.d.sync += [total.eq(0), bad.eq(0), self.results.eq(0)]
+            m.d.sync += [is_open.eq(0), bad.eq(0), self.results.eq(0)]
         return kind.ALIGN & (bad | is_open)

@@ -2,25 +2,25 @@
 
 from typing import Any
 
-from amaranth import Cat, Module, Mux
+from amaranth import Cat, Module, Mux, Signal
 from amaranth.lib import data, stream, wiring
+from amaranth.lib.fifo import SyncFIFOBuffered
 from amaranth.lib.wiring import In, Out
 
-from tmesh_hw.blocks import Queue
 from tmesh_hw.geometry.covariance import Covariance
 from tmesh_hw.geometry.formats import numbers
 from tmesh_hw.geometry.horn_solver import HornSolver
 from tmesh_hw.geometry.moments import Moments
 
 #: More sets than the solver holds at full throughput.
-DEPTH = 32
+DEPTH = 65
 
 
 class Align(wiring.Component):
     """Finds the rotation and the centroids of each set of pairs, like `golden.align.align`.
 
     It takes a pair in each cycle, and pauses for 18 cycles between sets. The solver limits it to a
-    set in `interval` cycles. It has 25 multipliers and one CORDIC.
+    set in `interval` cycles. It has 25 multipliers and two CORDICs.
 
     Members
     -------
@@ -46,24 +46,28 @@ class Align(wiring.Component):
         m.submodules.covariance = covariance = self._covariance
         m.submodules.solver = solver = self._solver
         # A set enters the solver only with a place in `rests`, so `solved` always has room.
-        m.submodules.rests = rests = Queue(covariance.o.payload.rest.shape(), depth=DEPTH)
-        m.submodules.solved = solved = Queue(solver.o.payload.shape(), depth=DEPTH)
+        rest, solution = Signal.like(covariance.o.payload.rest), Signal.like(solver.o.payload)
+        m.submodules.rests = rests = SyncFIFOBuffered(width=rest.shape().size, depth=DEPTH)
+        m.submodules.solved = solved = SyncFIFOBuffered(width=solution.shape().size, depth=DEPTH)
         wiring.connect(m, wiring.flipped(self.i), moments.i)
         wiring.connect(m, moments.o, covariance.i)
-        rest, solution = rests.o.payload, solved.o.payload
-        spectral = Cat(solution.rotation, solution["values"])
-        spectral = Mux(rest.saturated | solution.saturated, 0, spectral)
+        result, loads = Signal.like(self.o.payload, reset_less=True), solved.r_rdy & ~self.o.valid
         m.d.comb += [
             solver.i.payload.eq(covariance.o.payload.entries),
-            solver.i.valid.eq(covariance.o.valid & rests.i.ready),
-            rests.i.payload.eq(covariance.o.payload.rest),
-            rests.i.valid.eq(covariance.o.valid & solver.i.ready),
-            covariance.o.ready.eq(solver.i.ready & rests.i.ready),
-            solved.i.payload.eq(solver.o.payload),
-            solved.i.valid.eq(solver.o.valid),
-            self.o.payload.eq(Cat(spectral, rest.centroid_a, rest.centroid_b)),
-            self.o.valid.eq(solved.o.valid),
-            solved.o.ready.eq(self.o.ready),
-            rests.o.ready.eq(self.o.valid & self.o.ready),
+            solver.i.valid.eq(covariance.o.valid & rests.w_rdy),
+            rests.w_data.eq(covariance.o.payload.rest),
+            rests.w_en.eq(covariance.o.valid & solver.i.ready),
+            covariance.o.ready.eq(solver.i.ready & rests.w_rdy),
+            solved.w_data.eq(solver.o.payload),
+            solved.w_en.eq(solver.o.valid),
+            Cat(rest, solution).eq(Cat(rests.r_data, solved.r_data)),
+            rests.r_en.eq(loads),
+            solved.r_en.eq(loads),
+            self.o.payload.eq(result),
         ]
+        spectral = Cat(solution.rotation, solution["values"])
+        spectral = Mux(rest.saturated | solution.saturated, 0, spectral)
+        with m.If(~self.o.valid):
+            m.d.sync += result.eq(Cat(spectral, rest.centroid_a, rest.centroid_b))
+        m.d.sync += self.o.valid.eq(Mux(self.o.valid, ~self.o.ready, solved.r_rdy))
         return m

@@ -18,6 +18,9 @@ from tmesh_hw.numbers import round_shift
 from tmesh_hw.numbers.rounding import exceeds
 from tmesh_hw.vendor import vendor_of
 
+#: Datapaths that run the microcode in lockstep. A matrix needs 75 operations of a CORDIC.
+LANES = 2
+
 
 class _HornRecording(Recording):
     """The operations of `tmesh.core.golden.align.solve_horn`."""
@@ -32,8 +35,9 @@ class _HornRecording(Recording):
 class HornSolver(wiring.Component):
     """Finds the rotation and the spectrum that belong to a 3×3 covariance matrix.
 
-    It runs the microcode of `tmesh.core.golden.align.solve_horn` on the eigensolver's datapath,
-    with one CORDIC. A matrix enters every `interval` cycles. The solver never stalls.
+    It runs the microcode of `tmesh.core.golden.align.solve_horn` on two of the eigensolver's
+    datapaths, each with one CORDIC. A pass of the microcode starts the matrices that have arrived,
+    which makes one in `interval` cycles. The results keep their order, and never stall.
 
     Members
     -------
@@ -42,9 +46,10 @@ class HornSolver(wiring.Component):
     """
 
     def __init__(self, *, f: int) -> None:
-        self._cordic = cordic = Cordic(f=f, iterative=False)
+        self._cordics = [Cordic(f=f, iterative=False) for _ in range(LANES)]
+        cordic = self._cordics[0]
         self._program = Program(_HornRecording(), cordic.latency)
-        self.interval = self._program.interval
+        self.interval = self._program.interval / LANES
         result = {"rotation": numbers(f, 4), "values": numbers(f, 4), "saturated": 1}
         super().__init__(
             {
@@ -57,44 +62,56 @@ class HornSolver(wiring.Component):
         m, program = Module(), self._program
         depths = size_banks([program])
         layout, microcode = build_microcode([program], depths)
-        datapath = RealDatapath(cordic=self._cordic, layout=layout, depths=depths, fine=True)
-        # Bit k is high if a matrix entered k passes of the microcode ago.
-        valid = Signal(program.done // program.interval + 1)
-        awake = valid.any() | self.i.valid
         m.submodules.microcode = microcode
-        m.submodules.datapath = vendor_of(platform).gate_in_simulation(datapath, awake)
-
+        last, read = program.interval - 1, microcode.read_port()
+        address, row = Signal(range(program.interval), init=last), read.data
+        rotation = Signal(range(max(depths.values())))
+        # The lanes fill in order. Entry k of `valid` has the lanes that were full k passes ago.
+        full, loading = Signal(LANES), Signal()
+        valid = Signal(data.ArrayLayout(LANES, program.done // program.interval + 1))
+        awake, ends, starts, leaving = Signal(), Signal(init=1), Signal(), Signal(LANES)
+        takes = self.i.valid & self.i.ready
         # An idle solver waits at the end of a pass.
-        last, read, row = program.interval - 1, microcode.read_port(), datapath.row
-        address = Signal(range(program.interval), init=last)
-        entries = Signal.like(self.i.payload, reset_less=True)
         m.d.comb += [
-            self.i.ready.eq(address == last),
-            read.addr.eq(Mux(self.i.ready, Mux(awake, 0, last), address + 1)),
-            row.eq(read.data),
-            datapath.tick.eq(1),
-            datapath.entry.eq(entries[0]),
+            starts.eq(ends & awake),
+            self.i.ready.eq(~(full[-1] | loading | starts)),
+            read.addr.eq(Mux(ends, Mux(awake, 0, last), address + 1)),
         ]
-        m.d.sync += [address.eq(read.addr), self.o.valid.eq(row.done & valid[-1])]
-        with m.If(row.write_input):
-            m.d.sync += entries.as_value().eq(entries[1:])
-        with m.If(self.i.ready & awake):
-            m.d.sync += [
-                entries.eq(self.i.payload),
-                valid.eq(Cat(self.i.valid, valid)),
-                datapath.rotation.eq(datapath.rotation + 1),
-            ]
-        self._collect(m, datapath)
+        m.d.sync += [address.eq(read.addr), ends.eq(Mux(ends, ~awake, address == last - 1))]
+        with m.If(row.loaded):
+            m.d.sync += loading.eq(0)
+        with m.If(takes):
+            m.d.sync += [full.eq(Cat(1, full)), awake.eq(1)]
+        with m.If(starts):
+            following = Cat(full, valid[:-1])
+            m.d.sync += [full.eq(0), loading.eq(1), rotation.eq(rotation + 1)]
+            m.d.sync += [valid.eq(following), awake.eq(following.any())]
+
+        results = []
+        for lane, cordic in enumerate(self._cordics):
+            datapath = RealDatapath(cordic=cordic, layout=layout, depths=depths, fine=True)
+            m.submodules[f"lane{lane}"] = vendor_of(platform).gate_in_simulation(datapath, awake)
+            entries = Signal.like(self.i.payload, reset_less=True)
+            with m.If(loading & row.write_input):
+                m.d.sync += entries.as_value().eq(entries[1:])
+            with m.Elif(~loading & ~full[lane]):
+                m.d.sync += entries.eq(self.i.payload)
+            m.d.comb += [datapath.tick.eq(1), datapath.row.eq(row), datapath.rotation.eq(rotation)]
+            m.d.comb += datapath.entry.eq(entries[0])
+            results.append(self._collect(m, datapath))
+        # The results leave one after the other, before the next pass clears them.
+        second = Signal()
+        m.d.sync += [leaving.eq(Mux(row.done, valid[-1], leaving[1:])), second.eq(leaving[1])]
+        m.d.comb += [self.o.valid.eq(leaving[0]), self.o.payload.eq(Mux(second, *results[::-1]))]
         return m
 
-    def _collect(self, m: Module, datapath: RealDatapath) -> None:
-        """Round the numbers that the microcode puts out, and sort the eigenvalues by insertion."""
-        fmt, row = self._cordic.format, datapath.row
+    def _collect(self, m: Module, datapath: RealDatapath) -> Any:
+        """Round the numbers that a lane puts out, and sort the eigenvalues by insertion."""
+        fmt, row = self._cordics[0].format, datapath.row
         result = Signal.like(self.o.payload, reset_less=True)
         rounded = round_shift(datapath.stored, fmt.fraction - fmt.f)
         number, overflow = Signal(numbers(fmt.f), reset_less=True), Signal(reset_less=True)
         is_value, values = Signal(), list(result["values"])
-        m.d.comb += self.o.payload.eq(result)
         m.d.sync += [
             number.eq(rounded),
             overflow.eq(datapath.saturated | exceeds(rounded, len(number))),
@@ -112,3 +129,4 @@ class HornSolver(wiring.Component):
         for k, component in enumerate(result.rotation):
             with m.If(row.store_entry & (row.part == 2 * k)):
                 m.d.sync += component.eq(number)
+        return result

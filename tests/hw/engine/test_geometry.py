@@ -87,8 +87,8 @@ class TestTheUnit:
         compare(core, "run_align", *draw_sets([1, 2, 3, 500, BATCH, 600, *[4] * 150], scene))
         compare(core, "run_compose", *draw_vectors(np.random.default_rng(0), Q, scene, 2, 1100, 4))
 
-    def test_a_set_of_ten_takes_under_95_cycles_and_a_product_under_5(self, core: Device) -> None:
-        assert compare(core, "run_align", *draw_sets([10] * 700)) < 95 * 700
+    def test_a_set_of_ten_takes_under_60_cycles_and_a_product_under_5(self, core: Device) -> None:
+        assert compare(core, "run_align", *draw_sets([10] * 700)) < 60 * 700
         factors = draw_vectors(np.random.default_rng(0), Q, 0, 2, 5000, 4)
         assert compare(core, "run_compose", *factors) < 5 * 5000
 
@@ -118,7 +118,7 @@ def test_a_board_on_ethernet_has_the_bits_of_the_model() -> None:
     with SimulatedEthernetBoard(BOARD) as board, open_device(board.device, BOARD) as device:
         assert compare(device, "run_pauli_sweeps", *draw_mesh(1024, 16, 5)) > 5 * BOARD.links
         compare(device, "run_pauli_sweeps", *draw_mesh(2, BOARD.links, 4))  # every link waits
-        assert compare(device, "run_align", *draw_sets([10] * 300)) > 76 * 300
+        assert compare(device, "run_align", *draw_sets([10] * 300)) > 38 * 300
         compare(device, "run_compose", *draw_vectors(np.random.default_rng(0), Q, 0, 2, 3000, 4))
 
 
