@@ -11,7 +11,9 @@ from tmesh.core.isa.packets import INTEGER, Counter
 from tmesh.core.numeric import IntArray
 from tmesh_hw.blocks import Timed
 from tmesh_hw.export import simulation_verilog
+from tmesh_hw.geometry.pauli_sweeps import LINK_LATENCY
 from tmesh_sim.engine_packets import packet
+from tmesh_sim.geometry_packets import LINKS, to_sweep_rows
 from tmesh_sim.harness import PATIENCE, Source, VerilatedCore
 from tmesh_sim.payload_rows import ports
 from tmesh_sim.sweep_commands import to_row
@@ -48,14 +50,16 @@ COMMANDED = (
     "microcoded_engine",
     "sweep_unit",
     "spectra_port",
-    "align",
+    "pauli_sweeps",
     "geometry",
 )
 
 
 def transactions(name: str) -> int:
     """Return the number of transactions that the block `name` simulates in about a second."""
-    return 400 if name.endswith(("engine", "geometry")) else 1000 if name in LARGE else 4000
+    return (
+        400 if name.endswith(("engine", "geometry", "sweeps")) else 1000 if name in LARGE else 4000
+    )
 
 
 def verilated(dut: Any) -> VerilatedCore:
@@ -99,6 +103,8 @@ def check(
         compare(inputs[: i[first]], expected[: o[first]], 0, 0)
         last = min(first + FEW, len(i) - 1)
         compare(inputs[i[first] : i[last]], expected[o[first] : o[last]], *BLOCKED)
+    if name == "align":  # a quarter has more sets than the unit holds
+        compare(inputs[: len(inputs) // 4], expected[: len(expected) // 4], *BLOCKED)
     for clocks in RESETS:
         core.run(inputs[-1:], 0, patience)
         core.wait(clocks)
@@ -152,6 +158,8 @@ def check_clocks(core: VerilatedCore, name: str, dut: Any, patience: int = PATIE
             assert after - before == clocks + last, "its clock is wrong"
     if name == "sweep_unit":
         _check_sweep_clocks(core, dut, patience)
+    if name == "pauli_sweeps":
+        _check_pauli_sweep_clocks(core, dut, patience)
     if name == "gossip":
         inputs, _ = vectors(name, dut, 400, seed=0)
         core.reset()
@@ -187,6 +195,19 @@ def _check_sweep_clocks(core: VerilatedCore, dut: Any, patience: int) -> None:
         assert many - few == 10 * len(links) * intervals * dut.interval, f"{many - few} clocks"
 
 
+def _check_pauli_sweep_clocks(core: VerilatedCore, dut: Any, patience: int) -> None:
+    """Assert that a link of `PauliSweeps` waits only until its two agents are written."""
+    numbers, window = np.arange(LINKS), LINK_LATENCY + 2
+    for period, cycles in ((window, dut.interval), (1, window)):
+        links = np.column_stack([numbers, 2 * (numbers % period), 2 * (numbers % period) + 1])
+        core.run(to_sweep_rows(Command.WRITE_LINKS, links), 0, patience)
+        one, every = (
+            core.run(to_sweep_rows(Command.PAULI_SWEEP, numbers[[last], None]), 1, patience)[1]
+            for last in (0, -1)
+        )
+        assert every - one == numbers[-1] * cycles, f"{every - one} clocks"
+
+
 def counted(core: VerilatedCore, dut: Any, counter: Counter, patience: int) -> tuple[int, int]:
     """Read a counter of a Verilated engine; return its value and the clocks that the read took."""
     asked = packet(dut.config, Command.COUNTER, counter).astype(np.int64)
@@ -211,6 +232,8 @@ def alone(name: str, dut: Any, row: IntArray) -> tuple[IntArray, int, float]:
         case "operator_mac":
             row[0, -2] = 1
             return row, dut.latency(hermitian=True), dut.interval(hermitian=True)
+        case "align":
+            row[0, -1] = ~(1 << dut.f)  # a set of one pair
         case "gossip":
             row[0, 0] = Opcode.EVOLVE
         case "jacobi_":

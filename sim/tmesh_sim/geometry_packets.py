@@ -1,16 +1,19 @@
 """Test operands and packets for the commands of arithmetic 3: valid, extreme and refused ones."""
 
+import dataclasses
 from collections.abc import Iterator
 
 import numpy as np
 
 from tmesh.core.config import CoreConfig
 from tmesh.core.golden.engine import EngineModel
+from tmesh.core.golden.geometry_unit import GeometryModel
 from tmesh.core.golden.spectra import pack_records
 from tmesh.core.isa.commands import Command
 from tmesh.core.isa.opcodes import Opcode
 from tmesh.core.isa.packets import Counter
 from tmesh.core.numeric import FloatArray, IntArray, Q
+from tmesh_hw.geometry.pauli_sweeps import COMMANDS
 from tmesh_sim.engine_packets import DIGEST, packet
 
 #: A command, its argument and its body.
@@ -19,13 +22,15 @@ Request = tuple[Command, int, IntArray]
 #: The lengths of vectors in each of four scenes: valid, tiny, barely overflowing, and arbitrary.
 LENGTHS = ((1.0,), (1e-4, 1e-2, 1.0), (1.0, 1.0, 1.0, 1.2, 1.42), (0.0, 1.0, 2.0, 100.0))
 
+#: The capacities of the units under test.
+AGENTS, LINKS = 61, 50
+
 
 def geometry_config(f: int) -> CoreConfig:
     """Return a small engine of arithmetic 3, in which random links often wait for each other."""
     link = 64 if f == 16 else 32
-    return CoreConfig(
-        f=f, lanes=1, agents=61, links=50, rounds=0, link=link, eigenvectors=False, arithmetic=3
-    )
+    sizes = CoreConfig(f=f, lanes=1, agents=AGENTS, links=LINKS, rounds=0, link=link)
+    return dataclasses.replace(sizes, eigenvectors=False, arithmetic=3)
 
 
 def draw_units(rng: np.random.Generator, *shape: int) -> FloatArray:
@@ -58,15 +63,17 @@ def draw_pairs(rng: np.random.Generator, q: Q, scene: int, sizes: IntArray) -> I
     return records
 
 
-def draw_requests(config: CoreConfig, rng: np.random.Generator, scene: int) -> Iterator[Request]:
-    """Yield the commands of one self-contained test. Their sizes do not depend on `rng`."""
+def _draw_batches(
+    config: CoreConfig, rng: np.random.Generator, scene: int
+) -> dict[Command, IntArray]:
+    """Draw the records of each command for one self-contained test."""
     q, agents, links = config.q, np.arange(config.agents), np.arange(config.links)
     axes = draw_vectors(rng, q, scene, len(agents), 3, 3).reshape(-1, 9)
     ends = rng.integers(len(agents), size=(len(links), 2))
     if scene % 2:  # no link waits, except across the whole pipeline
         ends = np.resize(rng.permutation(agents)[: 2 * rng.integers(24, 31)], ends.shape)
     last_links = np.array([len(links) - 1, 0, rng.integers(len(links)), len(links) - 1])
-    batches = {
+    return {
         Command.WRITE_AXES: np.column_stack([agents, axes]),
         Command.WRITE_LINKS: np.column_stack(
             [rng.permutation(links), ends, draw_vectors(rng, q, scene, len(links), 4)]
@@ -76,6 +83,11 @@ def draw_requests(config: CoreConfig, rng: np.random.Generator, scene: int) -> I
         Command.COMPOSE: draw_vectors(rng, q, scene, 12, 2, 4).reshape(-1, 8),
         Command.READ_AXES: rng.permutation(agents)[:, None],
     }
+
+
+def draw_requests(config: CoreConfig, rng: np.random.Generator, scene: int) -> Iterator[Request]:
+    """Yield the commands of one self-contained test. Their sizes do not depend on `rng`."""
+    q, batches = config.q, _draw_batches(config, rng, scene)
     others = [
         (Command.COUNTER, int(Counter.EVENTS), np.zeros(0, dtype=np.int64)),
         (Command.MATRIX, int(Opcode.KRON), rng.integers(q.min, q.max, 64)),
@@ -124,3 +136,29 @@ def draw_rows(config: CoreConfig, rng: np.random.Generator, n: int) -> tuple[Int
         for packets in (sent, map(EngineModel(config, DIGEST).execute, sent))
     )
     return inputs.astype(np.int64), expected.astype(np.int64)
+
+
+def to_sweep_rows(command: Command, records: IntArray) -> IntArray:
+    """Return the inputs of `PauliSweeps` for the `records` of a command."""
+    kinds = np.tile([command == kind for kind in COMMANDS], (len(records), 1))
+    return np.hstack([kinds, _pad(records, Command.WRITE_AXES.spec.record_numbers)])
+
+
+def draw_sweep_rows(f: int, rng: np.random.Generator, n: int) -> tuple[IntArray, IntArray]:
+    """Draw about `n` / 20 sweeps for `PauliSweeps`, with their operands and the model's results.
+
+    They come in four independent parts of equal length.
+    """
+    config = geometry_config(f)
+    model, inputs, expected = GeometryModel(config), [], []
+    for scene in range(4 * max(1, n // 320)):
+        for command, records in _draw_batches(config, rng, scene).items():
+            if command in COMMANDS:
+                inputs.append(to_sweep_rows(command, records))
+                _, results = model.execute(command, records)
+                expected.append(_pad(results, Command.READ_AXES.spec.result_numbers))
+    return np.concatenate(inputs), np.concatenate(expected)
+
+
+def _pad(records: IntArray, width: int) -> IntArray:
+    return np.pad(records, ((0, 0), (0, width - records.shape[1])))

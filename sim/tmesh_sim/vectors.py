@@ -30,7 +30,7 @@ from tmesh_hw.blocks import (
 from tmesh_hw.eigen.entropy import Entropy
 from tmesh_hw.eigen.solver import HermitianJacobi
 from tmesh_hw.engine import Engine
-from tmesh_hw.geometry import Align, Compose
+from tmesh_hw.geometry import Align, Compose, PauliSweeps
 from tmesh_hw.legacy.microcode import MicrocodedEngine
 from tmesh_hw.legacy.resident import PatientLane
 from tmesh_hw.legacy.rounds.auditor import MOST, Auditor
@@ -100,6 +100,9 @@ def build(name: str, f: int, lanes: int) -> Any:
         "spectra_port": lambda: EchoedSpectra(f=f),
         "align": lambda: Align(f=f),
         "compose": lambda: Compose(f=f),
+        "pauli_sweeps": lambda: PauliSweeps(
+            f=f, agents=geometry_packets.AGENTS, links=geometry_packets.LINKS
+        ),
         "geometry": lambda: Engine(config=geometry_packets.geometry_config(f), digest=DIGEST),
         "engine": lambda: Engine(config=engine_config(f, lanes), digest=DIGEST),
         "microcoded_engine": lambda: MicrocodedEngine(
@@ -143,6 +146,7 @@ BLOCKS = {
     "spectra_port": False,
     "align": False,
     "compose": False,
+    "pauli_sweeps": False,
     "geometry": False,
     "engine": True,
     "microcoded_engine": False,
@@ -731,6 +735,7 @@ _VECTORS: dict[str, Callable[[Any, np.random.Generator, int], Vectors]] = {
     "spectra_port": spectra_packets.draw_rows,
     "align": _align,
     "compose": _compose,
+    "pauli_sweeps": lambda dut, rng, n: geometry_packets.draw_sweep_rows(dut.f, rng, n),
     "geometry": lambda dut, rng, n: geometry_packets.draw_rows(dut.config, rng, n),
     "engine": _engine,
     "microcoded_engine": _engine,

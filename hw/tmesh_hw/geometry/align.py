@@ -20,7 +20,8 @@ class Align(wiring.Component):
     """Finds the rotation and the centroids of each set of pairs, like `golden.align.align`.
 
     It takes a pair in each cycle, and pauses for 18 cycles between sets. The solver limits it to a
-    set in `interval` cycles. It has 25 multipliers and two CORDICs.
+    set in `interval` cycles. An idle unit answers `latency` cycles after a set's last pair. It has
+    25 multipliers and two CORDICs.
 
     Members
     -------
@@ -35,6 +36,8 @@ class Align(wiring.Component):
         self._moments, self._covariance = Moments(f=f), Covariance(f=f)
         self._solver = HornSolver(f=f)
         self.interval = self._solver.interval
+        # A result spends two more cycles in its FIFO, and one in the output register.
+        self.latency = Moments.latency + Covariance.latency + self._solver.latency + 3
         sizes = {"rotation": 4, "values": 4, "centroid_a": 3, "centroid_b": 3}
         result = data.StructLayout({name: numbers(f, size) for name, size in sizes.items()})
         pairs = stream.Signature(self._moments.i.payload.shape())

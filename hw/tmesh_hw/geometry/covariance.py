@@ -15,6 +15,9 @@ from tmesh_hw.numbers.rounding import exceeds
 from tmesh_hw.vendor import vendor_of
 from tmesh_hw.vendor.vendor import MULTIPLY_LATENCY
 
+#: Cycles from choosing an entry to its rounded value.
+_ENTRY_LATENCY = 3 + MULTIPLY_LATENCY
+
 
 class Covariance(wiring.Component):
     """Turns the sums of `Moments` into a covariance matrix, an entry a cycle on one multiplier.
@@ -25,6 +28,8 @@ class Covariance(wiring.Component):
     o: stream of ``{entries: 9 × Q(2, f+6), rest: {centroid_a, centroid_b, saturated: 1}}``. The
        flag says that an entry did not fit.
     """
+
+    latency = 1 + 9 + _ENTRY_LATENCY
 
     def __init__(self, *, f: int) -> None:
         self._format, point = CordicFormat(f), numbers(f, 3)
@@ -38,9 +43,8 @@ class Covariance(wiring.Component):
         m, vendor = Module(), vendor_of(platform)
         f, fraction, sums = self._format.f, self._format.fraction, self.i.payload
         result, busy = Signal.like(self.o.payload, reset_less=True), Signal()
-        latency = 3 + MULTIPLY_LATENCY
-        # Entry k is chosen k + 1 cycles after the start, and is rounded `latency` cycles later.
-        age = delay_pulse(m, self.i.valid & ~busy, 9 + latency)
+        # Entry k is chosen k + 1 cycles after the start.
+        age = delay_pulse(m, self.i.valid & ~busy, self.latency - 1)
         turns = age[1:10]
 
         def choose(values: list[Any], cycles: int) -> Any:
@@ -54,7 +58,7 @@ class Covariance(wiring.Component):
         entry = vendor.delay_line(m, round_shift(centred, 3 * f - fraction), 1)
         with m.If(age[0]):
             m.d.sync += [busy.eq(1), result.rest.eq(Cat(sums.centroid_a, sums.centroid_b))]
-        with m.If(age[1 + latency :].any()):
+        with m.If(age[1 + _ENTRY_LATENCY :].any()):
             m.d.sync += [
                 result.entries.eq(Cat(result.entries[1:], entry)),
                 result.rest.saturated.eq(result.rest.saturated | exceeds(entry, fraction + 2)),

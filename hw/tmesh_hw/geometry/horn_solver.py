@@ -49,7 +49,7 @@ class HornSolver(wiring.Component):
         self._cordics = [Cordic(f=f, iterative=False) for _ in range(LANES)]
         cordic = self._cordics[0]
         self._program = Program(_HornRecording(), cordic.latency)
-        self.interval = self._program.interval / LANES
+        self.interval, self.latency = self._program.interval / LANES, self._program.done + 3
         result = {"rotation": numbers(f, 4), "values": numbers(f, 4), "saturated": 1}
         super().__init__(
             {

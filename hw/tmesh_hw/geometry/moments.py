@@ -33,6 +33,9 @@ class Moments(wiring.Component):
     o: stream of each set's sums; see `sums_layout`
     """
 
+    #: Cycles from a set's last pair to its sums.
+    latency = 3 + 2 * MULTIPLY_LATENCY
+
     def __init__(self, *, f: int) -> None:
         self._f, point = f, numbers(f, 3)
         pair = data.StructLayout({"a": point, "b": point, "weight": numbers(f)})
@@ -47,7 +50,7 @@ class Moments(wiring.Component):
         m.d.comb += self.i.ready.eq(~closed)
         m.d.sync += [pair.eq(self.i.payload), pair.weight.eq(Mux(weight < 0, ~weight, weight))]
         # The cycles after a pair's arrival at which its weighted points and products are known.
-        weighted, multiplied = 1 + MULTIPLY_LATENCY, 2 + 2 * MULTIPLY_LATENCY
+        weighted, multiplied = 1 + MULTIPLY_LATENCY, self.latency - 1
         valid = delay_pulse(m, takes, multiplied)
 
         def accumulate(term: Any, width: int, cycle: int) -> Signal:

@@ -46,7 +46,7 @@ class PauliSweeps(wiring.Component):
     interval = 1
 
     def __init__(self, *, f: int, agents: int, links: int) -> None:
-        self._f, self._agents, self._links = f, agents, links
+        self.f, self._agents, self._links = f, agents, links
         record = numbers(f, Command.WRITE_AXES.spec.record_numbers)
         command = data.StructLayout({"kind": kind_layout(COMMANDS), "record": record})
         super().__init__(
@@ -54,7 +54,7 @@ class PauliSweeps(wiring.Component):
         )
 
     def elaborate(self, platform: Any) -> Module:
-        m, f = Module(), self._f
+        m, f = Module(), self.f
         m.submodules.axes = memory = AxesMemory(shape=numbers(f, AXES, 3), depth=self._agents)
         m.submodules.scheduler = scheduler = LinkScheduler(
             f=f, agents=self._agents, links=self._links, latency=LINK_LATENCY
@@ -99,7 +99,7 @@ class PauliSweeps(wiring.Component):
         self, m: Module, platform: Any, scheduler: LinkScheduler, memory: AxesMemory, record: Any
     ) -> Value:
         """Read, mix and write the axes of each launched link; return a pulse for a skipped one."""
-        f, vendor, link = self._f, vendor_of(platform), scheduler.o.payload
+        f, vendor, link = self.f, vendor_of(platform), scheduler.o.payload
         rotation, steps = RotationMatrix(f=f), [PauliStep(f=f) for _ in range(AXES)]
         m.submodules.rotation = vendor.gate_in_simulation(rotation, scheduler.busy)
         m.d.comb += rotation.rotation.eq(link.rotation)
@@ -138,7 +138,7 @@ class PauliSweeps(wiring.Component):
         self, m: Module, platform: Any, cosine: Value, sine: Value
     ) -> tuple[Signal, Value]:
         """Return s² and s c/2, and whether they overflow. They settle before the first link."""
-        f, vendor, weights = self._f, vendor_of(platform), Signal(numbers(self._f, 2))
+        f, vendor, weights = self.f, vendor_of(platform), Signal(numbers(self.f, 2))
         products = (
             round_shift(vendor.multiply(m, sine, factor), shift)
             for factor, shift in ((sine, f), (cosine, f + 1))
