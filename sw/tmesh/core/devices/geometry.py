@@ -9,11 +9,11 @@ from tmesh.core.config import CoreConfig
 from tmesh.core.devices.requests import Request, Send
 from tmesh.core.devices.sweeps import LINKS_PER_COMMAND
 from tmesh.core.golden.align import AlignReply
-from tmesh.core.golden.spectra import pack_records, unpack_records
 from tmesh.core.golden.sweeps import ColouredLinks
 from tmesh.core.isa.commands import Command
 from tmesh.core.isa.spectra import BATCH, count_integers
 from tmesh.core.numeric import BoolArray, IntArray
+from tmesh.core.tuned.records import pack_records, unpack_records
 
 #: A command, and the records (m, numbers) of one packet.
 Batch = tuple[Command, IntArray]

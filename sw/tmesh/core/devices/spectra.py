@@ -5,15 +5,15 @@ longer than the board needs for the eigenvalues, so one compiled loop does all t
 """
 
 import numpy as np
-import numpy.typing as npt
 
 from tmesh.core.config import CoreConfig
 from tmesh.core.devices.requests import Request, Send
 from tmesh.core.golden import fixed
-from tmesh.core.golden.spectra import Records, pack_records
+from tmesh.core.golden.spectra import Records
 from tmesh.core.isa import spectra
 from tmesh.core.isa.commands import Command
 from tmesh.core.numeric import ComplexArray, FloatArray, IntArray
+from tmesh.core.tuned.records import pack_record, pack_records, unpack_records
 from tmesh.support.compiled import compiled
 
 _TRIANGLE = np.array(spectra.TRIANGLE)
@@ -44,18 +44,18 @@ class SpectraClient:
         A result has four ascending eigenvalues, the entropy and the saturation flag.
         """
         count = len(records)
-        numbers = np.empty((count, spectra.RESULT_NUMBERS), dtype=np.int64)
-        if count:
-            # Packets of one size form one array. Fewer zero matrices than packets fill it up.
-            packets = -(-count // spectra.BATCH)
-            each = -(-count // packets)
-            if filler := packets * each - count:
-                records = np.pad(records, [(0, filler), (0, 0)])
-            arguments, body = np.full(packets, each - 1), records.reshape(packets, -1)
-            request = Request(Command.SPECTRA, arguments, body, results=each * self._result_size)
-            [(_, results)] = self._send([request])
-            _unpack_numbers(results.reshape(-1, self._result_size), self._config.f + 2, numbers)
-        return numbers
+        if not count:
+            return np.empty((0, spectra.RESULT_NUMBERS), dtype=np.int64)
+        # Packets of one size form one array. Fewer zero matrices than packets fill it up.
+        packets = -(-count // spectra.BATCH)
+        each = -(-count // packets)
+        if filler := packets * each - count:
+            records = np.pad(records, [(0, filler), (0, 0)])
+        arguments, body = np.full(packets, each - 1), records.reshape(packets, -1)
+        request = Request(Command.SPECTRA, arguments, body, results=each * self._result_size)
+        [(_, words)] = self._send([request])
+        results = words.reshape(-1, self._result_size)[:count]
+        return unpack_records(results, spectra.RESULT_NUMBERS, self._config)
 
     def run_command(self, x: IntArray) -> fixed.Reply:
         """Compute the eigenvalues and entropy of Hermitian 4×4 matrices, with the command SPECTRA.
@@ -99,29 +99,5 @@ def _pack_hermitian(parts: FloatArray, f: int, records: Records) -> bool:
                     norm, skew = norm + 2 * mean**2, skew + (upper - lower) ** 2
                     numbers[count], count = np.rint(mean * one), count + 1
         is_plain &= (norm < (2 - 4 / one) ** 2) & (skew < (0.25 / one) ** 2)
-
-        record, bits, filled, place = records[n], 0, 0, 0
-        for k in range(16):
-            bits, filled = bits | (numbers[k] & ((1 << width) - 1)) << filled, filled + width
-            if filled >= 32:
-                record[place] = bits & 0xFFFF_FFFF
-                bits, filled, place = bits >> 32, filled - 32, place + 1
-        if filled:
-            record[place] = bits
+        pack_record(numbers, width, records[n])
     return is_plain
-
-
-@compiled
-def _unpack_numbers(records: Records, width: int, numbers: npt.NDArray[np.int64]) -> None:
-    """Unpack signed numbers of `width` bits from each row of `records` into `numbers`."""
-    for n in range(len(numbers)):
-        bits, filled, place = 0, 0, 0
-        for k in range(numbers.shape[1]):
-            if filled < width:
-                bits, filled, place = (
-                    bits | int(records[n, place]) << filled,
-                    filled + 32,
-                    place + 1,
-                )
-            numbers[n, k] = (bits & ((1 << (width - 1)) - 1)) - (bits & (1 << (width - 1)))
-            bits, filled = bits >> width, filled - width

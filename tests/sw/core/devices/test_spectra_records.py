@@ -8,6 +8,7 @@ import pytest
 from tmesh import CoreConfig
 from tmesh.core.devices.spectra import SpectraClient
 from tmesh.core.golden.spectra import pack_records
+from tmesh.core.tuned import records as tuned
 
 
 @pytest.mark.parametrize(("f", "link"), list(itertools.product((14, 15, 16), (32, 64, 128))))
@@ -29,3 +30,14 @@ def test_numbers_follow_each_other_without_gaps(f, link):
     records, _ = client.pack_matrices(x[None] / 2**f)
     assert records.tobytes() == pack_records(np.array([numbers]), config).tobytes() == expected
     assert client.solve_records(records).tolist() == [numbers[:6]]
+
+
+@pytest.mark.parametrize(("f", "link"), list(itertools.product((14, 15, 16), (32, 64, 128))))
+def test_compiled_packing_has_the_bits_of_the_golden_model(f, link):
+    config, rng = CoreConfig(f=f, link=link), np.random.default_rng(f)
+    for count in range(1, 17):
+        numbers = rng.integers(config.q.min, config.q.max, (20, count))
+        numbers[:3] = [[config.q.min], [-1], [config.q.max]]
+        records = pack_records(numbers, config)
+        assert np.array_equal(tuned.pack_records(numbers, config), records)
+        assert np.array_equal(tuned.unpack_records(records, count, config), numbers)
