@@ -3,7 +3,7 @@
 import dataclasses
 from typing import Any
 
-from amaranth import Cat, Module, Mux, Signal, Value
+from amaranth import Cat, Const, Module, Mux, Signal, Value
 from amaranth.hdl import Shape
 from amaranth.lib import data, stream, wiring
 from amaranth.lib.fifo import SyncFIFOBuffered
@@ -21,8 +21,8 @@ SATURATED = "saturated"
 #: Operations that may be in progress. That is more than any block needs for its full rate.
 IN_PROGRESS = 256
 
-#: Side data of each operation: it ends its packet; its operands were clipped or cut.
-_NOTE = data.StructLayout({"last": 1, SATURATED: 1})
+#: Side data of each result: it ends its packet; its operands were clipped or cut; it is a filler.
+_NOTE = data.StructLayout({"last": 1, SATURATED: 1, "filler": 1})
 
 
 @dataclasses.dataclass(frozen=True)
@@ -73,13 +73,16 @@ class Packets(wiring.Component):
 
     An input number that does not fit its field is clipped, and its operand's result has the flag
     `saturated`. If that operand has no result, the flag goes to the next operand that has one. If a
-    packet's last operand is incomplete, it is replaced by zeros, and is flagged in the same way. A
-    packet without any complete operand is dropped.
+    packet's last operand is incomplete, it is replaced by zeros, and is flagged in the same way.
+
+    If a packet's last operand has no result, a filler of zeros carries TLAST. Only a packet of
+    whole operands, none of which has a result, gets no reply.
 
     Parameters
     ----------
     component: a block with streams `i` and `o`. If only some of its operands have a result, its
-       method ``has_result(payload)`` tells which.
+       method ``has_result(payload)`` tells which. If it has an attribute `tlast`, the input field
+       of that name is no flag, but marks the last operand of a packet.
     beat: bits of a beat, or 0 for a whole operand or result in one beat.
     flag_word: send the flags in an extra word after the numbers, instead of in `user`.
 
@@ -95,6 +98,8 @@ class Packets(wiring.Component):
         self.numbers = {
             side: numbers(getattr(component, side).payload.shape()) for side in ("i", "o")
         }
+        self._tlast = getattr(component, "tlast", None)
+        self.numbers["i"] = [number for number in self.numbers["i"] if number.name != self._tlast]
         if SATURATED not in (flag.name for flag in self.flags("o")):
             end = len(Value.cast(component.o.payload))
             self.numbers["o"].append(Number(SATURATED, end, 1, signed=False))
@@ -151,20 +156,30 @@ class Packets(wiring.Component):
         i, into, beats = self.i, self.component.i, self.beats["i"]
         words = Signal(beats * len(i.payload.data), reset_less=True)
         user, last = Signal(len(i.payload.user), reset_less=True), Signal(reset_less=True)
-        # `begun`: this packet had a whole operand. `spoiled`: the next result needs the flag.
-        count, full, begun, spoiled = Signal(range(beats)), Signal(), Signal(), Signal()
+        # `owed`: this packet needs a reply, because it had a result or was cut.
+        # `spoiled`: the next result needs the flag.
+        count, full, owed, spoiled = Signal(range(beats)), Signal(), Signal(), Signal()
         clipped, note = self._unpack(m, words, user), _NOTE(notes.w_data)
         taken = into.valid & into.ready
-        has_result = getattr(self.component, "has_result", lambda payload: 1)(into.payload)
+        has_result = Signal(init=1)
+        if hasattr(self.component, "has_result"):
+            m.d.comb += has_result.eq(self.component.has_result(into.payload))
+        if self._tlast:
+            m.d.comb += into.payload[self._tlast].eq(last)
         m.d.comb += [
             into.valid.eq(full & notes.w_rdy),
             i.ready.eq(~full | taken),
-            notes.w_en.eq(taken & has_result),
+            notes.w_en.eq(taken & (has_result | (last & owed))),
             note.last.eq(last),
             note.saturated.eq(spoiled | clipped),
+            note.filler.eq(~has_result),
         ]
         with m.If(taken):
-            m.d.sync += [full.eq(0), spoiled.eq(note.saturated & ~notes.w_en)]
+            m.d.sync += [
+                full.eq(0),
+                spoiled.eq(note.saturated & ~has_result),
+                owed.eq((owed | has_result) & ~last),
+            ]
         with m.If(i.valid & i.ready):
             m.d.sync += [
                 words.eq(Cat(words, i.payload.data)[len(i.payload.data) :]),
@@ -173,11 +188,9 @@ class Packets(wiring.Component):
                 count.eq(count + 1),
             ]
             with m.If(count == beats - 1):
-                m.d.sync += [full.eq(1), count.eq(0), begun.eq(~i.payload.last)]
+                m.d.sync += [full.eq(1), count.eq(0)]
             with m.Elif(i.payload.last):
-                m.d.sync += [words.eq(0), count.eq(0), begun.eq(0)]
-                with m.If(begun):
-                    m.d.sync += [full.eq(1), spoiled.eq(1)]
+                m.d.sync += [full.eq(1), count.eq(0), words.eq(0), spoiled.eq(1), owed.eq(1)]
 
     def _unpack(self, m: Module, words: Signal, user: Signal) -> Value:
         """Drive the wrapped component's input from a packet's 32-bit `words` and flags `user`.
@@ -206,8 +219,11 @@ class Packets(wiring.Component):
         there is no idle cycle between them.
         """
         o, out_of, beats = self.o, self.component.o, self.beats["o"]
+        note = _NOTE(notes.r_data)
+        filler = note.filler if hasattr(self.component, "has_result") else Const(0)
         # The zero stands for the flag `saturated` of a component that has none.
-        payload, note = Cat(out_of.payload, 0), _NOTE(notes.r_data)
+        payload = Signal(len(Value.cast(out_of.payload)) + 1)
+        m.d.comb += payload.eq(Mux(filler, 0, Cat(out_of.payload, 0)))
         parts, flags = list[Value](), list[Value]()
         for number in self.numbers["o"]:
             bits = payload[number.start : number.start + number.width]
@@ -222,13 +238,14 @@ class Packets(wiring.Component):
         words = Signal(beats * len(o.payload.data), reset_less=True)
         user, left = Signal(len(flags), reset_less=True), Signal(range(beats + 1))
         last, moves = Signal(reset_less=True), o.valid & o.ready
+        has_room = notes.r_rdy & ((left == 0) | (moves & (left == 1)))
         m.d.comb += [
             o.valid.eq(left != 0),
             o.payload.data.eq(words),
             o.payload.user.eq(user),
             o.payload.last.eq(last & (left == 1)),
-            out_of.ready.eq(notes.r_rdy & ((left == 0) | (moves & (left == 1)))),
-            notes.r_en.eq(out_of.valid & out_of.ready),
+            out_of.ready.eq(has_room & ~filler),
+            notes.r_en.eq(has_room & (out_of.valid | filler)),
         ]
         with m.If(moves):
             m.d.sync += [words.eq(words >> len(o.payload.data)), left.eq(left - 1)]

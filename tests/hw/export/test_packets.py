@@ -40,7 +40,7 @@ def packets(values: IntArray, layout: list[Field], beat: int) -> list[IntArray]:
     [("cordic", 14, 32), ("quotient", 16, 64), ("complex_multiply", 14, 128), ("queue", 14, 0)],
 )
 def test_packets_carry_what_the_model_says(name: str, f: int, beat: int) -> None:
-    """With stalls on both sides. Before and between them are packets that are too short."""
+    """With stalls on both sides. The last 20 operands are one packet."""
     block = build(name, f, 1)
     sent, expected = vectors(name, block, 60, seed=beat)
     layouts = [fields(layout) for layout in ports(block)]
@@ -50,9 +50,7 @@ def test_packets_carry_what_the_model_says(name: str, f: int, beat: int) -> None
         layouts[1] = [*layouts[1], *fields(1)]
     sides = zip((sent, expected), layouts, strict=True)
     asked, wanted = (packets(values, layout, beat) for values, layout in sides)
-    bad = [asked[0][-1:]] if len(asked[0]) > 1 else []
-    asked = [*bad, *asked[:30], *bad, *asked[30:]]
-    for packet in (*asked[-20:-1], *wanted[-20:-1]):  # the last 20 are one batch
+    for packet in (*asked[-20:-1], *wanted[-20:-1]):
         packet[:, -1] = 0
     replies = np.concatenate(wanted)
     with VerilatedCore(ports(top), simulation_verilog(top)) as core:
@@ -122,6 +120,17 @@ def test_a_clipped_opinion_flags_its_statement_only() -> None:
 def test_a_cut_batch_ends_with_a_flagged_result() -> None:
     top = Packets(named_block("complex-multiplier width=8"), 32)
     assert send_packet(top, [1, 2, 3, 4, 5, 6]) == [(-5, 0), (10, 0), (0, 1), (0, 1)]
+
+
+def test_a_packet_shorter_than_an_operand_gets_a_flagged_result() -> None:
+    top = Packets(named_block("complex-multiplier width=8"), 32)
+    assert send_packet(top, [1, 2]) == [(0, 1), (0, 1)]
+
+
+def test_a_filler_ends_a_packet_whose_last_operand_has_no_result() -> None:
+    """An opinion follows the statement."""
+    top = Packets(named_block("auditor f=8"), 32)
+    assert send_packet(top, [50, 0, 50, 0, 7, 0], [0, 0, 0, 1, 0, 0]) == [(50, 0b01), (0, 0)]
 
 
 @pytest.mark.slow
