@@ -60,7 +60,7 @@ def write(config: str | CoreConfig, folder: Path, name: str = "") -> list[Path]:
     """
     chosen = core_config(config)
     if not chosen.has_engine:
-        raise InvalidInput(f"config must have resident states to take packets, not {config!r}")
+        raise InvalidInput(f"config must have an engine (links or gossip_lanes), not {config!r}")
     name = name or module_name(config)
     text = verilog(component(chosen, build_digest(chosen)), name)
     made_of = f"T-MESH engine, {chosen}"

@@ -204,6 +204,6 @@ def test_resets_by_software_tear_one_reply_at_most(seed: int) -> None:
 
 
 def test_a_core_without_packets_is_refused(tmp_path: Path) -> None:
-    with pytest.raises(ValueError, match="config must have resident states"):
+    with pytest.raises(ValueError, match=r"must have an engine \(links or gossip_lanes\)"):
         package.write("narrow", tmp_path)
     assert not list(tmp_path.iterdir())
