@@ -24,6 +24,12 @@ class Channel:
 WAITS = "waits.json"
 
 
+def cut_quarter(items: list[Any], n: int) -> list[Any]:
+    """Return the `items` for a bench's stall pattern `n`, 0 to 3. The last takes the remainder."""
+    size = len(items) // 4
+    return items[n * size : (n + 1) * size if n < 3 else None]
+
+
 async def count_waits(dut: Any, clocks: Counter[str]) -> None:
     """Count the clock cycles in which an AXI stream stalls: TVALID is high and TREADY is low.
 

@@ -26,6 +26,7 @@ from tmesh_hw.ip.registers import ADDRESS_BITS
 from tmesh_sim.benches.axi_rules import (
     Channel,
     count_waits,
+    cut_quarter,
     reset_in_the_middle,
     valid_is_low_in_reset,
     valid_waits_for_ready,
@@ -132,7 +133,6 @@ async def replies_equal_the_model(dut: Any) -> None:
     cocotb.start_soon(count_waits(dut, clocks))
     sent, expected = frames("sent"), frames("expected")
     rng = np.random.default_rng(int(os.environ["TMESH_SEED"]))
-    quarter = len(sent) // 4
     writes, reads = bench.registers.write_if, bench.registers.read_if
     channels = writes.aw_channel, writes.w_channel, writes.b_channel
     for channel in (*channels, reads.ar_channel, reads.r_channel):
@@ -140,10 +140,10 @@ async def replies_equal_the_model(dut: Any) -> None:
     for n, (stall_in, stall_out) in enumerate([(0, 0), (0.5, 0), (0, 0.7), (0.4, 0.7)]):
         bench.commands.set_pause_generator(stalls(rng, stall_in))
         bench.replies.set_pause_generator(stalls(rng, stall_out))
-        part = slice(n * quarter, (n + 1) * quarter)
-        assert await bench.exchange(sent[part], quarter) == expected[part]
+        part, wanted = cut_quarter(sent, n), cut_quarter(expected, n)
+        assert await bench.exchange(part, len(wanted)) == wanted
         assert (await bench.read("blocked") > 0) == (n >= 2)
-    assert await bench.read("commands") == await bench.read("replies") == 4 * quarter
+    assert await bench.read("commands") == await bench.read("replies") == len(sent)
     assert await bench.read("pending") == 0
     for name in ("waited", "blocked"):
         assert await bench.read(name) == clocks[name] > 0

@@ -20,14 +20,18 @@ from cocotb.triggers import RisingEdge, SimTimeoutError, with_timeout
 from tmesh_sim.benches.axi_rules import (
     Channel,
     count_waits,
+    cut_quarter,
     reset_in_the_middle,
     valid_is_low_in_reset,
     valid_waits_for_ready,
     write_waits,
 )
 
-#: The channels that the top drives.
-ANSWERS = [Channel("m_axis_tvalid", "m_axis_tready", ("m_axis_tdata",))]
+
+def list_payload_ports(dut: Any, side: str) -> tuple[str, ...]:
+    """Name the ports that hold a stream's payload, lowest bits first; `side` is "s" or "m"."""
+    names = (f"{side}_axis_t{name}" for name in ("data", "user", "last"))
+    return tuple(name for name in names if hasattr(dut, name))
 
 
 class StreamBench:
@@ -35,6 +39,9 @@ class StreamBench:
 
     def __init__(self, dut: Any, sent: list[int], expected: list[int], seed: int) -> None:
         self.dut = dut
+        self.inputs, self.outputs = (
+            [getattr(dut, name) for name in list_payload_ports(dut, side)] for side in "sm"
+        )
         self.sent = sent
         self.expected: Queue[int] = Queue()
         for payload in expected:
@@ -64,7 +71,8 @@ class StreamBench:
         for payload in self.sent:
             while self.rng.random() < stall:
                 await RisingEdge(dut.aclk)
-            dut.s_axis_tdata.value = payload
+            for port in self.inputs:
+                payload, port.value = divmod(payload, 1 << len(port))
             dut.s_axis_tvalid.value = 1
             await RisingEdge(dut.aclk)
             while not int(dut.s_axis_tready.value):
@@ -81,7 +89,9 @@ class StreamBench:
             await RisingEdge(dut.aclk)
             cycles += 1
             if ready and int(dut.m_axis_tvalid.value):
-                wanted, got = self.expected.get_nowait(), int(dut.m_axis_tdata.value)
+                wanted, got = self.expected.get_nowait(), 0
+                for port in reversed(self.outputs):
+                    got = got << len(port) | int(port.value)
                 assert got == wanted, f"reply {number}: {got:x} instead of {wanted:x}"
                 number += 1
         self.quiet = 200 + cycles // number
@@ -105,16 +115,14 @@ async def replies_equal_the_model(dut: Any) -> None:
         sent, expected = _payloads(archive["sent"]), _payloads(archive["expected"])
     clocks = Counter[str]()
     cocotb.start_soon(count_waits(dut, clocks))
-    quarter, answers = len(sent) // 4, len(expected) // 4
     for n, (stall_in, stall_out) in enumerate([(0.0, 0.0), (0.5, 0.0), (0.0, 0.5), (0.4, 0.4)]):
-        part = sent[n * quarter : (n + 1) * quarter]
-        wanted = expected[n * answers : (n + 1) * answers]
+        part, wanted = cut_quarter(sent, n), cut_quarter(expected, n)
         bench = StreamBench(dut, part, wanted, int(os.environ["TMESH_SEED"]) + n)
         if n == 0:
             await bench.reset()
         driving = cocotb.start_soon(bench.drive(stall_in))
         try:
-            await with_timeout(bench.check(stall_out), 20_000 * quarter * 10, "ns")
+            await with_timeout(bench.check(stall_out), 20_000 * len(part) * 10, "ns")
         except SimTimeoutError:
             raise AssertionError(f"{bench.expected.qsize()} replies missing") from None
         await driving
@@ -129,8 +137,9 @@ async def a_reset_obeys_axi(dut: Any) -> None:
         sent = _payloads(archive["sent"])
     rng = np.random.default_rng(int(os.environ["TMESH_SEED"]))
     bench = StreamBench(dut, sent, [], int(os.environ["TMESH_SEED"]))
-    cocotb.start_soon(valid_is_low_in_reset(dut, ANSWERS))
-    cocotb.start_soon(valid_waits_for_ready(dut, ANSWERS))
+    answers = [Channel("m_axis_tvalid", "m_axis_tready", list_payload_ports(dut, "m"))]
+    cocotb.start_soon(valid_is_low_in_reset(dut, answers))
+    cocotb.start_soon(valid_waits_for_ready(dut, answers))
     await bench.reset()
 
     async def send() -> None:
