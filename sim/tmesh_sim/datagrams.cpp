@@ -66,7 +66,8 @@ struct Board : Simulation {
         const bool ends = IN(valid) && next_beat + 1 == inward.front().beats.size();
         if (IN(valid)) {
             IN(payload) = inward.front().beats[next_beat] | (ends ? LAST : 0);
-            SOCKET(source) = inward.front().peer;
+            SOCKET(source)[0] = static_cast<uint32_t>(inward.front().peer);
+            SOCKET(source)[1] = inward.front().peer >> 32;  // the port, and no MAC address
         }
         OUT(ready) = to_host.is_free(now);
         half(0);
@@ -80,7 +81,7 @@ struct Board : Simulation {
         if (OUT(valid) && OUT(ready)) {
             complete = OUT(payload) & LAST;
             outward.beats.push_back(static_cast<uint32_t>(OUT(payload)));
-            outward.peer = SOCKET(destination);
+            outward.peer = SOCKET(destination)[0] | uint64_t{SOCKET(destination)[1]} << 32;
             to_host.free_at += BEAT + (complete ? OVERHEAD : 0);
         }
         half(1);

@@ -4,13 +4,15 @@ import dataclasses
 from collections.abc import Callable
 from typing import Any
 
-from amaranth import Elaboratable, Module, Signal
+from amaranth import Elaboratable, Module, ResetInserter, Signal
 from amaranth.lib import io, wiring
+from amaranth.lib.cdc import FFSynchronizer
 
 from tmesh.core.config import CONFIGS, CoreConfig
 from tmesh.core.isa import frames
 from tmesh.support import checks
 from tmesh_hw.boards.clock import add_clock
+from tmesh_hw.boards.leds import StatusLights, add_leds
 from tmesh_hw.ethernet import DatagramEngine, UdpCore, udp_core
 from tmesh_hw.link import SerialEngine
 from tmesh_hw.vendor import Vendor, vendor_of
@@ -37,6 +39,8 @@ class Board:
     seed: int = 1
     #: The IPv4 address of a board that talks over Ethernet. None: it uses its serial line.
     address: str | None = None
+    #: The revisions of the board that need another `flash` command, each with that command.
+    revisions: tuple[tuple[str, str], ...] = ()
 
     @property
     def config(self) -> CoreConfig:
@@ -55,7 +59,7 @@ class Board:
 
 
 class BoardTop(Elaboratable):
-    """The top level of a board's bitstream: the engine, its clock, and its link to the host.
+    """The top level of a board's bitstream: the engine, its clock, its link to the host, and LEDs.
 
     The link is Ethernet if the board has an IP address, and otherwise a serial port. `digest` is a
     128-bit number that identifies the build.
@@ -66,11 +70,29 @@ class BoardTop(Elaboratable):
 
     def elaborate(self, platform: Any) -> Module:
         m = Module()
+        board, hertz = self.board, self.board.config.clock_hz
+        if board.address is None:
+            reset = add_clock(m, platform, hertz)
+            linked, receiving = self._add_serial(m, platform, reset)
+        else:
+            reset = add_clock(m, platform, hertz, udp_core.PHY_RESET)
+            linked, receiving = self._add_ethernet(m, platform, board.address, reset)
+        lights = StatusLights(hertz=hertz)
+        m.submodules.lights = ResetInserter(reset)(lights)
+        m.d.comb += lights.receiving.eq(receiving)
+        add_leds(m, platform, lights, linked)
+        if ("esp32", 0) in platform.resources:
+            # The ULX3S's `wifi_gpio0`: if it is low, the ESP32 may take the FPGA over.
+            m.submodules.gpio0 = gpio0 = io.Buffer("o", platform.request("esp32", dir="-").gpio0)
+            m.d.comb += gpio0.o.eq(1)
+        return m
+
+    def _add_serial(self, m: Module, platform: Any, reset: Signal) -> tuple[Signal, Signal]:
+        """Add the engine at the board's serial port.
+
+        Returns two bits: the board has answered a host, and data are arriving.
+        """
         board = self.board
-        reset = add_clock(m, platform, board.config.clock_hz)
-        if board.address is not None:
-            self._add_ethernet(m, platform, board.address, reset)
-            return m
         m.submodules.engine = engine = SerialEngine(
             config=board.config, divisor=board.divisor, depth=board.depth, digest=self.digest
         )
@@ -78,19 +100,32 @@ class BoardTop(Elaboratable):
         m.submodules.rx = rx = io.Buffer("i", port.rx)
         m.submodules.tx = tx = io.Buffer("o", port.tx)
         m.d.comb += [engine.rx.eq(rx.i), tx.o.eq(engine.tx), engine.reset.eq(reset)]
-        return m
+        answered, receiving = Signal(), Signal()
+        m.d.sync += answered.eq(~reset & (answered | ~engine.tx))
+        m.submodules.receiving = FFSynchronizer(~rx.i, receiving)
+        return answered, receiving
 
-    def _add_ethernet(self, m: Module, platform: Any, address: str, reset: Signal) -> None:
-        """Add the engine and LiteEth's UDP core, which connects it to the board's Ethernet pins."""
+    def _add_ethernet(
+        self, m: Module, platform: Any, address: str, reset: Signal
+    ) -> tuple[Signal, Signal]:
+        """Add the engine and LiteEth's UDP core, which connects it to the board's Ethernet pins.
+
+        Returns two bits: the link is up, and data are arriving.
+        """
         config, port = self.board.config, platform.request("eth_rgmii", 0, dir="-")
         renamed = {"rst_n": "rst", "rx_ctl": "rx_ctrl", "tx_ctl": "tx_ctrl"}
         pins = {name: getattr(port, renamed.get(name, name)).io for name in udp_core.PINS}
+        # The KSZ9031 reads its mode from these pins as its reset ends. All high means RGMII, at
+        # every speed; the FPGA would pull them down.
+        for strap in pins["rx_data"].metadata:
+            strap.attrs["PULLMODE"] = "UP"
         platform.add_clock_constraint(pins["rx_clk"], udp_core.RGMII_CLOCK)
-        platform.add_file(f"{udp_core.MODULE}.v", udp_core.generate_verilog(config.clock_hz))
+        platform.add_file(f"{udp_core.MODULE}.v", udp_core.generate_verilog())
         m.submodules.udp = udp = UdpCore(pins=pins, address=address)
         m.submodules.engine = engine = DatagramEngine(config=config, digest=self.digest)
         wiring.connect(m, engine.socket, udp.socket)
         m.d.comb += [udp.reset.eq(reset), engine.reset.eq(reset)]
+        return udp.linked, udp.receiving
 
 
 def _icebreaker() -> Any:
@@ -116,6 +151,16 @@ def _ulx3s(size: str) -> Callable[[], Any]:
 
 _LOADER = "openFPGALoader -b ulx3s -f"
 _ULX3S_85F = Board("ulx3s-85f", "ULX3S 85F", "LFE5U-85F", _ulx3s("85F"), _LOADER, pins=(0, 72))
+_ECPIX5 = Board(
+    "ecpix5",
+    "ECPIX-5 85F",
+    "LFE5UM5G-85F",
+    _ecpix5,
+    "openFPGALoader -b ecpix5 -f",
+    pins=(36, 0),
+    address="192.168.1.50",
+    revisions=(("r03", "openFPGALoader -b ecpix5_r03 -f"),),
+)
 
 #: The supported boards by name.
 BOARDS = {
@@ -125,15 +170,7 @@ BOARDS = {
         Board("ulx3s-25f", "ULX3S 25F", "LFE5U-25F", _ulx3s("25F"), _LOADER),
         _ULX3S_85F,
         dataclasses.replace(_ULX3S_85F, name="ulx3s-85f-gossip", title="ULX3S 85F, three lanes"),
-        Board(
-            "ecpix5",
-            "ECPIX-5 85F",
-            "LFE5UM5G-85F",
-            _ecpix5,
-            "openFPGALoader -b ecpix5 -f",
-            pins=(36, 0),
-            address="192.168.1.50",
-        ),
+        _ECPIX5,
     )
 }
 

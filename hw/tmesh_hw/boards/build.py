@@ -192,6 +192,7 @@ def summary(made: Bitstream) -> str:
             f"  digest  {made.digest:032x}",
             f"  reports {made.folder}/top.rpt (synthesis), top.tim (timing), report.json",
             f"  flash   {board.flash} {made.file}",
+            *(f"  on {revision}  {flash} {made.file}" for revision, flash in board.revisions),
             *([f"  device  udp:{board.address}"] if board.address else []),
         ]
     )

@@ -12,11 +12,11 @@ from tmesh_hw.vendor import vendor_of
 SETTLE = 15e-6
 
 
-def add_clock(m: Module, platform: Any, hertz: float) -> Any:
+def add_clock(m: Module, platform: Any, hertz: float, settle: float = SETTLE) -> Any:
     """Add the clock domain ``sync``, which a PLL drives at `hertz` Hz from the board's oscillator.
 
     The domain has no built-in reset. Instead, the function returns a power-on reset signal, which
-    stays high until `SETTLE` seconds after the PLL has locked.
+    stays high until `settle` seconds after the PLL has locked.
 
     Raises ``ValueError`` for a frequency that the device cannot make from its oscillator.
     """
@@ -28,7 +28,7 @@ def add_clock(m: Module, platform: Any, hertz: float) -> Any:
     m.d.comb += [domain.clk.eq(clock), power.clk.eq(clock)]
     platform.add_clock_constraint(clock, hertz)
     # Count down to −1, so that the sign bit marks the end.
-    cycles = round(SETTLE * hertz)
+    cycles = round(settle * hertz)
     steady, left = Signal(), Signal(range(-1, cycles), init=cycles - 1)
     m.submodules.steady = FFSynchronizer(locked, steady, o_domain="power")
     with m.If(steady & (left >= 0)):

@@ -11,8 +11,8 @@ BEAT_BITS = 32
 #: Four bytes of a datagram, the first in the lowest bits.
 BEAT = data.StructLayout({"data": BEAT_BITS, "last": 1})
 
-#: The IPv4 address and UDP port of a datagram's sender or receiver.
-PEER = data.StructLayout({"address": 32, "port": 16})
+#: A datagram's sender or receiver: IPv4 address, UDP port, and the MAC address that leads there.
+PEER = data.StructLayout({"address": 32, "port": 16, "mac": 48})
 
 #: `datagrams.HEADER`, with the fields of `frames.KIND` in the place of the first.
 HEADER = data.StructLayout(

@@ -1,196 +1,168 @@
-"""A cocotb bench in which a simulated host talks to the board's Ethernet (RGMII) pins.
+"""A cocotb bench of LiteEth and the link, driven at the board's Ethernet (RGMII) pins."""
 
-cocotbext-eth models the PHY, and dpkt builds the ARP, IP and UDP packets. The host runs the real
-`DatagramLink`, in a thread beside the simulation.
-"""
-
-import itertools
 import random
-import socket
-import warnings
-from collections.abc import Container
 from typing import Any
 
 import cocotb
 import dpkt
 import numpy as np
-from cocotb.clock import Clock
-from cocotb.simtime import get_sim_time
-from cocotb.task import bridge, resume
-from cocotb.triggers import Timer, with_timeout
-from cocotbext.eth import GmiiFrame, RgmiiSink, RgmiiSource
+from cocotb.task import bridge
+from cocotb.triggers import Timer
+from cocotbext.eth import GmiiFrame
 
 from tmesh.core.isa import datagrams
 from tmesh.core.link import DatagramLink
-from tmesh_hw.ethernet.udp_core import TX_DELAY
 from tmesh_sim.bad_wire import looped_back, packets
-from tmesh_sim.benches.ethernet_top import ADDRESS, CONFIG
+from tmesh_sim.benches.ethernet_host import Host
+from tmesh_sim.benches.ethernet_top import CONFIG
+from tmesh_sim.benches.lan_traffic import ANSWERED, Station, other_traffic
 
-# cocotbext-eth 0.1.28 makes calls that cocotb 2 renames.
-warnings.filterwarnings("ignore", category=DeprecationWarning, module=r"cocotbext\.")
+bench = cocotb.test(timeout_time=2, timeout_unit="ms")
 
-BOARD_IP, HOST_IP = socket.inet_aton(ADDRESS), socket.inet_aton("192.0.2.7")
-HOST_MAC, HOST_PORT = bytes.fromhex("020000000007"), 40_123
+STRANGER = Station.numbered(99)
 
 
-class Host:
-    """A simulated computer on the board's Ethernet cable; a `link.Transport` of datagrams.
+async def plugged_in(dut: Any) -> Host:
+    """Return a host whose board has just started."""
+    host = Host(dut)
+    await host.plug_in()
+    return host
 
-    `damaged` holds the serial numbers of the outgoing datagrams to corrupt. One bit of each is
-    flipped after its Ethernet checksum has been computed.
+
+async def carry(host: Host, count: int, patience: float = 5e-5) -> float:
+    """Send `count` random words to the board, and check that it echoes them.
+
+    The host resends after `patience` seconds. Returns the simulated seconds of the exchange.
     """
-
-    def __init__(self, dut: Any) -> None:
-        self.dut, self.board_mac = dut, b"\xff" * 6
-        self.damaged: Container[int] = ()
-        self._numbers, self.now = itertools.count(), 0.0
-        self._source = RgmiiSource(dut.rx_data, dut.rx_ctl, dut.rx_clk)
-        self._sink = RgmiiSink(dut.tx_data, dut.tx_ctl, dut.delayed_tx_clk)
-        for end in (self._source, self._sink):
-            end.log.setLevel("WARNING")
-
-    async def plug_in(self) -> None:
-        """Start the clocks, reset the board, and ask for its MAC address."""
-        Clock(self.dut.clk, 2 * round(0.5e12 / CONFIG.clock_hz), "ps").start()
-        Clock(self.dut.rx_clk, 8, "ns").start()
-        cocotb.start_soon(self._delay_tx_clock())
-        self.dut.rst.value = 1
-        await Timer(100, "ns")
-        self.dut.rst.value = 0
-        await with_timeout(self.dut.rst_n.rising_edge, 10, "us")
-        await Timer(200, "ns")
-        self._send(dpkt.arp.ARP(sha=HOST_MAC, spa=HOST_IP, tpa=BOARD_IP))
-        answer = await self.receive(5)
-        assert (answer.op, answer.spa, answer.tha) == (dpkt.arp.ARP_OP_REPLY, BOARD_IP, HOST_MAC)
-        self.board_mac = answer.sha
-
-    async def _delay_tx_clock(self) -> None:
-        """Generate a delayed copy of the board's Ethernet transmit clock for the simulated PHY.
-
-        On the FPGA, a delay cell at the pin shifts this clock, but Verilator ignores that delay.
-        """
-        delay = Timer(round(1e12 * TX_DELAY), "ps")
-        while True:
-            await self.dut.tx_clk.value_change
-            await delay
-            self.dut.delayed_tx_clk.value = self.dut.tx_clk.value
-
-    def _send(self, content: Any, damaged: bool = False) -> None:
-        is_arp = isinstance(content, dpkt.arp.ARP)
-        kind = dpkt.ethernet.ETH_TYPE_ARP if is_arp else dpkt.ethernet.ETH_TYPE_IP
-        ethernet = dpkt.ethernet.Ethernet(src=HOST_MAC, dst=self.board_mac, type=kind, data=content)
-        frame = GmiiFrame.from_payload(bytes(ethernet))
-        frame.data[-20] ^= damaged
-        self._source.send_nowait(frame)
-
-    def send_ip(self, content: Any, to: bytes = BOARD_IP, damaged: bool = False) -> None:
-        """Send a UDP datagram or an ICMP message."""
-        is_udp = isinstance(content, dpkt.udp.UDP)
-        protocol = dpkt.ip.IP_PROTO_UDP if is_udp else dpkt.ip.IP_PROTO_ICMP
-        self._send(dpkt.ip.IP(src=HOST_IP, dst=to, p=protocol, data=content), damaged)
-
-    async def receive(self, microseconds: float) -> Any:
-        """Wait up to `microseconds` for the board's next packet; return None on a timeout.
-
-        For an IP packet, return its payload. For an ARP reply, return the whole packet. If the
-        board sends an ARP request instead, answer it and start the wait again.
-        """
-        await self._sink.wait(round(1000 * microseconds), "ns")
-        self.now = get_sim_time("sec")
-        if self._sink.empty():
-            return None
-        frame = self._sink.recv_nowait()
-        assert frame.check_fcs()
-        assert len(frame.get_payload()) >= 60
-        content = dpkt.ethernet.Ethernet(bytes(frame.get_payload())).data
-        if isinstance(content, dpkt.ip.IP):
-            assert dpkt.in_cksum(content.pack_hdr()) == 0
-            assert (content.src, content.dst) == (BOARD_IP, HOST_IP)
-            return content.data
-        if content.op != dpkt.arp.ARP_OP_REQUEST:
-            return content
-        reply = {"sha": HOST_MAC, "spa": HOST_IP, "tha": content.sha, "tpa": content.spa}
-        self._send(dpkt.arp.ARP(op=dpkt.arp.ARP_OP_REPLY, **reply))
-        return await self.receive(microseconds)
-
-    def read(self) -> bytes:
-        """Return the board's next datagram, or no bytes after 5 µs of simulated time."""
-        if (datagram := resume(self.receive)(5)) is None:
-            return b""
-        assert (datagram.sport, datagram.dport) == (datagrams.PORT, HOST_PORT)
-        assert datagram.ulen == 8 + len(datagram.data)
-        return bytes(datagram.data)
-
-    def write(self, data: bytes) -> None:
-        """Send one UDP datagram to the board."""
-        resume(self._write)(data)
-
-    async def _write(self, data: bytes) -> None:
-        udp = dpkt.udp.UDP(sport=HOST_PORT, dport=datagrams.PORT, ulen=8 + len(data), data=data)
-        self.send_ip(udp, damaged=next(self._numbers) in self.damaged)
-
-    def close(self) -> None:
-        """Do nothing: the simulated cable needs no closing."""
-
-    async def carry(self, count: int) -> float:
-        """Send `count` random words to the board, and check that it echoes them.
-
-        Returns the simulated seconds that the exchange took.
-        """
-        words, last = packets(np.random.default_rng(count), CONFIG.link, count)
-        draw = random.Random(count).randrange
-        link = DatagramLink("pins", lambda: self, CONFIG.link, 3e-4, 5e-5, lambda: self.now, draw)
-        await bridge(link.connect)()
-        start = self.now
-        replies = await bridge(link.exchange)(words, last, count)
-        np.testing.assert_array_equal(replies, looped_back(words, last))
-        return self.now - start
+    words, last = packets(np.random.default_rng(count), CONFIG.link, count)
+    draw = random.Random(count).randrange
+    link = DatagramLink("pins", lambda: host, CONFIG.link, 3e-4, patience, lambda: host.now, draw)
+    await bridge(link.connect)()
+    start = host.now
+    replies = await bridge(link.exchange)(words, last, count)
+    np.testing.assert_array_equal(replies, looped_back(words, last))
+    return host.now - start
 
 
-@cocotb.test(timeout_time=1, timeout_unit="ms")
-async def the_board_answers_pings_at_its_own_address_only(dut: Any) -> None:
-    host = Host(dut)
-    await host.plug_in()
-    for number, address in enumerate((socket.inet_aton("192.0.2.51"), BOARD_IP)):
-        echo = dpkt.icmp.ICMP.Echo(id=1, seq=number, data=bytes(range(56)))
-        host.send_ip(dpkt.icmp.ICMP(type=dpkt.icmp.ICMP_ECHO, data=echo), address)
-    answer = await host.receive(10)
-    assert (answer.type, bytes(answer.data)) == (dpkt.icmp.ICMP_ECHOREPLY, bytes(echo))
+async def expect_echo(host: Host, data: bytes, case: object = None) -> None:
+    """Check that the board's next packet for `host` answers a ping with `data`."""
+    answer = await host.receive(20)
+    assert answer is not None, case
+    assert (answer.type, answer.data.data) == (dpkt.icmp.ICMP_ECHOREPLY, data), case
+    assert dpkt.in_cksum(bytes(answer)) == 0, case
 
 
-@cocotb.test(timeout_time=1, timeout_unit="ms")
+@bench
 async def pings_in_a_row_are_answered_unless_they_are_too_long(dut: Any) -> None:
-    host = Host(dut)
-    await host.plug_in()
-    # One ping first: the host's ARP reply must not wait behind pings that need it.
-    for sizes in ((56,), (56, 200, 32, 120)):
-        echoes = [dpkt.icmp.ICMP.Echo(seq=size, data=bytes(range(size))) for size in sizes]
-        for echo in echoes:
-            host.send_ip(dpkt.icmp.ICMP(type=dpkt.icmp.ICMP_ECHO, data=echo))
-        for echo in (echo for echo in echoes if len(echo.data) <= 128):
-            assert bytes((await host.receive(10)).data) == bytes(echo)
+    host = await plugged_in(dut)
+    for sizes in ((56, 200, 32, 120), (0, 1, 2, 3), (17, 18, 19, 20), (126, 127, 128, 129)):
+        host.send(*(host.station.ping(bytes(range(size))) for size in sizes))
+        for size in (size for size in sizes if size <= 128):
+            await expect_echo(host, bytes(range(size)), size)
+    assert await host.receive(5) is None
 
 
-@cocotb.test(timeout_time=2, timeout_unit="ms")
+@bench
 async def full_datagrams_pass_at_the_rate_of_the_wire(dut: Any) -> None:
     """Check that the board echoes ten full datagrams in less time than twelve take on the wire.
 
     Sending the ten takes ten datagram times, and the last echo takes one more. That leaves less
     than one datagram time for the board's latency.
     """
-    host, count = Host(dut), 10
-    await host.plug_in()
-    seconds = await host.carry(count * datagrams.words_per_datagram(CONFIG.link))
+    host, count = await plugged_in(dut), 10
+    seconds = await carry(host, count * datagrams.words_per_datagram(CONFIG.link))
     on_wire = datagrams.PAYLOAD + datagrams.HEADER.itemsize + 4 + datagrams.WIRE_OVERHEAD
     dut._log.info(f"{seconds * datagrams.WIRE_RATE / on_wire:.2f} datagrams' time for {count}")
     assert seconds < (count + 2) * on_wire / datagrams.WIRE_RATE
 
 
-@cocotb.test(timeout_time=2, timeout_unit="ms")
-async def a_damaged_frame_and_foreign_datagrams_change_no_word(dut: Any) -> None:
-    host = Host(dut)
-    await host.plug_in()
-    for size, port in itertools.product((1, 7, 48, 201), (datagrams.PORT, 53)):
-        host.send_ip(dpkt.udp.UDP(sport=9, dport=port, ulen=8 + size, data=bytes([1]) * size))
+@bench
+async def a_damaged_frame_changes_no_word(dut: Any) -> None:
+    host = await plugged_in(dut)
     host.damaged = (2,)
-    await host.carry(400)
+    await carry(host, 400)
+
+
+@bench
+async def each_kind_of_traffic_is_answered_or_ignored_and_costs_no_frame(dut: Any) -> None:
+    host = await plugged_in(dut)
+    for kind, frame in other_traffic(STRANGER, host.rng).items():
+        host.overheard.clear()
+        host.send(frame, host.station.ping(kind.encode()))
+        await expect_echo(host, kind.encode(), kind)
+        assert [frame.dst for frame in host.overheard] == [STRANGER.mac] * (kind in ANSWERED), kind
+
+
+@bench
+async def traffic_in_any_order_costs_no_datagram(dut: Any) -> None:
+    """The host's patience is longer than its timeout, so it cannot make up for a loss."""
+    host = await plugged_in(dut)
+    host.crowd = 12
+    host.send_other_traffic(30)
+    await carry(host, 1000, patience=1.0)
+    assert host.overheard
+
+
+@bench
+async def requests_wait_while_the_board_sends(dut: Any) -> None:
+    """The board has room for two requests of each kind. The others must leave no trace."""
+    host = await plugged_in(dut)
+    askers = [Station.numbered(number) for number in range(100, 104)]
+    exchange = cocotb.start_soon(carry(host, datagrams.words_per_datagram(CONFIG.link)))
+    while host.source.current_frame is None or len(host.source.current_frame) < datagrams.PAYLOAD:
+        await Timer(1, "us")
+    await dut.tx_ctl.rising_edge  # the echo of the full datagram
+    for asker in askers:
+        host.send(asker.arp(), asker.ping(asker.ip * 32))
+    await exchange
+    while await host.receive(10) is not None:
+        pass
+    arps = [(f.dst, f.arp.tpa) for f in host.overheard if hasattr(f, "arp")]
+    pings = [(f.dst, f.ip.dst, f.ip.icmp.data.data) for f in host.overheard if hasattr(f, "ip")]
+    assert arps == [(asker.mac, asker.ip) for asker in askers[:2]]
+    assert pings == [(asker.mac, asker.ip, asker.ip * 32) for asker in askers[:2]]
+
+
+@bench
+async def a_second_host_takes_the_board_over(dut: Any) -> None:
+    host = await plugged_in(dut)
+    for number in (7, 8, 9, 8):
+        host.station = Station.numbered(number)
+        await carry(host, number)
+
+
+@bench
+async def a_short_preamble_costs_no_frame(dut: Any) -> None:
+    host = await plugged_in(dut)
+    for lost in range(1, 5):
+        host.send(GmiiFrame(GmiiFrame.from_payload(host.station.ping(b"\xd5" * lost)).data[lost:]))
+        await expect_echo(host, b"\xd5" * lost, lost)
+
+
+@bench
+async def the_board_recovers_from_frames_that_break_off(dut: Any) -> None:
+    """A cable is pulled at every byte of the headers. That may cost the next frame of each kind."""
+    host = await plugged_in(dut)
+    whole = [STRANGER.arp(), STRANGER.udp(bytes(20)), STRANGER.ping(bytes(20))]
+    cut = [GmiiFrame.from_payload(frame).data[:size] for frame in whole for size in range(1, 72)]
+    host.rng.shuffle(cut)
+    for start in range(0, len(cut), 30):
+        host.send(*map(GmiiFrame, cut[start : start + 30]), *whole, *whole)
+        await host.source.wait()
+        await Timer(3, "us")
+        host.sink.clear()  # the answers to broken requests may be broken too
+        host.send(host.station.ping(b"again"))
+        await expect_echo(host, b"again", start)
+    await carry(host, 10)
+
+
+@bench
+async def the_link_counts_as_up_only_at_a_gigabit(dut: Any) -> None:
+    """Between frames, RGMII's data pins hold: full duplex, two bits of speed, link up."""
+    host = await plugged_in(dut)
+    for status, linked in ((0b1101, 1), (0b1100, 0), (0b1011, 0), (0b1001, 0)):
+        dut.rx_data.value = status
+        await Timer(100, "ns")
+        assert (dut.linked.value, dut.receiving.value) == (linked, 0), bin(status)
+    host.send(STRANGER.arp(STRANGER.ip))
+    await dut.receiving.rising_edge

@@ -1,7 +1,4 @@
-"""The design that `ethernet_bench` tests: an Ethernet board that echoes the host's words.
-
-It has the Ethernet core LiteEth and the link to the host, but no engine.
-"""
+"""The design that the benches of the Ethernet pins test: LiteEth, and a link to the host."""
 
 from pathlib import Path
 from typing import Any
@@ -11,44 +8,50 @@ from amaranth.lib import wiring
 from amaranth.lib.wiring import In, Out
 
 from tmesh.core.config import CONFIGS
-from tmesh_hw.ethernet import UdpCore, udp_core
+from tmesh_hw.ethernet import DatagramEngine, UdpCore, udp_core
 from tmesh_hw.export import pins_verilog
 from tmesh_sim.loopback import DatagramLoopback
 
 #: The board's address in the simulation; no datagram leaves the simulator.
 ADDRESS = "192.0.2.50"
 
-CONFIG = CONFIGS["ecpix5"]
+CONFIG = CONFIGS["ecpix5-map"]
 
 #: Ports that the bench drives or reads.
-PORTS = ["clk", "rst", "delayed_tx_clk", *udp_core.PINS]
+PORTS = ["clk", "rst", "delayed_tx_clk", "linked", "receiving", *udp_core.PINS]
 
 
-class EthernetLoopback(wiring.Component):
-    """A test design that receives words from the host over UDP, and echoes them.
+class EthernetTop(wiring.Component):
+    """A test design that hands the host's words to `user`: an engine, or a loop that echoes them.
 
-    Its ports are the pins to the Ethernet PHY chip, and one input, `delayed_tx_clk`, that exists
-    only for the test bench. The bench drives that input with a delayed copy of the transmit clock,
-    and samples the output pins at its edges.
+    Its ports are the pins to the Ethernet PHY chip, the `UdpCore`'s outputs for LEDs, and one
+    input, `delayed_tx_clk`, that exists only for the test bench. The bench drives that input with a
+    delayed copy of the transmit clock, and samples the output pins at its edges.
     """
 
-    def __init__(self) -> None:
-        flows = {"i": In, "o": Out}
+    def __init__(self, user: DatagramEngine | DatagramLoopback) -> None:
+        self.user, flows = user, {"i": In, "o": Out}
         pins = {name: flows[way](bits) for name, (bits, way) in udp_core.PINS.items()}
-        super().__init__({**pins, "delayed_tx_clk": In(1)})
+        super().__init__({**pins, "delayed_tx_clk": In(1), "linked": Out(1), "receiving": Out(1)})
 
     def elaborate(self, platform: Any) -> Module:
         m = Module()
         pins = {name: getattr(self, name) for name in udp_core.PINS}
         m.submodules.udp = udp = UdpCore(pins=pins, address=ADDRESS)
-        m.submodules.loopback = loopback = DatagramLoopback(link=CONFIG.link)
-        wiring.connect(m, loopback.socket, udp.socket)
-        m.d.comb += udp.reset.eq(ResetSignal())
+        m.submodules.user = self.user
+        wiring.connect(m, self.user.socket, udp.socket)
+        m.d.comb += [
+            udp.reset.eq(ResetSignal()),
+            self.linked.eq(udp.linked),
+            self.receiving.eq(udp.receiving),
+        ]
+        if isinstance(self.user, DatagramEngine):
+            m.d.comb += self.user.reset.eq(ResetSignal())
         return m
 
 
-def ethernet_verilog() -> str:
-    """Return the Verilog of `EthernetLoopback`, with LiteEth and models of the FPGA's I/O cells."""
+def ethernet_verilog(with_engine: bool = False) -> str:
+    """Return the Verilog of `EthernetTop`, with LiteEth and models of the FPGA's I/O cells."""
+    user = DatagramEngine(config=CONFIG) if with_engine else DatagramLoopback(link=CONFIG.link)
     cells = Path(__file__).with_name("rgmii_cells.v").read_text(encoding="utf-8")
-    liteeth = udp_core.generate_verilog(CONFIG.clock_hz)
-    return "\n".join([liteeth, cells, pins_verilog(EthernetLoopback())])
+    return "\n".join([udp_core.generate_verilog(), cells, pins_verilog(EthernetTop(user))])

@@ -124,11 +124,16 @@ def test_a_plan_has_its_pins_and_its_clock(name: str) -> None:
     assert "timing-allow-fail" not in plan.files["build_top.sh"]
 
 
+@pytest.fixture
+def no_engines(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Wires stand in for the engines, and a line for LiteEth: they take long to generate."""
+    for engine in ("DatagramEngine", "SerialEngine"):
+        monkeypatch.setattr(f"tmesh_hw.boards.board.{engine}", lambda **_: Unplugged())
+    monkeypatch.setattr(udp_core, "generate_verilog", lambda: "// LiteEth")
+
+
 @needs_platforms
-def test_the_ethernet_board_has_its_pins_clock_and_address(monkeypatch: pytest.MonkeyPatch) -> None:
-    """A wire stands in for the engine, and a line for LiteEth: both take long to generate."""
-    monkeypatch.setattr("tmesh_hw.boards.board.DatagramEngine", lambda **_: Unplugged())
-    monkeypatch.setattr(udp_core, "generate_verilog", lambda hertz: "// LiteEth")
+def test_the_ethernet_board_has_its_pins_clock_and_address(no_engines: None) -> None:
     plan, digest = build.plan(dataclasses.replace(BOARDS["ecpix5"], address="192.0.2.9"))
     constraints = plan.files["top.lpf"]
     assert len(re.findall(r'LOCATE COMP "eth_rgmii_0__[rt]x_', constraints)) == 12
@@ -138,8 +143,49 @@ def test_the_ethernet_board_has_its_pins_clock_and_address(monkeypatch: pytest.M
     assert digest != build.plan(BOARDS["ecpix5"])[1]
 
 
+def port_at(plan: Any, site: str) -> str:
+    """The name of the port that an ECP5's build plan puts at the pin `site`."""
+    (port,) = re.findall(rf'LOCATE COMP "([^"]+)" SITE "{site}"', plan.files["top.lpf"])
+    return str(port)
+
+
+@needs_platforms
+def test_the_phy_starts_with_its_mode_straps_high_after_20_ms(no_engines: None) -> None:
+    """The straps' pins are those of litex-boards, and the time is that of the maker's example."""
+    plan, _ = build.plan(BOARDS["ecpix5"])
+    pulled = re.findall(r'IOBUF PORT "([^"]+)"[^;]*PULLMODE=UP', plan.files["top.lpf"])
+    assert {port_at(plan, site) for site in ("B11", "A10", "B10", "A9")} <= set(pulled)
+    (cycles,) = re.findall(r"\\init \d+'([01]+)\n\s*wire [^\n]*\\left$", str_of(plan), re.M)
+    assert (int(cycles, 2) + 1) / BOARDS["ecpix5"].config.clock_hz == pytest.approx(0.02)
+
+
+@needs_platforms
+def test_the_ulx3s_holds_its_wifi_gpio0_high(no_engines: None) -> None:
+    plan, _ = build.plan(BOARDS["ulx3s-25f"])
+    assert port_at(plan, "L2") == "esp32_0__gpio0__io"
+    assert plan.files["top.lpf"].count('LOCATE COMP "esp32') == 1
+    (buffer,) = re.findall(r"^module \\top\.gpio0$.*?^end", str_of(plan), re.M | re.S)
+    assert re.findall(r"^connect \\(oe?)\S* 1'(\d)", buffer, re.M) == [("o", "1"), ("oe", "1")]
+
+
+@needs_platforms
+@pytest.mark.parametrize(("name", "pins"), [("icebreaker", 2), ("ulx3s-25f", 3), ("ecpix5", 12)])
+def test_a_board_drives_its_leds(no_engines: None, name: str, pins: int) -> None:
+    plan, _ = build.plan(BOARDS[name])
+    constraints = plan.files.get("top.pcf") or plan.files["top.lpf"]
+    assert len(re.findall(r'(?:set_io |LOCATE COMP ")(?:rgb_)?led_', constraints)) == pins
+
+
+def test_the_summary_names_the_flash_command_of_each_revision() -> None:
+    made = build.Bitstream(BOARDS["ecpix5"], Path(), Path("top.bit"), 0, build.Report({}, 1, 1))
+    assert "flash   openFPGALoader -b ecpix5 -f top.bit\n" in build.summary(made)
+    assert "on r03  openFPGALoader -b ecpix5_r03 -f top.bit\n" in build.summary(made)
+
+
 class Unplugged(wiring.Component):
     socket: Out(SOCKET)
+    rx: In(1)
+    tx: Out(1)
     reset: In(1)
 
     def elaborate(self, platform: Any) -> Module:
