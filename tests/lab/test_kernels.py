@@ -6,12 +6,12 @@ import numpy as np
 import pytest
 
 from tmesh.cli.main import main
-from tmesh_lab.experiments import kernels
+from tmesh_lab.experiments import kernels, peers
 
 
 @pytest.fixture(autouse=True)
 def _shrink_the_work(monkeypatch):
-    for name, value in {"AGENTS": 40, "RANGE": 0.3, "MATRICES": 200, "SETS": 20}.items():
+    for name, value in {"AGENTS": 40, "MATRICES": 200, "SETS": 20}.items():
         monkeypatch.setattr(kernels, name, value)
 
 
@@ -19,14 +19,14 @@ def test_the_command_prints_and_writes_a_row_for_each_kernel(tmp_path, capsys):
     assert main(["measure", "kernels", "--repeats", "1", "--json", str(tmp_path / "out.json")]) == 0
     rows = json.loads((tmp_path / "out.json").read_text(encoding="utf-8"))
     lines = capsys.readouterr().out.splitlines()[2:]
-    assert len(rows) == 9
+    assert len(rows) == 13
     for row, line in zip(rows, lines, strict=True):
         assert line.startswith(f"| {row['work']} | {row['peer']} |")
         assert line.endswith(f"| {row['peer_ns'] / row['model_ns']:.2f} |")
 
 
 def test_a_peer_with_other_results_stops_the_command(monkeypatch, capsys):
-    monkeypatch.setattr(kernels, "_align_with_numpy", lambda a, b: np.eye(3))
+    monkeypatch.setattr(peers, "align_with_numpy", lambda a, b: np.eye(3, 4))
     assert main(["measure", "kernels", "--repeats", "1"]) != 0
     assert "NumPy and the model disagree on: ALIGN" in capsys.readouterr().err
 

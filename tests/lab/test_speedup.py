@@ -1,34 +1,80 @@
-"""`tmesh measure speedup`: NumPy does the same work as the model, and the board gives its bits."""
+"""`tmesh measure speedup`: the peers give right answers, and the board gives the model's bits."""
 
+import dataclasses
 import json
-from pathlib import Path
 
+import numpy as np
 import pytest
+from scipy.spatial.transform import Rotation
 
 from tmesh import open_device
 from tmesh.cli.main import main
-from tmesh.core.golden.quaternions import are_within
-from tmesh.fusion.core import CountingCore
-from tmesh_lab.experiments.float_core import FloatCore
-from tmesh_lab.experiments.speedup import draw_pass, run_pass
+from tmesh.support.errors import SimulationError
+from tmesh_lab.experiments import peers, speedup, workloads
+from tmesh_lab.experiments.speedup import ADDED, BOARD, CHIP, HOST, OVERLAPPED
 
 
-def test_floating_point_refines_the_frames_as_the_model_does() -> None:
-    cocycle, rough = draw_pass(agents=64, seed=0)
-    exact = run_pass(cocycle, rough, CountingCore(open_device("model")))
-    floating = run_pass(cocycle, rough, FloatCore())
-    assert are_within(floating, exact, 10).all()  # 0.1°
-    assert not are_within(rough, exact, 10).any()
+@pytest.mark.parametrize("solve", [peers.solve_by_lu, peers.solve_by_cholesky])
+def test_one_step_of_a_solver_finds_the_frames_of_exact_links(solve):
+    rng = np.random.default_rng(0)
+    truth, pairs = Rotation.random(30, rng=rng), workloads.draw_links(30, 0)[1]
+    rough = Rotation.from_rotvec(rng.normal(0, 0.01, (30, 3))) * truth
+    turns = truth[pairs[:, 0]].inv() * truth[pairs[:, 1]]
+    frames, measured = (each.as_quat(scalar_first=True).T for each in (rough, turns))
+    fitted = peers.fit_rotations(frames, pairs, measured, solve)
+    offsets = Rotation.from_quat(fitted.T, scalar_first=True) * truth.inv()
+    assert (offsets * offsets[0].inv()).magnitude().max() < 1e-3  # the start errs by 0.03
+
+
+@pytest.mark.parametrize("align", [peers.align_with_numpy, peers.align_with_scipy])
+def test_a_peer_recovers_a_rigid_motion(align):
+    rng = np.random.default_rng(0)
+    b, shifts = rng.normal(size=(20, 3, 3)), rng.normal(size=(20, 3, 1))  # flat, so SVDs reflect
+    rotations = Rotation.random(20, rng=rng).as_matrix()
+    motions = align(b @ rotations.mT + shifts.mT, b)
+    assert np.allclose(motions, np.concatenate([rotations, shifts], axis=2))
+
+
+def test_a_solver_that_leaves_the_frames_rough_is_refused(monkeypatch):
+    monkeypatch.setattr(peers, "solve_by_lu", lambda ends, sides: 0 * sides)
+    work = workloads.plan_gossip(*workloads.draw_links(30, 0))
+    with pytest.raises(SimulationError, match="sparse LU and the model disagree"):
+        work.check_peers(work.run(open_device("model", workloads.CONFIG)))
+
+
+def test_a_mesh_keeps_only_as_many_links_as_the_chip(monkeypatch):
+    monkeypatch.setattr(workloads, "CONFIG", dataclasses.replace(workloads.CONFIG, links=50))
+    _, pairs, turns = workloads.draw_links(30, 0)
+    assert len(np.unique(pairs, axis=0)) == len(turns) == 50
+
+
+def test_speeds_refer_to_the_fastest_software_of_each_workload():
+    board = dict.fromkeys(speedup.ON_BOARD, 0.5) | {CHIP: 2.0, ADDED: 8.0}
+    works = (
+        {"C": 3.0, "solver": 1.0, "`model`": 6.0},
+        {"NumPy": 2.0, "`model`": 4.0},
+        {"NumPy": 16.0, "`model`": 4.0},
+        {"`model`": 6.0},
+    )
+    rows = speedup.Comparison(1, 1, 1, 1, 1, *(work | board for work in works), 0).tabulate()
+    assert rows["**speed added, fastest software = 1**"].tolist() == [0.125, 0.25, 0.5, 0.75]
+    chip = rows["speed of the chip, fastest software = 1"]
+    assert np.array_equal(chip, [0.5, np.nan, 2, np.nan], equal_nan=True)
 
 
 @pytest.mark.slow
-def test_the_command_times_board_and_host(tmp_path: Path, capsys: pytest.CaptureFixture) -> None:
+def test_the_command_times_board_and_host(tmp_path, monkeypatch, capsys):
+    monkeypatch.setattr(speedup, "SETS", 20)
     command = ["measure", "speedup", "--agents", "12", "--matrices", "300", "--json"]
     assert main([*command, str(tmp_path / "out.json")]) == 0
     result = json.loads((tmp_path / "out.json").read_text(encoding="utf-8"))
-    # A step takes four cycles, a matrix 29, and no ECP5 design runs at 400 MHz.
-    for job, cycles in (("sweeps", 4 * result["steps"]), ("spectra", 29 * 300)):
-        *_, board, host, added, overlapped = result[job].values()
-        assert board > cycles / 400e6
+    # A cycle takes at most one link with its three steps, one pair of points, or one matrix.
+    least = {"sweeps": result["steps"] / 3, "registration": 200, "spectra": 300, "map": 12}
+    for work, cycles in least.items():
+        chip, board, host, added, overlapped = (
+            result[work][method] for method in (CHIP, BOARD, HOST, ADDED, OVERLAPPED)
+        )
+        assert board > chip > cycles / workloads.CONFIG.clock_hz
         assert max(board, host) * 0.999 < overlapped < added == board + host
+    assert result["fallbacks"] == 0
     assert "No real board ran" in capsys.readouterr().out

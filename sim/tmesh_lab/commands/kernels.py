@@ -1,4 +1,4 @@
-"""`tmesh measure kernels`: times the device `model` beside vectorised C and NumPy."""
+"""`tmesh measure kernels`: times the device `model` beside C, Numba, SciPy and NumPy."""
 
 import dataclasses
 from typing import Annotated
@@ -9,7 +9,7 @@ from tmesh.cli.options import JsonPath, Seed, check_outputs, write_json
 
 
 def kernels(
-    repeats: Annotated[int, typer.Option(min=1, help="Calls of which the fastest counts.")] = 25,
+    repeats: Annotated[int, typer.Option(min=1, help="Turns of which the fastest counts.")] = 25,
     seed: Seed = 0,
     json_path: JsonPath = None,
 ) -> None:

@@ -1,6 +1,7 @@
-"""`tmesh measure speedup`: times gossip and eigenvalues on a simulated board and in software."""
+"""`tmesh measure speedup`: times a simulated board for maps beside the fastest software."""
 
 import dataclasses
+import math
 from typing import Annotated
 
 import typer
@@ -19,22 +20,24 @@ def speedup(
     seed: Seed = 0,
     json_path: JsonPath = None,
 ) -> None:
-    """Time gossip and eigenvalues on a simulated Ethernet board, its software model and NumPy."""
-    from tmesh_lab.experiments.speedup import BOARD, NUMPY, compare_methods
+    """Time gossip, registration, spectra and a map on a simulated board and in tuned software."""
+    from tmesh_lab.experiments.speedup import compare_methods
+    from tmesh_lab.experiments.workloads import CONFIG, PAIRS
 
     check_outputs(json_path)
     result = compare_methods(agents, matrices, seed)
     write_json(json_path, dataclasses.asdict(result))
-    print(f"A pass has {agents:,} agents, {result.links:,} links and {result.steps:,} steps.\n")
-    print("| method | sweeps, ms per pass | speed | spectra, ns per matrix | speed |")
-    print("|---|--:|--:|--:|--:|")
-    for name, sweeps in result.sweeps.items():
-        spectra = result.spectra[name]
-        print(
-            f"| {name} | {1e3 * sweeps:,.0f} | {result.sweeps[NUMPY] / sweeps:.2f} "
-            f"| {1e9 * spectra / matrices:,.0f} | {result.spectra[NUMPY] / spectra:.2f} |"
-        )
-    megahertz = BOARD.clock_hz / 1e6
+    print(f"Gossip: {agents:,} agents, {result.links:,} links and {result.steps:,} steps.")
+    print(f"Registration: {result.sets:,} sets of {PAIRS} pairs. Spectra: {matrices:,} matrices.")
+    print(f"Map: {agents:,} robots. Calls that the board left to the host: {result.fallbacks}.\n")
+    print("| measure | gossip | registration | spectra | map |\n|---|--:|--:|--:|--:|")
+    for title, figures in result.tabulate().items():
+        print(f"| {title} | {' | '.join(map(_format_figure, figures))} |")
+    megahertz = CONFIG.clock_hz / 1e6
     print(f"\nNo real board ran: its time is simulated cycles at {megahertz:g} MHz and 1 Gb/s.")
     print("Other times are processor time; the host gets recorded answers on a loopback socket.")
     print("Board and host partly overlap, so a real call lies between their two totals.")
+
+
+def _format_figure(x: float) -> str:
+    return "–" if math.isnan(x) else f"{x:,.{2 if x < 10 else 1 if x < 100 else 0}f}"

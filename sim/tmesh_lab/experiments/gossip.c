@@ -1,4 +1,4 @@
-/* The peer of `tmesh measure kernels`: gossip in the Pauli basis, as one would write it for speed.
+/* The C peer of peers.py: gossip in the Pauli basis, as one would write it for speed.
  * It computes in float32, and neither rounds nor clips. A vector holds one component of an agent's
  * three axes. The vector type is an extension of GCC and Clang. */
 
@@ -6,7 +6,7 @@
 
 typedef float lanes __attribute__((vector_size(16), aligned(4)));
 
-void run_sweeps(lanes (*axes)[3], int32_t links, const int32_t (*restrict pairs)[2],
+void run_sweeps(lanes (*axes)[3], int32_t links, const uint32_t (*restrict pairs)[2],
                 const float (*restrict matrices)[3][3], int32_t sweeps,
                 const float (*restrict weights)[2])
 {

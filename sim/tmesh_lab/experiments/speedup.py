@@ -1,139 +1,112 @@
-"""`tmesh measure speedup`: times gossip and eigenvalues on a simulated board against NumPy.
-
-Each job is timed from the host's call until the result is back.
-"""
+"""`tmesh measure speedup`: times a simulated board for maps beside the fastest software."""
 
 import dataclasses
-import functools
-import time
-from collections.abc import Callable
 from typing import Any
 
 import numpy as np
-import numpy.typing as npt
-from scipy.spatial.transform import Rotation
 
-from tmesh.core.config import CONFIGS
 from tmesh.core.devices import Device, open_device
-from tmesh.core.golden import quaternions
-from tmesh.core.golden.reference import dagger
-from tmesh.core.numeric import ComplexArray, IntArray
-from tmesh.fusion.core import CountingCore
-from tmesh.fusion.gossip import Gossip
-from tmesh.fusion.sheaf.cocycle import Cocycle
-from tmesh.simulation.swarm.sensors import draw_noise
+from tmesh.core.numeric import FloatArray
 from tmesh.support.errors import SimulationError
-from tmesh_lab.experiments.float_core import FloatCore
-from tmesh_lab.experiments.meshes import NOISE_DEGREES, draw_mesh
-from tmesh_sim.board_time import BoardTime, record_call, replay_call
+from tmesh_lab.experiments import workloads
+from tmesh_lab.experiments.workloads import CONFIG, MODEL, NUMPY, SETS, C, Workload
+from tmesh_sim.board_time import record_call, replay_call
 
-BOARD = CONFIGS["ecpix5"]
+#: Turns of which the fastest counts: on a shared machine the others measure the neighbours.
+REPEATS = 10
 
-#: Runs of which the fastest counts: on a shared machine the others measure the neighbours.
-REPEATS = 5
+SIMULATOR, CHIP = "Verilated core with its link", "chip alone"
+BOARD, HOST = "board and link alone", "host alone"
+ADDED, OVERLAPPED = "board, link and host, added", "board, link and host, overlapped"
 
-#: Hundredths of a degree by which NumPy's frames may differ from the model's.
-AGREEMENT = 25
-
-NUMPY = "NumPy"
+#: The methods that involve the gateware. All others are software.
+ON_BOARD = SIMULATOR, CHIP, BOARD, HOST, ADDED, OVERLAPPED
 
 
 @dataclasses.dataclass(frozen=True)
 class Comparison:
-    """The sizes and timings of two benchmarks: refining frames by gossip, and finding eigenvalues.
-
-    `sweeps` maps each way of computing, such as NumPy or a board, to its seconds for the gossip.
-    `spectra` does the same for the eigenvalues.
-    """
+    """The sizes of four workloads, and for each the seconds by method."""
 
     agents: int
     links: int
     steps: int
+    sets: int
     matrices: int
     sweeps: dict[str, float]
+    registration: dict[str, float]
     spectra: dict[str, float]
+    map: dict[str, float]
+    #: The calls that the board left to the host, such as the sweeps of a map with too many links.
+    fallbacks: int
 
-
-def draw_pass(agents: int, seed: int) -> tuple[Cocycle, IntArray]:
-    """Generate random input for the gossip benchmark: an honest mesh's links, and noisy frames."""
-    mesh = draw_mesh(agents, seed)
-    pairs = [(i, j) for i, stated in enumerate(mesh.links) for j in sorted(stated) if i < j]
-    rotations = Rotation.concatenate([mesh.links[i][j] for i, j in pairs])
-    rough = draw_noise(agents, NOISE_DEGREES, np.random.default_rng(seed)) * mesh.truth
-    return Cocycle(np.arange(agents), np.array(pairs), _to_units(rotations)), _to_units(rough)
-
-
-def draw_density_matrices(count: int, seed: int) -> ComplexArray:
-    """Draw 4×4 density matrices of full rank, (count, 4, 4)."""
-    rng = np.random.default_rng(seed)
-    factor = rng.normal(size=(count, 4, 4)) + 1j * rng.normal(size=(count, 4, 4))
-    return factor @ dagger(factor) / np.sum(np.abs(factor) ** 2, axis=(1, 2), keepdims=True)
-
-
-def run_pass(cocycle: Cocycle, frames: IntArray, core: CountingCore) -> IntArray:
-    """Run the job that the gossip benchmark times: all the sweeps that refine `frames` on `core`.
-
-    `frames` has a quaternion for each agent, (n, 4), and the sweeps average them between
-    neighbours. `cocycle` holds the mesh links, with the rotation measured on each. Returns the new
-    frames.
-    """
-    return Gossip(core, traced=False).refine_frames(cocycle, frames)
+    def tabulate(self) -> dict[str, FloatArray]:
+        """Return rows of times and speeds by title, with a figure for each workload."""
+        works = self.sweeps, self.registration, self.spectra, self.map
+        names = dict.fromkeys(name for work in works for name in work)
+        # A method that lacks a workload gets NaN, which spreads to its ratios.
+        ms = {name: 1e3 * np.array([work.get(name, np.nan) for work in works]) for name in names}
+        software = [*(name for name in names if name not in (MODEL, *ON_BOARD)), MODEL]
+        fastest = np.nanmin([ms[name] for name in software], axis=0)
+        items = np.array([self.steps, self.sets, self.matrices, self.agents])
+        # The chip does only a part of a registration or a map, so it has no speed of its own there.
+        chip = np.where([True, False, True, False], ms[CHIP], np.nan)
+        return {
+            **{f"{name}, ms": ms[name] for name in (*software, *ON_BOARD)},
+            "cycles per step, set, matrix or robot": ms[CHIP] / 1e3 * CONFIG.clock_hz / items,
+            "speed of the chip, C = 1": ms[C] / chip,
+            "speed of the chip, fastest software = 1": fastest / chip,
+            "speed added, NumPy = 1": ms[NUMPY] / ms[ADDED],
+            "speed added, `model` = 1": ms[MODEL] / ms[ADDED],
+            "speed overlapped, fastest software = 1": fastest / ms[OVERLAPPED],
+            "**speed added, fastest software = 1**": fastest / ms[ADDED],
+        }
 
 
 def compare_methods(agents: int, matrices: int, seed: int) -> Comparison:
-    """Time two jobs in NumPy, on the core's software model and on a simulated board.
+    """Time gossip, registration, spectra and a whole map, in software and on a simulated board.
 
-    One job refines the frames of `agents` agents by gossip. The other finds the eigenvalues of
-    `matrices` matrices. Raises `SimulationError` if the board's bits differ from the model's, or if
-    NumPy's frames are not close to the model's.
+    Raises `SimulationError` if the board's bits differ from the model's, or a peer disagrees.
     """
-    cocycle, frames = draw_pass(agents, seed)
-    refine = functools.partial(run_pass, cocycle, frames)
-    model = CountingCore(open_device("model", BOARD))
-    if not quaternions.are_within(refine(FloatCore()), refine(model), AGREEMENT).all():
-        raise SimulationError("NumPy gives other frames than the model")
-    sweeps = _time_job(lambda: refine(FloatCore()), lambda device: refine(CountingCore(device)))
-    x = draw_density_matrices(matrices, seed)
-    spectra = _time_job(lambda: np.linalg.eigvalsh(x), lambda device: device.eigvalsh(x))
-    steps = model.operations["partial_trace"]
-    return Comparison(agents, len(cocycle.pairs), steps, matrices, sweeps, spectra)
+    frames, pairs, turns = workloads.draw_links(agents, seed)
+    gossip = workloads.plan_gossip(frames, pairs, turns)
+    others = (
+        workloads.plan_registration(*workloads.draw_point_sets(SETS, seed)),
+        workloads.plan_spectra(workloads.draw_density_matrices(matrices, seed)),
+        workloads.plan_map(agents, seed),
+    )
+    with open_device("verilator", CONFIG) as chip:
+        sweeps, registration, spectra, whole = (_time_methods(w, chip) for w in (gossip, *others))
+    sizes = agents, len(pairs), gossip.items, SETS, matrices
+    return Comparison(*sizes, sweeps, registration, spectra, whole, chip.fallbacks.total())
 
 
-def _time_job(
-    in_numpy: Callable[[], object], on_device: Callable[[Device], npt.NDArray[Any]]
-) -> dict[str, float]:
-    """Time one job in NumPy, on the software model and on the simulated board.
-
-    Returns seconds by method. Raises `SimulationError` if the board and the model disagree.
-    """
-    model = open_device("model", BOARD)
-    expected = on_device(model)
-    result, recording = record_call(BOARD, on_device)
-    if not np.array_equal(result, expected):
-        raise SimulationError("the simulated board gives other bits than the model")
+def _time_methods(work: Workload, chip: Device) -> dict[str, float]:
+    """Return the seconds that each method takes for `work`. `chip` is a core without a link."""
+    model = open_device("model", CONFIG)
+    expected = work.run(model)
+    work.check_peers(expected)
+    before = chip.cycles or 0
+    _check_bits(work, work.run(chip), expected)
+    cycles = (chip.cycles or 0) - before
+    result, recording = record_call(CONFIG, work.run)
+    _check_bits(work, result, expected)
     # The methods take turns, so that a change of the machine's load affects all of them.
-    numpy_times, model_times, replays = list[float](), list[float](), list[BoardTime]()
+    turns, replays = [], []
     for _ in range(REPEATS):
-        numpy_times.append(_time_call(in_numpy))
-        replays.append(replay_call(recording, on_device))
-        model_times.append(_time_call(lambda: on_device(model)))
+        turns.append(work.time_software(model))
+        replays += [replay_call(recording, work.run) for _ in range(2)]
     fastest = min(replays, key=lambda replay: replay.host)
     return {
-        NUMPY: min(numpy_times),
-        "`model`": min(model_times),
-        "Verilated core with its link": recording.simulation,
-        "board and link alone": fastest.board,
-        "host alone": fastest.host,
-        "board, link and host, added": fastest.board + fastest.host,
-        "board, link and host, overlapped": fastest.overlapped,
+        **{name: min(turn[name] for turn in turns) for name in turns[0]},
+        SIMULATOR: recording.simulation,
+        CHIP: cycles / CONFIG.clock_hz,
+        BOARD: fastest.board,
+        HOST: fastest.host,
+        ADDED: fastest.board + fastest.host,
+        OVERLAPPED: fastest.overlapped,
     }
 
 
-def _time_call(call: Callable[[], object]) -> float:
-    start = time.thread_time()
-    call()
-    return time.thread_time() - start
-
-
-def _to_units(rotations: Rotation) -> IntArray:
-    return np.rint(rotations.as_quat(scalar_first=True) * quaternions.ONE).astype(np.int64)
+def _check_bits(work: Workload, result: Any, expected: Any) -> None:
+    if not np.array_equal(result, expected):
+        raise SimulationError(f"the simulated board gives other bits than the model: {work.title}")
