@@ -17,6 +17,8 @@ def blocks() -> dict[str, "Callable[..., wiring.Component]"]:
     """Return the constructor of each block by name. The first call is slow: it imports them."""
     from tmesh_hw.blocks import ComplexMultiply, Cordic, Normalise, Quotient, SquareRoot
     from tmesh_hw.eigen import TriangleJacobi
+    from tmesh_hw.ip.gossip import GossipBlock
+    from tmesh_hw.ip.registration import RegistrationBlock
     from tmesh_hw.legacy.resident import PatientLane
     from tmesh_hw.legacy.rounds import Auditor
     from tmesh_hw.matrix import Kronecker, OperatorMac, PartialTrace, TwoBodyDatapath
@@ -31,6 +33,9 @@ def blocks() -> dict[str, "Callable[..., wiring.Component]"]:
         "partial-trace": PartialTrace,
         "eigensolver": TriangleJacobi,
         "datapath": datapath,
+        # Maps
+        "registration": RegistrationBlock,
+        "gossip": GossipBlock,
         # Arithmetic
         "complex-multiplier": ComplexMultiply,
         "cordic": Cordic,

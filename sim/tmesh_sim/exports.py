@@ -31,12 +31,14 @@ PACKED = (
     "complex-multiplier width=18",
     "cordic f=16",
     "eigensolver f=16 n=4 cordics=1 iterative=true vectors=true",
+    "gossip f=16 agents=64 links=256",
     "kronecker f=16 lanes=1",
     "normalise f=16 width=40 states=1 interval=4",
     "operator-mac f=16 lanes=1",
     "partial-trace width=18 keep=0",
     "pauli-lane f=16",
     "quotient f=16",
+    "registration f=16",
     "square-root width=26",
 )
 

@@ -18,6 +18,7 @@ QUICK = ("kronecker", "operator_mac", "partial_trace_0", "jacobi_2")
 
 #: The benches that `make slow` adds: the four blocks' other forms, and the engine's units.
 CHECKED = ("partial_trace_1", "jacobi_4", "real_jacobi", "geometry", "ip", "spectra_port")
+CHECKED += ("registration_ip", "gossip_ip")
 
 #: Each block once, but the whole core. `tmesh check sim` runs all benches.
 SOME = [case for case in BENCHES if case[1:] == (14, 1) and case[0] != "core"]
@@ -28,6 +29,18 @@ SOME = [case for case in BENCHES if case[1:] == (14, 1) and case[0] != "core"]
 @pytest.mark.parametrize(("name", "f", "lanes"), SOME)
 def test_bench(name: str, f: int, lanes: int, tmp_path: Path) -> None:
     run(name, f, lanes, tmp_path, transactions=40, seed=f + lanes)
+
+
+@pytest.mark.slow
+def test_the_inputs_beyond_four_equal_parts_are_checked(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """Only the last of seven expected replies is wrong."""
+    sent = np.ones((7, 8), dtype=np.int64)
+    monkeypatch.setattr(runner, "vectors", lambda *_: (sent, np.vstack([sent[:6], 2 * sent[6]])))
+    with pytest.raises((AssertionError, SystemExit)):
+        run("queue", 14, 1, tmp_path, transactions=7, seed=3)
+    assert "reply 3: " in (tmp_path / "test.log").read_text(encoding="utf-8")
 
 
 #: Exports that break a rule of AXI, each with the message of the bench.

@@ -175,6 +175,8 @@ def _c_header(design: Design) -> str:
     for register in design.registers:
         lines.append(f"#define {name}_{register.name.upper()} 0x{register.address:02X}")
     if design.packets:
+        for command in getattr(design.packets.component, "commands", ()):
+            lines.append(f"#define {name}_{command.name} 0x{command:02X}")
         for side, what in (("i", "command"), ("o", "reply")):
             for bit, flag in enumerate(design.packets.flags(side)):
                 lines.append(f"#define {name}_{what.upper()}_{flag.name.upper()} {1 << bit}u")
@@ -235,7 +237,7 @@ def _page(design: Design) -> str:
         way = "out" if port.output else "in"
         lines.append(f"| `{port.name}` | {port.width} | {way} | {port.meaning} |")
     if design.packets:
-        lines += _words(design.packets)
+        lines += [*_operation(design.packets), *_words(design.packets)]
     lines += [
         "",
         "`aresetn` may fall at any time, and rises with the clock. No VALID is high until then.",
@@ -244,9 +246,14 @@ def _page(design: Design) -> str:
     return "\n".join([*lines, ""])
 
 
-def _words(packets: Packets) -> Iterator[str]:
-    interval, latency, operands = pace(packets.component)
+def _operation(packets: Packets) -> Iterator[str]:
+    """Yield the paragraphs that say what a block computes, and how fast."""
     beats = packets.beats
+    if describe := getattr(packets.component, "describe", None):
+        yield f"\n{describe()}"
+        yield f"\nAn operand has {beats['i']} beats, and a result {beats['o']}."
+        return
+    interval, latency, operands = pace(packets.component)
     interval = max(interval, operands * beats["i"], beats["o"])
     asks = "an operand" if operands == 1 else f"{operands} operands"
     yield (
@@ -260,6 +267,10 @@ def _words(packets: Packets) -> Iterator[str]:
     yield "\nFrom the descriptions of the block and of those inside:"
     for part in (packets.component, *inside):
         yield f"\n```text\n{type(part).__name__}: {inspect.getdoc(part)}\n```"
+
+
+def _words(packets: Packets) -> Iterator[str]:
+    """Yield the tables of the words of an operand and of a result."""
     for side, what in (("i", "in"), ("o", "out")):
         yield f"\n| word {what} | number | bits |\n|--:|---|--:|"
         word = 0
@@ -274,6 +285,7 @@ def _words(packets: Packets) -> Iterator[str]:
             yield f"\nTUSER {what}, from bit 0: {flags}."
     yield f"\nA word has {WORD} bits, and numbers are sign-extended. The first word is the lowest."
     yield "A number beyond its bits is clipped, and the next result has the flag `saturated`."
+    yield "If TLAST cuts an operand, its numbers count as zeros, and it sets that flag too."
 
 
 def _bits(one: Number) -> str:

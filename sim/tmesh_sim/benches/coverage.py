@@ -6,15 +6,19 @@ import numpy as np
 
 from tmesh.core.isa.commands import Command
 from tmesh.core.numeric import IntArray
+from tmesh_hw.export import Packets
 from tmesh_sim.payload_rows import Field, fields
 
 
 def covered(dut: Any, sent: IntArray) -> str:
     """Describe how much of the block `dut` the test inputs `sent` cover: "12 of 14 commands".
 
-    For an engine, the text counts the commands that were sent. For any other block, it counts the
-    corner values, such as zero and the maximum, that its input fields received.
+    For an engine, the text counts the commands that were sent. For a block behind packets, it
+    counts those. For any other block, it counts the corner values, such as zero and the maximum,
+    that its input fields received.
     """
+    if isinstance(dut, Packets):
+        return f"{sent[:, -1].sum()} packets"
     layout = fields(dut.i.payload.shape())
     if hasattr(dut, "digest"):  # words of packets
         first = np.concatenate([[True], sent[:-1, -1] == 1])

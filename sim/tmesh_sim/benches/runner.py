@@ -18,13 +18,14 @@ from tmesh_hw.ip import package, ports
 from tmesh_sim.benches import ethernet_top
 from tmesh_sim.benches.axi_rules import WAITS
 from tmesh_sim.benches.coverage import covered
+from tmesh_sim.block_packets import build_packets, draw_beats
 from tmesh_sim.payload_rows import Field, fields, pack
 from tmesh_sim.toolchain import runtime, runtime_variables, verilator_environment
 from tmesh_sim.vectors import build, cases, share, vectors
 
 #: Ports that the bench of a block drives or reads.
 PORTS = ["aclk", "aresetn"] + [
-    f"{side}_axis_{name}" for side in "sm" for name in ("tdata", "tvalid", "tready")
+    f"{side}_axis_t{name}" for side in "sm" for name in ("data", "user", "last", "valid", "ready")
 ]
 
 #: Make variables for the fastest build: no optimisation, and one file. A bench simulates for only a
@@ -34,10 +35,14 @@ QUICK = "OPT_FAST=-O0 OPT_SLOW=-O0 VM_PARALLEL_BUILDS=0"
 #: The benches of the exported IP cores, which bus models drive, and the block inside each.
 IP = {"ip": "engine", "microcoded_ip": "microcoded_engine"}
 
+#: The benches of blocks behind packets, as `tmesh verilog` exports them, and their names there.
+PACKED = {"registration_ip": "registration", "gossip_ip": "gossip"}
+
 #: (block, fraction bits, lanes) of every bench; engines of the narrow format have AXI ports.
 BENCHES = [
     *(case for case in cases() if not (case[0] in IP.values() and case[1] == 14)),
     *((name, *case[1:]) for name in IP for case in cases() if case[:2] == (IP[name], 14)),
+    *((name, f, 1) for name in PACKED for f in (16, 14)),
 ]
 
 #: The bench of the Ethernet board's pins, which takes no vectors.
@@ -51,7 +56,7 @@ def run(name: str, f: int, lanes: int, folder: Path, *, transactions: int, seed:
     if it simulates slowly. Raises ``AssertionError`` if a test fails.
     """
     block = IP.get(name, name)
-    dut = build(block, f, lanes)
+    dut = build_packets(PACKED[name], f) if name in PACKED else build(block, f, lanes)
     if name in IP:
         text, module = package.verilog(dut, TOP), "ip_bench"
         touched = ip_signals(dut.config)
@@ -87,8 +92,10 @@ def stimuli(name: str, dut: Any, folder: Path, transactions: int, seed: int) -> 
 
     Returns the environment variables that give this file and the seed to the cocotb bench.
     """
-    # The bench has four patterns of stalls, and each needs an input.
-    sent, expected = vectors(name, dut, max(transactions, 4 * share(name, dut)), seed)
+    if name in PACKED:
+        sent, expected = draw_beats(PACKED[name], dut, seed)
+    else:  # The bench has four patterns of stalls, and each needs an input.
+        sent, expected = vectors(name, dut, max(transactions, 4 * share(name, dut)), seed)
     i, o = (fields(port.payload.shape()) for port in (dut.i, dut.o))
     folder.mkdir(parents=True, exist_ok=True)
     archive = folder / "vectors.npz"

@@ -104,11 +104,34 @@ def test_every_block_has_its_words_and_its_pace(text: str, flag_word: bool) -> N
     design = Design("some", text, "", [], 1e8, packets=Packets(block(text), 64, flag_word))
     assert design.packets is not None
     page, header = FILES["md"](design), FILES["h"](design)
-    assert re.search(r"computes for [1-9]\d* clocks, and begins an operation every [1-9]", page)
+    paces = {"registration": "a set every [1-9]", "gossip": "two links of a sweep is [1-9]"}
+    usual = r"computes for [1-9]\d* clocks, and begins an operation every [1-9]"
+    assert re.search(paces.get(text.split()[0], usual), page)
     for side, what in (("i", "command"), ("o", "reply")):
         (members,) = re.findall(rf"typedef struct {{([^}}]*)}} some_{what};", header)
         words = sum(int(count) for count in re.findall(r"\[(\d+)\];", members))
         assert 32 * words == 64 * design.packets.beats[side]  # whole beats, as DMA engines write
+
+
+def test_the_files_of_the_gossip_block_have_its_commands() -> None:
+    packets = Packets(block("gossip f=14 agents=4 links=4"), 32)
+    design = Design("mesh", "", "", [], 1e8, packets=packets)
+    row = "| 0x54 | WRITE_LINKS | 0: `link`; 1–2: `agents`; 3–6: `rotation` |"
+    assert row in FILES["md"](design)
+    assert "#define MESH_WRITE_LINKS 0x54\n" in FILES["h"](design)
+
+
+@pytest.mark.parametrize(
+    ("text", "error"),
+    [
+        ("registration f=17", "f must be from 4 to 16, not 17"),
+        ("gossip f=4 agents=32 links=4", "agents must be from 2 to 31, not 32"),
+        ("gossip f=16 agents=4 links=0", "links must be from 1 to 131071, not 0"),
+    ],
+)
+def test_sizes_that_a_block_cannot_have_are_refused(text: str, error: str) -> None:
+    with pytest.raises(ValueError, match=error):
+        block(text)
 
 
 @pytest.mark.parametrize(("text", "clocks"), [("auditor f=16", 20), ("cordic f=16", 3)])
