@@ -6,23 +6,32 @@ import numpy as np
 
 from tmesh.core.golden import fixed, pauli
 from tmesh.core.golden.reference import partial_swap
+from tmesh.core.isa.commands import Command
 from tmesh.core.isa.opcodes import Opcode
 from tmesh.core.numeric import IntArray, Q
 from tmesh_hw.blocks import ComplexMultiply, Cordic
 from tmesh_hw.eigen import TriangleJacobi
+from tmesh_hw.export import simulation_verilog
+from tmesh_hw.ip.gossip import GossipBlock
 from tmesh_hw.ip.pace import OPINIONS, SQUARINGS, pace
+from tmesh_hw.ip.registration import RegistrationBlock
 from tmesh_hw.legacy.resident import PatientLane
 from tmesh_hw.legacy.rounds import Auditor
 from tmesh_hw.matrix import TwoBodyDatapath
-from tmesh_sim.payload_rows import fields, rows
+from tmesh_sim.geometry_packets import draw_units
+from tmesh_sim.harness import VerilatedCore
+from tmesh_sim.payload_rows import fields, ports, rows
 from tmesh_sim.vectors import operators, spectra, states
+
+#: Pairs of points in a set of the registration's workload.
+PAIRS = 10
 
 
 class Workload(NamedTuple):
     """The input with which a block is simulated to measure its energy.
 
     - rows: one row of integers per input transaction.
-    - operations: the number of operations that the rows request.
+    - operations: the number of results that the rows request.
     - interval: cycles between operations.
     - latency: cycles from the first input to the first result.
     - setup: the number of leading rows that only configure the block. They are sent once, while
@@ -41,10 +50,55 @@ def workload(component: Any, count: int) -> Workload:
 
     If the component is a gossip lane, the workload first loads the coefficients of its unitary.
     """
+    if isinstance(component, GossipBlock):
+        return _time_sweeps(component, count)
     interval, latency, _ = pace(component)
+    if isinstance(component, RegistrationBlock):
+        latency += PAIRS
     operands = _rows(component, count)
     setup = len(operands) - count if isinstance(component, PatientLane) else 0
     return Workload(operands, count, interval, setup + latency, setup)
+
+
+def _time_sweeps(block: GossipBlock, count: int) -> Workload:
+    """Return a workload of `count` sweeps. Links wait for each other, so a simulation times it."""
+    operands, setup = _rows(block, count), block.agents + block.links
+    with VerilatedCore(ports(block), simulation_verilog(block)) as core:
+        _, latency = core.run(operands[: setup + 2], 2)
+        core.reset()
+        _, total = core.run(operands, 2 * count)
+    return Workload(operands, 2 * count, (total - latency) / (count - 1), latency, setup)
+
+
+def _set_rows(rng: np.random.Generator, count: int, f: int) -> IntArray:
+    """Return `count` sets of `PAIRS` points of equal weight, each beside a turned, noisy copy."""
+    b = 0.7 * draw_units(rng, count, PAIRS, 3)
+    turns = np.linalg.qr(rng.normal(size=(count, 3, 3)))[0]
+    a = b @ (turns * np.linalg.det(turns)[:, None, None]) + rng.normal(0, 0.01, b.shape)
+    q = Q(2, f)
+    weights = np.tile(np.diff(q.quantise(np.linspace(0, 1, PAIRS + 1))), count)
+    last = np.arange(count * PAIRS) % PAIRS == PAIRS - 1
+    return rows(*(q.quantise(points).reshape(-1, 3) for points in (a, b)), weights, last)
+
+
+def _sweep_rows(rng: np.random.Generator, count: int, block: GossipBlock) -> IntArray:
+    """Return the commands that load a mesh, and `count` sweeps over it.
+
+    Each sweep is followed by a read, which lets the caller compare the bits of two simulations.
+    """
+    q, agents, links = Q(2, block.f), np.arange(block.agents), np.arange(block.links)
+    # Each permutation is a colour: its links share no agent.
+    ends = np.concatenate([rng.permutation(agents)[: len(agents) // 2 * 2] for _ in links])
+    axes, turns = draw_units(rng, len(agents), 3, 3), draw_units(rng, len(links), 4)
+    mesh = rows(links, ends.reshape(-1, 2)[: len(links)], q.quantise(turns))
+    sweep = [Command.PAULI_SWEEP, links[-1], *q.quantise(np.array([np.cos(0.3), np.sin(0.3)]))]
+    commands = [
+        *([Command.WRITE_AXES, *record] for record in rows(agents, q.quantise(axes))),
+        *([Command.WRITE_LINKS, *record] for record in mesh),
+        *[sweep, [Command.READ_AXES, ends[0]]] * count,
+    ]
+    columns = len(fields(block.i.payload.shape()))
+    return np.array([np.pad(command, (0, columns - len(command))) for command in commands])
 
 
 def _rows(component: Any, count: int) -> IntArray:
@@ -79,6 +133,10 @@ def _rows(component: Any, count: int) -> IntArray:
             return rows(np.full(count, Opcode.EVOLVE), operators(rng, count, f), x)
         case PatientLane():
             return _lane_rows(rng, count, component.f)
+        case RegistrationBlock():
+            return _set_rows(rng, count, component.f)
+        case GossipBlock():
+            return _sweep_rows(rng, count, component)
         case _:
             widths = [field.width for field in fields(component.i.payload.shape())]
             return np.column_stack([rng.integers(0, 1 << width, count) for width in widths])

@@ -6,6 +6,7 @@ from collections.abc import Iterator, Sequence
 from pathlib import Path
 from typing import Any
 
+from tmesh.support.errors import NotSupported
 from tmesh.support.files import write_text
 from tmesh_hw.asic.equivalence import proven
 from tmesh_hw.asic.fan_out import buffered
@@ -18,7 +19,7 @@ from tmesh_hw.asic.timing import find_timer, rate
 from tmesh_hw.catalogue import block
 from tmesh_hw.export import to_rtlil, verilog
 from tmesh_hw.vendor import Sg13g2
-from tmesh_hw.vendor.sg13g2 import CORNERS
+from tmesh_hw.vendor.sg13g2 import CORNERS, LEAST, SRAM
 
 #: Blocks that are measured if a user names none.
 BLOCKS = (
@@ -70,7 +71,7 @@ def report(names: Sequence[str], picture: Path | None = None) -> list[dict[str, 
 
     picture: a file for a drawing of the first block's placed cells.
 
-    Raises `ToolError` if a tool is missing.
+    Raises `ToolError` if a tool is missing, and `NotSupported` for a block with a memory macro.
     """
     find_placer()
     find_timer()
@@ -80,6 +81,9 @@ def report(names: Sequence[str], picture: Path | None = None) -> list[dict[str, 
     rows = list[dict[str, Any]]()
     for name in names:
         made = block(name)
+        source = to_rtlil(made, Sg13g2())
+        if SRAM in source:
+            raise NotSupported(f"{name}: a memory of {LEAST:,} bits or more needs a macro")
         work = workload(made, OPERATIONS)
         mapped = gates(made)
         plain = read(mapped)
@@ -101,7 +105,7 @@ def report(names: Sequence[str], picture: Path | None = None) -> list[dict[str, 
             "density": rates["typical"] / work.interval / area * 1e6,
             "picojoule": power.dynamic * work.interval,
             "milliwatt": power.milliwatts(CLOCK),
-            "proven": proven(to_rtlil(made, Sg13g2()), mapped),
+            "proven": proven(source, mapped),
         }
         rows.append(row)
         figures = f"{row['mm2']:.3f} | {row['kge']:.0f} | {row['typical']:.0f} | {row['slow']:.0f}"

@@ -21,9 +21,10 @@ from tmesh_hw.asic.netlist import Cell, Netlist, gates, read
 from tmesh_hw.asic.operands import workload
 from tmesh_hw.asic.placement import ROW, lengths, place
 from tmesh_hw.asic.power import changes, measure
-from tmesh_hw.asic.report import layouts
+from tmesh_hw.asic.report import layouts, report
 from tmesh_hw.asic.timing import rate
 from tmesh_hw.blocks import Cordic
+from tmesh_hw.catalogue import block as named_block
 from tmesh_hw.export import TOP, simulation_verilog, to_rtlil
 from tmesh_hw.export.portable_verilog import portable_verilog
 from tmesh_hw.legacy.resident import PatientLane
@@ -159,6 +160,28 @@ def test_a_lane_is_measured_with_its_coefficients_loaded() -> None:
     mixed = np.cos(0.3) ** 2 * own + np.sin(0.3) ** 2 * other
     along = np.sum((results[:, :3] - mixed) * own, axis=1) / 256
     assert np.abs(along).max() < 3
+
+
+@pytest.mark.long
+@pytest.mark.skipif(not shutil.which("iverilog"), reason="Icarus Verilog is missing")
+@pytest.mark.parametrize("text", ["registration f=8", "gossip f=8 agents=4 links=4"])
+def test_the_blocks_for_maps_are_measured_on_valid_work(text: str) -> None:
+    """The source stands in for the cells here too. No operation is refused or saturates."""
+    dut = named_block(text)
+    work, source = workload(dut, 64), portable_verilog(to_rtlil(dut), TOP, TOP)
+    measure(dut, SimpleNamespace(verilog=source, cells={}, nets=[]), np.zeros(0), work)
+    with VerilatedCore(ports(dut), simulation_verilog(dut)) as core:
+        results, cycles = core.run(work.rows, work.operations)
+    assert not results[:, -2:].any()
+    assert len(np.unique(results, axis=0)) >= 8
+    assert cycles == pytest.approx(work.latency + 63 * work.interval, abs=2 * work.interval)
+
+
+@pytest.mark.slow
+@pytest.mark.skipif(not (shutil.which("sta") and shutil.which("iverilog")), reason="needs both")
+def test_a_block_with_a_memory_macro_is_refused_in_one_line() -> None:
+    with pytest.raises(NotSupported, match="a memory of 4,096 bits or more needs a macro"):
+        report(["gossip f=8 agents=64 links=4"])
 
 
 def test_the_layout_script_names_the_local_process(tmp_path: Path) -> None:
