@@ -57,9 +57,7 @@ COMMANDED = (
 
 def transactions(name: str) -> int:
     """Return the number of transactions that the block `name` simulates in about a second."""
-    return (
-        400 if name.endswith(("engine", "geometry", "sweeps")) else 1000 if name in LARGE else 4000
-    )
+    return 400 if name.endswith(("engine", "geometry")) else 1000 if name in LARGE else 4000
 
 
 def verilated(dut: Any) -> VerilatedCore:

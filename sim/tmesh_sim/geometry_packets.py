@@ -145,7 +145,7 @@ def to_sweep_rows(command: Command, records: IntArray) -> IntArray:
 
 
 def draw_sweep_rows(f: int, rng: np.random.Generator, n: int) -> tuple[IntArray, IntArray]:
-    """Draw about `n` / 20 sweeps for `PauliSweeps`, with their operands and the model's results.
+    """Draw about 2 `n` records for `PauliSweeps`, and the model's results.
 
     They come in four independent parts of equal length.
     """
@@ -153,10 +153,15 @@ def draw_sweep_rows(f: int, rng: np.random.Generator, n: int) -> tuple[IntArray,
     model, inputs, expected = GeometryModel(config), [], []
     for scene in range(4 * max(1, n // 320)):
         for command, records in _draw_batches(config, rng, scene).items():
-            if command in COMMANDS:
-                inputs.append(to_sweep_rows(command, records))
-                _, results = model.execute(command, records)
-                expected.append(_pad(results, Command.READ_AXES.spec.result_numbers))
+            if command not in COMMANDS:
+                continue
+            if scene % 3:
+                # Numbers that end in zeros make ties, at which the low bits of a product matter.
+                numbers = records[:, len(command.spec.list_limits(config)) :]
+                numbers &= -1 << rng.integers(f, size=(len(records), 1))
+            inputs.append(to_sweep_rows(command, records))
+            _, results = model.execute(command, records)
+            expected.append(_pad(results, Command.READ_AXES.spec.result_numbers))
     return np.concatenate(inputs), np.concatenate(expected)
 
 

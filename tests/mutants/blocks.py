@@ -60,6 +60,7 @@ PRESET = "(commands|replies|waited|blocked)"
 PARTS = {
     "interlock": ("engine", r".*\binterlock\."),
     "spectra_port": ("spectra_port", r".*\bport\."),
+    "align": ("align", r"(?!.*\bcordic\.)"),
     "axi_top": ("microcoded_engine", rf"(?!.*\bengine\.|.*-port Q .*-wire {PRESET} )"),
     **{name: (name, OTHERS) for name in ("gossip", "jacobi_4", "real_jacobi", "core", "engine")},
 }
@@ -70,8 +71,8 @@ SEARCHED = 2000
 #: The board's ends of the links, with a loop in place of the engine.
 LINKS = {"gateware_link": functools.partial(Loopback, depth=32), "datagram_link": DatagramLoopback}
 
-#: Everything that can be measured.
-BLOCKS = (*WITH_VECTORS, "interlock", *LINKS, "axi_top")
+#: Everything that can be measured. Yosys fails to prepare the whole engine of `geometry`.
+BLOCKS = (*(name for name in WITH_VECTORS if name != "geometry"), "interlock", *LINKS, "axi_top")
 
 #: The tests of `datagram_link`. Each takes a Verilated board.
 DATAGRAM_TESTS = Path(__file__).parents[1] / "hw" / "ethernet" / "test_datagram_link.py"
