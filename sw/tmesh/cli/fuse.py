@@ -89,8 +89,8 @@ def fuse(
     config: Annotated[
         str | None,
         typer.Option(
-            help="Name of the core's configuration. ecpix5 uses version 2 of the arithmetic, "
-            "which changes the last bits."
+            help="Name of the core's configuration; a board tells its own. ecpix5 uses version 2 "
+            "of the arithmetic, which changes the last bits."
         ),
     ] = None,
     arithmetic: Annotated[
@@ -134,8 +134,15 @@ def fuse(
     for remark in remarks:
         notes.out(f"tmesh: note: {remark}")
 
-    core = choose_config(kind == "map", config, arithmetic)
-    results = _fuse_questions(files[0], questions, faults, device, core)
+    core = choose_config(kind == "map", config, arithmetic, device)
+    # A board tells its own configuration, whose arithmetic is then checked.
+    results = _fuse_questions(
+        files[0], questions, faults, device, core, arithmetic if core is None else None
+    )
+    if on_host := sum(sum(fused.host_operations.values()) for fused in results):
+        total = sum(sum(fused.operations.values()) for fused in results)
+        remarks.append(f"model computed {on_host:,} of {total:,} operations in place of {device}")
+        notes.out(f"tmesh: note: {remarks[-1]}")
     records = list(map(build_record, questions, results))
     document = {"kind": kind, "components": components, "notes": remarks, "results": records}
     write_json(json_path, document)
@@ -166,6 +173,7 @@ def _fuse_questions(
     faults: int | None,
     device_name: str,
     config: "str | CoreConfig | None",
+    arithmetic: int | None,
 ) -> list["Fused"]:
     from tmesh import fusion
     from tmesh.cli.report.watch import watched
@@ -176,7 +184,9 @@ def _fuse_questions(
     with open_device(device_name, config) as device, watched("questions", len(questions)) as show:
         for question in questions:
             try:
-                results.append(fusion.fuse(question.evidence, faults, device))
+                results.append(
+                    fusion.fuse(question.evidence, faults, device, arithmetic=arithmetic)
+                )
             except InvalidInput as error:
                 cause = f"in the question that starts here, {error}"
                 raise blame_line(file, question.line, cause, "change its rows or options") from None

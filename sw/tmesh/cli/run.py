@@ -47,7 +47,7 @@ def run(
     ] = None,
     config: Annotated[
         str | None,
-        typer.Option(help="Name of the core's configuration, such as default or ecpix5."),
+        typer.Option(help="Name of the core's configuration; a board tells its own."),
     ] = None,
     seed: Seed = 0,
     json_path: JsonPath = None,
@@ -141,12 +141,16 @@ def _choose_scenario(path: Path | None, device: str | None, config: str | None) 
     """Load the scenario to run, and apply the options --device and --config.
 
     If Verilator is missing and no device was given, a shipped scenario falls back to the software
-    model.
+    model. On a board, a shipped scenario takes the board's configuration.
     """
+    from tmesh.core.devices import is_board
     from tmesh.simulation.swarm.scenario import Scenario, is_shipped
 
     scenario = Scenario.default() if path is None else Scenario.find(path)
-    may_fall_back = device is None and (path is None or is_shipped(path))
+    is_ours = path is None or is_shipped(path)
+    if is_ours and config is None and device is not None and is_board(device):
+        config = "default"
+    may_fall_back = device is None and is_ours
     if may_fall_back and scenario.device != "model" and (missing := diagnose_verilator()):
         device = "model"
         note = f"tmesh: using the device model, with the same bits. Verilator needs {missing}"

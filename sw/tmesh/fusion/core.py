@@ -3,7 +3,9 @@
 Operands and results are batches of fixed-point integers.
 """
 
+import contextlib
 import dataclasses
+from collections.abc import Iterator
 from typing import TYPE_CHECKING
 
 import numpy as np
@@ -45,15 +47,18 @@ class CountingCore:
     """Runs the matrix operations of one fusion on a device, and counts them.
 
     `operations` holds how often each hardware block was used, such as the Kronecker product or the
-    eigensolver. Matrices and entropies are integers in Q(2, f). Rotations are integer quaternions,
-    in the format of `tmesh.core.golden.quaternions`. Only `compose` and `align` take and return the
-    float64 batches of `tmesh.fusion.sheaf.motions`.
+    eigensolver. `host_operations` holds those among them that the device left to the host.
+
+    Matrices and entropies are integers in Q(2, f). Rotations are integer quaternions, in the format
+    of `tmesh.core.golden.quaternions`. Only `compose` and `align` take and return the float64
+    batches of `tmesh.fusion.sheaf.motions`.
     """
 
     def __init__(self, device: "TensorCore") -> None:
         self._device = device
         self.f, self.arithmetic = device.config.f, device.config.arithmetic
         self.operations = dict.fromkeys(BLOCKS, 0)
+        self.host_operations = dict.fromkeys(BLOCKS, 0)
 
     def open_model(self) -> "CountingCore":
         """Return a bit-identical software core, for diagnostics that must not use the device."""
@@ -111,13 +116,14 @@ class CountingCore:
         self, axes: IntArray, links: ColouredLinks, couplings: IntArray
     ) -> IntArray:
         """Run the sweeps of arithmetic 3, as `tmesh.Device.run_pauli_sweeps` does."""
-        self._count_commands(Opcode.EVOLVE, len(couplings) * len(links.pairs) * axes.shape[1])
-        return self._device.run_pauli_sweeps(axes, links, couplings)
+        steps = len(couplings) * len(links.pairs) * axes.shape[1]
+        with self._count_call(**dict.fromkeys(_PATHS[Opcode.EVOLVE], steps)):
+            return self._device.run_pauli_sweeps(axes, links, couplings)
 
     def compose(self, a: FloatArray, b: FloatArray) -> FloatArray:
         """Return the products a b of rotations (4, m), computed on the MAC."""
-        self.operations["mac"] += a.shape[1]
-        return _to_rotations(self._device.run_compose(self.quantise(a), self.quantise(b)))
+        with self._count_call(mac=a.shape[1]):
+            return _to_rotations(self._device.run_compose(self.quantise(a), self.quantise(b)))
 
     def align(
         self, a: FloatArray, b: FloatArray, weights: FloatArray, sets: IntArray
@@ -131,9 +137,8 @@ class CountingCore:
         # Rounding the running sum of the shares makes those of each set add up exactly.
         running = np.add.accumulate(weights / np.bincount(sets, weights)[sets])
         shares = np.diff(np.rint(running * one).astype(np.int64), prepend=0)
-        reply = self._device.run_align(self.quantise(a), self.quantise(b), shares, starts)
-        for block in ("kronecker", "partial_trace", "jacobi"):
-            self.operations[block] += len(sets) if block == "kronecker" else count
+        with self._count_call(kronecker=len(sets), partial_trace=count, jacobi=count):
+            reply = self._device.run_align(self.quantise(a), self.quantise(b), shares, starts)
         centroids = np.array([reply.centroid_a.T, reply.centroid_b.T]) / one
         gaps = (reply.values[:, 3] - reply.values[:, 2]) / one
         return FittedMotions(_to_rotations(reply.rotation), centroids, gaps)
@@ -165,6 +170,16 @@ class CountingCore:
     def _count_commands(self, opcode: Opcode, count: int) -> None:
         for block in _PATHS[opcode]:
             self.operations[block] += count
+
+    @contextlib.contextmanager
+    def _count_call(self, **counts: int) -> Iterator[None]:
+        """Count, by block, the operations of a call that the device may leave to the host."""
+        fallbacks = self._device.fallbacks.total()
+        yield
+        for block, count in counts.items():
+            self.operations[block] += count
+            if self._device.fallbacks.total() > fallbacks:
+                self.host_operations[block] += count
 
 
 def _to_rotations(quaternions: IntArray) -> FloatArray:

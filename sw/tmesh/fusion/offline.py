@@ -69,11 +69,13 @@ def fuse(
     is_map = {kind.name for kind, _ in reports.values()} == {MapKind.name}
     with contextlib.ExitStack() as stack:
         if not isinstance(device, TensorCore):
-            config = choose_config(is_map, config, arithmetic)
-            device = stack.enter_context(open_device("model" if device is None else device, config))
+            name = "model" if device is None else device
+            chosen = choose_config(is_map, config, arithmetic, name)
+            device = stack.enter_context(open_device(name, chosen))
         elif config is not None:
             raise InvalidInput("config: an open device has its own configuration")
-        elif _check_arithmetic(is_map, arithmetic) not in (None, device.config.arithmetic):
+        wanted = _check_arithmetic(is_map, arithmetic)
+        if config is None and wanted not in (None, device.config.arithmetic):
             raise NotSupported(f"this {device.name} device lacks arithmetic {arithmetic}")
         if is_map and device.name != "model":  # the collapse would bypass it in silence
             check_device(MapKind.name, device)
@@ -81,10 +83,14 @@ def fuse(
 
 
 def choose_config(
-    is_map: bool, config: str | CoreConfig | None, arithmetic: int | None
+    is_map: bool, config: str | CoreConfig | None, arithmetic: int | None, device: str = "model"
 ) -> str | CoreConfig | None:
-    """Return the configuration that `fuse` opens a device with; None for the device's default."""
+    """Return the configuration that `fuse` opens `device` with; None for the device's own."""
+    from tmesh.core.devices import is_board
+
     arithmetic = _check_arithmetic(is_map, arithmetic)
+    if config is None and is_board(device):
+        return None
     if config is None and (is_map or arithmetic == 3):
         return MapKind.config
     if arithmetic is None:

@@ -39,6 +39,10 @@ class Fused(Diagnostics):
     verdict: Value  #: the value that agents vote on
     witnesses: int  #: the number of authors with evidence for the winning question
     operations: dict[str, int]  #: the commands that passed through each block of the core
+    #: Those among `operations` that the host computed, because the device could not.
+    host_operations: dict[str, int] = dataclasses.field(
+        default_factory=lambda: dict.fromkeys(BLOCKS, 0)
+    )
 
     @property
     def value(self) -> Any:
@@ -120,7 +124,10 @@ def collapse_decoded(reports: Decoded, faults: int, device: "TensorCore", trace:
     # Of several questions with equally many witnesses, `max` takes the first in sorted order.
     name, options = max(sorted(questions), key=lambda question: len(questions[question]))
     kind, witnesses = KINDS[name], questions[name, options]
+    is_replaced = False
     if not has_arithmetic(kind, device):
+        is_replaced = device.name != "model"
+        device.fallbacks["unsupported"] += 1
         device = open_device("model", kind.config)
     check_device(name, device)
     core = CountingCore(device)
@@ -133,7 +140,8 @@ def collapse_decoded(reports: Decoded, faults: int, device: "TensorCore", trace:
     )
     answer, diagnostics = kind.collapse(testimony, core)
     verdict = Value.from_answer(kind, answer, kind.is_backed(answer, testimony))
-    return Fused(verdict, len(witnesses), core.operations, **vars(diagnostics))
+    on_host = dict(core.operations) if is_replaced else core.host_operations
+    return Fused(verdict, len(witnesses), core.operations, on_host, **vars(diagnostics))
 
 
 def warm_up(device: "TensorCore") -> None:

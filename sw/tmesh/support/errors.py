@@ -14,7 +14,10 @@
     ├── FileError (OSError)             a result, journal or cache that cannot be read or written
     ├── NotSupported (RuntimeError)     a block that this configuration lacks
     ├── EngineError (RuntimeError)      a core that refuses a command, or has the wrong build
+    │   └── WrongBits                   a device whose result differs from that of `model`
     ├── LinkError (ConnectionError)     a board that is gone or does not answer
+    │   ├── TakenOver                   a board that another host now uses
+    │   └── WrongWordSize               a board whose words are not those of the configuration
     ├── SimulationError (RuntimeError)  a simulation that stops making progress
     └── ToolError (RuntimeError)        a compiler, simulator or synthesis tool that fails
 
@@ -89,8 +92,22 @@ class EngineError(TMeshError, RuntimeError):
     """The engine refused a command, or its build or configuration is not the expected one."""
 
 
+class WrongBits(EngineError):
+    """A device's result differs from that of `model`."""
+
+
 class LinkError(TMeshError, ConnectionError):
     """The board is unreachable or answers wrongly. `Link.connect` reconnects."""
+
+
+class TakenOver(LinkError):
+    """Another host has begun a session with the Ethernet board."""
+
+
+class WrongWordSize(LinkError):
+    """The board's words have another size than the host expects. `bits` is the board's size."""
+
+    bits: int
 
 
 class SimulationError(TMeshError, RuntimeError):

@@ -134,10 +134,11 @@ def list_swarm_rows(result: SectionResult) -> list[Row]:
     device = result.device.partition(":")[0]
     if not any(result.operations.values()):
         return [*rows, ("core", "0", f"operations on {device}")]
-    for block, count in result.operations.items():
-        rows.append(
-            (_BLOCK_NAMES[block], f"{count:,}", f"{inflect_noun(count, 'operation')} on {device}")
-        )
+    for block, total in result.operations.items():
+        on_host = result.host_operations.get(block, 0)
+        unit = f"{inflect_noun(total - on_host, 'operation')} on {device}"
+        unit += f", and {on_host:,} on model" if on_host else ""
+        rows.append((_BLOCK_NAMES[block], f"{total - on_host:,}", unit))
     if result.cycles and result.clock_hz:
         time = f"{1e3 * result.cycles / result.clock_hz:,.2f} ms at {result.clock_hz / 1e6:g} MHz"
         rows.append(("core time", f"{result.cycles:,}", f"cycles, or {time} (assumed)"))

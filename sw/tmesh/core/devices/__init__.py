@@ -53,19 +53,29 @@ def device_name(name: str) -> str:
     return name
 
 
-def choose_config(name: str, config: str, arithmetic: int) -> str | CoreConfig:
+def is_board(name: str) -> bool:
+    """Tell whether the device `name` is a board, whose bitstream fixes its configuration."""
+    return isinstance(name, str) and name.startswith(("serial:", "udp:"))
+
+
+def choose_config(name: str, config: str, arithmetic: int) -> str | CoreConfig | None:
     """Return the configuration with which to open the device `name` for a swarm.
 
     `arithmetic` is the version of the core's arithmetic that the swarm uses. A simulated device
     gets `config` changed to that version. A board's version is fixed by its bitstream, so it gets
-    `config` unchanged.
+    `config` unchanged. In place of ``default`` it gets None, and tells its own configuration.
     """
-    is_simulated = name.partition(":")[0] in DEVICES
-    return core_config(config).with_arithmetic(arithmetic) if is_simulated else config
+    if is_board(name):
+        return None if config == "default" else config
+    return core_config(config).with_arithmetic(arithmetic)
 
 
 def open_device(
-    name: str, config: str | CoreConfig | None = None, *, trace: str | Path | None = None
+    name: str,
+    config: str | CoreConfig | None = None,
+    *,
+    trace: str | Path | None = None,
+    timeout: float = 5.0,
 ) -> Device:
     """Open a device by name. Close it after use, or use it as a context manager.
 
@@ -73,9 +83,9 @@ def open_device(
     ``verilator`` simulates the gateware. ``netlist`` simulates it after synthesis for an ECP5 FPGA,
     and ``netlist:ice40`` for an iCE40. ``serial:PATH`` and ``udp:HOST[:PORT]`` connect to a board.
 
-    `config` is the core's configuration, or its name. If omitted, it is ``ecpix5`` for a board on
-    UDP, and ``default`` otherwise. `trace` is the path of a waveform file to write, .vcd or .fst;
-    only ``verilator`` supports it.
+    `config` is the core's configuration, or its name. If omitted, a board tells its own, and the
+    other devices take ``default``. `trace` is the path of a waveform file to write, .vcd or .fst;
+    only ``verilator`` supports it. A board may be silent for `timeout` seconds.
 
     Raises ``ValueError`` for an unknown device or configuration, or for a `trace` that is invalid
     or not supported. Raises `LinkError` if no board answers.
@@ -84,16 +94,17 @@ def open_device(
         raise InvalidInput(f"trace must be a path, not {trace!r}")
     if device_name(name) != "verilator" and trace is not None:
         raise InvalidInput(f"trace: device {name} has no waveform")
+    kind, _, path = name.partition(":")
+    if is_board(name):
+        board = "link:UdpDevice" if kind == "udp" else "link:SerialDevice"
+        return _construct(board, path, config, timeout)
     if config is None:
-        config = "ecpix5" if name.startswith("udp:") else "default"
+        config = "default"
     try:
         if trace is not None:
             return DEVICES["verilator"](config, Path(trace))
         if name in DEVICES:
             return DEVICES[name](config)
-        if name.startswith("netlist:"):
-            return DEVICES["netlist"](config, name.partition(":")[2])
+        return DEVICES["netlist"](config, path)
     except ModuleNotFoundError as error:
         raise NotSupported(f"{name} needs {error.name}: {suggest_install('hw')}") from None
-    kind, _, path = name.partition(":")
-    return _construct("link:UdpDevice" if kind == "udp" else "link:SerialDevice", path, config)

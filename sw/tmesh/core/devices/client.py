@@ -8,7 +8,7 @@ from typing import Any
 import numpy as np
 import numpy.typing as npt
 
-from tmesh.core.config import ARITHMETICS, CoreConfig
+from tmesh.core.config import ARITHMETICS, CONFIGS, CoreConfig
 from tmesh.core.devices import schedule
 from tmesh.core.devices.geometry import GeometryClient
 from tmesh.core.devices.requests import Replies, Request, Words
@@ -91,6 +91,25 @@ class EngineClient:
         has_spectra = links > 0 and self.config.cordics > 0
         self.spectra = SpectraClient(self.send_requests, self.config) if has_spectra else None
         return built
+
+    def recognise(self) -> CoreConfig:
+        """Return the named configuration that fits the engine, with the sizes of its sweep unit.
+
+        The arithmetic may differ. Raises `EngineError` if none fits. Some configurations share an
+        identity. The last in `CONFIGS` wins, since designs for boards follow those for simulation.
+        """
+        stated = self._send(Command.IDENTIFY, np.arange(PARTS - 1), None)["identity"].ravel()
+        arithmetic = 1 + (int(stated[FIELDS.index("f")]) >> ARITHMETIC_SHIFT)
+        fitting = {}
+        for config in CONFIGS.values():
+            matches = stated == np.ravel(identity(config.with_arithmetic(arithmetic), 0)[:-1])
+            if config.has_engine and matches[: len(FIELDS)].all():
+                fitting[bool(matches.all()), config.arithmetic == arithmetic] = config
+        if not fitting:
+            raise EngineError("the engine has none of the named configurations")
+        config, (agents, links) = fitting[max(fitting)], stated[len(FIELDS) :].tolist()
+        is_resized = config.links and links
+        return dataclasses.replace(config, agents=agents, links=links) if is_resized else config
 
     def write_states(self, agents: IntArray, r: IntArray) -> None:
         """Store the Bloch vectors `r` (m, 3) as the states of `agents` (m,)."""

@@ -11,12 +11,14 @@ from tmesh.core.devices.client import ABSENT, EngineClient
 from tmesh.core.devices.core import CoreDevice
 from tmesh.core.devices.geometry import GeometryClient
 from tmesh.core.devices.operands import KAPPAS
+from tmesh.core.devices.requests import Request
 from tmesh.core.devices.resident import Observation
 from tmesh.core.devices.spectra import SpectraClient
 from tmesh.core.golden import fixed
 from tmesh.core.golden.align import AlignReply
 from tmesh.core.golden.spectra import Records
 from tmesh.core.golden.sweeps import ColouredLinks
+from tmesh.core.isa.commands import Command
 from tmesh.core.isa.opcodes import Opcode
 from tmesh.core.isa.packets import Counter
 from tmesh.core.numeric import BoolArray, ComplexArray, FloatArray, IntArray
@@ -34,6 +36,8 @@ class EngineDevice(CoreDevice):
     def __init__(self, config: str | CoreConfig) -> None:
         super().__init__(config)
         self._cycles = 0
+        #: The calls of `run_sweeps` that the sweep unit left to the slower command EVOLVE.
+        self.declined_sweeps = 0
         # The engine's counter of saturations, as far as `saturations` has it; None before a read.
         self._saturations_read: int | None = None
 
@@ -47,6 +51,12 @@ class EngineDevice(CoreDevice):
         counted = {counter: self._client.counter(counter) for counter in Counter}
         self._cycles = cycles
         return counted
+
+    def reset_counters(self) -> None:
+        """Set the engine's performance counters to 0. That does not change `cycles`."""
+        cycles = self._cycles
+        self._client.send_requests([Request(Command.RESET, np.zeros(1, dtype=np.int64))])
+        self._cycles, self._saturations_read = cycles, None
 
     def eigvalsh(self, x: npt.ArrayLike) -> FloatArray:
         # A plainly valid batch needs no other check than the one on its way into the packets.
@@ -83,6 +93,7 @@ class EngineDevice(CoreDevice):
     def _run_sweeps(self, states: IntArray, links: ColouredLinks, couplings: IntArray) -> IntArray:
         unit = self._client.sweep_unit if self.config.has_engine else None  # or a bare core
         swept = unit.run_sweeps(states, links, couplings) if unit else None
+        self.declined_sweeps += unit is not None and swept is None
         return super()._run_sweeps(states, links, couplings) if swept is None else swept
 
     def _get_geometry(self) -> GeometryClient | None:
@@ -93,11 +104,15 @@ class EngineDevice(CoreDevice):
     ) -> tuple[IntArray, int]:
         unit = self._get_geometry()
         swept = unit.run_sweeps(axes, links, couplings) if unit else None
-        return super()._run_pauli_sweeps(axes, links, couplings) if swept is None else (swept, 0)
+        if swept is not None:
+            return swept, 0
+        self._count_fallback(len(links.pairs))
+        return super()._run_pauli_sweeps(axes, links, couplings)
 
     def _run_compose(self, a: IntArray, b: IntArray) -> tuple[IntArray, BoolArray]:
         if len(a) and (unit := self._get_geometry()):
             return unit.run_compose(a, b)
+        self._count_fallback(len(a))
         return super()._run_compose(a, b)
 
     def _run_align(
@@ -105,7 +120,13 @@ class EngineDevice(CoreDevice):
     ) -> AlignReply:
         if len(a) and (unit := self._get_geometry()):
             return unit.run_align(a, b, weights, starts)
+        self._count_fallback(len(a))
         return super()._run_align(a, b, weights, starts)
+
+    def _count_fallback(self, operands: int) -> None:
+        """Count a call that the host computes in place of the geometry unit, unless it is empty."""
+        if operands:
+            self.fallbacks["capacity" if self._get_geometry() else "unsupported"] += 1
 
     def _load(self, r: FloatArray) -> None:
         self._write(np.arange(len(r)), r)

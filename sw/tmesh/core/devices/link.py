@@ -1,5 +1,6 @@
 """Devices that compute on a real or simulated FPGA board, over a serial port or Ethernet."""
 
+import dataclasses
 import secrets
 import time
 from collections.abc import Callable
@@ -7,7 +8,7 @@ from collections.abc import Callable
 import numpy as np
 import numpy.typing as npt
 
-from tmesh.core.config import CoreConfig
+from tmesh.core.config import CoreConfig, core_config
 from tmesh.core.devices.client import EngineClient
 from tmesh.core.devices.core import device_info
 from tmesh.core.devices.engine import EngineDevice
@@ -18,11 +19,14 @@ from tmesh.core.isa.commands import Command
 from tmesh.core.isa.packets import Counter
 from tmesh.core.link import DatagramLink, Link, SerialTransport, Transport, UdpTransport
 from tmesh.support import checks
-from tmesh.support.errors import EngineError, NotSupported
+from tmesh.support.errors import EngineError, NotSupported, WrongWordSize
 
 #: The scheduler's distance between dependent bundles. A bundle takes longer to transmit than to
 #: compute, so it never waits for the one before.
 DISTANCE = 1
+
+#: The default seconds without progress before a device gives up, and of silence before it resends.
+TIMEOUT, PATIENCE = 5.0, 0.25
 
 
 class LinkDevice(EngineDevice):
@@ -30,9 +34,9 @@ class LinkDevice(EngineDevice):
 
     - path: a label for the board in error messages and in `info`.
     - transport: a function that opens the serial port or socket.
-    - config: the core's configuration, which must be that of the board.
+    - config: the core's configuration, which must be that of the board; None asks the board.
     - timeout: seconds without progress before the device gives up.
-    - patience: seconds of silence before it asks the board to resend.
+    - patience: seconds of silence before it asks the board to resend. The default suits `timeout`.
     - clock: a function that returns the time in seconds.
     - draw: a function that returns a random integer below its argument, for session numbers.
 
@@ -47,27 +51,34 @@ class LinkDevice(EngineDevice):
         self,
         path: str,
         transport: Callable[[], Transport],
-        config: str | CoreConfig = "default",
-        timeout: float = 5.0,
-        patience: float = 0.25,
+        config: str | CoreConfig | None = None,
+        timeout: float = TIMEOUT,
+        patience: float | None = None,
         clock: Callable[[], float] = time.monotonic,
         draw: Callable[[int], int] = secrets.randbelow,
     ) -> None:
-        super().__init__(config)
-        if not self.config.has_engine:
-            raise NotSupported("a board has an engine: gossip_lanes must not be 0")
-        timeout, patience = (
-            checks.positive("timeout", timeout),
-            checks.positive("patience", patience),
-        )
+        timeout = checks.positive("timeout", timeout)
+        if patience is None:
+            patience = min(PATIENCE, timeout / 10)
+        patience = checks.positive("patience", patience)
         self._path = path
-        bits = self.config.link
-        self.link = self._link_type(path, transport, bits, timeout, patience, clock, draw)
-        self._clock = self._counter_packet(Counter.CYCLES)
-        self._client = EngineClient(self.config, DISTANCE, self._exchange)
-        # A name leaves the version of the arithmetic to the board that answers first.
-        self._takes_arithmetic = isinstance(config, str)
+        self._make_link: Callable[[int], Link] = lambda bits: self._link_type(
+            path, transport, bits, timeout, patience, clock, draw
+        )
+        self._configure(core_config("default" if config is None else config))
+        # The board that answers first supplies a missing configuration, or a name's arithmetic.
+        self._takes_config = config is None
+        self._takes_arithmetic = not isinstance(config, CoreConfig)
         self.reconnect()
+
+    def _configure(self, config: CoreConfig) -> None:
+        """Set up the device, its link and its client for `config`, without connecting."""
+        if not config.has_engine:
+            raise NotSupported("a board has an engine: gossip_lanes must not be 0")
+        super().__init__(config)
+        self.link = self._make_link(config.link)
+        self._clock = self._counter_packet(Counter.CYCLES)
+        self._client = EngineClient(config, DISTANCE, self._exchange)
 
     @property
     def info(self) -> DeviceInfo:
@@ -79,8 +90,16 @@ class LinkDevice(EngineDevice):
         Any density matrices that were stored on the board must then be loaded again.
         """
         self._resident, self._saturations_read = 0, None
-        self.link.connect()
         try:
+            self.link.connect()
+        except WrongWordSize as error:
+            if not self._takes_config:
+                raise
+            self._configure(dataclasses.replace(self.config, link=error.bits))
+            self.link.connect()
+        try:
+            if self._takes_config:
+                self._client.config = self._client.recognise()
             self._digest = f"{self._client.identify(any_arithmetic=self._takes_arithmetic):032x}"
         except EngineError as error:
             self.close()
@@ -88,7 +107,8 @@ class LinkDevice(EngineDevice):
         except BaseException:
             self.close()
             raise
-        self.config, self._takes_arithmetic = self._client.config, False
+        self.config, self._q = self._client.config, self._client.config.q
+        self._takes_config = self._takes_arithmetic = False
 
     def _counter_packet(self, counter: Counter) -> Words:
         header = np.zeros(1, dtype=packets.HEADER)
@@ -133,7 +153,7 @@ class SerialDevice(LinkDevice):
     name = "serial"
 
     def __init__(
-        self, path: str, config: str | CoreConfig = "default", timeout: float = 5.0
+        self, path: str, config: str | CoreConfig | None = None, timeout: float = TIMEOUT
     ) -> None:
         super().__init__(f"serial:{path}", lambda: SerialTransport(path, timeout), config, timeout)
 
@@ -150,6 +170,6 @@ class UdpDevice(DatagramDevice):
     name = "udp"
 
     def __init__(
-        self, address: str, config: str | CoreConfig = "ecpix5", timeout: float = 5.0
+        self, address: str, config: str | CoreConfig | None = None, timeout: float = TIMEOUT
     ) -> None:
         super().__init__(f"udp:{address}", lambda: UdpTransport(address), config, timeout)

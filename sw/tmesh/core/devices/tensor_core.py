@@ -1,5 +1,7 @@
 """`TensorCore`, the part of a device that fusion needs: the core's commands on raw integers."""
 
+from collections import Counter
+
 import numpy as np
 
 from tmesh.core.config import CoreConfig, core_config
@@ -20,6 +22,9 @@ class TensorCore:
     def __init__(self, config: str | CoreConfig = "default") -> None:
         self.config = core_config(config)
         self._q = self.config.q
+        #: The calls that the host computed in the device's place, by cause. `unsupported` means a
+        #: missing command or arithmetic, and `capacity` too large a job or number.
+        self.fallbacks = Counter[str]()
 
     def has_command(self, opcode: Opcode) -> bool:
         """Tell whether `run_command` can run `opcode`. The float64 device runs no commands."""

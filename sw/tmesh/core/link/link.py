@@ -22,7 +22,7 @@ from tmesh.core.link.framing import (
     split_words,
 )
 from tmesh.core.link.serial_port import Transport
-from tmesh.support.errors import LinkError
+from tmesh.support.errors import LinkError, WrongWordSize
 
 #: The most bytes of replies in flight: less than the kernel buffers for a serial port.
 WINDOW = 3072
@@ -181,9 +181,15 @@ class Link:
                 f"{self.name}: the board's link has version {reset.version}, not {frames.VERSION}"
             )
         if reset.link != self.bits:
-            raise LinkError(
+            error = WrongWordSize(
                 f"{self.name}: words of the board have {reset.link} bits, not {self.bits}"
             )
+            error.bits = reset.link
+            raise error
+
+    def _explain_stall(self, seconds: float) -> LinkError:
+        """Return the error for a board that has made no progress for `seconds`."""
+        return LinkError(f"{self.name}: no progress for {seconds:g} s")
 
     def _exchange(self, transport: Transport, words: Words, last: Bools, answers: int) -> Words:
         base, wanted = self._end, self._expected + answers
@@ -229,7 +235,7 @@ class Link:
                 heard = now
             longest = self._timeout * (LONGEST_COMMAND if now - answered <= self._timeout else 1)
             if now - moved > longest:
-                raise LinkError(f"{self.name}: no progress for {longest:g} s")
+                raise self._explain_stall(longest)
             if now - heard > patience or now - max(moved, told) > PATIENCE * self._patience:
                 heard = told = now
                 ask = True

@@ -1,5 +1,6 @@
 """The link between host and board over UDP: datagram encoding, sessions, and the socket."""
 
+import contextlib
 import errno
 import functools
 import selectors
@@ -22,7 +23,7 @@ from tmesh.core.link.framing import (
 from tmesh.core.link.link import Link
 from tmesh.core.link.serial_port import MOMENT, Transport
 from tmesh.support import checks
-from tmesh.support.errors import InvalidInput, LinkError
+from tmesh.support.errors import InvalidInput, LinkError, TakenOver
 
 #: `datagrams.HEADER`, for `struct`.
 _HEADER = struct.Struct("<BxHIIII24s")
@@ -120,6 +121,25 @@ class DatagramLink(Link):
                 return
             replaced = answer.session
         raise LinkError(f"{self.name}: no answer within {self._timeout:g} s")
+
+    def probe(self) -> Header | None:
+        """Ask the board for its session and positions, without disturbing the host that uses it.
+
+        Returns None if the board does not answer.
+        """
+        with contextlib.suppress(OSError), contextlib.closing(self._open()) as transport:
+            # No board obeys a RESET that would replace a session by itself.
+            self._send(transport, Header(Kind.RESET, 0, 0, 0, 0, self.bits), *self._nothing)
+            return next(self._await_resets(transport), None)
+        return None
+
+    def _explain_stall(self, seconds: float) -> LinkError:
+        answer = self.probe()
+        if answer is None or answer.session == self._session:
+            return super()._explain_stall(seconds)
+        if answer.session == 0:
+            return LinkError(f"{self.name}: the board has restarted")
+        return TakenOver(f"{self.name}: another host has taken the board over")
 
     def _choose_stop(self) -> int:
         """Return the position in the outgoing word stream up to which the host should send now.

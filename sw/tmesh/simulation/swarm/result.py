@@ -242,6 +242,8 @@ class SectionResult:
     parts: tuple[int, ...] = ()
     #: Whether a fast scheme stood in for BLS. Its certificates prove nothing.
     stand_in: bool = False
+    #: Those among `operations` that the host computed, because the device could not.
+    host_operations: dict[str, int] = dataclasses.field(default_factory=dict)
 
     @property
     def honest(self) -> list[int]:
@@ -331,6 +333,7 @@ class SectionResult:
             "byzantine": [dataclasses.asdict(suspect) for suspect in self.suspects],
             "wrongly_excluded": list(self.wrongly_excluded),
             **{name: getattr(self, name) for name in figures + work},
+            "host_operations": self.host_operations,
             "quorum_connected": self.quorum_connected,
             "stand_in": self.stand_in,
             "pairings": self.pairings,

@@ -111,7 +111,7 @@ class Scenario(Settings, ReleasedMembers):
     device: str = "verilator"
     """Device that does the agents' arithmetic."""
     config: str = "default"
-    """Name of the configuration of the device's core."""
+    """Name of the configuration of the device's core. With `default`, a board tells its own."""
     decisions: Annotated[int, Field(ge=0, le=MOST_DECISIONS)] = 1
     """Only for *rounds*: the number of decisions that the whole swarm takes."""
     successive: bool = False

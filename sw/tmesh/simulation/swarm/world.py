@@ -251,7 +251,7 @@ class SectionWorld:
         simulation, honest = self.simulation, self.scene.honest
         byzantine = np.isin(np.arange(self.scenario.agents), list(self.kinds))
         accused = {author for holder, author in simulation.exposed if holder not in self.kinds}
-        work = [computation.fused.operations for computation in simulation.computations.values()]
+        work = [computation.fused for computation in simulation.computations.values()]
         return SectionResult(
             device=self.device.info.device,
             seed=self.seed,
@@ -269,7 +269,10 @@ class SectionWorld:
             checked=simulation.keys.checked,
             collapses=simulation.requested,
             sections=len(work),
-            operations={block: sum(counts[block] for counts in work) for block in BLOCKS},
+            operations={block: sum(fused.operations[block] for fused in work) for block in BLOCKS},
+            host_operations={
+                block: sum(fused.host_operations[block] for fused in work) for block in BLOCKS
+            },
             cycles=cycles,
             clock_hz=self.device.info.clock_hz,
             positions=self.scene.positions,
