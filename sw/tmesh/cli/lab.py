@@ -14,7 +14,7 @@ GROUPS = {
         *("traces", "live", "overload", "hops", "outage", "reality", "kernels", "bench", "speedup"),
         *("growth", "start", "accuracy", "convergence", "area", "timing", "boards", "asic"),
     ),
-    "check": ("sim", "exports", "link", "oracles", "claims", "vectors"),
+    "check": ("board", "sim", "exports", "link", "oracles", "claims", "vectors"),
 }
 
 
@@ -36,7 +36,7 @@ class RootGroup(TyperGroup):
         super().__init__(**options)
         self._listed = list(self.commands)
         unlisted = dict.fromkeys(name for names in GROUPS.values() for name in names)
-        self.commands = _Commands({**self.commands, **unlisted})
+        self.commands = _Commands({**unlisted, **self.commands})  # `tmesh board` is not the lab's
 
     def list_commands(self, ctx: Any) -> list[str]:
         return self._listed

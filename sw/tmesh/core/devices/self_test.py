@@ -1,0 +1,228 @@
+"""Checks that run each command of a device on seeded operands, and compare it with `model`."""
+
+import dataclasses
+import functools
+import time
+from collections.abc import Callable
+from typing import Any, NamedTuple
+
+import numpy as np
+
+from tmesh.core.config import CoreConfig
+from tmesh.core.devices import operands
+from tmesh.core.devices.engine import EngineDevice
+from tmesh.core.devices.interface import Device
+from tmesh.core.devices.model import ModelDevice
+from tmesh.core.golden.sweeps import ColouredLinks
+from tmesh.core.isa.commands import Unit
+from tmesh.core.isa.opcodes import Opcode
+from tmesh.core.isa.packets import Counter
+from tmesh.core.numeric import ComplexArray, FloatArray, IntArray
+from tmesh.core.numeric.states import density
+from tmesh.support.errors import EngineError, InvalidInput
+
+Rng = np.random.Generator
+
+#: The sizes of a check's batch, from the quickest one up.
+SIZES = (16, 64, 256, 1024, 4096)
+
+_COLOURS, _SWEEPS, _PAIRS_PER_SET, _NEIGHBOURS = 4, 8, 10, 4
+
+
+class _Batch(NamedTuple):
+    """A call with its `operations`. Any `states` are loaded before it, and read back after it."""
+
+    operations: int
+    call: Callable[[Device], Any]
+    states: FloatArray | None = None
+
+
+class Outcome(NamedTuple):
+    """Whether a batch had the bits of `model`, its operations, and their time with the link."""
+
+    is_right: bool
+    operations: int
+    seconds: float
+
+
+@dataclasses.dataclass(frozen=True)
+class Check:
+    """The test of the command `name`, and of the commands that move its operands."""
+
+    name: str
+    unit: str  #: what the operations of its `Outcome` are, in the plural
+    _draw: Callable[[Rng, CoreConfig, int], _Batch]
+
+    def run(self, device: Device, size: int = SIZES[0]) -> Outcome:
+        """Run a batch on `device` and on `model`. It overwrites the device's resident states.
+
+        A command that the device refuses, or leaves to the host, counts as wrong. Raises
+        `LinkError` if a board does not answer.
+        """
+        batch = self._draw(np.random.default_rng(size), device.config, size)
+        expected, _ = _run_batch(batch, ModelDevice(device.config))
+        detours = _count_detours(device)
+        try:
+            results, seconds = _run_batch(batch, device)
+        except (EngineError, InvalidInput):
+            return Outcome(False, batch.operations, 0.0)
+        is_equal = all(map(np.array_equal, results, expected))
+        return Outcome(is_equal and _count_detours(device) == detours, batch.operations, seconds)
+
+
+def list_checks(config: CoreConfig) -> list[Check]:
+    """List the checks that cover all commands of a core with `config`."""
+    checks = []
+    for opcode in Opcode:
+        if opcode.available(config):
+            is_batched = opcode == Opcode.EIGENVALUES_4 and Unit.SPECTRA.available(config)
+            name = "SPECTRA" if is_batched else f"MATRIX {opcode.name}"
+            checks.append(Check(name, "matrices", functools.partial(_draw_matrices, opcode)))
+    for unit, more in _CHECKS.items():
+        if config.has_engine and unit.available(config):
+            checks += more
+    return checks
+
+
+def _run_batch(batch: _Batch, device: Device) -> tuple[list[Any], float]:
+    """Return all arrays that a batch yields on `device`, and the seconds of its call."""
+    if batch.states is not None:
+        device.load(batch.states)
+    start = time.perf_counter()
+    result = batch.call(device)
+    seconds = time.perf_counter() - start
+    if dataclasses.is_dataclass(result):
+        result = tuple(vars(result).values())
+    arrays = list(result) if isinstance(result, tuple) else [result]
+    return arrays if batch.states is None else [*arrays, device.read()], seconds
+
+
+def _count_detours(device: Device) -> int:
+    """Count the calls that avoided their unit. They would hide its faults behind right bits."""
+    declined = device.declined_sweeps if isinstance(device, EngineDevice) else 0
+    return device.fallbacks.total() + declined
+
+
+def _draw_directions(rng: Rng, *shape: int) -> FloatArray:
+    vectors = rng.normal(size=shape)
+    return np.asarray(vectors / np.linalg.norm(vectors, axis=-1, keepdims=True))
+
+
+def _draw_points(rng: Rng, *shape: int) -> FloatArray:
+    """Draw points (*shape, 3) inside the unit ball."""
+    return _draw_directions(rng, *shape, 3) * rng.uniform(0, 0.99, (*shape, 1))
+
+
+def _draw_unitaries(rng: Rng, *shape: int) -> ComplexArray:
+    real, imaginary = rng.normal(size=(2, *shape, 4, 4))
+    return np.asarray(np.linalg.qr(real + 1j * imaginary).Q, dtype=np.complex128)
+
+
+def _draw_matrices(opcode: Opcode, rng: Rng, config: CoreConfig, size: int) -> _Batch:
+    unitaries, bases = _draw_unitaries(rng, 2, size)
+    mixed = (bases * rng.dirichlet(np.ones(4), (size, 1))) @ bases.conj().swapaxes(1, 2)
+    u, x = (operands.integers(each, config.q) for each in (unitaries, mixed))
+    return _Batch(size, lambda device: device.run_command(opcode, u, x))
+
+
+def _draw_states(rng: Rng, config: CoreConfig, size: int) -> _Batch:
+    states = _draw_points(rng, min(size, config.capacity))
+
+    def copy(device: Device) -> FloatArray:
+        device.load(states)
+        return device.read()
+
+    return _Batch(len(states), copy)
+
+
+def _draw_groups(
+    call: Callable[[Device, IntArray, ComplexArray], Any], rng: Rng, config: CoreConfig, size: int
+) -> _Batch:
+    """Draw a call on resident states. It gets rows of an agent and some others, and a unitary."""
+    agents = min(size, config.capacity)
+    steps = np.insert(rng.integers(1, agents, (size, _NEIGHBOURS)), 0, 0, axis=1)
+    groups, u = (rng.integers(agents, size=(size, 1)) + steps) % agents, _draw_unitaries(rng)
+    return _Batch(size, lambda device: call(device, groups, u), _draw_points(rng, agents))
+
+
+def _check_groups(name: str, call: Callable[[Device, IntArray, ComplexArray], Any]) -> Check:
+    return Check(name, "states", functools.partial(_draw_groups, call))
+
+
+def _draw_audits(rng: Rng, config: CoreConfig, size: int) -> _Batch:
+    opinions = config.q.value(config.q.quantise(rng.uniform(-1, 1, (size, 1 + _NEIGHBOURS))))
+    own, heard = opinions[:, 0], opinions[:, 1:]
+    claimed = np.where(np.arange(size) % 2, own, ModelDevice(config).advance(own, heard, 2))
+    return _Batch(
+        2 * size,
+        lambda device: (device.advance(own, heard, 2), device.audit(own, heard, claimed, 2)),
+    )
+
+
+def _draw_sweeps(rng: Rng, config: CoreConfig, size: int) -> _Batch:
+    q, half = config.q, max(1, min(size, config.agents, 2 * config.links // _COLOURS) // 2)
+    pairs = np.concatenate([rng.permutation(2 * half) for _ in range(_COLOURS)]).reshape(-1, 2)
+    rotations = q.quantise(_draw_directions(rng, len(pairs), 4))
+    links = ColouredLinks(pairs, rotations, np.repeat(np.arange(_COLOURS), half))
+    angles = rng.uniform(0.1, 0.5, _SWEEPS)
+    couplings = q.quantise(np.column_stack([np.cos(angles), np.sin(angles)]))
+    # Longer vectors could overflow, and the unit would leave the sweep to others.
+    vectors, steps = _draw_points(rng, 2 * half, 3) / 2, 3 * _SWEEPS * len(pairs)
+    if Unit.GEOMETRY.available(config):
+        axes = q.quantise(vectors)
+        return _Batch(steps, lambda device: device.run_pauli_sweeps(axes, links, couplings))
+    qubits = operands.integers(density(vectors), q)
+    return _Batch(steps, lambda device: device.run_sweeps(qubits, links, couplings))
+
+
+def _draw_sets(rng: Rng, config: CoreConfig, size: int) -> _Batch:
+    a, b = config.q.quantise(_draw_points(rng, 2, size * _PAIRS_PER_SET))
+    shares = rng.dirichlet(np.ones(_PAIRS_PER_SET))
+    weights = rng.multinomial(1 << config.f, shares, size).reshape(-1)
+    starts = _PAIRS_PER_SET * np.arange(size + 1)
+    return _Batch(size, lambda device: device.run_align(a, b, weights, starts))
+
+
+def _draw_products(rng: Rng, config: CoreConfig, size: int) -> _Batch:
+    a, b = config.q.quantise(_draw_directions(rng, 2, size, 4))
+    return _Batch(size, lambda device: device.run_compose(a, b))
+
+
+def _draw_resets(rng: Rng, config: CoreConfig, size: int) -> _Batch:
+    resets = size // SIZES[0]
+
+    def list_running(device: Device) -> list[Counter]:
+        """List the counters that are not 0 after a reset. Only the clock may have run since."""
+        if not isinstance(device, EngineDevice):
+            return [Counter.CYCLES]
+        for _ in range(resets):
+            device.reset_counters()
+            counts = device.counters()
+        return [counter for counter in Counter if counts[counter]]
+
+    return _Batch(resets * (1 + len(Counter)), list_running)
+
+
+_CHECKS = {
+    Unit.STATES: [
+        Check("WRITE_STATE, READ_STATE", "states", _draw_states),
+        _check_groups("GOSSIP", lambda device, rows, u: device.gossip(rows[:, :2], u, "both")),
+    ],
+    Unit.ROUNDS: [
+        _check_groups("EVOLVE", lambda device, rows, u: device.gossip(rows[:, :2], u / 2, "both")),
+        _check_groups("INTERFERE", lambda device, rows, _: device.swap_test(rows[:, :2])),
+        _check_groups(
+            "UPDATE",
+            lambda device, rows, _: device.update(rows[:, 0], rows[:, 1:], 2, dephase=False),
+        ),
+        _check_groups("OBSERVE", lambda device, rows, _: device.observe(rows[:, 0])),
+        Check("AUDIT", "opinions", _draw_audits),
+    ],
+    Unit.SWEEPS: [Check("SWEEP", "steps", _draw_sweeps)],
+    Unit.GEOMETRY: [
+        Check("ALIGN", "sets", _draw_sets),
+        Check("COMPOSE", "products", _draw_products),
+        Check("PAULI_SWEEP", "steps", _draw_sweeps),
+    ],
+    Unit.CONTROL: [Check("RESET, COUNTER", "round trips", _draw_resets)],
+}

@@ -1,0 +1,89 @@
+"""`tmesh check board` passes good boards, and names the command with a wrong bit."""
+
+import subprocess
+import sys
+
+import pytest
+
+from tests.sw.modelled_board import ModelledBoard, flip_bit
+from tmesh.cli import main
+from tmesh.core.devices import self_test
+from tmesh.core.isa.commands import Command
+
+
+@pytest.fixture
+def _one_size(monkeypatch):
+    monkeypatch.setattr(self_test, "SIZES", self_test.SIZES[:1])
+
+
+def list_wrong(output):
+    return [line.removesuffix("WRONG").strip() for line in output.splitlines() if "WRONG" in line]
+
+
+@pytest.mark.usefixtures("_one_size")
+@pytest.mark.slow_cases(config=["ecpix5", "ulx3s-85f"])
+@pytest.mark.parametrize("config", ["ecpix5-map", "ecpix5", "ulx3s-85f"])
+def test_the_check_sends_every_command_of_a_board(config, capsys):
+    with ModelledBoard(config) as board:
+        assert main(["check", "board", board.device]) == 0
+    assert set(board.commands) == set(Command.of(board.config))
+    assert capsys.readouterr().out.startswith(f"{board.device}: {config}, arithmetic")
+
+
+#: A configuration, a command, the integer of its replies that has a wrong bit, and the check.
+PLANTED = [
+    ("ecpix5-map", Command.ALIGN, 6, "ALIGN"),
+    ("ecpix5-map", Command.COMPOSE, 6, "COMPOSE"),
+    ("ecpix5-map", Command.SPECTRA, 6, "SPECTRA"),
+    ("ecpix5-map", Command.READ_AXES, 6, "PAULI_SWEEP"),
+    ("ecpix5-map", Command.PAULI_SWEEP, 6, "PAULI_SWEEP"),  # the host would redo the sweep
+    ("ecpix5-map", Command.COUNTER, 3, "RESET, COUNTER"),
+    ("ecpix5", Command.READ_QUBIT, 2, "SWEEP"),
+    ("ecpix5", Command.SWEEP, 1, "SWEEP"),  # EVOLVE would redo the sweep
+    ("ulx3s-85f-gossip", Command.UPDATE, 5, "UPDATE"),
+    ("ulx3s-85f-gossip", Command.INTERFERE, 5, "INTERFERE"),
+    ("ulx3s-85f-gossip", Command.OBSERVE, 2, "OBSERVE"),
+    ("ulx3s-85f-gossip", Command.AUDIT, 1, "AUDIT"),
+    ("ulx3s-85f-gossip", Command.INTERFERE, 0, "INTERFERE"),  # a refusal
+]
+
+
+@pytest.mark.usefixtures("_one_size")
+@pytest.mark.slow_cases(command=[row[1] for row in PLANTED[1:]])
+@pytest.mark.parametrize(("config", "command", "integer", "name"), PLANTED)
+def test_a_wrong_bit_fails_its_command_alone(config, command, integer, name, capsys):
+    with ModelledBoard(config, flip_bit(command, integer)) as board:
+        assert main(["check", "board", board.device]) == 1
+    assert list_wrong(capsys.readouterr().out) == [name]
+
+
+def test_a_missing_board_gets_one_line_of_advice(tmp_path, capsys, monkeypatch):
+    monkeypatch.setattr("tmesh_lab.commands.board.TIMEOUT", 0.1)
+    with ModelledBoard() as board:
+        board.is_silent = True
+        for device in (board.device, f"serial:{tmp_path / 'port'}", "model"):
+            assert main(["check", "board", device]) == 2
+    silent, unplugged, no_board = capsys.readouterr().err.splitlines()
+    assert "no answer within 0.1 s; check the bitstream and its address" in silent
+    assert unplugged.endswith("no other program has the port open")
+    assert no_board == "tmesh: device must be serial:PATH or udp:HOST, not 'model'"
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("config", ["icebreaker", "ecpix5-map"])
+def test_a_verilated_board_passes_on_a_host_without_the_extras(config):
+    from tmesh_sim.board import SimulatedBoard
+    from tmesh_sim.ethernet_board import SimulatedEthernetBoard
+
+    absent = ["amaranth", "verilator", "pyosys", "matplotlib", "pandas", "tmesh_hw", "tmesh_sim"]
+    program = (
+        f"import sys; sys.modules.update(dict.fromkeys({absent}))\n"
+        "from tmesh.cli import main; sys.exit(main(sys.argv[1:]))"
+    )
+    with (SimulatedBoard if config == "icebreaker" else SimulatedEthernetBoard)(config) as board:
+        command = [sys.executable, "-c", program, "check", "board", board.device]
+        done = subprocess.run(command, capture_output=True, text=True, timeout=300)
+    print(done.stdout)
+    assert (done.returncode, done.stderr) == (0, "")
+    assert done.stdout.startswith(f"{board.device}: {config}, arithmetic")
+    assert f"build {board.digest}" in done.stdout
