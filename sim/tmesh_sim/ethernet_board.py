@@ -84,13 +84,15 @@ class VerilatedDatagrams:
 
 
 class SimulatedEthernetBoard(ServedBoard):
-    """An Ethernet board in simulation: `DatagramEngine` behind a free UDP port of 127.0.0.1.
+    """An Ethernet board in simulation: `DatagramEngine` behind a UDP port of 127.0.0.1.
 
-    `config` is the core configuration, and `trace` a waveform file to write. `device` is the
-    board's name for `tmesh.open_device`, and `core` is the running simulation.
+    `config` is the core configuration, and `trace` a waveform file to write. `port` 0 picks a free
+    one. `device` is the board's name for `tmesh.open_device`, and `core` is the running simulation.
     """
 
-    def __init__(self, config: str | CoreConfig = "ecpix5", trace: Path | None = None) -> None:
+    def __init__(
+        self, config: str | CoreConfig = "ecpix5", trace: Path | None = None, port: int = 0
+    ) -> None:
         self.config = core_config(config)
         digest = build_digest(self.config)
         self.digest = f"{digest:032x}"
@@ -101,7 +103,7 @@ class SimulatedEthernetBoard(ServedBoard):
         )
         self.core = VerilatedDatagrams(source, self.config.clock_hz, trace)
         self._socket = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)
-        self._socket.bind(("127.0.0.1", 0))
+        self._socket.bind(("127.0.0.1", port))
         self.device = "udp:{}:{}".format(*self._socket.getsockname())
         super().__init__()
 

@@ -232,8 +232,8 @@ def test_an_agent_on_a_board_decides_with_agents_on_the_model(
                     members.verify(found)
                     assert found.label == "east"
             assert [node.status()["excluded"] for node in nodes] == [[]] * 4
-            spent = nodes[2]._host._evaluator.spent  # type: ignore[union-attr]
-            assert spent.audits > 3
-            assert spent.audit_cycles > 0
+            status = nodes[2].status()
+            assert status["device_jobs"] > 3
+            assert not any(status["fallbacks"].values())
 
     asyncio.run(work())

@@ -40,7 +40,6 @@ listen = "{listen}"
 
 # The device that fuses the evidence: "model", "verilator", "serial:PATH" or "udp:HOST".
 device = "model"
-# A board also needs its configuration, such as: config = "ecpix5"
 
 # Members that have moved since the swarm file was made: their old addresses, and the new ones.
 # [addresses]
@@ -57,7 +56,7 @@ class NodeSettings(Settings):
     device: Annotated[str, AfterValidator(device_name)] = "model"
     """Device that does the arithmetic: `model`, `verilator`, `serial:PATH` or `udp:HOST`."""
     config: Annotated[str, AfterValidator(lambda name: core_config(name) and name)] = "default"
-    """Configuration of the device."""
+    """Configuration of the device. With `default`, a board tells its own."""
     zenoh: dict[str, Any] | None = None
     """Carry datagrams over Zenoh instead of UDP, with these entries of Zenoh's configuration, such
     as `"connect/endpoints" = ["tcp/192.168.1.11:7447"]`. With an empty table, Zenoh discovers the

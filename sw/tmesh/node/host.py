@@ -17,9 +17,9 @@ from tmesh.consensus.finality.labels import check_labels
 from tmesh.consensus.finality.slot import Slot
 from tmesh.consensus.seam import Machine, Persist, Send, SetTimer
 from tmesh.consensus.sections import Provisional
-from tmesh.core.devices import Device, choose_config, open_device
 from tmesh.fusion import Choice, Evidence
 from tmesh.fusion.plain import read_weights, to_plain
+from tmesh.node.accelerator import Accelerator
 from tmesh.node.catch_up import CatchUp
 from tmesh.node.feeds import Feed
 from tmesh.node.home import BELIEFS, SWARM, Home
@@ -51,8 +51,8 @@ class Host(abc.ABC):
 
     The files that the host opens are closed when the exit stack `stack` closes. The future
     `stopped` completes when the agent stops. It holds the exception if a failure, such as of the
-    disk or the device, was the cause. The attribute `succeeded` is true if the agent stopped
-    because the swarm changed its members.
+    disk, was the cause. The attribute `succeeded` is true if the agent stopped because the swarm
+    changed its members.
     """
 
     agent: Machine
@@ -76,7 +76,8 @@ class Host(abc.ABC):
         self.archive = stack.enter_context(contextlib.closing(Archive(home.archive, self.swarm)))
         self._records = Records(journal, self.archive)
         self.archive.import_archives(map(home.find_archive, self.swarm.geneses))
-        self._device = self._open_device(stack)
+        self.accelerator = Accelerator(home.settings, self.swarm.protocol)
+        stack.push_async_callback(self.accelerator.close)
         #: Each new certificate, for watchers.
         self.certificates = Feed[Certificate](self.stopped)
         # Events by slot. Each wakes the callers that wait for the slot, to check it again.
@@ -262,21 +263,6 @@ class Host(abc.ABC):
                     return
                 for effect, result in zip(batch, results, strict=True):
                     self._run(partial(self.agent.computed, effect.token, result))
-
-    def _open_device(self, stack: contextlib.AsyncExitStack) -> Device | None:
-        """Open the compute device that the node's settings (node.toml) name.
-
-        Returns None if they name `model`, the software model of the core, which needs no opening.
-        """
-        settings, protocol = self.home.settings, self.swarm.protocol
-        if settings.device == "model":
-            return None
-        config = choose_config(settings.device, settings.config, protocol.arithmetic)
-        device = stack.enter_context(open_device(settings.device, config))
-        if not protocol.accepts_device(device.config):
-            bits = device.config.f
-            raise InvalidInput(f"device: it has {bits} fraction bits, the swarm {protocol.f}")
-        return device
 
     async def _close(self) -> None:
         self.stop(None)

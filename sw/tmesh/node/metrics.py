@@ -29,6 +29,10 @@ GAUGES: dict[str, tuple[str, Callable[[dict[str, Any]], float]]] = {
         lambda s: s["reachable"],
     ),
     "tmesh_has_quorum": ("1 if a quorum is in reach, else 0", lambda s: s["has_quorum"]),
+    "tmesh_device_down": (
+        "1 while the device is absent or faulty, else 0",
+        lambda s: s["device_problem"] is not None,
+    ),
 }
 COUNTERS: dict[str, tuple[str, Callable[[dict[str, Any]], float]]] = {
     "tmesh_certificates": ("Final decisions", lambda s: s["certificates"]),
@@ -36,6 +40,7 @@ COUNTERS: dict[str, tuple[str, Callable[[dict[str, Any]], float]]] = {
     "tmesh_decided_seconds": ("Time that they waited", lambda s: s["decided_seconds"]),
     "tmesh_refused": ("Messages, statements and votes that broke a rule", lambda s: s["refused"]),
     "tmesh_sent_bytes": ("Bytes of datagrams", lambda s: s["sent_bytes"]),
+    "tmesh_device_jobs": ("Jobs that the device computed in full", lambda s: s["device_jobs"]),
 }
 
 
@@ -49,6 +54,16 @@ class _Figures(Collector):
             for name, (meaning, figure) in figures.items():
                 yield family(name, meaning, value=figure(status))
         yield _collect_silences(status["peers"])
+        yield _collect_fallbacks(status["fallbacks"])
+
+
+def _collect_fallbacks(fallbacks: dict[str, int]) -> Metric:
+    counter = CounterMetricFamily(
+        "tmesh_fallbacks", "Jobs that the host computed in the device's place", labels=["cause"]
+    )
+    for cause, count in fallbacks.items():
+        counter.add_metric([cause], count)
+    return counter
 
 
 def _collect_silences(peers: dict[str, dict[str, Any]]) -> Metric:

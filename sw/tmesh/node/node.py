@@ -54,8 +54,10 @@ class Node:
     therefore be killed at any moment, and resumes from its folder. It compiles the fusion while it
     starts, which takes longer on a machine's first start.
 
-    Raises `TMeshError` if the folder, the device or the address cannot be used. Calls that wait
-    raise `LinkError` if the node stops meanwhile.
+    While its board is absent or faulty, the node computes the same bits on `model`.
+
+    Raises `TMeshError` if the folder, the device's settings or the address cannot be used. Calls
+    that wait raise `LinkError` if the node stops meanwhile.
     """
 
     _host: Host
@@ -75,6 +77,7 @@ class Node:
             host = home.swarm.protocol.host or (MeshHost if self.agent is None else SectionsHost)
             self._host = host(home, stack)
             await home.swarm.protocol.prepare()
+            await self._host.accelerator.start()
             while self._early_beliefs:
                 self._host.believe(*self._early_beliefs.popitem())
             keys = {peer: bytes.fromhex(directory.cards[peer].link_key) for peer in home.addresses}
@@ -233,6 +236,7 @@ class Node:
             **host.describe_health(),
             "peers": {str(agent): peers[s].status(now) for agent, s in stations if s in peers},
             **host.describe_agent(),
+            **host.accelerator.describe(),
             "final": [
                 {"decision": certificate.name, "outcome": certificate.label}
                 for certificate in host.archive.last(SHOWN)

@@ -4,6 +4,7 @@ import contextlib
 import dataclasses
 import logging
 from collections.abc import AsyncGenerator, Iterable, Iterator, Mapping, Sequence
+from functools import partial
 from typing import Any
 
 from tmesh.consensus.finality import Certificate, ValueCertificate
@@ -65,8 +66,8 @@ class SectionsHost(MeshHost):
 
     def __init__(self, home: Home, stack: contextlib.AsyncExitStack) -> None:
         super().__init__(home, stack)
-        self._core = self._choose_core()
-        self._map_core = self._choose_map_core()
+        assert self.swarm.sections is not None
+        self._model = open_model(self.swarm.sections)
         #: Publishes each slot that starts to wait for this node's evidence.
         self._inquiries = Feed[Inquiry](self.stopped)
         self._provisionals: dict[Slot, Value] = {}
@@ -146,6 +147,7 @@ class SectionsHost(MeshHost):
 
     def describe_agent(self) -> dict[str, Any]:
         audience = () if self._broadcaster is None else self._broadcaster.audience
+        device = self.accelerator.device
         return super().describe_agent() | {
             "open": [
                 {
@@ -159,7 +161,7 @@ class SectionsHost(MeshHost):
             ],
             "excluded": sorted(self._excluded),
             "refused": self.refused + self.agent.refused,
-            "device": self._core.name,
+            "device": "model" if device is None or self._find_obstacle(device) else device.name,
             "multicast": sorted(self.directory.agents[station] for station in audience),
         }
 
@@ -176,34 +178,16 @@ class SectionsHost(MeshHost):
 
     # The agent
 
-    def _choose_core(self) -> Device:
-        rules, name = self.swarm.sections, self.home.settings.device
-        assert rules is not None
-        if self._device is not None:
-            try:
-                for kind in KINDS.keys() - {"map"}:
-                    check_device(kind, self._device)
-            except NotSupported:
-                log.warning("%s lacks matrices or eigenvectors: `model` fuses the evidence", name)
-            else:
-                if self._device.config.arithmetic == rules.arithmetic:
-                    return self._device
-                log.warning(
-                    "%s has arithmetic %d, the genesis %d: `model` fuses the evidence",
-                    *(name, self._device.config.arithmetic, rules.arithmetic),
-                )
-        return open_model(rules)
-
-    def _choose_map_core(self) -> Device:
-        """Choose the device for maps, whose arithmetic does not depend on the genesis."""
-        if self._device is not None:
-            try:
-                check_device("map", self._device)
-            except NotSupported:
-                log.info("%s lacks arithmetic 3: `model` fuses maps", self.home.settings.device)
-            else:
-                return self._device
-        return self._core  # `collapse` passes a map on to `model` if it must
+    def _find_obstacle(self, device: Device, *, is_map: bool = False) -> str | None:
+        """Say why `device` cannot fuse maps, or else the other kinds. Return None if it can."""
+        try:
+            for kind in {"map"} if is_map else KINDS.keys() - {"map"}:
+                check_device(kind, device)
+        except NotSupported:
+            return "lacks the arithmetic of maps" if is_map else "lacks matrices or eigenvectors"
+        own, wanted = device.config.arithmetic, self.swarm.protocol.arithmetic
+        # The arithmetic of maps does not depend on the genesis.
+        return None if is_map or own == wanted else f"has arithmetic {own}, the genesis {wanted}"
 
     def _make_agent(self) -> SectionAgent:
         genesis, signer, kind = self.swarm.genesis, self.home.signer, self.home.settings.byzantine
@@ -273,7 +257,7 @@ class SectionsHost(MeshHost):
             case Persist(record) if record[0] == Content.CERTIFICATE:
                 pass  # the archive takes it; after a kill, the journalled commits give it again
             case Collapse(token, reports) if all(r[0] in _LIGHT_CODES for r in reports.values()):
-                self._effects.extend(self.agent.computed(token, *self._evaluate([effect])))
+                self._effects.extend(self.agent.computed(token, _fuse(effect, self._model)))
             case Collapse():
                 self._queue_for_device(effect)
             case Finalised(certificate, _, reports):
@@ -299,8 +283,8 @@ class SectionsHost(MeshHost):
         verdicts = []
         for job in effects:
             is_map = all(report[0] == KINDS["map"].code for report in job.reports.values())
-            core = self._map_core if is_map else self._core
-            verdicts.append(collapse(job.reports, job.agents, job.faults, core).verdict)
+            fuse, obstacle = partial(_fuse, job), partial(self._find_obstacle, is_map=is_map)
+            verdicts.append(self.accelerator.run(fuse, partial(fuse, self._model), obstacle))
         return verdicts
 
     def _settle(self, certificate: Certificate) -> None:
@@ -323,6 +307,10 @@ class SectionsHost(MeshHost):
         if warnings := self._own_frame.find_renumbering(certificate):
             certificate = dataclasses.replace(certificate, warnings=certificate.warnings + warnings)
         return self._own_frame.localise(certificate)
+
+
+def _fuse(job: Collapse, device: Device) -> Value:
+    return collapse(job.reports, job.agents, job.faults, device).verdict
 
 
 def _remember(recent: dict[Slot, Any], slot: Slot, fact: object) -> None:

@@ -88,7 +88,7 @@ async def test_a_node_fuses_in_the_arithmetic_of_its_genesis_whatever_its_board_
     text = (folder / SETTINGS).read_text().replace('device = "model"', 'device = "serial:board"')
     (folder / SETTINGS).write_text(text)
     models = {n: tmesh.open_device("model", tmesh.CoreConfig(arithmetic=n)) for n in (1, 2)}
-    monkeypatch.setattr("tmesh.node.host.open_device", lambda *_: models[of_board])
+    monkeypatch.setattr("tmesh.node.accelerator.open_device", lambda *_, timeout: models[of_board])
     async with running([folder]) as (node,):
         result = await node.decide("pose", POSE)
     values = {n: tmesh.fuse([POSE], device=models[n]).value.as_quat().tolist() for n in models}

@@ -199,12 +199,12 @@ async def test_a_board_fuses_unless_it_lacks_matrices(
     (folder,) = make_swarm(tmp_path, 1)
     text = (folder / SETTINGS).read_text().replace('device = "model"', 'device = "serial:board"')
     (folder / SETTINGS).write_text(text)
-    board, commands = tmesh.open_device("model", config), []
-    execute = board._execute
-    monkeypatch.setattr(board, "_execute", lambda *given: commands.append(given) or execute(*given))
-    monkeypatch.setattr("tmesh.node.host.open_device", lambda *_: board)
+    board = tmesh.open_device("model", config)
+    monkeypatch.setattr("tmesh.node.accelerator.open_device", lambda *_, timeout: board)
     caplog.set_level(logging.WARNING)
     async with running([folder]) as (node,):
         result = await node.decide("wind", tmesh.Direction([0, 3, 4]))
+        status = node.status()
     assert result.value == pytest.approx([0, 0.6, 0.8], abs=1e-3)
-    assert (bool(commands), "`model` fuses" in caplog.text) == (on_board, not on_board)
+    assert (status["device_jobs"], status["fallbacks"]["unsupported"]) == (on_board, not on_board)
+    assert ("`model` fuses" in caplog.text) == (not on_board)

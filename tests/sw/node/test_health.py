@@ -156,6 +156,7 @@ def test_metrics_show_the_quorum_and_each_peer_s_silence() -> None:
     counters = ("certificates", "decided", "decided_seconds", "refused", "sent_bytes")
     status = {"peers": peers, "quorum": 3, "reachable": 2, "has_quorum": False}
     status |= {"open": [], "excluded": [], **dict.fromkeys(counters, 0)}
+    status |= {"device_problem": "no answer", "device_jobs": 7, "fallbacks": {"outage": 2}}
     address = f"127.0.0.1:{find_free_port(socket.SOCK_STREAM)}"
     stop = serve(address, lambda: status)
     try:
@@ -167,6 +168,9 @@ def test_metrics_show_the_quorum_and_each_peer_s_silence() -> None:
         "tmesh_quorum 3.0",
         "tmesh_reachable 2.0",
         "tmesh_has_quorum 0.0",
+        "tmesh_device_down 1.0",
+        "tmesh_device_jobs_total 7.0",
+        'tmesh_fallbacks_total{cause="outage"} 2.0',
         'tmesh_peer_silent_seconds{peer="1"} 0.25',
         'tmesh_peer_silent_seconds{peer="5"} +Inf',
     }

@@ -32,6 +32,8 @@ log = logging.getLogger("tmesh.node")
 #: Beats that a node stays in a swarm whose members were replaced, so that all others learn of it.
 FAREWELL = 40
 
+NO_ROUNDS = "lacks the commands of rounds"
+
 MOVE_HINT = "this swarm runs rounds; `tmesh genesis --replaces FILE --protocol sections` moves it"
 
 
@@ -46,7 +48,6 @@ class RoundsHost(Host):
     def __init__(self, home: Home, stack: contextlib.AsyncExitStack) -> None:
         super().__init__(home, stack)
         self._proposal, self._statements = home.proposal, 0
-        self._evaluator = None if self._device is None else Evaluator(self._device)
         self._archived: list[bytes] = []
         self.agent = self._make_agent()
 
@@ -160,13 +161,10 @@ class RoundsHost(Host):
         match effect:
             case Persist(record):
                 self._statements += record[0] == RecordKind.STATEMENT
-            case Compute() if self._evaluator is not None:
+            case Compute() if self.accelerator.is_wanted:
                 self._queue_for_device(effect)
-            case Compute(token, works, claimed):
-                results = evaluate(works, self.swarm.rules.f)
-                if claimed is not None:
-                    results = [z == claim for z, claim in zip(results, claimed, strict=True)]
-                self._effects.extend(self.agent.computed(token, results))
+            case Compute(token):
+                self._effects.extend(self.agent.computed(token, self._compute_on_host(effect)))
             case Decided(certificate):
                 self._records.write()
                 self._announce(certificate)
@@ -178,8 +176,17 @@ class RoundsHost(Host):
                 log.error("the device is broken, and the agent only listens: %s", reason)
 
     def _evaluate(self, effects: Sequence[Compute]) -> list[list[int]]:
-        assert self._evaluator is not None
-        return self._evaluator.results(effects)
+        return self.accelerator.run(
+            lambda device: Evaluator(device).results(effects),
+            lambda: list(map(self._compute_on_host, effects)),
+            lambda device: None if device.config.capacity and device.config.rounds else NO_ROUNDS,
+        )
+
+    def _compute_on_host(self, effect: Compute) -> list[int]:
+        results = evaluate(effect.works, self.swarm.rules.f)
+        if effect.claimed is None:
+            return results
+        return [z == claim for z, claim in zip(results, effect.claimed, strict=True)]
 
     def _settle(self, certificate: Certificate) -> None:
         if self.swarm.find_generation(certificate) == self.swarm.generation:

@@ -1,0 +1,201 @@
+"""The device that computes for a node, and the fallback to `model` whenever it cannot."""
+
+import asyncio
+import itertools
+import logging
+import threading
+import time
+from collections.abc import Callable
+from typing import Any, TypeVar
+
+from tmesh.core.devices import Device, choose_config, open_device
+from tmesh.core.devices.self_test import Check, list_checks
+from tmesh.core.link import DatagramLink, UdpTransport
+from tmesh.node.home import NodeSettings
+from tmesh.node.protocols import NodeProtocol
+from tmesh.support.errors import InvalidInput, LinkError, TakenOver, WrongBits, WrongWordSize
+
+log = logging.getLogger("tmesh.node")
+
+Result = TypeVar("Result")
+
+#: The seconds that a board may be silent. A failure delays one decision by about so much.
+TIMEOUT = 1.0
+
+#: The seconds between two checks of a working device, and between two calls to a lost one.
+PERIOD = 1.0
+
+#: A device that passes its checks but fails in jobs rests ever longer, up to this many periods.
+LONGEST_REST = 64
+
+#: The seconds for which another host must leave a board idle before the node takes it back. That
+#: exceeds `PERIOD`, so two nodes never take turns at one board.
+QUIET = 10.0
+
+
+class Accelerator:
+    """Runs a node's jobs on the device that its settings name, or else on the host.
+
+    The device must pass `tmesh.core.devices.self_test` before it gets a job. A background thread
+    repeats one check in each period, and reconnects after a failure. No job waits for a lost
+    device. If the settings name `model`, all jobs run on the host, and none counts as a fallback.
+    """
+
+    def __init__(self, settings: NodeSettings, protocol: NodeProtocol) -> None:
+        self._name, self._protocol = settings.device, protocol
+        self._config = choose_config(settings.device, settings.config, protocol.arithmetic)
+        #: Whether the settings name another device than `model`.
+        self.is_wanted = settings.device != "model"
+        #: The device, while it works.
+        self.device: Device | None = None
+        self._problem: Exception | None = None
+        self._jobs, self._fallbacks = 0, dict.fromkeys(("outage", "unsupported", "capacity"), 0)
+        self._logged = set[str]()
+        self._rest, self._rests_until = 1, 0.0
+        self._lock, self._closing = threading.Lock(), threading.Event()
+        self._keeper = threading.Thread(target=self._keep, name="device keeper", daemon=True)
+
+    async def start(self) -> None:
+        """Connect to the device. A board may come up later, so only a wrong setting raises."""
+        if self.is_wanted:
+            await asyncio.to_thread(self._start)
+            self._keeper.start()
+
+    async def close(self) -> None:
+        """End the background thread, and close the device."""
+        if self.is_wanted:
+            self._closing.set()
+            await asyncio.to_thread(self._close)
+
+    def run(
+        self,
+        on_device: Callable[[Device], Result],
+        on_host: Callable[[], Result],
+        find_obstacle: Callable[[Device], str | None],
+    ) -> Result:
+        """Run a job by one of two functions with equal results. Call it from one worker thread.
+
+        `find_obstacle` says why a device cannot do the job, such as "lacks matrices", or gives
+        None. If the device fails midway, the host does the whole job again.
+        """
+        if not self.is_wanted:
+            return on_host()
+        device = self.device
+        if device is not None and (obstacle := find_obstacle(device)):
+            self._count_fallback("unsupported", obstacle)
+            return on_host()
+        if device is not None:
+            with self._lock:
+                try:
+                    if device is self.device:  # a check may have failed meanwhile
+                        return self._run_on(device, on_device)
+                except Exception as error:  # wrong replies can break a job in any way
+                    self._lose(error)
+                    self._rests_until = time.monotonic() + self._rest * PERIOD
+                    self._rest = min(2 * self._rest, LONGEST_REST)
+        self._fallbacks["outage"] += 1
+        return on_host()
+
+    def describe(self) -> dict[str, Any]:
+        """Return the entries of the node's status that describe the device."""
+        problem = self._problem
+        return {
+            "device_problem": None if problem is None else self._explain(problem),
+            "device_jobs": self._jobs,
+            "fallbacks": dict(self._fallbacks),
+        }
+
+    def _run_on(self, device: Device, job: Callable[[Device], Result]) -> Result:
+        before = device.fallbacks.copy()
+        result, self._rest = job(device), 1
+        if cause := next(iter(device.fallbacks - before), None):
+            obstacle = "cannot hold a job" if cause == "capacity" else "lacks a command of a job"
+            self._count_fallback(cause, obstacle)
+        else:
+            self._jobs += 1
+        return result
+
+    def _count_fallback(self, cause: str, obstacle: str) -> None:
+        self._fallbacks[cause] += 1
+        if obstacle not in self._logged:
+            self._logged.add(obstacle)
+            log.warning("%s %s: `model` fuses in its place", self._name, obstacle)
+
+    def _start(self) -> None:
+        with self._lock:
+            try:
+                self._connect()
+            except WrongWordSize:
+                raise
+            except (LinkError, WrongBits) as error:
+                self._lose(error)
+
+    def _close(self) -> None:
+        if self._keeper.is_alive():
+            self._keeper.join()
+        with self._lock:
+            if self.device is not None:
+                self.device.close()
+        if fallbacks := sum(self._fallbacks.values()):
+            log.info("jobs on %s: %d; fallbacks to `model`: %d", self._name, self._jobs, fallbacks)
+
+    def _connect(self) -> None:
+        """Open the device and check it. A board may have another bitstream by now."""
+        if self._closing.is_set():
+            return
+        device = open_device(self._name, self._config, timeout=TIMEOUT)
+        try:
+            if not self._protocol.accepts_device(device.config):
+                bits, wanted = device.config.f, self._protocol.f
+                raise InvalidInput(f"device: it has {bits} fraction bits, the swarm {wanted}")
+            for check in list_checks(device.config):
+                _require(check, device)
+        except BaseException:
+            device.close()
+            raise
+        if self._problem is not None:
+            outages = self._fallbacks["outage"]
+            log.info("%s is back; fallbacks in its outages so far: %d", self._name, outages)
+        self.device, self._problem = device, None
+
+    def _lose(self, error: Exception) -> None:
+        """Give up the device. Log an outage once, and again if the board returns with a fault."""
+        device, self.device = self.device, None
+        if device is not None:
+            device.close()
+        has_returned = isinstance(self._problem, LinkError) and not isinstance(error, LinkError)
+        if self._problem is None or has_returned:
+            log.warning("%s; `model` fuses until the device works", self._explain(error))
+        self._problem = error
+
+    def _explain(self, error: Exception) -> str:
+        return f"{self._name}: {str(error).removeprefix(f'{self._name}: ') or repr(error)}"
+
+    def _keep(self) -> None:
+        for turn in itertools.count():
+            if self._closing.wait(PERIOD):
+                return
+            if isinstance(problem := self._problem, TakenOver):
+                self._wait_until_idle()
+            with self._lock:
+                try:
+                    if self.device is not None:
+                        checks = list_checks(self.device.config)
+                        _require(checks[turn % len(checks)], self.device)
+                    elif self._problem is problem and time.monotonic() >= self._rests_until:
+                        self._connect()
+                except Exception as error:
+                    self._lose(error)
+
+    def _wait_until_idle(self) -> None:
+        """Wait until the host that took the board over has not used it for `QUIET` seconds."""
+        address = self._name.removeprefix("udp:")
+        link = DatagramLink(self._name, lambda: UdpTransport(address), 64)
+        seen = link.probe()
+        while not self._closing.wait(QUIET) and (latest := link.probe()) != seen:
+            seen = latest
+
+
+def _require(check: Check, device: Device) -> None:
+    if not check.run(device).is_right:
+        raise WrongBits(f"{check.name} differs from `model`")
