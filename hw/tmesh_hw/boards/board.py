@@ -171,6 +171,7 @@ BOARDS = {
         _ULX3S_85F,
         dataclasses.replace(_ULX3S_85F, name="ulx3s-85f-gossip", title="ULX3S 85F, three lanes"),
         _ECPIX5,
+        dataclasses.replace(_ECPIX5, name="ecpix5-map", title="ECPIX-5 85F, maps"),
     )
 }
 

@@ -13,7 +13,8 @@ def bitstream(
     name: Annotated[
         str,
         typer.Argument(
-            metavar="BOARD", help="icebreaker, ulx3s-25f, ulx3s-85f, ulx3s-85f-gossip, ecpix5"
+            metavar="BOARD",
+            help="icebreaker, ulx3s-25f, ulx3s-85f, ulx3s-85f-gossip, ecpix5, ecpix5-map",
         ),
     ],
     root: Annotated[Path, typer.Option(help="Folder for the build files of all boards.")] = Path(
