@@ -57,9 +57,7 @@ def test_a_partial_mesh_leaves_out_protocols_that_need_all_links() -> None:
         ("T-MESH rounds, early|PBFT", ["T-MESH", "PBFT"]),
     ],
 )
-def test_a_protocol_is_chosen_by_released_name_or_label(
-    only: str, names: list[str]
-) -> None:
+def test_a_protocol_is_chosen_by_released_name_or_label(only: str, names: list[str]) -> None:
     cells = Comparison(20, 1, "wifi", "complete", only, "none").cells
     assert [cell["protocol"] for cell in cells] == names
 

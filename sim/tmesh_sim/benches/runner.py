@@ -206,7 +206,7 @@ def outcome(bench: tuple[str, int, int]) -> tuple[bool, str]:
         folder = (root / f"{name}-f{f}-l{lanes}").resolve()
         if bench == ETHERNET:
             run_ethernet(folder)
-            verdict = "ok  ARP, ping, full datagrams, a damaged frame"
+            verdict = "ok  ARP, ping, full datagrams, a LAN's traffic"
         else:
             run(name, f, lanes, folder, transactions=200, seed=seed)
             verdict = f"ok  {coverage(folder)}"
