@@ -21,7 +21,7 @@ from tmesh_sim.payload_rows import ports
 
 class Memories(wiring.Component):
     """A memory of each shape that Yosys maps to another mode of a block memory: words of 36, 18, 9
-    and 4 bits with two ports, of 16 with one, and of 12 that are only read. All answer at once.
+    and 4 bits with two ports, of 16 with one, and of 12 and 32 that are only read.
     """
 
     #: Bits, words, and ports.
@@ -32,6 +32,7 @@ class Memories(wiring.Component):
         (4, 4096, 2),
         (16, 16384, 1),
         (12, 2048, 0),
+        (32, 512, 0),
     )
 
     def __init__(self) -> None:
