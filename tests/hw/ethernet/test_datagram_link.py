@@ -102,7 +102,7 @@ def test_a_new_host_takes_over_while_replies_are_on_their_way(board):
     for datagram in encode_datagrams(old._header(Kind.DATA), words, last):
         board.send(datagram, HOST)
     carry(connect(BadNetwork(board, HERTZ, 0, seed=0, host=STRANGER), seed=1), 500)
-    with pytest.raises(LinkError, match="no progress"):
+    with pytest.raises(LinkError, match="another host has taken the board over"):
         carry(old, 1)
 
 

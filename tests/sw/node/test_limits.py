@@ -11,7 +11,7 @@ from tmesh.consensus.finality import Act, Certificate, Vote
 from tmesh.consensus.genesis import SectionRules
 from tmesh.legacy.rounds.decision import Decision
 from tmesh.legacy.rounds.rules import RULES
-from tmesh.node import control, host
+from tmesh.node import accelerator, control
 from tmesh.node.handover import successors
 from tmesh.node.handover.heritage import Heritage
 from tmesh.node.home import SETTINGS, Home
@@ -74,7 +74,7 @@ async def test_a_node_refuses_lanes_with_other_fraction_bits(tmp_path, monkeypat
     (folder,) = make_swarm(tmp_path, 1, f=9)
     settings = folder / SETTINGS
     settings.write_text(settings.read_text().replace('device = "model"', 'device = "verilator"'))
-    monkeypatch.setattr(host, "open_device", lambda *_: tmesh.open_device("model"))
+    monkeypatch.setattr(accelerator, "open_device", lambda *_, **__: tmesh.open_device("model"))
     with pytest.raises(InvalidInput, match="fraction bits, the swarm 9"):
         async with Node(folder):
             pass
