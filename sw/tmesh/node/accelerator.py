@@ -9,8 +9,6 @@ from collections.abc import Callable
 from typing import Any, TypeVar
 
 from tmesh.core.devices import Device, choose_config, open_device
-from tmesh.core.devices.self_test import Check, list_checks
-from tmesh.core.link import DatagramLink, UdpTransport
 from tmesh.node.home import NodeSettings
 from tmesh.node.protocols import NodeProtocol
 from tmesh.support.errors import InvalidInput, LinkError, TakenOver, WrongBits, WrongWordSize
@@ -148,8 +146,7 @@ class Accelerator:
             if not self._protocol.accepts_device(device.config):
                 bits, wanted = device.config.f, self._protocol.f
                 raise InvalidInput(f"device: it has {bits} fraction bits, the swarm {wanted}")
-            for check in list_checks(device.config):
-                _require(check, device)
+            _check_device(device)
         except BaseException:
             device.close()
             raise
@@ -180,8 +177,7 @@ class Accelerator:
             with self._lock:
                 try:
                     if self.device is not None:
-                        checks = list_checks(self.device.config)
-                        _require(checks[turn % len(checks)], self.device)
+                        _check_device(self.device, turn)
                     elif self._problem is problem and time.monotonic() >= self._rests_until:
                         self._connect()
                 except Exception as error:
@@ -189,6 +185,8 @@ class Accelerator:
 
     def _wait_until_idle(self) -> None:
         """Wait until the host that took the board over has not used it for `QUIET` seconds."""
+        from tmesh.core.link import DatagramLink, UdpTransport
+
         address = self._name.removeprefix("udp:")
         link = DatagramLink(self._name, lambda: UdpTransport(address), 64)
         seen = link.probe()
@@ -196,6 +194,11 @@ class Accelerator:
             seen = latest
 
 
-def _require(check: Check, device: Device) -> None:
-    if not check.run(device).is_right:
-        raise WrongBits(f"{check.name} differs from `model`")
+def _check_device(device: Device, turn: int | None = None) -> None:
+    """Run the whole self-test, or only the check whose `turn` it is."""
+    from tmesh.core.devices.self_test import list_checks  # a node on `model` needs no engine
+
+    checks = list_checks(device.config)
+    for check in checks if turn is None else [checks[turn % len(checks)]]:
+        if not check.run(device).is_right:
+            raise WrongBits(f"{check.name} differs from `model`")
