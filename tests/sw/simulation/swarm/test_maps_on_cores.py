@@ -1,14 +1,17 @@
 """The map of `make run` is the same on every device, and depends on every block of the core."""
 
 from collections.abc import Callable
+from functools import partial
 from operator import attrgetter
 from types import ModuleType
 from typing import Any
 
+import numpy as np
 import pytest
 from amaranth import Module, Signal, Value
 
 import tmesh
+from tmesh.core.devices.core import CoreDevice
 from tmesh.core.devices.model import GoldenDevice
 from tmesh.core.devices.verilator import VerilatorDevice
 from tmesh.core.golden import align, compose, entropy, real_jacobi
@@ -42,6 +45,30 @@ def test_verilator_gives_the_certificate_of_the_model(expected: SectionResult) -
     result = tmesh.run(DRONES)
     assert result.certificates[0].encoded == expected.certificates[0].encoded
     assert (result.device, result.cycles > 0) == ("verilator", True)
+
+
+@pytest.mark.long
+def test_the_netlist_gives_a_small_map_of_the_model(monkeypatch: pytest.MonkeyPatch) -> None:
+    """The whole engine runs as Yosys's cells of the ECP5. Its simulator builds for ten minutes."""
+    few = Scenario(agents=7, config=DRONES.config, question={"kind": "map"}, topology={"radius": 1})
+    result = tmesh.run(few.varied(device="model"))
+    assert result.answers[0].right
+    model, called = tmesh.open_device("model", few.config), set()
+
+    def run_and_compare(method: str, run: Callable[..., Any], *operands: Any) -> Any:
+        # The map's last fit erases small errors, so each result is compared too.
+        replies = run(*operands), getattr(model, method)(*operands)
+        np.testing.assert_equal(*(getattr(reply, "__dict__", reply) for reply in replies))
+        called.add(method)
+        return replies[0]
+
+    methods = {"run_align", "run_compose", "run_pauli_sweeps"}
+    with tmesh.open_device("netlist", few.config) as device:
+        for method in methods:
+            monkeypatch.delattr(CoreDevice, f"_{method}")  # the fallback to the host
+            setattr(device, method, partial(run_and_compare, method, getattr(device, method)))
+        verdict = collapse(result.answers[0].reports, few.agents, few.declared, device).verdict
+    assert (verdict.digest, called) == (result.certificates[0].verdict.digest, methods)
 
 
 def test_the_golden_models_give_the_map_of_the_tuned_ones(expected: SectionResult) -> None:
