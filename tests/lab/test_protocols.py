@@ -25,10 +25,10 @@ def test_tables_runs_and_intervals_agree(tmp_path: Path, monkeypatch: pytest.Mon
     rows = json.loads(Path("build/protocols.json").read_text())
     assert (len(runs), len(rows)) == (12, 6)
     for row in rows:
-        some = [one for one in runs if one["protocol"] == row["protocol"]]
-        some = [one for one in some if one["adversary"] == row["adversary"]]
+        matching = [run for run in runs if run["protocol"] == row["protocol"]]
+        matching = [run for run in matching if run["adversary"] == row["adversary"]]
         share, low, high = row["shares"]["right"]
-        assert share == sum(one["right"] == "True" for one in some) / 2
+        assert share == sum(run["right"] == "True" for run in matching) / 2
         assert 0 <= low <= share <= high <= 1
         costs = row["medians"]
         assert costs["signed"] < costs["checked"]
@@ -37,14 +37,14 @@ def test_tables_runs_and_intervals_agree(tmp_path: Path, monkeypatch: pytest.Mon
     # PBFT sends 2n(n − 1) messages, each a signature and some more, at 54 Mbit/s.
     assert 64 < pbft["medians"]["airtime_seconds"] * 54e6 / 8 / (2 * 20 * 19) < 200
     bytes_, more = (pbft["medians"]["bytes"] / ours["medians"]["bytes"], pbft["shares"]["wrong"][0])
-    line = next(one for one in done.output.splitlines() if "| none | PBFT / T-MESH r" in one)
+    line = next(line for line in done.output.splitlines() if "| none | PBFT / T-MESH r" in line)
     assert line.split(" | ")[3] == f"{bytes_:.2f}"
     assert line.endswith(f" | 0 | {100 * more:.0f} |")  # T-MESH is right in all runs
     assert "<svg" in Path("all.svg").read_text()
 
 
 def test_a_partial_mesh_leaves_out_protocols_that_need_all_links() -> None:
-    names = {one["protocol"] for one in Comparison(20, 1, "wifi", "geometric").cells}
+    names = {cell["protocol"] for cell in Comparison(20, 1, "wifi", "geometric").cells}
     assert "flooded sum" in names
     assert not names & {"PBFT", "HotStuff-2", "Ben-Or"}
 
@@ -64,7 +64,7 @@ def test_a_protocol_is_chosen_by_released_name_or_label(only: str, names: list[s
 
 def test_rounds_have_the_same_columns_and_mark_their_estimates() -> None:
     ours, _, pbft = (
-        play(one, 0) for one in Comparison(20, 1, "", "complete", "T-MESH|PBFT", "none").cells
+        play(cell, 0) for cell in Comparison(20, 1, "", "complete", "T-MESH|PBFT", "none").cells
     )
     assert list(ours) == list(pbft)
     assert (ours["estimated"], pbft["estimated"]) == (True, False)

@@ -170,19 +170,19 @@ def measure(name: str, sample: int, seed: int) -> list[tuple[str, bool]]:
     kernels = _uncompile(stage, package.files) if package.kernels else None
     # It makes all mutants, and notes which tests call which function. None has this name.
     _mutmut(stage, "run", "none")
-    every = [one for one in _mutants(stage) if not (one.textual or one.equivalent)]
-    every = [one for one in every if kernels is None or one.function in kernels]
+    every = [mutant for mutant in _mutants(stage) if not (mutant.textual or mutant.equivalent)]
+    every = [mutant for mutant in every if kernels is None or mutant.function in kernels]
     if not every:
         raise ToolError(f"mutmut made no mutant; see {stage / 'mutmut.log'}")
     drawn = random.Random(seed).sample(every, min(sample, len(every)))
     workers = str(len(os.sched_getaffinity(0)))
-    _mutmut(stage, "run", "--max-children", workers, *(one.name for one in drawn))
-    survivors = _survivors(stage) & {one.name for one in drawn}
+    _mutmut(stage, "run", "--max-children", workers, *(mutant.name for mutant in drawn))
+    survivors = _survivors(stage) & {mutant.name for mutant in drawn}
     if survivors and package.wider:
         if _fails(stage, "", package.wider):
             raise ToolError(f"{name}: a test of its users fails without a mutant")
-        survivors = {one for one in survivors if not _fails(stage, one, package.wider)}
-    return [(str(one), one.name not in survivors) for one in drawn]
+        survivors = {mutant for mutant in survivors if not _fails(stage, mutant, package.wider)}
+    return [(str(mutant), mutant.name not in survivors) for mutant in drawn]
 
 
 def _stage(name: str) -> Path:
