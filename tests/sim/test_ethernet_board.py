@@ -40,6 +40,7 @@ def test_the_board_gives_the_bits_of_the_model(faulty, monkeypatch):
 
     if faulty:
         monkeypatch.setattr(UdpTransport, "write", write_badly)
+        monkeypatch.setattr(UdpTransport, "offload", lambda transport, burst: False)
     with tmesh.open_device("model", SMALL) as model:
         expected = gossip(model)
     with SimulatedEthernetBoard(SMALL) as board, tmesh.open_device(board.device, SMALL) as device:

@@ -6,6 +6,8 @@ import functools
 import selectors
 import socket
 import struct
+import sys
+import zlib
 
 import numpy as np
 
@@ -16,7 +18,6 @@ from tmesh.core.link.framing import (
     Content,
     Header,
     Words,
-    append_crc,
     has_good_crc,
     read_first_byte,
 )
@@ -33,6 +34,9 @@ _TURN = 1 << datagrams.POSITION_BITS
 #: More bytes than any datagram of a board has.
 _LONGEST = 2048
 
+#: Linux's option UDP_SEGMENT, which Python's `socket` does not name.
+_UDP_SEGMENT = 103
+
 
 def encode_datagrams(header: Header, words: Words, last: Bools) -> list[bytes]:
     """Split `words` into UDP datagrams for a board, and encode them.
@@ -43,7 +47,7 @@ def encode_datagrams(header: Header, words: Words, last: Bools) -> list[bytes]:
     """
     kind, session, position, acknowledged, limit, link, version = header
     most, size = datagrams.words_per_datagram(link), link // 8
-    body = np.ascontiguousarray(words, dtype="<u4").tobytes()
+    body = np.ascontiguousarray(words, dtype="<u4").ravel().view(np.uint8).data
     # A full datagram has whole bytes of marks, so one call packs those of all.
     marks, encoded = np.packbits(last, bitorder="little").tobytes(), []
     first, following = _encode_first_bytes(kind, link, version)
@@ -58,7 +62,8 @@ def encode_datagrams(header: Header, words: Words, last: Bools) -> list[bytes]:
             limit,
             marks[start // 8 : (start + most) // 8],
         )
-        encoded.append(append_crc(head + part))
+        crc = zlib.crc32(part, zlib.crc32(head)).to_bytes(frames.CRC_BYTES, "little")
+        encoded.append(b"".join((head, part, crc)))
     return encoded
 
 
@@ -156,7 +161,10 @@ class DatagramLink(Link):
         return stop - count % self._most if count > self._most else stop
 
     def _send(self, transport: Transport, header: Header, words: Words, last: Bools) -> None:
-        for datagram in encode_datagrams(header, words, last):
+        burst = encode_datagrams(header, words, last)
+        if len(burst) > 1 and isinstance(transport, UdpTransport) and transport.offload(burst):
+            return
+        for datagram in burst:
             transport.write(datagram)
 
     def _receive(self, data: bytes) -> list[Content | None]:
@@ -198,6 +206,14 @@ class UdpTransport:
         except OSError:
             self._socket.close()
             raise
+        self._segments = self._has_segmentation()
+
+    def _has_segmentation(self) -> bool:
+        # An older kernel would ignore the option in a call, and send one long datagram.
+        with contextlib.suppress(OSError):
+            if sys.platform == "linux":
+                return self._socket.getsockopt(socket.IPPROTO_UDP, _UDP_SEGMENT) == 0
+        return False
 
     def read(self) -> bytes:
         """Return the board's next datagram, or no bytes after a short timeout."""
@@ -217,6 +233,25 @@ class UdpTransport:
         except OSError as error:
             if not isinstance(error, BlockingIOError) and error.errno != errno.ENOBUFS:
                 raise
+
+    def offload(self, burst: list[bytes]) -> bool:
+        """Try to send the datagrams `burst` in one call, by Linux's UDP segmentation offload.
+
+        All but the last must have the same length. Returns False if none was sent, and the caller
+        then has to `write` each.
+        """
+        if not self._segments:
+            return False
+        option = socket.IPPROTO_UDP, _UDP_SEGMENT, struct.pack("H", len(burst[0]))
+        try:
+            self._socket.sendmsg(burst, [option])
+        except OSError as error:
+            if error.errno in (errno.EIO, errno.EINVAL, errno.EMSGSIZE):
+                self._segments = False  # the network card or the route cannot do it
+            elif error.errno not in (errno.EAGAIN, errno.ENOBUFS):
+                raise
+            return False
+        return True
 
     def close(self) -> None:
         """Close the UDP socket. Closing twice is harmless."""

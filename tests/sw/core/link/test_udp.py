@@ -2,6 +2,7 @@
 
 import socket
 import struct
+import sys
 import zlib
 
 import numpy as np
@@ -10,7 +11,7 @@ import pytest
 import tmesh
 from tmesh.core.devices.link import UdpDevice
 from tmesh.core.isa.frames import Kind
-from tmesh.core.link import DatagramLink
+from tmesh.core.link import DatagramLink, UdpTransport
 from tmesh.core.link.framing import Header
 from tmesh.core.link.udp import decode_datagram, encode_datagrams, split_address
 from tmesh.support.errors import InvalidInput, LinkError
@@ -57,6 +58,25 @@ def test_a_session_that_the_board_already_had_is_not_used_again():
 
     DatagramLink("board", Board, 64, draw=lambda below: 0).connect()
     assert state == {"session": 2, "position": 0}
+
+
+@pytest.mark.skipif(sys.platform != "linux", reason="only Linux has segmentation offload")
+@pytest.mark.parametrize("refused", [False, True])
+def test_a_burst_arrives_as_its_datagrams_even_if_the_kernel_refuses_to_offload(refused):
+    """Linux refuses that on a socket which sends no checksums."""
+    words, last = np.tile(WORDS, (5, 1)), np.ones(900, np.bool_)
+    header, no_checksums = Header(Kind.AGAIN, 1, 2, 3, 4, 64), 11
+    expected = encode_datagrams(header, words, last)
+    with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as board:
+        board.bind(("127.0.0.1", 0))
+        board.settimeout(5)
+        transport = UdpTransport(f"127.0.0.1:{board.getsockname()[1]}")
+        transport._socket.setsockopt(socket.SOL_SOCKET, no_checksums, refused)
+        DatagramLink("board", lambda: transport, 64)._send(transport, header, words, last)
+        transport.write(b"end")
+        assert [board.recv(1 << 16) for _ in range(7)] == [*expected, b"end"]
+        assert transport.offload(expected) != refused
+        transport.close()
 
 
 def test_an_address_may_name_a_port():
