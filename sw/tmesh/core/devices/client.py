@@ -11,7 +11,7 @@ import numpy.typing as npt
 from tmesh.core.config import ARITHMETICS, CONFIGS, CoreConfig
 from tmesh.core.devices import schedule
 from tmesh.core.devices.geometry import GeometryClient
-from tmesh.core.devices.requests import Replies, Request, Words
+from tmesh.core.devices.requests import Batch, Replies, Request, Words
 from tmesh.core.devices.spectra import SpectraClient
 from tmesh.core.devices.sweeps import SweepClient
 from tmesh.core.golden import fixed, fractions
@@ -291,7 +291,7 @@ class EngineClient:
                 wide[:, low + 1] |= slots[:, lane] >> np.uint64(64 - shift)
         return wide.view(np.uint32)
 
-    def send_requests(self, requests: Sequence[Request]) -> list[tuple[Replies, Words]]:
+    def send_requests(self, requests: Sequence[Request | Batch]) -> list[tuple[Replies, Words]]:
         """Send the packets of all `requests` at once, so that the engine never waits for the host.
 
         Returns a pair of arrays for each request. The first holds its decoded replies. The second

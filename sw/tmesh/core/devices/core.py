@@ -5,7 +5,7 @@ import abc
 import numpy as np
 
 from tmesh.core.config import CoreConfig
-from tmesh.core.devices import integer_operands, operands
+from tmesh.core.devices import integer_operands, operands, registration
 from tmesh.core.devices.interface import Device, DeviceInfo
 from tmesh.core.devices.matrices import check_weight
 from tmesh.core.devices.resident import Observation
@@ -80,12 +80,9 @@ class CoreDevice(Device):
     def _solve_horn(
         self, a: FloatArray, b: FloatArray, weights: FloatArray
     ) -> tuple[FloatArray, FloatArray]:
-        q, (sets, points) = self._q, weights.shape
-        # Rounding the running sum keeps the total at exactly 1.
-        shares = np.diff(q.quantise(np.cumsum(weights, axis=1)), prepend=0).reshape(-1)
-        first, second = (q.quantise(each).reshape(-1, 3) for each in (a, b))
-        reply = self.run_align(first, second, shares, points * np.arange(sets + 1))
-        return q.value(reply.rotation), q.value(reply.values)
+        reply = self._run_align(*registration.round_sets(a, b, weights, self.config.f))
+        self.saturations += int(np.count_nonzero(reply.saturated))
+        return self._q.value(reply.rotation), self._q.value(reply.values)
 
     # A device overrides these three with faster code or with gateware. Their operands are checked,
     # and are contiguous int64 arrays.

@@ -1,12 +1,12 @@
 """The host's client for the engine's geometry unit, which executes the commands of arithmetic 3."""
 
-import itertools
-from collections.abc import Sequence
+import bisect
 
 import numpy as np
 
 from tmesh.core.config import CoreConfig
-from tmesh.core.devices.requests import Request, Send
+from tmesh.core.devices.link_order import order_links
+from tmesh.core.devices.requests import Batch, Send, Words, cut_evenly
 from tmesh.core.devices.sweeps import LINKS_PER_COMMAND
 from tmesh.core.golden.align import AlignReply
 from tmesh.core.golden.sweeps import ColouredLinks
@@ -15,8 +15,9 @@ from tmesh.core.isa.spectra import BATCH, count_integers
 from tmesh.core.numeric import BoolArray, IntArray
 from tmesh.core.tuned.records import pack_records, unpack_records
 
-#: A command, and the records (m, numbers) of one packet.
-Batch = tuple[Command, IntArray]
+#: The unit runs a packet only once it has all of it, and reads the next one meanwhile. A batch
+#: therefore travels in this many packets, unless they would have fewer than `MIN_RECORDS` each.
+PACKETS, MIN_RECORDS = 8, 64
 
 
 class GeometryClient:
@@ -29,7 +30,7 @@ class GeometryClient:
     def __init__(self, send: Send, config: CoreConfig, agents: int, links: int) -> None:
         self._send, self._config = send, config
         self._max_agents, self._max_links = agents, links
-        self._resident = np.zeros((0, 7), dtype=np.int64)
+        self._resident = np.zeros((0, 0), dtype=np.uint32)
 
     def run_sweeps(
         self, axes: IntArray, links: ColouredLinks, couplings: IntArray
@@ -40,17 +41,19 @@ class GeometryClient:
             return None
         # The transfer may fail half-way, and the links of the unit are unknown then.
         resident, self._resident = self._resident[:count], self._resident[:0]
-        rows = np.column_stack([np.arange(count), links.pairs, links.rotations])
-        is_new = np.ones(count, dtype=np.bool_)
-        is_new[: len(resident)] = np.any(rows[: len(resident)] != resident, axis=1)
-        sweeps = np.insert(couplings, 0, count - 1, axis=1)
+        order = order_links(links, len(axes))
+        rows = new = self._pack(
+            np.arange(count)[:, None], links.pairs.take(order, 0), links.rotations.take(order, 0)
+        )
+        if len(resident):
+            is_new = np.any(rows[: len(resident)] != resident, axis=1)
+            new = np.concatenate([rows[: len(resident)][is_new], rows[len(resident) :]])
+        sweeps = self._pack(np.full((len(couplings), 1), count - 1), couplings)
         results = self._exchange(
-            [
-                *_split(Command.WRITE_LINKS, rows[is_new]),
-                *_split(Command.WRITE_AXES, np.hstack([agents, axes.reshape(len(axes), -1)])),
-                *_split(Command.PAULI_SWEEP, sweeps, min(BATCH, -(-LINKS_PER_COMMAND // count))),
-                *_split(Command.READ_AXES, agents),
-            ]
+            *self._split(Command.WRITE_LINKS, new),
+            *self._split(Command.WRITE_AXES, self._pack(agents, axes.reshape(len(axes), -1))),
+            *self._split(Command.PAULI_SWEEP, sweeps, min(BATCH, -(-LINKS_PER_COMMAND // count))),
+            *self._split(Command.READ_AXES, self._pack(agents)),
         )
         self._resident = rows
         if np.any(results.get(Command.PAULI_SWEEP, 0)):
@@ -59,39 +62,48 @@ class GeometryClient:
 
     def run_compose(self, a: IntArray, b: IntArray) -> tuple[IntArray, BoolArray]:
         """Return the products of m ≥ 1 pairs of quaternions, and a mask of the clipped ones."""
-        results = self._exchange(_split(Command.COMPOSE, np.hstack([a, b])))[Command.COMPOSE]
+        results = self._exchange(*self._split(Command.COMPOSE, self._pack(a, b)))[Command.COMPOSE]
         return results[:, :4], results[:, 4] != 0
 
     def run_align(
         self, a: IntArray, b: IntArray, weights: IntArray, starts: IntArray
     ) -> AlignReply:
         """Register one or more sets of pairs of points, in packets of whole sets."""
-        records = np.column_stack([a, b, weights])
-        records[starts[1:] - 1, -1] ^= -1
-        cuts = [0]
-        while cuts[-1] < len(records):
-            cuts.append(int(starts[np.searchsorted(starts, cuts[-1] + BATCH, "right") - 1]))
-        batches = [(Command.ALIGN, records[start:end]) for start, end in itertools.pairwise(cuts)]
-        results = self._exchange(batches)[Command.ALIGN]
-        rotation, values, centroid_a, centroid_b = np.split(results, [4, 8, 11], axis=1)
-        saturated = np.count_nonzero(rotation, axis=1) == 0
-        return AlignReply(rotation, centroid_a, centroid_b, values, saturated)
+        marked = weights.copy()
+        marked[starts[1:] - 1] ^= -1
+        # The solver drains after each packet, so these are as long as they can be.
+        firsts, sets, size = starts.tolist(), [0], BATCH
+        while sets[-1] < len(firsts) - 1:
+            fitting = bisect.bisect_right(firsts, firsts[sets[-1]] + size) - 1
+            sets.append(max(fitting, sets[-1] + 1))
+        records, cuts = self._pack(a, b, marked[:, None]), [firsts[n] for n in sets]
+        batch = Batch(Command.ALIGN, records, cuts, sets, self._size_result(Command.ALIGN))
+        results = self._exchange(batch)[Command.ALIGN]
+        rotation, values, centroids = results[:, :4], results[:, 4:8], results[:, 8:]
+        saturated = (rotation[:, 0] | rotation[:, 1] | rotation[:, 2] | rotation[:, 3]) == 0
+        return AlignReply(rotation, centroids[:, :3], centroids[:, 3:], values, saturated)
 
-    def _exchange(self, batches: Sequence[Batch]) -> dict[Command, IntArray]:
-        """Send all `batches` at once, and return the joined result records of each command."""
-        config, requests = self._config, []
-        for command, records in batches:
-            answers = np.sum(records[:, -1] < 0) if command == Command.ALIGN else len(records)
-            size = int(answers) * count_integers(command.spec.result_numbers, config)
-            body = pack_records(records, config).reshape(1, -1)
-            requests.append(Request(command, np.array([len(records) - 1]), body, results=size))
-        results: dict[Command, list[IntArray]] = {}
-        for (command, _), (_, words) in zip(batches, self._send(requests), strict=True):
-            if numbers := command.spec.result_numbers:
-                packed = words.reshape(-1, count_integers(numbers, config))
-                results.setdefault(command, []).append(unpack_records(packed, numbers, config))
-        return {command: np.concatenate(parts) for command, parts in results.items()}
+    def _pack(self, *blocks: IntArray) -> Words:
+        return pack_records(blocks, self._config)
+
+    def _size_result(self, command: Command) -> int:
+        return count_integers(command.spec.result_numbers, self._config)
+
+    def _split(self, command: Command, records: Words, size: int | None = None) -> list[Batch]:
+        """Return a batch with packets of `size` records and a result for each, or none if empty."""
+        cuts = cut_evenly(len(records), size or _choose_size(len(records)))
+        batch = Batch(command, records, cuts, cuts, self._size_result(command))
+        return [batch] if len(records) else []
+
+    def _exchange(self, *batches: Batch) -> dict[Command, IntArray]:
+        """Send all `batches` at once, and return the results of each command that has any."""
+        return {
+            batch.command: unpack_records(results, batch.command.spec.result_numbers, self._config)
+            for batch, (_, results) in zip(batches, self._send(batches), strict=True)
+            if batch.result_size
+        }
 
 
-def _split(command: Command, records: IntArray, size: int = BATCH) -> list[Batch]:
-    return [(command, records[start : start + size]) for start in range(0, len(records), size)]
+def _choose_size(records: int) -> int:
+    """Return how many of a batch's `records` go into one packet."""
+    return min(max(-(-records // PACKETS), MIN_RECORDS), BATCH)

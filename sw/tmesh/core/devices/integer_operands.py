@@ -5,7 +5,9 @@ import numpy as np
 from tmesh.core.golden.sweeps import ColouredLinks
 from tmesh.core.isa.packets import MAX_PAIRS
 from tmesh.core.numeric import IntArray, Q
+from tmesh.core.tuned.helpers import to_plain
 from tmesh.support import checks
+from tmesh.support.compiled import compiled
 from tmesh.support.errors import InvalidInput
 
 
@@ -35,11 +37,24 @@ def check_links(links: ColouredLinks, agents: int, q: Q) -> ColouredLinks:
         raise InvalidInput(f"each of the {len(pairs)} links must have a rotation and a colour")
     if np.any(colours[1:] < colours[:-1]):
         raise InvalidInput("colours must ascend")
-    ranks = np.cumsum(np.diff(colours, prepend=colours[:1]) != 0)
-    ends = np.sort(ranks[:, None] * agents + pairs, axis=None)
-    if len(repeated := ends[1:][ends[1:] == ends[:-1]]):
-        raise InvalidInput(f"links of one colour name agent {repeated[0] % agents} twice")
-    return ColouredLinks(np.ascontiguousarray(pairs), rotations, np.ascontiguousarray(colours))
+    pairs, colours = to_plain(pairs), to_plain(colours)
+    if (repeated := _find_repeated(pairs, colours, np.full(agents, -1))) >= 0:
+        raise InvalidInput(f"links of one colour name agent {repeated} twice")
+    return ColouredLinks(pairs, rotations, colours)
+
+
+@compiled
+def _find_repeated(pairs: IntArray, colours: IntArray, latest: IntArray) -> int:
+    """Return an agent that two ends of one colour name, or −1. `latest` gets each agent's link."""
+    first = 0
+    for link in range(len(pairs)):
+        if colours[link] != colours[first]:
+            first = link
+        for agent in (pairs[link, 0], pairs[link, 1]):
+            if latest[agent] >= first:
+                return int(agent)
+            latest[agent] = link
+    return -1
 
 
 def check_sets(weights: IntArray, starts: IntArray, pairs: int, q: Q) -> tuple[IntArray, IntArray]:

@@ -1,7 +1,9 @@
 """Requests to the engine: encoding batches of packets of one command, and decoding the replies."""
 
+import itertools
+import struct
 from collections.abc import Callable, Sequence
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 import numpy as np
 import numpy.typing as npt
@@ -17,6 +19,9 @@ Replies = np.ndarray[tuple[int], np.dtype[np.void]]
 
 #: The 32-bit integers of a header, and of a reply.
 _HEADER, _REPLY = packets.HEADER.itemsize // 4, packets.REPLY.itemsize // 4
+
+#: `packets.HEADER`, which `struct` writes faster than NumPy does if the packets are few.
+_PACKER = struct.Struct("<" + "".join(packets.HEADER[n].char for n in packets.HEADER.names or ()))
 
 
 class Request(NamedTuple):
@@ -88,5 +93,55 @@ class Request(NamedTuple):
         return np.arange(len(self.arguments)).astype(np.uint16)
 
 
+class Batch(NamedTuple):
+    """Packed `records` (m, integers) for one `command`, which travel in one or more packets.
+
+    Packet i carries the records from `cuts[i]` to before `cuts[i + 1]`. Its reply is followed by
+    the results from `result_cuts[i]` to before `result_cuts[i + 1]`, each of `result_size` 32-bit
+    integers. The methods are those of a `Request`.
+    """
+
+    command: Command
+    records: Words
+    cuts: list[int]
+    result_cuts: list[int]
+    result_size: int
+
+    def encode_packets(self, parts: int) -> tuple[Words, BoolArray]:
+        """Encode the packets as words, and mark the words that end one."""
+        command, padding = int(self.command), bytes(4 * max(parts - _HEADER, 0))
+        pieces, ends, integers = list[Any](), [], 0
+        for tag, (start, end) in enumerate(itertools.pairwise(self.cuts)):
+            header = _PACKER.pack(command, packets.VERSION, tag % (1 << 16), end - start - 1)
+            pieces += header + padding, self.records[start:end]
+            integers += max(_HEADER, parts) + (end - start) * self.records.shape[1]
+            ends.append(integers // parts - 1)
+        last = np.zeros(integers // parts, dtype=np.bool_)
+        last[ends] = True
+        return np.frombuffer(bytearray().join(pieces), np.uint32).reshape(-1, parts), last
+
+    def count_answers(self, parts: int) -> int:
+        """Count the words with which the engine will reply."""
+        replies = (len(self.cuts) - 1) * -(-_REPLY // parts)
+        return replies + self.result_cuts[-1] * self.result_size // parts
+
+    def decode_replies(self, words: Words) -> tuple[Replies, Words]:
+        """Return the replies, and all results (results, `result_size`) that follow them."""
+        parts = words.shape[1]
+        replies, results, place, size = [], [], 0, -(-_REPLY // parts)
+        for start, end in itertools.pairwise(self.result_cuts):
+            replies.append(words[place : place + size])
+            first, place = place + size, place + size + (end - start) * self.result_size // parts
+            results.append(words[first:place])
+        lasts = np.array([end - start - 1 for start, end in itertools.pairwise(self.cuts)])
+        checked, _ = Request(self.command, lasts).decode_replies(np.concatenate(replies))
+        return checked, np.concatenate(results).reshape(self.result_cuts[-1], self.result_size)
+
+
+def cut_evenly(records: int, size: int) -> list[int]:
+    """Return the cuts that divide `records` ≥ 1 records into packets of at most `size`."""
+    return [*range(0, records, size), records]
+
+
 #: Sends requests in one exchange, and returns `Request.decode_replies` of each.
-Send = Callable[[Sequence[Request]], list[tuple[Replies, Words]]]
+Send = Callable[[Sequence[Request | Batch]], list[tuple[Replies, Words]]]

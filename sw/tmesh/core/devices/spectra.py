@@ -7,7 +7,7 @@ longer than the board needs for the eigenvalues, so one compiled loop does all t
 import numpy as np
 
 from tmesh.core.config import CoreConfig
-from tmesh.core.devices.requests import Request, Send
+from tmesh.core.devices.requests import Batch, Send, cut_evenly
 from tmesh.core.golden import fixed
 from tmesh.core.golden.spectra import Records
 from tmesh.core.isa import spectra
@@ -46,15 +46,10 @@ class SpectraClient:
         count = len(records)
         if not count:
             return np.empty((0, spectra.RESULT_NUMBERS), dtype=np.int64)
-        # Packets of one size form one array. Fewer zero matrices than packets fill it up.
-        packets = -(-count // spectra.BATCH)
-        each = -(-count // packets)
-        if filler := packets * each - count:
-            records = np.pad(records, [(0, filler), (0, 0)])
-        arguments, body = np.full(packets, each - 1), records.reshape(packets, -1)
-        request = Request(Command.SPECTRA, arguments, body, results=each * self._result_size)
-        [(_, words)] = self._send([request])
-        results = words.reshape(-1, self._result_size)[:count]
+        cuts = cut_evenly(count, spectra.BATCH)
+        [(_, results)] = self._send(
+            [Batch(Command.SPECTRA, records, cuts, cuts, self._result_size)]
+        )
         return unpack_records(results, spectra.RESULT_NUMBERS, self._config)
 
     def run_command(self, x: IntArray) -> fixed.Reply:
@@ -64,7 +59,7 @@ class SpectraClient:
         has the eigenvalues (`values`), `entropy` and the flag `saturated` for each matrix. Its
         other fields are zero.
         """
-        numbers = self.solve_records(pack_records(x[:, *_TRIANGLE.T], self._config))
+        numbers = self.solve_records(pack_records([x[:, *_TRIANGLE.T]], self._config))
         return fixed.Reply(
             y=np.zeros(x.shape, dtype=np.int64),
             weight=np.zeros(len(x), dtype=np.int64),

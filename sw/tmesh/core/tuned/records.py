@@ -3,19 +3,28 @@
 NumPy would need longer to pack a command's records than a board needs to execute them.
 """
 
+import itertools
+from collections.abc import Sequence
+
 import numpy as np
 
 from tmesh.core.config import CoreConfig
 from tmesh.core.golden.spectra import Records
 from tmesh.core.isa.spectra import count_integers
 from tmesh.core.numeric import IntArray
+from tmesh.core.tuned.helpers import to_plain
 from tmesh.support.compiled import compiled, inlined
 
 
-def pack_records(numbers: IntArray, config: CoreConfig) -> Records:
-    """Pack each row of `numbers` (m, k) into 32-bit integers, with f + 2 bits for each number."""
-    records = np.zeros((len(numbers), count_integers(numbers.shape[1], config)), np.uint32)
-    _pack(np.ascontiguousarray(numbers), config.f + 2, records)
+def pack_records(blocks: Sequence[IntArray], config: CoreConfig) -> Records:
+    """Pack m records into 32-bit integers, with f + 2 bits for each number.
+
+    Record n has the numbers of row n of all `blocks`, each (m, k).
+    """
+    firsts = [0, *itertools.accumulate(block.shape[1] for block in blocks)]
+    records = np.zeros((len(blocks[0]), count_integers(firsts.pop(), config)), np.uint32)
+    for first, block in zip(firsts, blocks, strict=True):
+        _pack(to_plain(block), first, config.f + 2, records)
     return records
 
 
@@ -40,18 +49,21 @@ def pack_record(numbers: IntArray, width: int, record: Records) -> None:
 
 
 @compiled
-def _pack(numbers: IntArray, width: int, records: Records) -> None:
-    for n in range(len(numbers)):
-        pack_record(numbers[n], width, records[n])
+def _pack(numbers: IntArray, first: int, width: int, records: Records) -> None:
+    for k in range(numbers.shape[1]):
+        place, shift = divmod((first + k) * width, 32)
+        low, high = records[:, place], records[:, place + (shift + width > 32)]
+        for n in range(len(numbers)):
+            bits = (numbers[n, k] & ((1 << width) - 1)) << shift
+            low[n] |= bits
+            high[n] |= bits >> 32
 
 
 @compiled
 def _unpack(records: Records, width: int, numbers: IntArray) -> None:
-    for n in range(len(numbers)):
-        bits, filled, place = 0, 0, 0
-        for k in range(numbers.shape[1]):
-            if filled < width:
-                bits |= int(records[n, place]) << filled
-                filled, place = filled + 32, place + 1
-            numbers[n, k] = (bits & ((1 << (width - 1)) - 1)) - (bits & (1 << (width - 1)))
-            bits, filled = bits >> width, filled - width
+    for k in range(numbers.shape[1]):
+        place, shift = divmod(k * width, 32)
+        low, high = records[:, place], records[:, place + (shift + width > 32)]
+        for n in range(len(numbers)):
+            bits = np.int64(low[n]) | np.int64(high[n]) << 32
+            numbers[n, k] = bits << (64 - shift - width) >> (64 - width)

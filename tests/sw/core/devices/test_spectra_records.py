@@ -24,7 +24,7 @@ def test_numbers_follow_each_other_without_gaps(f, link):
 
     def echo(requests):
         [request] = requests
-        return [(None, request.body[:, : request.results])]
+        return [(None, request.records[:, : request.result_size])]
 
     client = SpectraClient(echo, config)
     records, _ = client.pack_matrices(x[None] / 2**f)
@@ -39,5 +39,5 @@ def test_compiled_packing_has_the_bits_of_the_golden_model(f, link):
         numbers = rng.integers(config.q.min, config.q.max, (20, count))
         numbers[:3] = [[config.q.min], [-1], [config.q.max]]
         records = pack_records(numbers, config)
-        assert np.array_equal(tuned.pack_records(numbers, config), records)
+        assert np.array_equal(tuned.pack_records(np.hsplit(numbers, [3, 4]), config), records)
         assert np.array_equal(tuned.unpack_records(records, count, config), numbers)
