@@ -3,6 +3,7 @@
 import collections
 import heapq
 import itertools
+import math
 import random
 
 from tmesh_sim.board import CLOCKS
@@ -43,13 +44,9 @@ class BadNetwork:
 
     def read(self) -> bytes:
         """Run the simulated board briefly; return a datagram that has arrived, or empty bytes."""
-        while self._outward and self._outward[0][0] <= self.now:
-            self._board.send(heapq.heappop(self._outward)[-1], self._host)
+        self._deliver()
         if not self._has_arrived():
-            before, answer = self._board.cycles, self._board.clock()
-            self.now += (self._board.cycles - before or CLOCKS) / self._hertz
-            if answer is not None and answer[1] == self._host:
-                self._carry(answer[0], self._inward)
+            self._run_board(CLOCKS)
         if not self._has_arrived():
             return b""
         self.received.append(heapq.heappop(self._inward)[-1])
@@ -57,6 +54,24 @@ class BadNetwork:
 
     def close(self) -> None:
         """Do nothing: datagrams in flight still arrive."""
+
+    def wait(self, seconds: float) -> None:
+        """Run the simulated board for `seconds`, while the host neither reads nor writes."""
+        end = self.now + seconds
+        while self.now < end:
+            self._deliver()
+            self._run_board(math.ceil((end - self.now) * self._hertz))
+
+    def _deliver(self) -> None:
+        while self._outward and self._outward[0][0] <= self.now:
+            self._board.send(heapq.heappop(self._outward)[-1], self._host)
+
+    def _run_board(self, cycles: int) -> None:
+        """Run the board until it answers, or for `cycles`. Time also passes for an idle board."""
+        before, answer = self._board.cycles, self._board.clock(cycles)
+        self.now += (self._board.cycles - before or cycles) / self._hertz
+        if answer is not None and answer[1] == self._host:
+            self._carry(answer[0], self._inward)
 
     def _has_arrived(self) -> bool:
         return bool(self._inward) and self._inward[0][0] <= self.now

@@ -1,7 +1,10 @@
-"""Estimates of the time that a device call would take on a real Ethernet board.
+"""An estimate of the time that a device call would take on a real Ethernet board.
 
-A simulation gives the board's share of the time. A replay of the board's recorded answers gives the
-host's share.
+1. `record_call` simulates the board for a host that takes no time, and keeps the board's answers.
+2. `replay_call` measures the host's processor time on those answers.
+3. `time_call` simulates the board again, for a host that takes the measured time.
+
+A live simulator would disturb the measurement: the host would poll it, and lose its caches to it.
 """
 
 import contextlib
@@ -14,11 +17,10 @@ from typing import TypeVar
 from tmesh.core.config import CoreConfig
 from tmesh.core.devices import Device
 from tmesh.core.devices.link import DatagramDevice
-from tmesh.core.devices.requests import Words
-from tmesh.core.link import Transport, UdpTransport
-from tmesh.core.numeric import BoolArray
+from tmesh.core.link import DatagramLink, Transport, UdpTransport
+from tmesh.core.link.framing import Bools, Header, Words
 from tmesh_sim.bad_network import BadNetwork
-from tmesh_sim.ethernet_board import SimulatedEthernetBoard
+from tmesh_sim.ethernet_board import SimulatedEthernetBoard, VerilatedDatagrams
 
 Result = TypeVar("Result")
 
@@ -29,90 +31,123 @@ class Recording:
 
     config: CoreConfig
     answers: list[bytes]  #: the board's datagrams
-    exchanges: list[float]  #: simulated time of each exchange, for a host without any delay
+    board: float  #: simulated cycles of board and link, at the configuration's clock
     simulation: float  #: processor time of the call on the Verilated board
 
 
 @dataclasses.dataclass(frozen=True)
-class BoardTime:
-    """The estimated seconds of one device call on an Ethernet board, without network latency.
+class HostTime:
+    """The host's processor time in one device call, in seconds."""
 
-    `board` is the board's working time, and `host` the host's. Their sum is an upper bound on the
-    call's duration, reached if the two never work at once. `overlapped` is a lower bound on it,
-    reached if they work in parallel.
-    """
-
-    board: float  #: simulated cycles of board and link, at the configuration's clock
-    host: float  #: processor time of the call with recorded answers
-    overlapped: float  #: the total if only the slower side of each exchange counts
+    total: float = 0.0
+    alone: float = 0.0  #: the part before, between and after the exchanges, when the board is idle
+    write: float = 0.0  #: the mean for a datagram to the board
+    read: float = 0.0  #: the mean for a datagram from the board
 
 
 def record_call(config: CoreConfig, call: Callable[[Device], Result]) -> tuple[Result, Recording]:
     """Run `call` on a simulated Ethernet board; return its result and a `Recording` for replay."""
-    with contextlib.closing(SimulatedEthernetBoard(config)) as board:
-        network = BadNetwork(board.core, config.clock_hz, rate=0, seed=0)
-        with _TimedDevice(network, config, lambda: network.now, lambda: network.now) as device:
-            start = time.thread_time()
-            result = call(device)
-            simulation = time.thread_time() - start
-    return result, Recording(config, network.received, device.exchanges, simulation)
+    return _simulate(config, call, HostTime())
 
 
-def replay_call(recording: Recording, call: Callable[[Device], object]) -> BoardTime:
-    """Run `call` again on the board's recorded answers, and estimate its time on a real board.
-
-    The replay measures the host's own processor time. Against a live simulator, polling for answers
-    would dominate that time.
-    """
+def replay_call(recording: Recording, call: Callable[[Device], object]) -> HostTime:
+    """Run `call` again on the board's recorded answers, and measure the host's time."""
     with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as board:
         replay = _Replay(board, recording.answers)
-        with _TimedDevice(replay, recording.config, time.monotonic, time.thread_time) as device:
+        with _MeteredDevice(replay, recording.config, time.monotonic) as device:
+            link, replay.reads = device.link, 0
+            link.exchanging = link.writing = link.writes = 0
             start = time.thread_time()
             call(device)
-            host = time.thread_time() - start
-    board_time = sum(recording.exchanges)
-    hidden = sum(map(min, zip(recording.exchanges, device.exchanges, strict=True)))
-    return BoardTime(board_time, host, board_time + host - hidden)
+            total = time.thread_time() - start
+    write = link.writing / max(link.writes, 1)
+    read = (link.exchanging - link.writing) / max(replay.reads, 1)
+    return HostTime(total, total - link.exchanging, write, read)
 
 
-class _TimedDevice(DatagramDevice):
-    """A driver for an Ethernet board that times each exchange, from the request to its last reply.
+def time_call(config: CoreConfig, call: Callable[[Device], object], host: HostTime) -> float:
+    """Return the seconds of `call` if board and `host` work at once, without network latency."""
+    return host.alone + _simulate(config, call, host)[1].board
 
-    The list `exchanges` holds the durations, measured with the clock function `meter`. It excludes
-    the set-up of the connection. Every instance uses the same session number, so that the board's
-    datagrams can be recorded with one instance and replayed to another.
+
+def _simulate(
+    config: CoreConfig, call: Callable[[Device], Result], host: HostTime
+) -> tuple[Result, Recording]:
+    with contextlib.closing(SimulatedEthernetBoard(config)) as board:
+        network = _PacedNetwork(board.core, config.clock_hz, host)
+        with _MeteredDevice(network, config, lambda: network.now) as device:
+            connected, start = network.now, time.thread_time()
+            result = call(device)
+            simulation = time.thread_time() - start
+    return result, Recording(config, network.received, network.now - connected, simulation)
+
+
+class _PacedNetwork(BadNetwork):
+    """A faultless network whose host takes time for each datagram, while the board runs on.
+
+    Consecutive datagrams leave together, once the host has spent the time of all.
     """
 
-    def __init__(
-        self,
-        transport: Transport,
-        config: CoreConfig,
-        clock: Callable[[], float],
-        meter: Callable[[], float],
-    ) -> None:
-        self.exchanges, self._meter = list[float](), meter
-        super().__init__("board", lambda: transport, config, clock=clock, draw=lambda below: 0)
-        self.exchanges.clear()
+    def __init__(self, board: VerilatedDatagrams, hertz: float, host: HostTime) -> None:
+        super().__init__(board, hertz, rate=0, seed=0)
+        self._pace, self._burst = host, list[bytes]()
 
-    def _exchange(self, words: Words, last: BoolArray, answers: int) -> Words:
-        start = self._meter()
-        replies = super()._exchange(words, last, answers)
-        self.exchanges.append(self._meter() - start)
+    def write(self, data: bytes) -> None:
+        self._burst.append(data)
+
+    def read(self) -> bytes:
+        self.wait(len(self._burst) * self._pace.write)
+        while self._burst:
+            super().write(self._burst.pop(0))
+        if data := super().read():
+            self.wait(self._pace.read)
+        return data
+
+
+class _MeteredLink(DatagramLink):
+    """A link that sums the processor time of its exchanges, and of the writes within them."""
+
+    exchanging, writing, writes = 0.0, 0.0, 0
+
+    def exchange(self, words: Words, last: Bools, answers: int) -> Words:
+        start = time.thread_time()
+        replies = super().exchange(words, last, answers)
+        self.exchanging += time.thread_time() - start
         return replies
+
+    def _send(self, transport: Transport, header: Header, words: Words, last: Bools) -> None:
+        start = time.thread_time()
+        super()._send(transport, header, words, last)
+        self.writing += time.thread_time() - start
+        self.writes += -(-len(words) // self._most) or 1
+
+
+class _MeteredDevice(DatagramDevice):
+    """A board with a `_MeteredLink`. Its session number is fixed, so that a replay fits."""
+
+    _link_type = _MeteredLink
+    link: _MeteredLink
+
+    def __init__(
+        self, transport: Transport, config: CoreConfig, clock: Callable[[], float]
+    ) -> None:
+        super().__init__("board", lambda: transport, config, clock=clock, draw=lambda below: 0)
 
 
 class _Replay(UdpTransport):
     """A UDP transport on the loopback interface that replays a board's recorded `answers`.
 
-    Before each read, the socket `board` sends the next recorded datagram to this transport.
+    Before each read, the socket `board` sends the next recorded datagram to this transport. That
+    call counts as the host's time, in place of a network card's interrupt.
     """
 
     def __init__(self, board: socket.socket, answers: list[bytes]) -> None:
         board.bind(("127.0.0.1", 0))
         super().__init__("{}:{}".format(*board.getsockname()))
         board.connect(self._socket.getsockname())
-        self._board, self._answers = board, iter(answers)
+        self._board, self._answers, self.reads = board, iter(answers), 0
 
     def read(self) -> bytes:
         self._board.send(next(self._answers))
+        self.reads += 1
         return super().read()

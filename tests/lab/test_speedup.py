@@ -12,6 +12,7 @@ from tmesh.cli.main import main
 from tmesh.support.errors import SimulationError
 from tmesh_lab.experiments import peers, speedup, workloads
 from tmesh_lab.experiments.speedup import ADDED, BOARD, CHIP, HOST, OVERLAPPED
+from tmesh_sim.board_time import HostTime, record_call, time_call
 
 
 @pytest.mark.parametrize("solve", [peers.solve_by_lu, peers.solve_by_cholesky])
@@ -49,7 +50,7 @@ def test_a_mesh_keeps_only_as_many_links_as_the_chip(monkeypatch):
 
 
 def test_speeds_refer_to_the_fastest_software_of_each_workload():
-    board = dict.fromkeys(speedup.ON_BOARD, 0.5) | {CHIP: 2.0, ADDED: 8.0}
+    board = dict.fromkeys(speedup.ON_BOARD, 0.5) | {CHIP: 2.0, OVERLAPPED: 8.0}
     works = (
         {"C": 3.0, "solver": 1.0, "`model`": 6.0},
         {"NumPy": 2.0, "`model`": 4.0},
@@ -57,9 +58,24 @@ def test_speeds_refer_to_the_fastest_software_of_each_workload():
         {"`model`": 6.0},
     )
     rows = speedup.Comparison(1, 1, 1, 1, 1, *(work | board for work in works), 0).tabulate()
-    assert rows["**speed added, fastest software = 1**"].tolist() == [0.125, 0.25, 0.5, 0.75]
+    speeds = rows["**speed with link and host, fastest software = 1**"]
+    assert speeds.tolist() == [0.125, 0.25, 0.5, 0.75]
     chip = rows["speed of the chip, fastest software = 1"]
     assert np.array_equal(chip, [0.5, np.nan, 2, np.nan], equal_nan=True)
+
+
+@pytest.mark.slow
+def test_a_host_delays_a_call_only_where_the_board_waits_for_it():
+    """The 1,000 matrices fill 29 datagrams, and their packet runs only once it is complete."""
+    work = workloads.plan_spectra(workloads.draw_density_matrices(1000, 0))
+    _, recording = record_call(workloads.CONFIG, work.run)
+
+    def measure_delay(**host):
+        return time_call(workloads.CONFIG, work.run, HostTime(**host)) - recording.board
+
+    assert measure_delay(alone=1.0) == pytest.approx(1)
+    assert measure_delay(write=1e-4) + recording.board > 29e-4
+    assert 0 < measure_delay(read=4e-6) < 4e-6 * len(recording.answers) / 2
 
 
 @pytest.mark.slow
@@ -75,6 +91,7 @@ def test_the_command_times_board_and_host(tmp_path, monkeypatch, capsys):
             result[work][method] for method in (CHIP, BOARD, HOST, ADDED, OVERLAPPED)
         )
         assert board > chip > cycles / workloads.CONFIG.clock_hz
-        assert max(board, host) * 0.999 < overlapped < added == board + host
+        assert board < overlapped
+        assert added == board + host
     assert result["fallbacks"] == 0
     assert "No real board ran" in capsys.readouterr().out

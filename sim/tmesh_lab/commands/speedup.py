@@ -36,7 +36,7 @@ def speedup(
     megahertz = CONFIG.clock_hz / 1e6
     print(f"\nNo real board ran: its time is simulated cycles at {megahertz:g} MHz and 1 Gb/s.")
     print("Other times are processor time; the host gets recorded answers on a loopback socket.")
-    print("Board and host partly overlap, so a real call lies between their two totals.")
+    print("Overlapped is a second simulation, in which the host takes its measured time.")
 
 
 def _format_figure(x: float) -> str:

@@ -10,7 +10,7 @@ from tmesh.core.numeric import FloatArray
 from tmesh.support.errors import SimulationError
 from tmesh_lab.experiments import workloads
 from tmesh_lab.experiments.workloads import CONFIG, MODEL, NUMPY, SETS, C, Workload
-from tmesh_sim.board_time import record_call, replay_call
+from tmesh_sim.board_time import record_call, replay_call, time_call
 
 #: Turns of which the fastest counts: on a shared machine the others measure the neighbours.
 REPEATS = 10
@@ -55,10 +55,9 @@ class Comparison:
             "cycles per step, set, matrix or robot": ms[CHIP] / 1e3 * CONFIG.clock_hz / items,
             "speed of the chip, C = 1": ms[C] / chip,
             "speed of the chip, fastest software = 1": fastest / chip,
-            "speed added, NumPy = 1": ms[NUMPY] / ms[ADDED],
-            "speed added, `model` = 1": ms[MODEL] / ms[ADDED],
-            "speed overlapped, fastest software = 1": fastest / ms[OVERLAPPED],
-            "**speed added, fastest software = 1**": fastest / ms[ADDED],
+            "speed with link and host, NumPy = 1": ms[NUMPY] / ms[OVERLAPPED],
+            "speed with link and host, `model` = 1": ms[MODEL] / ms[OVERLAPPED],
+            "**speed with link and host, fastest software = 1**": fastest / ms[OVERLAPPED],
         }
 
 
@@ -95,15 +94,15 @@ def _time_methods(work: Workload, chip: Device) -> dict[str, float]:
     for _ in range(REPEATS):
         turns.append(work.time_software(model))
         replays += [replay_call(recording, work.run) for _ in range(2)]
-    fastest = min(replays, key=lambda replay: replay.host)
+    fastest = min(replays, key=lambda replay: replay.total)
     return {
         **{name: min(turn[name] for turn in turns) for name in turns[0]},
         SIMULATOR: recording.simulation,
         CHIP: cycles / CONFIG.clock_hz,
-        BOARD: fastest.board,
-        HOST: fastest.host,
-        ADDED: fastest.board + fastest.host,
-        OVERLAPPED: fastest.overlapped,
+        BOARD: recording.board,
+        HOST: fastest.total,
+        ADDED: recording.board + fastest.total,
+        OVERLAPPED: time_call(CONFIG, work.run, fastest),
     }
 
 
