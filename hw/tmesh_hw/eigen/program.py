@@ -198,16 +198,15 @@ class Program:
             for flag, value in operation.flags.items():
                 put(tick - (flag == "halve_angle"), flag, value)
             if operation.unit == "value":
-                put(tick, "store_value")
+                put(tick - 1, "store_value")  # ahead, like all that steers the output register
             elif operation.unit == "entry":
-                # An entry is rounded in the tick between.
+                # An entry is rounded in this tick, and stored in the next.
                 column, part = self._parts[operation.operands["a"]]
-                put(tick + 1, "store_entry")
-                put(tick + 1, "column", column)
-                put(tick + 1, "part", part)
+                put(tick, "store_entry")
+                put(tick, "column", column)
+                put(tick, "part", part)
         put(len(self._recording.inputs), "loaded")
         put(self.claim, "claim")
-        put(self.claim + 1, "clear")
         put(self.done, "done")
         return rows
 

@@ -173,12 +173,13 @@ class RealLane(wiring.Component):
                 m.d.sync += [
                     new.eq(old) for new, old in zip(carries, [carry, *carries[:-1]], strict=True)
                 ]
+            m.d.sync += control.clears.eq(row.claim)
             with m.If(claims):
                 m.d.sync += control.leaving.eq(1)
                 m.d.sync += control.carry.eq(Array(carries[age] for age in ages)[control.kind])
             with m.Elif(leaves):
                 m.d.sync += control.leaving.eq(0)
-        is_blocked = self.o.valid & Mux(control.tick, claims, row.clear & control.leaving)
+        is_blocked = self.o.valid & Mux(control.tick, claims, control.clears & control.leaving)
         m.d.sync += control.tick.eq(~is_blocked & self._wait_for_unit(m, control))
 
     def _wait_for_unit(self, m: Module, control: "_Control") -> Value:
@@ -203,12 +204,10 @@ class RealLane(wiring.Component):
         values, stores = list(o["values"]), control.tick & control.leaving
         origins = [Signal(range(n), name=f"origin{k}", reset_less=True) for k in range(n)]
         arrived = Signal(range(n), reset_less=True)
-        with m.If(stores & row.clear):
-            m.d.sync += [o.eq(0), Value.cast(o.carry).eq(control.carry), arrived.eq(0)]
-            m.d.sync += [value.eq((1 << (self.format.width - 1)) - 1) for value in values]
-            # No column of a small matrix has this number.
-            m.d.sync += [origin.eq(n - 1) for origin in origins]
-        with m.If(stores & row.store_value):
+        is_value = Signal()
+        with m.If(control.tick):
+            m.d.sync += is_value.eq(row.store_value)
+        with m.If(stores & is_value):
             m.d.sync += [o.saturated.eq(o.saturated | datapath.saturated), arrived.eq(arrived + 1)]
             # The sign of a difference is one carry chain; a comparison would become two.
             is_below = [(word - value) < 0 for value in values]
@@ -220,16 +219,21 @@ class RealLane(wiring.Component):
                         m.d.sync += [values[k].eq(values[k - 1]), origins[k].eq(origins[k - 1])]
         if self.vectors:
             rounded = Signal(self.format.f + 2, reset_less=True)
+            parts, column = Signal(2 * n), Signal.like(row.column, reset_less=True)
             with m.If(control.tick):
                 m.d.sync += rounded.eq(round_shift(word, self.format.fraction - self.format.f))
-            stores_entry = stores & row.store_entry & ~o.saturated
+                m.d.sync += [parts.eq(row.store_entry << row.part), column.eq(row.column)]
+            stores_entry = stores & ~o.saturated
             for i, k, part in itertools.product(range(n), range(n), (0, 1)):
                 # The reduction never turns the first row, which stays real.
                 if (i, part) != (0, 1):
-                    with m.If(
-                        stores_entry & (row.column == origins[k]) & (row.part == 2 * i + part)
-                    ):
+                    with m.If(stores_entry & parts[2 * i + part] & (column == origins[k])):
                         m.d.sync += o.vectors[i][k]["im" if part else "re"].eq(rounded)
+        with m.If(stores & control.clears):
+            m.d.sync += [o.eq(0), Value.cast(o.carry).eq(control.carry), arrived.eq(0)]
+            m.d.sync += [value.eq((1 << (self.format.width - 1)) - 1) for value in values]
+            # No column of a small matrix has this number.
+            m.d.sync += [origin.eq(n - 1) for origin in origins]
         with m.If(self.o.ready):
             m.d.sync += self.o.valid.eq(0)
         with m.If(stores & row.done):
@@ -250,6 +254,8 @@ class _Control:
         self.idle, self.kind = Signal(init=1), Signal(range(kinds))
         #: The next tick starts an interval; and the pending matrix enters with it.
         self.restarts, self.enters = Signal(), Signal()
+        #: The tick after a claim, which clears the output register.
+        self.clears = Signal()
         #: A result has claimed the output register; and the carry of that result.
         self.leaving = Signal()
         self.carry = Signal(len(Value.cast(self.command.carry)), reset_less=True)

@@ -79,8 +79,6 @@ class MatrixPort(wiring.Component):
             self.i.ready.eq(entry.i.ready & tags.i.ready),
             entry.i.valid.eq(self.i.valid & tags.i.ready),
             entry.i.payload.eq(self.i.payload.command),
-            tags.i.valid.eq(self.i.valid & entry.i.ready),
-            tags.i.payload.eq(self.i.payload.tag),
             self.o.valid.eq(core.o.valid & tag.o.valid),
             core.o.ready.eq(self.o.ready & tag.o.valid),
             tag.o.ready.eq(self.o.ready & core.o.valid),
@@ -96,6 +94,9 @@ class MatrixPort(wiring.Component):
         ]
         remains = Mux(answered, under_way != 1, under_way != 0)
         m.d.sync += [
+            # A cycle late, which is in time because `entry` takes nothing in the next two.
+            tags.i.valid.eq(accepted),
+            tags.i.payload.eq(self.i.payload.tag),
             under_way.eq(under_way + accepted - answered),
             self.idle.eq(~accepted & ~remains),
         ]

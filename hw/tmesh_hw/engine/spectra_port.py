@@ -83,7 +83,14 @@ class SpectraPort(wiring.Component):
             Signal(range(self.batch + 1), name=name) for name in ("offered", "stored", "unsent")
         )
         self._store_results(m, store, stored)
-        earlier_replies = self._append_results(m, store, unsent)
+        # A register, so that the handshake of the replies does not reach the FIFO's memory.
+        m.submodules.oldest = oldest = StreamRegister(width)
+        m.d.comb += [
+            oldest.i.payload.eq(store.r_data),
+            oldest.i.valid.eq(store.r_rdy),
+            store.r_en.eq(oldest.i.ready),
+        ]
+        earlier_replies = self._append_results(m, oldest.o, unsent)
         # A matrix that is taken in this cycle is not in `offered` yet.
         settled = Signal()
         m.d.sync += settled.eq(
@@ -99,10 +106,11 @@ class SpectraPort(wiring.Component):
             with m.State("SETTLE"), m.If(settled):
                 m.next = "DISCARD"
             with m.State("DISCARD"):
-                with m.If(verdict.payload.whole | (store.level == 0)):
+                with m.If(verdict.payload.whole | (stored == 0)):
                     m.next = "VERDICT"
-                with m.Else():
-                    m.d.comb += store.r_en.eq(1)
+                with m.Elif(oldest.o.valid):
+                    m.d.comb += oldest.o.ready.eq(1)
+                    m.d.sync += stored.eq(stored - 1)
             with m.State("VERDICT"):
                 m.d.comb += verdict.valid.eq(1)
                 with m.If(verdict.ready):
@@ -179,11 +187,11 @@ class SpectraPort(wiring.Component):
             with m.If(entry.o.payload.saturated):
                 m.d.sync += self.o_verdict.payload.saturated.eq(1)
 
-    def _append_results(self, m: Module, store: SyncFIFOBuffered, unsent: Signal) -> Value:
+    def _append_results(self, m: Module, results: Any, unsent: Signal) -> Value:
         """Forward the engine's replies, and append the eigensolver's results to a SPECTRA reply.
 
-        The results wait in the FIFO `store`. The register `unsent` says how many of them to append
-        when the next reply ends.
+        The register `unsent` says how many of the stream `results` to append when the next reply
+        ends.
 
         Returns a signal that counts the replies which the engine has issued, but which have not
         been forwarded yet.
@@ -195,18 +203,18 @@ class SpectraPort(wiring.Component):
         record, place = Signal(words * link), Signal(range(words))
         appending, waiting = Signal(), Signal(range(MAX_REPLIES))
         passes = replies.valid & replies.ready & replies.payload.last
-        m.d.comb += record.eq(store.r_data)
+        m.d.comb += record.eq(results.payload)
         m.d.sync += waiting.eq(waiting + self.queued - passes)
         with m.If(appending):
             m.d.comb += [
-                out.valid.eq(store.r_rdy),
+                out.valid.eq(results.valid),
                 out.payload.data.eq(record.word_select(place, link)),
                 out.payload.last.eq((unsent == 1) & (place == words - 1)),
             ]
             with m.If(out.valid & out.ready):
                 m.d.sync += [place.eq(place + 1), appending.eq(~out.payload.last)]
                 with m.If(place == words - 1):
-                    m.d.comb += store.r_en.eq(1)
+                    m.d.comb += results.ready.eq(1)
                     m.d.sync += [place.eq(0), unsent.eq(unsent - 1)]
         with m.Else():
             m.d.comb += [

@@ -229,6 +229,8 @@ class EntrywiseMac(wiring.Component):
         entries.
         """
         lanes, width = 4 // self._terms, self.f + 2
+        # A single multiplier has no pairs to add, so their stage goes to its operands instead.
+        operand_stage, pair_stage = ("sync", "comb") if lanes == 1 else ("comb", "sync")
         totals = []
         for unit in range(self.units):
             products = []
@@ -241,12 +243,16 @@ class EntrywiseMac(wiring.Component):
                     memories[name].value[unit][lane].as_value()
                     for name in ("left", "x", "t", "right")
                 )
+                operands = Signal.like(multiply.i.payload, reset_less=True)
+                m.d[operand_stage] += [
+                    operands.a.eq(Mux(selects, t, left)),
+                    operands.b.eq(Mux(selects, right, x)),
+                    operands.conjugate.eq(selects),
+                ]
                 m.d.comb += [
+                    multiply.i.payload.eq(operands),
                     multiply.i.valid.eq(1),
                     multiply.o.ready.eq(1),
-                    multiply.i.payload.a.eq(Mux(selects, t, left)),
-                    multiply.i.payload.b.eq(Mux(selects, right, x)),
-                    multiply.i.payload.conjugate.eq(selects),
                 ]
                 products.append(multiply.o.payload.p)
             total = Signal(Complex(2 * width + 3), name=f"total{unit}", reset_less=True)
@@ -254,7 +260,7 @@ class EntrywiseMac(wiring.Component):
                 pairs = []
                 for n in range(0, lanes, 2):
                     pair = Signal(signed(2 * width + 2), name=f"pair{unit}_{n}", reset_less=True)
-                    m.d.sync += pair.eq(sum(p[part] for p in products[n : n + 2]))
+                    m.d[pair_stage] += pair.eq(sum(p[part] for p in products[n : n + 2]))
                     pairs.append(pair)
                 if self._terms > 1:
                     pairs.append(Mux(first, 0, total[part]))
