@@ -11,7 +11,6 @@ from tmesh.core.isa.packets import INTEGER, Counter
 from tmesh.core.numeric import IntArray
 from tmesh_hw.blocks import Timed
 from tmesh_hw.export import simulation_verilog
-from tmesh_hw.geometry.pauli_sweeps import LINK_LATENCY
 from tmesh_sim.engine_packets import packet
 from tmesh_sim.geometry_packets import LINKS, to_sweep_rows
 from tmesh_sim.harness import PATIENCE, Source, VerilatedCore
@@ -52,6 +51,8 @@ COMMANDED = (
     "spectra_port",
     "pauli_sweeps",
     "geometry",
+    "folded_pauli_sweeps",
+    "folded_geometry",
 )
 
 
@@ -101,7 +102,7 @@ def check(
         compare(inputs[: i[first]], expected[: o[first]], 0, 0)
         last = min(first + FEW, len(i) - 1)
         compare(inputs[i[first] : i[last]], expected[o[first] : o[last]], *BLOCKED)
-    if name == "align":  # a quarter has more sets than the unit holds
+    if name.endswith("align"):  # a quarter has more sets than the unit holds
         compare(inputs[: len(inputs) // 4], expected[: len(expected) // 4], *BLOCKED)
     for clocks in RESETS:
         core.run(inputs[-1:], 0, patience)
@@ -140,6 +141,7 @@ def check_clocks(core: VerilatedCore, name: str, dut: Any, patience: int = PATIE
     """
     if name not in COMMANDED:
         row, latency, interval = alone(name, dut, vectors(name, dut, 100, seed=0)[0][-1:])
+        core.wait(math.ceil(2 * interval))  # a solver first ends the pass of its microcode
         core.run(row, 0, patience)
         _, clocks = core.run(row[:0], 1, patience)
         assert clocks == latency, f"latency: {clocks} clocks instead of {latency}"
@@ -156,7 +158,7 @@ def check_clocks(core: VerilatedCore, name: str, dut: Any, patience: int = PATIE
             assert after - before == clocks + last, "its clock is wrong"
     if name == "sweep_unit":
         _check_sweep_clocks(core, dut, patience)
-    if name == "pauli_sweeps":
+    if name.endswith("pauli_sweeps"):
         _check_pauli_sweep_clocks(core, dut, patience)
     if name == "gossip":
         inputs, _ = vectors(name, dut, 400, seed=0)
@@ -195,8 +197,8 @@ def _check_sweep_clocks(core: VerilatedCore, dut: Any, patience: int) -> None:
 
 def _check_pauli_sweep_clocks(core: VerilatedCore, dut: Any, patience: int) -> None:
     """Assert that a link of `PauliSweeps` waits only until its two agents are written."""
-    numbers, window = np.arange(LINKS), LINK_LATENCY + 2
-    for period, cycles in ((window, dut.interval), (1, window)):
+    numbers, window = np.arange(LINKS), math.ceil(dut.distance / dut.interval)
+    for period, cycles in ((window, dut.interval), (1, dut.distance)):
         links = np.column_stack([numbers, 2 * (numbers % period), 2 * (numbers % period) + 1])
         core.run(to_sweep_rows(Command.WRITE_LINKS, links), 0, patience)
         one, every = (
@@ -230,7 +232,7 @@ def alone(name: str, dut: Any, row: IntArray) -> tuple[IntArray, int, float]:
         case "operator_mac":
             row[0, -2] = 1
             return row, dut.latency(hermitian=True), dut.interval(hermitian=True)
-        case "align":
+        case "align" | "folded_align":
             row[0, -1] = ~(1 << dut.f)  # a set of one pair
         case "gossip":
             row[0, 0] = Opcode.EVOLVE

@@ -17,6 +17,7 @@ from tmesh.core.golden import align, fixed, jacobi, pauli, reference
 from tmesh.core.isa.opcodes import SPECTRAL, Opcode
 from tmesh.core.numeric import ComplexArray, FloatArray, IntArray, Q
 from tmesh_hw.blocks import (
+    BlockQueue,
     ComplexMultiply,
     Cordic,
     Normalise,
@@ -58,6 +59,8 @@ def build(name: str, f: int, lanes: int) -> Any:
     # A normalisation must keep up with the MAC that feeds it.
     interval = EntrywiseMac.cycles(lanes, hermitian=True)
     cordics, iterative = min(lanes, 8), lanes == 1
+    geometry = geometry_packets.geometry_config(f) if name.endswith("geometry") else CoreConfig()
+    sizes: dict[str, Any] = {"agents": geometry_packets.AGENTS, "links": geometry_packets.LINKS}
 
     def solver(n: int, vectors: bool) -> HermitianJacobi:
         return HermitianJacobi(
@@ -95,15 +98,19 @@ def build(name: str, f: int, lanes: int) -> Any:
             data.StructLayout({"x": matrix(2, f + 2)}), every=3 if lanes == 1 else 2
         ),
         "queue": lambda: Queue(data.StructLayout({"x": matrix(2, f + 2)}), depth=8),
+        "block_queue": lambda: BlockQueue(data.StructLayout({"x": matrix(2, f + 2)}), depth=8),
         "pauli_lane": lambda: PatientLane(f=f),
         "sweep_unit": lambda: SweepUnit(config=sweep_config(f)),
         "spectra_port": lambda: EchoedSpectra(f=f),
         "align": lambda: Align(f=f),
+        "folded_align": lambda: Align(f=f, folded=True),
         "compose": lambda: Compose(f=f),
-        "pauli_sweeps": lambda: PauliSweeps(
-            f=f, agents=geometry_packets.AGENTS, links=geometry_packets.LINKS
+        "pauli_sweeps": lambda: PauliSweeps(f=f, **sizes),
+        "folded_pauli_sweeps": lambda: PauliSweeps(f=f, **sizes, folded=True),
+        "geometry": lambda: Engine(config=geometry, digest=DIGEST),
+        "folded_geometry": lambda: Engine(
+            config=dataclasses.replace(geometry, lanes=0), digest=DIGEST
         ),
-        "geometry": lambda: Engine(config=geometry_packets.geometry_config(f), digest=DIGEST),
         "engine": lambda: Engine(config=engine_config(f, lanes), digest=DIGEST),
         "microcoded_engine": lambda: MicrocodedEngine(
             config=dataclasses.replace(engine_config(f, lanes), microcoded=True), digest=DIGEST
@@ -141,6 +148,7 @@ BLOCKS = {
     "square_root": False,
     "stream_register": True,
     "queue": False,
+    "block_queue": False,
     "pauli_lane": False,
     "sweep_unit": False,
     "spectra_port": False,
@@ -148,6 +156,9 @@ BLOCKS = {
     "compose": False,
     "pauli_sweeps": False,
     "geometry": False,
+    "folded_align": False,
+    "folded_pauli_sweeps": False,
+    "folded_geometry": False,
     "engine": True,
     "microcoded_engine": False,
 }
@@ -182,7 +193,7 @@ def share(name: str, dut: Any) -> int:
         return 20
     if name in ("jacobi_4", "real_jacobi") and dut.iterative:
         return 20
-    if name == "real_jacobi":
+    if name in ("real_jacobi", "folded_align"):
         return 4
     return 8 if name == "core" and dut.config.iterative else 1
 
@@ -371,7 +382,7 @@ def vectors(name: str, dut: Any, n: int, seed: int) -> Vectors:
     """
     rng = np.random.default_rng(seed)
     kind = name.rstrip("0123456789").rstrip("_")
-    return _VECTORS[kind](dut, rng, max(2, n // share(name, dut)))
+    return _VECTORS[kind.removeprefix("folded_")](dut, rng, max(2, n // share(name, dut)))
 
 
 def _complex_multiply(dut: ComplexMultiply, rng: np.random.Generator, n: int) -> Vectors:
@@ -730,6 +741,7 @@ _VECTORS: dict[str, Callable[[Any, np.random.Generator, int], Vectors]] = {
     "square_root": _square_root,
     "stream_register": _unchanged,
     "queue": _unchanged,
+    "block_queue": _unchanged,
     "pauli_lane": _pauli_lane,
     "sweep_unit": lambda dut, rng, n: draw_rows(dut.config, rng, n),
     "spectra_port": spectra_packets.draw_rows,

@@ -60,7 +60,11 @@ PRESET = "(commands|replies|waited|blocked)"
 PARTS = {
     "interlock": ("engine", r".*\binterlock\."),
     "spectra_port": ("spectra_port", r".*\bport\."),
-    "align": ("align", r"(?!.*\bcordic\.)"),
+    **{name: (name, r"(?!.*\bcordic\.)") for name in ("align", "folded_align")},
+    "geometry_port": (
+        "folded_geometry",
+        r"(?=.*\bgeometry\.)(?!.*\b(align|compose|sweeps|records|owed|queue|results)\.)",
+    ),
     "axi_top": ("microcoded_engine", rf"(?!.*\bengine\.|.*-port Q .*-wire {PRESET} )"),
     **{name: (name, OTHERS) for name in ("gossip", "jacobi_4", "real_jacobi", "core", "engine")},
 }
@@ -71,8 +75,11 @@ SEARCHED = 2000
 #: The board's ends of the links, with a loop in place of the engine.
 LINKS = {"gateware_link": functools.partial(Loopback, depth=32), "datagram_link": DatagramLoopback}
 
-#: Everything that can be measured. Yosys fails to prepare the whole engine of `geometry`.
-BLOCKS = (*(name for name in WITH_VECTORS if name != "geometry"), "interlock", *LINKS, "axi_top")
+#: Everything that can be measured. Of the engines for maps, only `geometry_port` is not a block.
+BLOCKS = (
+    *(name for name in WITH_VECTORS if not name.endswith("geometry")),
+    *("geometry_port", "interlock", *LINKS, "axi_top"),
+)
 
 #: The tests of `datagram_link`. Each takes a Verilated board.
 DATAGRAM_TESTS = Path(__file__).parents[1] / "hw" / "ethernet" / "test_datagram_link.py"

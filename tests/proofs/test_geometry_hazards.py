@@ -7,14 +7,15 @@ import pytest
 from amaranth import Cat, ClockDomain, Module, Mux, Signal, Value
 from amaranth.asserts import AnySeq
 from amaranth.hdl import Assert, Elaboratable
+from amaranth.lib import data
 
 from tmesh_hw.geometry.axes_memory import AxesMemory
 from tmesh_hw.geometry.link_scheduler import LinkScheduler
 from tmesh_hw.numbers.pipeline import delay_pulse
 from tmesh_sim.solver import proven
 
-#: Enough agents and links to fill a pipeline of this latency.
-AGENTS, LINKS, LATENCY = 8, 8, 3
+#: Enough agents for links that fill the pipelines of these proofs.
+AGENTS = 4
 
 
 def plant_fault(block: type, right: str, wrong: str) -> Any:
@@ -34,70 +35,72 @@ def choose_constant(m: Module, count: int) -> Value:
 
 
 class Sweeps(Elaboratable):
-    """A scheduler that stores any links and starts any sweeps, whenever it is not busy."""
+    """A scheduler that is offered any links, in any cycles."""
 
-    def __init__(self, scheduler: Any = LinkScheduler) -> None:
-        self.dut = scheduler(f=0, agents=AGENTS, links=LINKS, latency=LATENCY)
+    def __init__(self, interval: int, distance: int, scheduler: Any = LinkScheduler) -> None:
+        self.interval, self.distance = interval, distance
+        layout = data.StructLayout({"agents": data.ArrayLayout(range(AGENTS), 2)})
+        self.dut = scheduler(layout=layout, interval=interval, distance=distance)
 
     def elaborate(self, platform: object) -> Module:
         m = Module()
         m.domains.sync = ClockDomain(reset_less=True)  # starts as after a reset
         m.submodules.dut = dut = self.dut
-        for port in (dut.write, dut.start):
-            m.d.comb += port.payload.eq(AnySeq(len(Value.cast(port.payload))))
-            m.d.comb += port.valid.eq(AnySeq(1) & ~dut.busy)
-        m.d.comb += dut.retired.eq(delay_pulse(m, dut.o.valid, LATENCY)[-1])
+        m.d.comb += [
+            dut.i.payload.eq(AnySeq(dut.i.payload.shape().size)),
+            dut.i.valid.eq(AnySeq(1)),
+        ]
         return m
 
 
 class Exclusion(Sweeps):
-    """Watches the links of any one agent."""
+    """Watches the distance of all links, and of those of any one agent."""
 
     def elaborate(self, platform: object) -> Module:
         m, dut = super().elaborate(platform), self.dut
         watched = choose_constant(m, AGENTS)
-        launches = dut.o.valid & Cat(agent == watched for agent in dut.o.payload.agents).any()
-        # `AxesMemory` stores the results a cycle after they retire.
-        ages = delay_pulse(m, launches, LATENCY + 1)
-        m.d.comb += [Assert(~(launches & ages[1:].any())), Assert(dut.busy | ~ages[:-1].any())]
+        touches = Cat(agent == watched for agent in dut.o.payload.agents).any()
+        for launches, cycles in (
+            (dut.o.valid, self.interval),
+            (dut.o.valid & touches, self.distance),
+        ):
+            m.d.comb += Assert(~(launches & delay_pulse(m, launches, cycles - 1)[1:].any()))
         return m
 
 
 class Progress(Sweeps):
-    """Counts the links that a sweep has left, and the cycles since it last launched one."""
+    """Counts the links inside the scheduler, and the cycles since it last launched one."""
 
     def elaborate(self, platform: object) -> Module:
         m, dut = super().elaborate(platform), self.dut
-        left, silence = Signal(range(LINKS + 1)), Signal(range(LATENCY + 3))
+        inside, silence = Signal(3), Signal(range(self.distance + 6))
         m.d.sync += [
-            left.eq(Mux(dut.start.valid, dut.start.payload + 1, left - dut.o.valid)),
-            silence.eq(Mux(dut.busy & ~dut.o.valid, silence + 1, 0)),
+            inside.eq(inside + (dut.i.valid & dut.i.ready) - dut.o.valid),
+            silence.eq(Mux((inside != 0) & ~dut.o.valid, silence + 1, 0)),
         ]
-        m.d.comb += [
-            Assert(silence <= LATENCY + 1),
-            Assert(~dut.o.valid | (left != 0)),
-            Assert(dut.busy | (left == 0)),
-        ]
+        m.d.comb += [Assert(silence <= self.distance + 4), Assert(inside <= 4)]
         return m
 
 
 @pytest.mark.slow
-def test_no_link_shares_an_agent_with_an_unfinished_one() -> None:
-    assert proven(Exclusion())
-    # The faults overlook an earlier link's second agent, and the oldest unfinished link.
-    for fault in (("for b in old)", "for b in old[:1])"), ("Cat(matches)", "Cat(matches)[:-1]")):
-        assert not proven(Exclusion(plant_fault(LinkScheduler, *fault)))
+@pytest.mark.parametrize(("interval", "distance"), [(1, 5), (3, 8)])
+def test_no_link_shares_an_agent_with_an_unfinished_one(interval: int, distance: int) -> None:
+    assert proven(Exclusion(interval, distance))
+    # The faults overlook an earlier link's second agent, and retire a link a cycle early.
+    for fault in (
+        ("for b in old)", "for b in old[:1])"),
+        ("[self._distance - 2]", "[self._distance - 3]"),
+    ):
+        assert not proven(Exclusion(interval, distance, plant_fault(LinkScheduler, *fault)))
 
 
 @pytest.mark.slow
-def test_a_sweep_launches_every_link_and_ends() -> None:
-    assert proven(Progress())
-    # The faults miss a link that retires during a launch, and skip the last link.
-    for fault in (
-        ("launches != self.retired", "launches | self.retired"),
-        ("address != last", "address + 1 != last"),
-    ):
-        assert not proven(Progress(plant_fault(LinkScheduler, *fault)))
+@pytest.mark.parametrize(("interval", "distance"), [(1, 5), (3, 8)])
+def test_every_link_is_launched_once_and_in_time(interval: int, distance: int) -> None:
+    assert proven(Progress(interval, distance))
+    # The faults never retire a link, and take one that they have no room for.
+    for fault in (("launches != retires", "launches"), ("ready.eq(moves)", "ready.eq(1)")):
+        assert not proven(Progress(interval, distance, plant_fault(LinkScheduler, *fault)))
 
 
 class Accesses(Elaboratable):
@@ -129,8 +132,8 @@ class Accesses(Elaboratable):
         m.d.sync += earlier.eq(Cat(value, earlier))
         for address, read in zip(dut.address, dut.read, strict=True):
             m.d.comb += address.eq(AnySeq(len(address)))
-            # A read is undefined in the cycle that stores its word.
-            with m.If(delay_pulse(m, (address == watched) & ~writes[1], dut.latency)[-1]):
+            is_defined = (address == watched) & ~writes[:2].any()
+            with m.If(delay_pulse(m, is_defined, dut.latency)[-1]):
                 m.d.comb += Assert(read.value == earlier[-2:])
                 with m.If(~writes.any()):
                     m.d.sync += [tags.eq(read.tags), fresh.eq(1)]
@@ -143,5 +146,5 @@ class Accesses(Elaboratable):
 def test_a_read_returns_the_last_written_word() -> None:
     assert proven(Accesses())
     # The faults give both banks the same tag, and ignore the tags that the writer has read.
-    for fault in ((" ^ bank", ""), ("write.tags[1 - bank] ^ bank", "bool(bank)")):
+    for fault in ((" ^ bank", ""), ("store.tags[1 - bank] ^ bank", "Cat(bank)")):
         assert not proven(Accesses(plant_fault(AxesMemory, *fault)))

@@ -8,6 +8,7 @@ latency.
 """
 
 from .block_memory import BlockMemory
+from .block_queue import BlockQueue
 from .complex_multiply import ComplexMultiply
 from .cordic import Cordic
 from .normalise import Normalise
@@ -21,6 +22,7 @@ from .timed import Timed
 
 __all__ = [
     "BlockMemory",
+    "BlockQueue",
     "ComplexMultiply",
     "Cordic",
     "Normalise",

@@ -29,7 +29,8 @@ from tmesh_hw.engine.matrix_port import MatrixPort
 from tmesh_hw.engine.operators import Operators
 from tmesh_hw.engine.packet_io import BundleReader, ReplyWriter
 from tmesh_hw.engine.spectra_port import SpectraPort
-from tmesh_hw.geometry import PauliSweeps
+from tmesh_hw.geometry.folded_datapath import FoldedDatapath
+from tmesh_hw.geometry.link_datapath import LinkDatapath
 from tmesh_hw.layouts import word_layout
 from tmesh_hw.numbers import onehot_mux
 from tmesh_hw.vendor import vendor_of
@@ -132,7 +133,7 @@ class Engine(wiring.Component):
         if lanes:
             return 1 / lanes
         if Unit.GEOMETRY.available(self.config):
-            return PauliSweeps.interval
+            return (FoldedDatapath if self.config.folded else LinkDatapath).interval
         from tmesh_hw.legacy.sweeps import SweepUnit
 
         return SweepUnit.interval
@@ -176,6 +177,7 @@ class Engine(wiring.Component):
         """
         config = self.config
         lanes, rows = config.gossip_lanes, config.rows
+        has_matrices = Unit.MATRICES.available(config)
         states = rounds = sweeps = None
         if lanes:
             from tmesh_hw.legacy.resident import Resident
@@ -198,9 +200,9 @@ class Engine(wiring.Component):
             body=BodyReader(config=config),
             states=states,
             counters=Counters(),
-            replies=ReplyWriter(link=config.link, results=config.f + 2 if config.lanes else 0),
+            replies=ReplyWriter(link=config.link, results=config.f + 2 if has_matrices else 0),
             rounds=rounds,
-            matrices=MatrixPort(config=config) if config.lanes else None,
+            matrices=MatrixPort(config=config) if has_matrices else None,
             sweeps=sweeps,
             spectra=SpectraPort(config=config) if Unit.SPECTRA.available(config) else None,
             geometry=GeometryPort(config=config) if Unit.GEOMETRY.available(config) else None,
@@ -294,7 +296,8 @@ class Engine(wiring.Component):
         may_start, alone = Const(1), Const(1)
         for unit, is_idle in idle.items():
             may_start &= is_idle | _is_for(header.payload.command, unit)
-            alone &= is_idle
+            if unit != Unit.GEOMETRY:  # it keeps the replies in order by itself
+                alone &= is_idle
         if parts.states:
             m.d.sync += [parts.writes.eq(0), parts.states.bundles.start.eq(0)]
         with m.FSM():

@@ -2,16 +2,15 @@
 
 from typing import Any
 
-from amaranth import Cat, Module, Signal, Value
-from amaranth.lib import stream, wiring
-from amaranth.lib.fifo import SyncFIFOBuffered
+from amaranth import Cat, Module, Mux, Signal, Value
+from amaranth.lib import data, stream, wiring
 from amaranth.lib.wiring import In, Out
 
 from tmesh.core.config import CoreConfig
 from tmesh.core.isa.commands import GEOMETRY
 from tmesh.core.isa.packets import Status
 from tmesh.core.isa.spectra import BATCH, count_words
-from tmesh_hw.blocks import Queue
+from tmesh_hw.blocks import BlockQueue, Queue, StreamRegister
 from tmesh_hw.engine.record_reader import ORDER, RecordReader
 from tmesh_hw.geometry import Align, Compose, PauliSweeps, pauli_sweeps
 from tmesh_hw.layouts import pulses, word_layout
@@ -26,7 +25,8 @@ class GeometryPort(wiring.Component):
 
     The records wait in a FIFO until the whole packet is checked, so a bad packet changes nothing.
     They then stream through their datapath, whose results are appended to the reply. The next
-    packet enters the FIFO meanwhile. All of the engine's replies pass through this unit.
+    packet enters the FIFO meanwhile. If it has the same command, it follows through the datapath
+    without a gap. All of the engine's replies pass through this unit.
 
     Members
     -------
@@ -34,7 +34,7 @@ class GeometryPort(wiring.Component):
     i: stream of the words of the packet's body
     verdict: the packet's status, for one cycle. The engine's next reply must be to this packet.
     queued: input that the engine pulses whenever it issues a reply
-    idle: low from the reply to a valid packet until its last record has run
+    idle: low from a packet's verdict until its last record has run
     i_replies: stream of the words of all the engine's replies
     o: the same stream, with the results appended
     """
@@ -57,105 +57,114 @@ class GeometryPort(wiring.Component):
     def elaborate(self, platform: Any) -> Module:
         m = Module()
         m.submodules.reader = reader = RecordReader(config=self.config)
-        width = len(reader.o.payload.as_value())
-        m.submodules.records = records = SyncFIFOBuffered(width=width, depth=BATCH + 1)
-        wiring.connect(m, wiring.flipped(self.start), reader.start)
+        m.submodules.records = records = BlockQueue(reader.o.payload.shape(), depth=BATCH)
+        # For each reply that has not passed yet, the number of its results.
+        appendix = data.StructLayout({"count": len(reader.results), "any": 1})
+        m.submodules.owed = owed = Queue(appendix, depth=MAX_REPLIES)
         wiring.connect(m, wiring.flipped(self.i), reader.i)
-        m.d.comb += [
-            records.w_data.eq(reader.o.payload),
-            records.w_en.eq(reader.o.valid),
-            reader.o.ready.eq(records.w_rdy),
+        wiring.connect(m, reader.o, records.i)
+        # The running command, and the next. A bad packet has none, so its records are dropped.
+        kind, wanted = Signal.like(reader.order.kind), Signal.like(reader.order.kind)
+        # Counts minus one, of the next packet's records and of those left to run.
+        received, unfed = (Signal(range(-1, BATCH), init=-1, name=n) for n in ("received", "unfed"))
+        feeding, may_run, unfinished = ~unfed[-1], Signal(), Signal(range(MAX_REPLIES))
+        results = self._add_datapaths(m, kind, records.o, feeding)
+        finishes = self._append_results(m, kind, results, owed.o)
+        m.d.sync += [
+            reader.start.valid.eq(self.start.valid),
+            reader.start.payload.eq(self.start.payload),
+            received.eq(received + (records.i.valid & records.i.ready)),
+            unfed.eq(unfed - (records.o.valid & records.o.ready)),
+            wanted.eq(Mux(reader.status == Status.OK, reader.order.kind, 0)),
+            may_run.eq(~feeding & (self.idle | (wanted == kind))),
             self.verdict.payload.eq(reader.status),
+            self.verdict.valid.eq(0),
+            owed.i.valid.eq(self.queued),
+            unfinished.eq(unfinished + (self.verdict.valid & owed.i.payload.any) - finishes),
+            self.idle.eq(~feeding & ~self.verdict.valid & (unfinished == 0)),
         ]
-        # The running command, and how many of its records and results are left.
-        kind = Signal.like(reader.order.kind)
-        unfed, unsent = Signal.like(reader.results), Signal.like(reader.results)
-        results = self._add_datapaths(m, kind, records, unfed)
-        earlier_replies = self._append_results(m, kind, results, unsent)
-        m.d.sync += self.idle.eq((unfed == 0) & (unsent == 0))
+        with m.If(owed.i.valid):
+            m.d.sync += owed.i.payload.any.eq(0)
         with m.FSM():
-            with m.State("IDLE"), m.If(self.start.valid):
+            with m.State("IDLE"), m.If(reader.start.valid):
+                m.d.sync += received.eq(-1)
                 m.next = "READ"
-            with m.State("READ"), m.If(reader.done & self.idle & (earlier_replies == 0)):
-                m.next = "DISCARD"
-            with m.State("DISCARD"):
-                with m.If((reader.status == Status.OK) | (records.level == 0)):
-                    m.d.comb += self.verdict.valid.eq(1)
-                    m.next = "REPLY"
-                with m.Else():
-                    m.d.comb += records.r_en.eq(1)
-            with m.State("REPLY"), m.If(self.queued):
+            with m.State("READ"), m.If(reader.done):
+                m.next = "COMPARE"
+            with m.State("COMPARE"):
+                m.next = "WAIT"
+            with m.State("WAIT"), m.If(may_run):
+                has_results = wanted.as_value().any() & (reader.results != 0)
+                m.d.sync += [kind.eq(wanted), unfed.eq(received), self.verdict.valid.eq(1)]
+                m.d.sync += owed.i.payload.eq(Cat(reader.results, has_results))
                 m.next = "IDLE"
-                with m.If(reader.status == Status.OK):
-                    m.d.sync += [kind.eq(reader.order.kind), self.idle.eq(0)]
-                    m.d.sync += [unfed.eq(reader.order.last + 1), unsent.eq(reader.results)]
         return m
 
-    def _add_datapaths(self, m: Module, kind: Any, records: SyncFIFOBuffered, unfed: Signal) -> Any:
-        """Feed `unfed` records to the datapath of `kind`, and return the stream of its results."""
+    def _add_datapaths(self, m: Module, kind: Any, records: Any, feeding: Value) -> Any:
+        """Pass `records` to the datapath of `kind` while `feeding`; return the results' stream."""
         config = self.config
-        m.submodules.align = align = Align(f=config.f)
+        m.submodules.align = align = Align(f=config.f, folded=config.folded)
         m.submodules.compose = compose = Compose(f=config.f)
         m.submodules.sweeps = sweeps = PauliSweeps(
-            f=config.f, agents=config.agents, links=config.links
+            f=config.f, agents=config.agents, links=config.links, folded=config.folded
         )
+        m.submodules.results = results = StreamRegister(align.o.payload.shape().size)
         sweep_kind = Cat(kind[command.name] for command in pauli_sweeps.COMMANDS)
-        results = stream.Signature(len(align.o.payload.as_value())).create()
         units: list[wiring.Component] = [align, compose, sweeps]
-        chosen = kind.ALIGN, kind.COMPOSE, sweep_kind.any()
+        chosen = Cat(kind.ALIGN, kind.COMPOSE, sweep_kind.any())
+        # A copy of `chosen`, to limit fan-out. No result follows a change of the command at once.
+        source = Signal.like(chosen, attrs={"keep": 1})
+        m.d.sync += source.eq(chosen)
         m.d.comb += [
-            align.i.payload.eq(records.r_data),
-            compose.i.payload.eq(records.r_data),
-            sweeps.i.payload.eq(Cat(sweep_kind, records.r_data)),
-            results.payload.eq(onehot_mux(chosen, [unit.o.payload for unit in units])),
-            results.valid.eq(Cat(unit.o.valid for unit in units).any()),
+            align.i.payload.eq(records.payload.as_value()),
+            compose.i.payload.eq(records.payload.as_value()),
+            sweeps.i.payload.eq(Cat(sweep_kind, records.payload)),
+            records.ready.eq(feeding & ~(chosen & ~Cat(unit.i.ready for unit in units)).any()),
+            results.i.payload.eq(onehot_mux(source, [unit.o.payload for unit in units])),
+            results.i.valid.eq(Cat(unit.o.valid for unit in units).any()),
         ]
         for unit, is_chosen in zip(units, chosen, strict=True):
-            m.d.comb += [
-                unit.i.valid.eq(is_chosen & records.r_rdy & (unfed != 0)),
-                unit.o.ready.eq(results.ready),
-            ]
-        with m.If(Cat(unit.i.valid & unit.i.ready for unit in units).any()):
-            m.d.comb += records.r_en.eq(1)
-            m.d.sync += unfed.eq(unfed - 1)
-        return results
+            m.d.comb += unit.i.valid.eq(is_chosen & records.valid & feeding)
+            m.d.comb += unit.o.ready.eq(results.i.ready)
+        return results.o
 
-    def _append_results(self, m: Module, kind: Any, results: Any, unsent: Signal) -> Value:
-        """Forward the replies, and append `unsent` of the `results` to the next one that ends.
+    def _append_results(self, m: Module, kind: Any, results: Any, owed: Any) -> Value:
+        """Forward the replies, each with the `results` that its entry in the stream `owed` counts.
 
-        Returns the number of replies that the engine has issued, but that have not passed yet.
+        Returns a pulse for the end of each reply that has results.
         """
         m.submodules.queue = queue = Queue(self.o.payload.shape(), depth=8)
         wiring.connect(m, queue.o, wiring.flipped(self.o))
         replies, out, link = self.i_replies, queue.i, self.config.link
         words = [count_words(command.spec.result_numbers, self.config) for command in GEOMETRY]
-        place, last_place = Signal(range(max(words))), Signal(range(max(words)))
-        appending, waiting = Signal(), Signal(range(MAX_REPLIES))
-        passes, completes = (
-            replies.valid & replies.ready & replies.payload.last,
-            place == last_place,
-        )
+        # One-hot: the word of the result that goes next, and the word that completes it.
+        turn, final = Signal(max(words), init=1), Signal(max(words))
+        appending, unsent, is_last = Signal(), Signal.like(owed.payload.count), Signal()
+        completes, finishes = (turn & final).any(), Signal()
         m.d.sync += [
-            waiting.eq(waiting + self.queued - passes),
-            last_place.eq(onehot_mux(kind.as_value(), [max(n - 1, 0) for n in words])),
+            final.eq(onehot_mux(kind.as_value(), [1 << n >> 1 for n in words])),
+            is_last.eq(unsent == 1),  # in time, since results come at most every other cycle
+            finishes.eq(appending & out.valid & out.ready & out.payload.last),
         ]
         with m.If(appending):
+            parts = [results.payload.word_select(place, link) for place in range(len(turn))]
             m.d.comb += [
                 out.valid.eq(results.valid),
-                out.payload.data.eq(results.payload.word_select(place, link)),
-                out.payload.last.eq(completes & (unsent == 1)),
+                out.payload.data.eq(onehot_mux(turn, parts)),
+                out.payload.last.eq(completes & is_last),
                 results.ready.eq(completes & out.ready),
             ]
             with m.If(out.valid & out.ready):
-                m.d.sync += [place.eq(place + 1), appending.eq(~out.payload.last)]
+                m.d.sync += [turn.eq(turn << 1), appending.eq(~out.payload.last)]
                 with m.If(completes):
-                    m.d.sync += [place.eq(0), unsent.eq(unsent - 1)]
+                    m.d.sync += [turn.eq(1), unsent.eq(unsent - 1)]
         with m.Else():
             m.d.comb += [
                 out.valid.eq(replies.valid),
                 replies.ready.eq(out.ready),
                 out.payload.data.eq(replies.payload.data),
-                out.payload.last.eq(replies.payload.last & (unsent == 0)),
+                out.payload.last.eq(replies.payload.last & ~owed.payload.any),
+                owed.ready.eq(replies.valid & out.ready & replies.payload.last),
             ]
-            m.d.sync += appending.eq(passes & (unsent != 0))
-        return waiting
+            m.d.sync += [unsent.eq(owed.payload.count), appending.eq(owed.ready & owed.payload.any)]
+        return finishes

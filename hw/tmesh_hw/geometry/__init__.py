@@ -1,6 +1,7 @@
 """The datapaths of arithmetic 3: gossip in the Pauli basis, registration, and quaternion products.
 
-PauliSweeps:  LinkScheduler ─▶ AxesMemory, RotationMatrix ─▶ PauliStep ─▶ AxesMemory
+PauliSweeps:  LinkMemory ─▶ LinkScheduler ─▶ LinkDatapath, or FoldedDatapath on a small FPGA
+LinkDatapath: AxesMemory, RotationMatrix ─▶ PauliStep ─▶ AxesMemory
 PauliStep:    VectorMac ─▶ PauliKronecker ─▶ PauliPartialTrace ─▶ VectorMac ─▶ VectorMac
 Align:        Moments ─▶ Covariance ─▶ HornSolver
 Compose:      VectorMac

@@ -12,16 +12,15 @@ from tmesh_hw.geometry.formats import numbers
 from tmesh_hw.geometry.horn_solver import HornSolver
 from tmesh_hw.geometry.moments import Moments
 
-#: More sets than the solver holds at full throughput.
-DEPTH = 65
-
 
 class Align(wiring.Component):
     """Finds the rotation and the centroids of each set of pairs, like `golden.align.align`.
 
     It takes a pair in each cycle, and pauses for 18 cycles between sets. The solver limits it to a
     set in `interval` cycles. An idle unit answers `latency` cycles after a set's last pair. It has
-    25 multipliers and two CORDICs.
+    25 multipliers and two pipelined CORDICs.
+
+    A `folded` unit takes a pair in nine cycles, and has five multipliers and one iterative CORDIC.
 
     Members
     -------
@@ -31,13 +30,13 @@ class Align(wiring.Component):
        saturated.
     """
 
-    def __init__(self, *, f: int) -> None:
+    def __init__(self, *, f: int, folded: bool = False) -> None:
         self.f = f
-        self._moments, self._covariance = Moments(f=f), Covariance(f=f)
-        self._solver = HornSolver(f=f)
+        self._moments, self._covariance = Moments(f=f, fold=3 if folded else 1), Covariance(f=f)
+        self._solver = HornSolver(f=f, folded=folded)
         self.interval = self._solver.interval
         # A result spends two more cycles in its FIFO, and one in the output register.
-        self.latency = Moments.latency + Covariance.latency + self._solver.latency + 3
+        self.latency = self._moments.latency + Covariance.latency + self._solver.latency + 3
         sizes = {"rotation": 4, "values": 4, "centroid_a": 3, "centroid_b": 3}
         result = data.StructLayout({name: numbers(f, size) for name, size in sizes.items()})
         pairs = stream.Signature(self._moments.i.payload.shape())
@@ -50,8 +49,9 @@ class Align(wiring.Component):
         m.submodules.solver = solver = self._solver
         # A set enters the solver only with a place in `rests`, so `solved` always has room.
         rest, solution = Signal.like(covariance.o.payload.rest), Signal.like(solver.o.payload)
-        m.submodules.rests = rests = SyncFIFOBuffered(width=rest.shape().size, depth=DEPTH)
-        m.submodules.solved = solved = SyncFIFOBuffered(width=solution.shape().size, depth=DEPTH)
+        depth = 1 + (1 << int(self.latency / self.interval + 1).bit_length())
+        m.submodules.rests = rests = SyncFIFOBuffered(width=rest.shape().size, depth=depth)
+        m.submodules.solved = solved = SyncFIFOBuffered(width=solution.shape().size, depth=depth)
         wiring.connect(m, wiring.flipped(self.i), moments.i)
         wiring.connect(m, moments.o, covariance.i)
         result, loads = Signal.like(self.o.payload, reset_less=True), solved.r_rdy & ~self.o.valid

@@ -2,12 +2,13 @@
 
 from typing import Any
 
-from amaranth import Cat, Module, Mux, Signal
+from amaranth import Cat, Module, Mux, Signal, Value
 from amaranth.hdl import ShapeLike
 from amaranth.lib import data, wiring
 from amaranth.lib.wiring import In, Out
 
 from tmesh_hw.blocks import BlockMemory
+from tmesh_hw.numbers.pipeline import add_delays
 
 
 class AxesMemory(wiring.Component):
@@ -26,10 +27,11 @@ class AxesMemory(wiring.Component):
     -------
     address: the two read addresses
     read: for each address ``{value, tags}``, `latency` cycles later
-    write: two of ``{address, value, tags, valid}``; the words are stored a cycle later
+    write: two of ``{address, value, tags, valid}``. A read of that address is undefined in the same
+       cycle and the next.
     """
 
-    latency = BlockMemory.latency + 1
+    latency = 1 + BlockMemory.latency + 1
 
     def __init__(self, *, shape: ShapeLike, depth: int) -> None:
         self._depth, word = depth, {"value": shape, "tags": 2}
@@ -44,19 +46,23 @@ class AxesMemory(wiring.Component):
 
     def elaborate(self, platform: Any) -> Module:
         m = Module()
-        stores = []
-        for bank, write in enumerate(self.write):
-            word = Cat(write.value, write.tags[1 - bank] ^ bank)
-            copies = [BlockMemory(width=len(word), depth=self._depth) for _ in self.read]
-            store = Signal.like(copies[0].write, reset_less=True)
-            m.d.sync += store.eq(Cat(write.address, word, write.valid))
-            for port, copy in enumerate(copies):
-                m.submodules[f"bank{bank}_copy{port}"] = copy
-                m.d.comb += [copy.write.eq(store), copy.address.eq(self.address[port])]
-            stores.append([copy.value for copy in copies])
-        for read, first, second in zip(self.read, *stores, strict=True):
-            live = Signal.like(read, reset_less=True)
-            value = Mux(first[-1] ^ second[-1], second[:-1], first[:-1])
-            m.d.sync += live.eq(Cat(value, first[-1], second[-1]))
-            m.d.comb += read.eq(live)
+        stores = [add_delays(m, write, 1, reset_less=True)[-1] for write in self.write]
+
+        def add_copy(name: str, store: Any, value: Any, address: Value) -> Value:
+            m.submodules[name] = copy = BlockMemory(width=len(Cat(value)), depth=self._depth)
+            m.d.comb += copy.write.eq(Cat(store.address, value, store.valid))
+            m.d.comb += copy.address.eq(address)
+            return copy.value
+
+        for port, read in enumerate(self.read):
+            # The tags are read a cycle before the values, since they select many distant bits.
+            early, late = add_delays(m, self.address[port], 1, reset_less=True)
+            tags, values = Signal(2), []
+            for bank, store in enumerate(stores):
+                tag = add_copy(f"tags{bank}_{port}", store, store.tags[1 - bank] ^ bank, early)
+                values.append(add_copy(f"values{bank}_{port}", store, store.value, late))
+                m.d.comb += tags[bank].eq(tag)
+            is_second = add_delays(m, tags.xor(), 1, reset_less=True)[-1]
+            value = add_delays(m, Mux(is_second, values[1], values[0]), 1, reset_less=True)[-1]
+            m.d.comb += read.eq(Cat(value, add_delays(m, tags, 2, reset_less=True)[-1]))
         return m

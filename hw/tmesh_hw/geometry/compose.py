@@ -12,7 +12,7 @@ from tmesh_hw.blocks import Queue
 from tmesh_hw.geometry.formats import numbers
 from tmesh_hw.geometry.vector_mac import VectorMac
 from tmesh_hw.numbers import onehot_mux, saturate
-from tmesh_hw.numbers.pipeline import delay_pulse, hold
+from tmesh_hw.numbers.pipeline import add_delays, delay_pulse, hold
 
 #: The components of a and b in the terms of each row of Hamilton's product. The fourth term is
 #: subtracted. The row of w has three negative terms, so this table gives −w.
@@ -34,7 +34,7 @@ class Compose(wiring.Component):
     """
 
     interval = len(_TERMS)
-    latency = interval + 1 + VectorMac.latency + 1 + Queue.latency
+    latency = interval + 1 + VectorMac.latency + 2 + Queue.latency
 
     def __init__(self, *, f: int) -> None:
         self.f, quaternion = f, numbers(f, 4)
@@ -60,14 +60,15 @@ class Compose(wiring.Component):
         age = delay_pulse(m, self.i.valid & self.i.ready, self.latency - Queue.latency)
         rows, factors = age[1:5], hold(m, self.i.payload, self.i.ready)
         # The pipeline never stalls, so the queue keeps room for the products in it.
-        m.d.comb += self.i.ready.eq(~rows[:-1].any() & (queue.level < queue.depth // 2))
+        m.d.sync += self.i.ready.eq(~age[:3].any() & (queue.level < queue.depth // 2))
         for column, terms in enumerate(zip(*_TERMS, strict=True)):
             m.d.sync += [
                 mac.matrix[0][column].eq(onehot_mux(rows, [factors.a[i] for i, _ in terms])),
                 mac.vector[column].eq(onehot_mux(rows, [factors.b[j] for _, j in terms])),
             ]
-        is_w, total = age[2 + mac.latency], mac.product[0]
-        number, clipped = saturate(Mux(is_w, -total, total), self.f + 2)
+        total = Mux(age[2 + mac.latency], -mac.product[0], mac.product[0])
+        number, clipped = saturate(add_delays(m, total, 1, reset_less=True)[-1], self.f + 2)
+        is_w = age[3 + mac.latency]
         result = Signal.like(self.o.payload, reset_less=True)
         m.d.sync += [
             result.product.eq(Cat(result.product[1:], number)),

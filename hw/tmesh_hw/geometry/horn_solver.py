@@ -2,7 +2,7 @@
 
 from typing import Any
 
-from amaranth import Cat, Module, Mux, Signal
+from amaranth import C, Cat, Module, Mux, Signal, Value
 from amaranth.lib import data, stream, wiring
 from amaranth.lib.wiring import In, Out
 
@@ -15,11 +15,9 @@ from tmesh_hw.eigen.real_lane import build_microcode
 from tmesh_hw.geometry.formats import numbers
 from tmesh_hw.layouts import pulses
 from tmesh_hw.numbers import round_shift
+from tmesh_hw.numbers.pipeline import delay_pulse
 from tmesh_hw.numbers.rounding import exceeds
 from tmesh_hw.vendor import vendor_of
-
-#: Datapaths that run the microcode in lockstep. A matrix needs 75 operations of a CORDIC.
-LANES = 2
 
 
 class _HornRecording(Recording):
@@ -35,9 +33,14 @@ class _HornRecording(Recording):
 class HornSolver(wiring.Component):
     """Finds the rotation and the spectrum that belong to a 3×3 covariance matrix.
 
-    It runs the microcode of `tmesh.core.golden.align.solve_horn` on two of the eigensolver's
-    datapaths, each with one CORDIC. A pass of the microcode starts the matrices that have arrived,
-    which makes one in `interval` cycles. The results keep their order, and never stall.
+    It runs the microcode of `tmesh.core.golden.align.solve_horn` on the eigensolver's datapath,
+    which has one CORDIC. A pass of the microcode starts the matrices that have arrived, which makes
+    one in `interval` cycles. The results keep their order, and never stall.
+
+    Parameters
+    ----------
+    f: fraction bits of Q(2, f).
+    folded: one datapath with an iterative CORDIC, instead of two in lockstep with pipelined ones.
 
     Members
     -------
@@ -45,11 +48,13 @@ class HornSolver(wiring.Component):
     o: ``{rotation, values, saturated: 1}`` in Q(2, f), for one cycle; the values ascend
     """
 
-    def __init__(self, *, f: int) -> None:
-        self._cordics = [Cordic(f=f, iterative=False) for _ in range(LANES)]
+    def __init__(self, *, f: int, folded: bool) -> None:
+        self._cordics = [Cordic(f=f, iterative=folded) for _ in range(1 if folded else 2)]
         cordic = self._cordics[0]
-        self._program = Program(_HornRecording(), cordic.latency)
-        self.interval, self.latency = self._program.interval / LANES, self._program.done + 3
+        # The microcode advances in ticks, one for each operation of the CORDIC.
+        self._program = Program(_HornRecording(), cordic.latency // cordic.interval)
+        self.interval = cordic.interval * self._program.interval / len(self._cordics)
+        self.latency = cordic.interval * (self._program.done + 3) + 1
         result = {"rotation": numbers(f, 4), "values": numbers(f, 4), "saturated": 1}
         super().__init__(
             {
@@ -59,51 +64,65 @@ class HornSolver(wiring.Component):
         )
 
     def elaborate(self, platform: Any) -> Module:
-        m, program = Module(), self._program
+        m, program, lanes = Module(), self._program, len(self._cordics)
         depths = size_banks([program])
-        layout, microcode = build_microcode([program], depths)
-        m.submodules.microcode = microcode
-        last, read = program.interval - 1, microcode.read_port()
-        address, row = Signal(range(program.interval), init=last), read.data
         rotation = Signal(range(max(depths.values())))
         # The lanes fill in order. Entry k of `valid` has the lanes that were full k passes ago.
-        full, loading = Signal(LANES), Signal()
-        valid = Signal(data.ArrayLayout(LANES, program.done // program.interval + 1))
-        awake, ends, starts, leaving = Signal(), Signal(init=1), Signal(), Signal(LANES)
-        takes = self.i.valid & self.i.ready
-        # An idle solver waits at the end of a pass.
-        m.d.comb += [
-            starts.eq(ends & awake),
-            self.i.ready.eq(~(full[-1] | loading | starts)),
-            read.addr.eq(Mux(ends, Mux(awake, 0, last), address + 1)),
-        ]
-        m.d.sync += [address.eq(read.addr), ends.eq(Mux(ends, ~awake, address == last - 1))]
-        with m.If(row.loaded):
+        full, loading = Signal(lanes), Signal()
+        valid = Signal(data.ArrayLayout(lanes, program.done // program.interval + 1))
+        awake, leaving = Signal(), Signal(lanes)
+        row, tick, starts = self._add_microcode(m, depths, awake)
+        m.d.comb += self.i.ready.eq(~(full[-1] | loading | starts))
+        with m.If(tick & row.loaded):
             m.d.sync += loading.eq(0)
-        with m.If(takes):
+        with m.If(self.i.valid & self.i.ready):
             m.d.sync += [full.eq(Cat(1, full)), awake.eq(1)]
-        with m.If(starts):
+        with m.If(tick & starts):
             following = Cat(full, valid[:-1])
             m.d.sync += [full.eq(0), loading.eq(1), rotation.eq(rotation + 1)]
             m.d.sync += [valid.eq(following), awake.eq(following.any())]
 
         results = []
         for lane, cordic in enumerate(self._cordics):
-            datapath = RealDatapath(cordic=cordic, layout=layout, depths=depths, fine=True)
+            datapath = RealDatapath(cordic=cordic, layout=row.shape(), depths=depths, fine=True)
             m.submodules[f"lane{lane}"] = vendor_of(platform).gate_in_simulation(datapath, awake)
             entries = Signal.like(self.i.payload, reset_less=True)
-            with m.If(loading & row.write_input):
+            with m.If(tick & loading & row.write_input):
                 m.d.sync += entries.as_value().eq(entries[1:])
             with m.Elif(~loading & ~full[lane]):
                 m.d.sync += entries.eq(self.i.payload)
-            m.d.comb += [datapath.tick.eq(1), datapath.row.eq(row), datapath.rotation.eq(rotation)]
-            m.d.comb += datapath.entry.eq(entries[0])
-            results.append(self._collect(m, datapath))
+            m.d.comb += [datapath.tick.eq(tick), datapath.row.eq(row)]
+            m.d.comb += [datapath.rotation.eq(rotation), datapath.entry.eq(entries[0])]
+            with m.If(tick):
+                results.append(self._collect(m, datapath))
         # The results leave one after the other, before the next pass clears them.
         second = Signal()
-        m.d.sync += [leaving.eq(Mux(row.done, valid[-1], leaving[1:])), second.eq(leaving[1])]
-        m.d.comb += [self.o.valid.eq(leaving[0]), self.o.payload.eq(Mux(second, *results[::-1]))]
+        m.d.sync += leaving.eq(Mux(tick & row.done, valid[-1], leaving[1:]))
+        m.d.sync += second.eq(leaving[1:].any())
+        m.d.comb += self.o.valid.eq(leaving[0])
+        m.d.comb += self.o.payload.eq(Mux(second, results[-1], results[0]))
         return m
+
+    def _add_microcode(
+        self, m: Module, depths: dict[str, int], awake: Signal
+    ) -> tuple[Any, Value, Signal]:
+        """Return the control word, its clock enable, and whether the next word starts a pass."""
+        last, cycles = self._program.interval - 1, self._cordics[0].interval
+        layout, microcode = build_microcode([self._program], depths)
+        m.submodules.microcode = microcode
+        read, address = microcode.read_port(), Signal(range(last + 1), init=last)
+        # The ROM runs a tick ahead of `row`. An idle solver waits at the end of a pass.
+        row, ends, starts = Signal(layout, reset_less=True), Signal(init=1), Signal()
+        tick = Signal() if cycles > 1 else C(1)
+        if cycles > 1:
+            count = Signal(range(cycles))
+            m.d.sync += count.eq(Mux(tick | (ends & ~awake), 0, count + 1))
+            m.d.sync += tick.eq(count == cycles - 2)
+        m.d.comb += [read.addr.eq(Mux(ends, Mux(awake, 0, last), address + 1)), read.en.eq(tick)]
+        with m.If(tick):
+            m.d.sync += [address.eq(read.addr), ends.eq(Mux(ends, ~awake, address == last - 1))]
+            m.d.sync += [row.eq(read.data), starts.eq(ends & awake)]
+        return row, tick, starts
 
     def _collect(self, m: Module, datapath: RealDatapath) -> Any:
         """Round the numbers that a lane puts out, and sort the eigenvalues by insertion."""
@@ -111,22 +130,26 @@ class HornSolver(wiring.Component):
         result = Signal.like(self.o.payload, reset_less=True)
         rounded = round_shift(datapath.stored, fmt.fraction - fmt.f)
         number, overflow = Signal(numbers(fmt.f), reset_less=True), Signal(reset_less=True)
-        is_value, values = Signal(), list(result["values"])
+        clears, parts, is_value = Signal(), Signal(8), delay_pulse(m, row.store_value, 2)[-1]
+        values = list(result["values"])
         m.d.sync += [
             number.eq(rounded),
             overflow.eq(datapath.saturated | exceeds(rounded, len(number))),
-            is_value.eq(row.store_value),
+            clears.eq(row.claim),
+            parts.eq(row.store_entry << row.part),
         ]
-        with m.If(row.clear):
+        with m.If(clears):
             m.d.sync += [result.saturated.eq(0), *(v.eq((2 << fmt.f) - 1) for v in values)]
         with m.If(is_value):
             m.d.sync += result.saturated.eq(result.saturated | overflow)
+            # The sign of a difference is one carry chain; a comparison would become two.
+            is_below = [(number - value)[-1] for value in values]
             for k, value in enumerate(values):
-                with m.If(number < value):
+                with m.If(is_below[k]):
                     m.d.sync += value.eq(
-                        Mux(number < values[k - 1], values[k - 1], number) if k else number
+                        Mux(is_below[k - 1], values[k - 1], number) if k else number
                     )
         for k, component in enumerate(result.rotation):
-            with m.If(row.store_entry & (row.part == 2 * k)):
+            with m.If(parts[2 * k]):
                 m.d.sync += component.eq(number)
         return result

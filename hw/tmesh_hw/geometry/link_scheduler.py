@@ -1,85 +1,71 @@
-"""The memory of links, and the interlock that decides when each may start."""
+"""The interlock that decides when each link of a sweep may start."""
 
 from typing import Any
 
 from amaranth import Cat, Module, Mux, Signal
-from amaranth.lib import data, wiring
+from amaranth.lib import data, stream, wiring
 from amaranth.lib.wiring import In, Out
 
-from tmesh_hw.blocks import BlockMemory
-from tmesh_hw.geometry.formats import numbers
 from tmesh_hw.layouts import pulses
+from tmesh_hw.numbers.pipeline import delay_pulse, hold
+from tmesh_hw.vendor import vendor_of
 
 
 class LinkScheduler(wiring.Component):
-    """Launches the stored links in order, one in each cycle unless it must wait.
+    """Launches links in order, and holds one back while it shares an agent with an unfinished one.
 
-    A link waits while it shares an agent with an unfinished link, so the result is that of strictly
-    sequential links. Each link is compared with its predecessors before it is due. Only an AND
-    with the bitmask of unfinished links then remains in the loop.
+    The result is therefore that of strictly sequential links. Each link is compared with its
+    predecessors before it is due. Only an AND with the bitmask of unfinished links then remains in
+    the loop, and its result is a register.
 
     Parameters
     ----------
-    f: fraction bits of Q(2, f). agents, links: the capacities.
-    latency: cycles from a link's appearance on `o` to its pulse on `retired`.
+    layout: the layout of a link; its field `agents` is an array of two.
+    interval: the least cycles between two links.
+    distance: the least cycles between two links that share an agent; 3 or more.
 
     Members
     -------
-    write: ``{address, link}`` stores a link; only while not `busy`
-    start: the number of the last link; begins a sweep, and only while not `busy`
-    busy: high from the cycle after `start` until all links have retired
-    o: the launched links, ``{agents, rotation}``
-    retired: the results of the oldest unfinished link are being written
+    i: stream of links
+    o: the launched links; the payload holds for `interval` cycles
     """
 
-    def __init__(self, *, f: int, agents: int, links: int, latency: int) -> None:
-        self._links, self._window = links, latency + 1
-        pair = data.ArrayLayout(range(agents), 2)
-        link = data.StructLayout({"agents": pair, "rotation": numbers(f, 4)})
-        address = range(max(2, links))
-        super().__init__(
-            {
-                "write": In(pulses(data.StructLayout({"address": address, "link": link}))),
-                "start": In(pulses(address)),
-                "busy": Out(1),
-                "o": Out(pulses(link)),
-                "retired": In(1),
-            }
-        )
+    def __init__(self, *, layout: data.StructLayout, interval: int, distance: int) -> None:
+        self._interval, self._distance = interval, distance
+        super().__init__({"i": In(stream.Signature(layout)), "o": Out(pulses(layout))})
 
     def elaborate(self, platform: Any) -> Module:
         m = Module()
-        layout = self.o.payload.shape()
-        m.submodules.links = memory = BlockMemory(width=layout.size, depth=self._links)
-        fetched, launched = layout(memory.value), Signal(layout, reset_less=True)
-        # Bit k of both masks stands for the link k + 1 places before the one that is due.
-        shares, unfinished = Signal(self._window, reset_less=True), Signal(self._window)
-        # The stages that hold a link: its address, two of the memory, and `due`.
-        stages, due = Signal(BlockMemory.latency + 2), Signal(layout, reset_less=True)
-        address, last = (Signal.like(self.start.payload, reset_less=True) for _ in range(2))
-        history = [Signal.like(fetched.agents, reset_less=True) for _ in range(self._window)]
-        waits, launches = Signal(), Signal()
-        m.d.comb += [
-            waits.eq(stages[-1] & (shares & unfinished).any()),
-            launches.eq(stages[-1] & ~waits),
-            memory.write.eq(Cat(self.write.payload, self.write.valid)),
-            memory.address.eq(address),
-            memory.enable.eq(~waits),
-            self.o.payload.eq(launched),
-            self.busy.eq(stages.any() | unfinished[0]),
-        ]
-        with m.If(self.busy & ~waits):
-            matches = (Cat(a == b for a in fetched.agents for b in old).any() for old in history)
-            m.d.sync += [
-                address.eq(address + 1),
-                stages.eq(Cat(stages[0] & (address != last), stages)),
-                due.eq(fetched),
-                shares.eq(Cat(matches)),
-                Cat(history).eq(Cat(fetched.agents, *history)),
-            ]
-        with m.If(self.start.valid):
-            m.d.sync += [address.eq(0), last.eq(self.start.payload), stages.eq(1)]
-        with m.If(launches != self.retired):
+        # The stages are `fetched`, `coming` and `due`. Each group of registers has its own enable.
+        stages, must_wait = Signal(3), Signal()
+        copies = vendor_of(platform).duplicate_register(m, ~must_wait, 4, name="moves", init=1)
+        moves, links_move, masks_move, history_moves = copies
+        fetched = hold(m, self.i.payload, links_move)
+        due = hold(m, hold(m, fetched, links_move), links_move)
+        launches = stages[-1] & moves
+        m.d.comb += [self.i.ready.eq(moves), self.o.payload.eq(hold(m, due, masks_move))]
+        m.d.sync += self.o.valid.eq(launches)
+        with m.If(moves):
+            m.d.sync += stages.eq(Cat(self.i.valid, stages))
+
+        # A link leaves `unfinished` early by the two cycles from that mask to the next launch.
+        ages = delay_pulse(m, launches, max(self._distance - 2, self._interval))
+        retires = ages[self._distance - 2]
+        unfinished = Signal(-(-(self._distance - 2) // self._interval))
+        with m.If(launches != retires):
             m.d.sync += unfinished.eq(Mux(launches, Cat(1, unfinished), unfinished[1:]))
-        m.d.sync += [self.o.valid.eq(launches), launched.eq(due)]
+
+        # Bit k of a link's mask says that it shares an agent with the link k + 1 places before it.
+        history = Signal(
+            data.ArrayLayout(fetched.agents.shape(), len(unfinished) + 1), reset_less=True
+        )
+        with m.If(history_moves & stages[0]):
+            m.d.sync += history.eq(Cat(fetched.agents, history))
+        shares = Cat(Cat(a == b for a in fetched.agents for b in old).any() for old in history)
+        coming_mask = hold(m, shares, masks_move)
+        due_mask = hold(m, coming_mask, masks_move)
+        after_launch = Cat(stages[-1] | unfinished[0], unfinished)
+        coming_waits = stages[1] & (coming_mask & after_launch).any()
+        is_early = ages[: self._interval - 1].any()
+        m.d.comb += must_wait.eq(is_early | Mux(moves, coming_waits, (due_mask & unfinished).any()))
         return m

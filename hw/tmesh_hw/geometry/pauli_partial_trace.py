@@ -13,7 +13,7 @@ from tmesh_hw.numbers.pipeline import Pipeline
 
 
 class PauliPartialTrace(wiring.Component):
-    """Reduces the correlations of two qubits u and v to u × v, in each cycle.
+    """Reduces the correlations of two qubits u and v to `rows` components of u × v in each cycle.
 
     Members
     -------
@@ -24,19 +24,14 @@ class PauliPartialTrace(wiring.Component):
 
     latency = 2
 
-    def __init__(self, *, f: int) -> None:
-        self._f = f
-        super().__init__(
-            {"joint": In(joint_layout(f)), "cross": Out(numbers(f, 3)), "overflow": Out(1)}
-        )
+    def __init__(self, *, f: int, rows: int) -> None:
+        self._f, joint = f, In(joint_layout(f, rows))
+        super().__init__({"joint": joint, "cross": Out(numbers(f, rows)), "overflow": Out(1)})
 
     def elaborate(self, platform: Any) -> Module:
         m = Module()
         pipeline, cross = Pipeline(m, platform), Signal.like(self.cross)
-        differences = [
-            pipeline.register(self.joint[f"u{i}v{j}"] - self.joint[f"u{j}v{i}"])
-            for i, j in ((1, 2), (2, 0), (0, 1))
-        ]
+        differences = [pipeline.register(first - second) for first, second in self.joint]
         rounded = [pipeline.register(round_shift(each, self._f)) for each in differences]
         result = Cat(cross, narrow(m, cross, rounded))
         m.d.comb += Cat(self.cross, self.overflow).eq(pipeline.end(result, self.latency))

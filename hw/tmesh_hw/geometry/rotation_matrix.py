@@ -3,14 +3,20 @@
 import itertools
 from typing import Any
 
-from amaranth import Cat, Module, Signal
-from amaranth.lib import wiring
+from amaranth import Cat, Module, Signal, Value
+from amaranth.lib import data, wiring
 from amaranth.lib.wiring import In, Out
 
+from tmesh_hw.geometry.folding import gather, pick
 from tmesh_hw.geometry.formats import narrow, numbers
 from tmesh_hw.numbers import round_shift
-from tmesh_hw.numbers.pipeline import Pipeline
+from tmesh_hw.numbers.pipeline import Pipeline, delay_pulse
+from tmesh_hw.vendor import vendor_of
 from tmesh_hw.vendor.vendor import MULTIPLY_LATENCY
+
+
+def _list_ports(f: int) -> dict[str, wiring.Member]:
+    return {"rotation": In(numbers(f, 4)), "matrix": Out(numbers(f, 3, 3)), "overflow": Out(1)}
 
 
 class RotationMatrix(wiring.Component):
@@ -29,9 +35,7 @@ class RotationMatrix(wiring.Component):
 
     def __init__(self, *, f: int) -> None:
         self._f = f
-        super().__init__(
-            {"rotation": In(numbers(f, 4)), "matrix": Out(numbers(f, 3, 3)), "overflow": Out(1)}
-        )
+        super().__init__(_list_ports(f))
 
     def elaborate(self, platform: Any) -> Module:
         m = Module()
@@ -49,4 +53,49 @@ class RotationMatrix(wiring.Component):
         ]
         result = Cat(matrix, narrow(m, itertools.chain(*matrix), rounded))
         m.d.comb += Cat(self.matrix, self.overflow).eq(pipeline.end(result, self.latency))
+        return m
+
+
+#: Each entry of the matrix, by rows, as the sum or difference of two sums of two products.
+_ENTRIES = (
+    *("ww xx - yy zz", "xy xy - wz wz", "xz xz + wy wy"),
+    *("xy xy + wz wz", "ww yy - xx zz", "yz yz - wx wx"),
+    *("xz xz - wy wy", "yz yz + wx wx", "ww zz - xx yy"),
+)
+
+
+class FoldedRotationMatrix(wiring.Component):
+    """A `RotationMatrix` that computes one entry in each cycle, with four multipliers.
+
+    `rotation` must hold for nine cycles from a pulse on `start`. The outputs then hold from
+    `latency` cycles after that pulse until the next result.
+    """
+
+    _rounded = MULTIPLY_LATENCY + 3
+    latency = _rounded + len(_ENTRIES)
+
+    def __init__(self, *, f: int) -> None:
+        self._f = f
+        super().__init__({**_list_ports(f), "start": In(1)})
+
+    def elaborate(self, platform: Any) -> Module:
+        m, vendor = Module(), vendor_of(platform)
+        age = delay_pulse(m, self.start, self.latency - 1)
+        turns, terms = age[: len(_ENTRIES)], [entry.split() for entry in _ENTRIES]
+        components = dict(zip("wxyz", self.rotation, strict=True))
+
+        def multiply(place: int) -> Value:
+            a, b = (pick(turns, (components[t[place][side]] for t in terms)) for side in range(2))
+            return vendor.multiply(m, *a, *b)
+
+        left, right = (vendor.delay_line(m, multiply(n) + multiply(n + 1), 1) for n in (0, 3))
+        subtracts = Cat(age[MULTIPLY_LATENCY + 1 + n] for n, t in enumerate(terms) if t[2] == "-")
+        total = vendor.add_subtract(m, Cat(left, left[-1]).as_signed(), right, subtracts.any())
+        rounded = vendor.delay_line(m, round_shift(vendor.delay_line(m, total, 1), self._f), 1)
+        entry, flag = Signal(numbers(self._f, 1)), Signal(data.ArrayLayout(1, 1))
+        m.d.comb += [
+            flag.eq(narrow(m, entry, [rounded])),
+            self.matrix.eq(gather(m, age[self._rounded :], entry).as_value()),
+            self.overflow.eq(gather(m, age[self._rounded :], flag).as_value().any()),
+        ]
         return m

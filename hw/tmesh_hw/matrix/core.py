@@ -62,26 +62,27 @@ class Core(wiring.Component):
         return fixed.execute(opcode, u, x, self.config.f, self.config.arithmetic)
 
     def elaborate(self, platform: Any) -> Module:
-        m = Module()
-        m.submodules.gossip = gossip = TwoBodyDatapath(config=self.config)
-        i, o = self.i, self.o
-        m.d.comb += [
-            gossip.i.payload.opcode.eq(i.payload.opcode),
-            gossip.i.payload.u.eq(i.payload.u),
-            gossip.i.payload.x.eq(i.payload.x),
-        ]
-        if not self.config.cordics:
+        m, i, o = Module(), self.i, self.o
+        units: dict[str, wiring.Component] = {}
+        if self.config.lanes:
+            units["gossip"] = TwoBodyDatapath(config=self.config)
+        if self.config.cordics:
+            units["eigensystem"] = Eigensystem(config=self.config)
+        for name, unit in units.items():
+            m.submodules[name] = unit
+            m.d.comb += [unit.i.payload[n].eq(i.payload[n]) for n, _ in unit.i.payload.shape()]
+        if len(units) == 1:
             m.d.comb += [
-                gossip.i.valid.eq(i.valid),
-                i.ready.eq(gossip.i.ready),
-                o.valid.eq(gossip.o.valid),
-                gossip.o.ready.eq(o.ready),
+                unit.i.valid.eq(i.valid),
+                i.ready.eq(unit.i.ready),
+                o.valid.eq(unit.o.valid),
+                unit.o.ready.eq(o.ready),
             ]
             # The rest stays zero.
-            m.d.comb += [o.payload[n].eq(gossip.o.payload[n]) for n, _ in gossip.o.payload.shape()]
+            m.d.comb += [o.payload[n].eq(unit.o.payload[n]) for n, _ in unit.o.payload.shape()]
             return m
 
-        m.submodules.eigensystem = eigen = Eigensystem(config=self.config)
+        gossip, eigen = units.values()
         # For each command in progress, which of the two units will reply.
         m.submodules.order = order = Queue(1, depth=self.DEPTH)
         m.submodules.turn = turn = StreamRegister(1)
@@ -100,8 +101,6 @@ class Core(wiring.Component):
             order.i.payload.eq(to_eigen),
         ]
         m.d.comb += [
-            eigen.i.payload.opcode.eq(i.payload.opcode),
-            eigen.i.payload.x.eq(i.payload.x),
             gossip.i.valid.eq(asked & order.i.ready & ~to_eigen),
             eigen.i.valid.eq(asked & order.i.ready & to_eigen),
             i.ready.eq(asked & order.i.ready & Mux(to_eigen, eigen.i.ready, gossip.i.ready)),

@@ -26,8 +26,8 @@ class CoreConfig:
     """The parameters from which the gateware of one tensor core is generated.
 
     f: fraction bits of the number format Q(2, f), 8 to 16.
-    lanes: complex multipliers for matrix products, 1, 2, 4, 8 or 16, or 0 for a core without matrix
-    commands.
+    lanes: complex multipliers for matrix products, 1, 2, 4, 8 or 16, or 0 for a core without such
+    products; a core with links is then folded.
     gossip_lanes: datapaths that each combine two stored states per cycle, 1, 2 or 3, or 0 for a
     core without them.
     agents: how many agents' states the core stores.
@@ -85,9 +85,9 @@ class CoreConfig:
 
     def _check_together(self) -> None:
         """Raise `InvalidInput` for a combination of fields that no core can have."""
-        if not (self.lanes or self.gossip_lanes):
+        if not (self.lanes or self.gossip_lanes or self.folded):
             raise InvalidInput("one of lanes and gossip_lanes must not be 0")
-        if self.cordics and not self.lanes:
+        if self.cordics and not (self.lanes or self.folded):
             raise InvalidInput(
                 f"cordics must be 0 in a core without matrices (lanes = 0), not {self.cordics!r}"
             )
@@ -109,9 +109,10 @@ class CoreConfig:
             )
 
     def _check_sweep_unit(self) -> None:
-        if not self.lanes:
+        if not (self.lanes or self.folded):
             raise InvalidInput(
-                f"links must be 0 in a core without matrices (lanes = 0), not {self.links!r}"
+                f"links must be 0 in a core without matrices (lanes = 0), not {self.links!r}, "
+                "unless its arithmetic is 3"
             )
         # With fewer bits, rounding alone would move the weight of a step too far from 1.
         checks.integer("f of a core with links", self.f, 14, MULTIPLIER_WIDTH - 2)
@@ -126,10 +127,12 @@ class CoreConfig:
         """Return a copy that uses the given `version` of the arithmetic.
 
         Returns `self` if the core has no eigensolver. Raises `NotSupported` if this release does
-        not know the version.
+        not know the version, or a folded core lacks it.
         """
         if version not in ARITHMETICS:
             raise NotSupported(f"this release lacks arithmetic {version}")
+        if self.folded and version < 3:
+            raise NotSupported(f"a folded core has arithmetic 3, not {version}")
         return dataclasses.replace(self, arithmetic=version) if self.cordics else self
 
     def has(self, operation: Any) -> bool:
@@ -144,6 +147,11 @@ class CoreConfig:
         A core without one takes its operands on wide parallel ports.
         """
         return self.gossip_lanes > 0 or self.links > 0
+
+    @property
+    def folded(self) -> bool:
+        """Whether the core computes maps on few multipliers, with the same bits in more cycles."""
+        return self.arithmetic >= 3 and self.links > 0 and self.lanes == 0
 
     @property
     def capacity(self) -> int:
@@ -181,7 +189,17 @@ CONFIGS = {
         arithmetic=2,
     ),
     "ecpix5-map": CoreConfig(
-        lanes=1, agents=1024, links=8192, rounds=0, iterative=False, clock_hz=60e6, arithmetic=3
+        lanes=1, agents=1024, links=8192, rounds=0, iterative=False, clock_hz=150e6, arithmetic=3
+    ),
+    "ulx3s-25f-map": CoreConfig(
+        lanes=0,
+        agents=512,
+        links=2048,
+        rounds=0,
+        link=32,
+        eigenvectors=False,
+        clock_hz=60e6,
+        arithmetic=3,
     ),
     "ulx3s-25f": CoreConfig(
         f=14,

@@ -23,7 +23,8 @@ CASES = [
     f=[16],
     name=["core", "engine", "gossip", "jacobi_4", "microcoded_engine", "real_jacobi", "sweep_unit"],
 )
-@pytest.mark.long_cases(lanes=[16], name=["align", "geometry", "pauli_sweeps"])
+@pytest.mark.slow_cases(name=["folded_align", "folded_pauli_sweeps"])
+@pytest.mark.long_cases(lanes=[16], name=["align", "folded_geometry", "geometry", "pauli_sweeps"])
 @pytest.mark.parametrize(("name", "f", "lanes"), CASES)
 def test_equals_the_model(name: str, f: int, lanes: int) -> None:
     """A wrong bit, a lost, doubled or reordered transaction under stalls would fail here, and a

@@ -1,4 +1,4 @@
-"""Arithmetic 3 on the Verilated `ecpix5-map`: its bits, its cycles, and the fallbacks."""
+"""Arithmetic 3 on the Verilated cores for maps: their bits, their cycles, and the fallbacks."""
 
 import dataclasses
 from collections.abc import Iterator
@@ -6,10 +6,9 @@ from collections.abc import Iterator
 import numpy as np
 import pytest
 
-from tmesh import CoreConfig, Device, open_device
+from tmesh import CoreConfig, Device, fuse, open_device
 from tmesh.core.config import CONFIGS
 from tmesh.core.devices.client import EngineClient
-from tmesh.core.devices.core import CoreDevice
 from tmesh.core.devices.engine import EngineDevice
 from tmesh.core.golden.engine import EngineModel
 from tmesh.core.golden.spectra import pack_records
@@ -17,12 +16,14 @@ from tmesh.core.golden.sweeps import ColouredLinks
 from tmesh.core.isa.commands import GEOMETRY, Command
 from tmesh.core.isa.packets import Status
 from tmesh.core.isa.spectra import BATCH
+from tmesh_lab.experiments.worlds import draw_world
 from tmesh_sim.batches import STALLS
+from tmesh_sim.board import SimulatedBoard
 from tmesh_sim.engine_packets import list_refused, packet
 from tmesh_sim.ethernet_board import SimulatedEthernetBoard
 from tmesh_sim.geometry_packets import draw_pairs, draw_requests, draw_vectors, geometry_config
 
-BOARD = CONFIGS["ecpix5-map"]
+BOARD, FOLDED = CONFIGS["ecpix5-map"], CONFIGS["ulx3s-25f-map"]
 Q = BOARD.q
 
 
@@ -32,11 +33,15 @@ def core() -> Iterator[Device]:
         yield device
 
 
+@pytest.fixture(scope="module")
+def folded() -> Iterator[Device]:
+    with open_device("verilator", FOLDED) as device:
+        yield device
+
+
 @pytest.fixture
 def no_fallback(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Remove the golden model, to which an engine's device falls back. `model` does not use it."""
-    for name in ("_run_pauli_sweeps", "_run_compose", "_run_align"):
-        monkeypatch.delattr(CoreDevice, name)
+    monkeypatch.setattr(EngineDevice, "_count_fallback", lambda *_: pytest.fail("on the host"))
 
 
 def draw_mesh(agents: int, colours: int, sweeps: int, scene: int = 0) -> tuple:
@@ -87,10 +92,34 @@ class TestTheUnit:
         compare(core, "run_align", *draw_sets([1, 2, 3, 500, BATCH, 600, *[4] * 150], scene))
         compare(core, "run_compose", *draw_vectors(np.random.default_rng(0), Q, scene, 2, 1100, 4))
 
-    def test_a_set_of_ten_takes_under_60_cycles_and_a_product_under_5(self, core: Device) -> None:
-        assert compare(core, "run_align", *draw_sets([10] * 700)) < 60 * 700
+    def test_a_set_of_ten_takes_under_45_cycles_and_a_product_under_5(self, core: Device) -> None:
+        assert compare(core, "run_align", *draw_sets([10] * 700)) < 45 * 700
         factors = draw_vectors(np.random.default_rng(0), Q, 0, 2, 5000, 4)
         assert compare(core, "run_compose", *factors) < 5 * 5000
+
+
+@pytest.mark.slow
+@pytest.mark.usefixtures("no_fallback")
+class TestTheFoldedUnit:
+    def test_a_full_unit_takes_nine_cycles_for_each_link(self, folded: Device) -> None:
+        axes, links, couplings = draw_mesh(FOLDED.agents, 8, 3)
+        _, one, three = (
+            compare(folded, "run_pauli_sweeps", axes, links, couplings[:n]) for n in (1, 1, 3)
+        )
+        assert 9 <= (three - one) / (2 * FOLDED.links) < 9.1
+
+    @pytest.mark.parametrize("scene", range(4))
+    def test_sets_and_products_have_the_bits_of_the_model(self, folded, scene: int) -> None:
+        compare(folded, "run_align", *draw_sets([1, 2, 3, BATCH, *[4] * 30], scene))
+        compare(folded, "run_compose", *draw_vectors(np.random.default_rng(0), Q, scene, 2, 99, 4))
+
+    def test_a_serial_board_tells_its_configuration_and_fuses_the_map_of_the_model(self) -> None:
+        evidence = draw_world(7, seed=0).evidence
+        with SimulatedBoard(FOLDED) as board, open_device(f"serial:{board.path}") as device:
+            assert device.config == FOLDED
+            fused = fuse(evidence, device=device)
+        assert len(fused.value.poses) == 7
+        assert fused.verdict == fuse(evidence).verdict
 
 
 @pytest.mark.slow

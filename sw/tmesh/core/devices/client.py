@@ -68,7 +68,7 @@ class EngineClient:
         """
         *stated, build = self._send(Command.IDENTIFY, np.arange(PARTS), None)["identity"]
         arithmetic = 1 + (int(stated[0][FIELDS.index("f")]) >> ARITHMETIC_SHIFT)
-        if any_arithmetic and arithmetic in ARITHMETICS:
+        if any_arithmetic and arithmetic in ARITHMETICS and not self.config.folded:
             self.config = self.config.with_arithmetic(arithmetic)
         if arithmetic != self.config.arithmetic:
             raise EngineError(
@@ -102,6 +102,8 @@ class EngineClient:
         arithmetic = 1 + (int(stated[FIELDS.index("f")]) >> ARITHMETIC_SHIFT)
         fitting = {}
         for config in CONFIGS.values():
+            if config.folded and config.arithmetic != arithmetic:
+                continue
             matches = stated == np.ravel(identity(config.with_arithmetic(arithmetic), 0)[:-1])
             if config.has_engine and matches[: len(FIELDS)].all():
                 fitting[bool(matches.all()), config.arithmetic == arithmetic] = config

@@ -19,7 +19,7 @@ from tmesh.support.errors import NotSupported
 
 def device_info(device: str, config: CoreConfig, clock_hz: float | None, digest: str) -> DeviceInfo:
     """Build the `DeviceInfo` that describes a fixed-point core with the configuration `config`."""
-    kinds = {"pauli": config.gossip_lanes, "matrix": config.lanes}
+    kinds = {"pauli": config.gossip_lanes or config.folded, "matrix": config.lanes}
     arithmetic = "+".join(kind for kind, lanes in kinds.items() if lanes)
     lanes, capacity = config.gossip_lanes or config.lanes, config.capacity
     return DeviceInfo(device, config, arithmetic, lanes, capacity, clock_hz, digest)

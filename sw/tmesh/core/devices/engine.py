@@ -107,7 +107,9 @@ class EngineDevice(CoreDevice):
         if swept is not None:
             return swept, 0
         self._count_fallback(len(links.pairs))
-        return super()._run_pauli_sweeps(axes, links, couplings)
+        from tmesh.core.tuned.pauli_sweeps import run_sweeps
+
+        return run_sweeps(axes, links, couplings, self.config.f)
 
     def _run_compose(self, a: IntArray, b: IntArray) -> tuple[IntArray, BoolArray]:
         if len(a) and (unit := self._get_geometry()):

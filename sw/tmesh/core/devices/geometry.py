@@ -71,8 +71,7 @@ class GeometryClient:
         """Register one or more sets of pairs of points, in packets of whole sets."""
         marked = weights.copy()
         marked[starts[1:] - 1] ^= -1
-        # The solver drains after each packet, so these are as long as they can be.
-        firsts, sets, size = starts.tolist(), [0], BATCH
+        firsts, sets, size = starts.tolist(), [0], _choose_size(len(a))
         while sets[-1] < len(firsts) - 1:
             fitting = bisect.bisect_right(firsts, firsts[sets[-1]] + size) - 1
             sets.append(max(fitting, sets[-1] + 1))

@@ -122,7 +122,7 @@ class Unit(enum.Enum):
         sizes = {
             Unit.CONTROL: 1,
             Unit.ROUNDS: config.rounds,
-            Unit.MATRICES: config.lanes,
+            Unit.MATRICES: config.lanes or config.cordics,
             Unit.STATES: config.gossip_lanes,
             Unit.SWEEPS: config.links * (config.arithmetic < 3),
             Unit.SPECTRA: config.links * config.cordics,

@@ -11,7 +11,6 @@ import pytest
 from amaranth import Module, Signal, Value
 
 import tmesh
-from tmesh.core.devices.core import CoreDevice
 from tmesh.core.devices.model import GoldenDevice
 from tmesh.core.devices.verilator import VerilatorDevice
 from tmesh.core.golden import align, compose, entropy, real_jacobi
@@ -41,16 +40,18 @@ def collapse_again(result: SectionResult, device: GoldenDevice) -> bytes:
 
 
 @pytest.mark.slow
-def test_verilator_gives_the_certificate_of_the_model(expected: SectionResult) -> None:
-    result = tmesh.run(DRONES)
+@pytest.mark.parametrize("config", [DRONES.config, "ulx3s-25f-map"])
+def test_verilator_gives_the_certificate_of_the_model(config, expected: SectionResult) -> None:
+    result = tmesh.run(DRONES.varied(config=config))
     assert result.certificates[0].encoded == expected.certificates[0].encoded
     assert (result.device, result.cycles > 0) == ("verilator", True)
 
 
 @pytest.mark.long
-def test_the_netlist_gives_a_small_map_of_the_model(monkeypatch: pytest.MonkeyPatch) -> None:
-    """The whole engine runs as Yosys's cells of the ECP5. Its simulator builds for ten minutes."""
-    few = Scenario(agents=7, config=DRONES.config, question={"kind": "map"}, topology={"radius": 1})
+@pytest.mark.parametrize("config", ["ecpix5-map", "ulx3s-25f-map"])
+def test_the_netlist_gives_a_small_map_of_the_model(config: str) -> None:
+    """The whole engine runs as Yosys's cells of the ECP5. Its simulator builds for minutes."""
+    few = Scenario(agents=7, config=config, question={"kind": "map"}, topology={"radius": 1})
     result = tmesh.run(few.varied(device="model"))
     assert result.answers[0].right
     model, called = tmesh.open_device("model", few.config), set()
@@ -65,9 +66,9 @@ def test_the_netlist_gives_a_small_map_of_the_model(monkeypatch: pytest.MonkeyPa
     methods = {"run_align", "run_compose", "run_pauli_sweeps"}
     with tmesh.open_device("netlist", few.config) as device:
         for method in methods:
-            monkeypatch.delattr(CoreDevice, f"_{method}")  # the fallback to the host
             setattr(device, method, partial(run_and_compare, method, getattr(device, method)))
         verdict = collapse(result.answers[0].reports, few.agents, few.declared, device).verdict
+        assert not device.fallbacks
     assert (verdict.digest, called) == (result.certificates[0].verdict.digest, methods)
 
 
