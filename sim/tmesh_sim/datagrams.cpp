@@ -1,5 +1,6 @@
 // C entry points around a Verilated top with a UDP socket. Datagrams move at the rate of the wire:
-// ports.h defines BYTES_PER_CLOCK and OVERHEAD, the bytes around a datagram.
+// ports.h defines BYTES_PER_CLOCK and OVERHEAD, the bytes around a datagram. A clock is one of the
+// link, in which the engine has ENGINE_CLOCKS.
 #include <algorithm>
 #include <cstdint>
 #include <cstring>
@@ -49,6 +50,12 @@ struct Board : Simulation {
     void half(int clk) {
         top.clk = clk;
         evaluate();
+#if ENGINE_CLOCKS > 1
+        for (int edge = 0; edge < (clk ? 2 * ENGINE_CLOCKS : 0); edge++) {
+            top.engine_clock = edge % 2;
+            evaluate();
+        }
+#endif
     }
 
     void reset() {

@@ -16,6 +16,7 @@ from tmesh.core.isa import datagrams
 from tmesh.support.errors import InvalidInput
 from tmesh_hw.digest import build_digest
 from tmesh_hw.ethernet import DatagramEngine
+from tmesh_hw.ethernet.crossing import count_engine_cycles
 from tmesh_hw.export import pins_verilog
 from tmesh_sim.board import CLOCKS, ServedBoard
 from tmesh_sim.harness import Source, shared_library
@@ -33,11 +34,15 @@ class VerilatedDatagrams:
     """A running Verilated design that sends and receives datagrams on a simulated 1 Gb/s wire.
 
     The design must have the ports of `tmesh_hw.ethernet.layouts.SOCKET`, and `hertz` is its clock
-    rate. `cycles` counts the clock cycles so far; none pass while the design is idle.
+    rate. With a `ratio` above 1, that is the rate of its input `engine_clock`, and its own clock is
+    so many times as slow. `cycles` counts those at `hertz`; none pass while the design is idle.
     """
 
-    def __init__(self, source: str | Source, hertz: float, trace: Path | None = None) -> None:
-        header = f"#define BYTES_PER_CLOCK {datagrams.WIRE_RATE / hertz}\n"
+    def __init__(
+        self, source: str | Source, hertz: float, trace: Path | None = None, ratio: int = 1
+    ) -> None:
+        header = f"#define BYTES_PER_CLOCK {ratio * datagrams.WIRE_RATE / hertz}\n"
+        header += f"#define ENGINE_CLOCKS {ratio}\n"
         header += f"#define OVERHEAD {datagrams.WIRE_OVERHEAD}\n"
         library = ctypes.CDLL(str(shared_library(source, _DRIVER, header, trace)))
         pointer, number = ctypes.c_void_p, ctypes.c_int64
@@ -50,7 +55,7 @@ class VerilatedDatagrams:
             trace.parent.mkdir(parents=True, exist_ok=True)
         self._library, self._out = library, ctypes.create_string_buffer(LONGEST)
         self._handle: int | None = library.tmesh_open(str(trace or "").encode())
-        self.cycles = 0
+        self.cycles, self._ratio = 0, ratio
 
     def send(self, datagram: bytes, peer: Peer) -> None:
         """Send a datagram to the simulated design, from the address and port `peer`."""
@@ -63,8 +68,9 @@ class VerilatedDatagrams:
         Returns None if it sends none within `cycles` clock cycles.
         """
         got, bits = ctypes.c_int64(), ctypes.c_int64()
-        self.cycles += self._library.tmesh_clock(
-            self._open_handle(), cycles, self._out, LONGEST, ctypes.byref(got), ctypes.byref(bits)
+        clocks = -(-cycles // self._ratio)
+        self.cycles += self._ratio * self._library.tmesh_clock(
+            self._open_handle(), clocks, self._out, LONGEST, ctypes.byref(got), ctypes.byref(bits)
         )
         if not got.value:
             return None
@@ -101,7 +107,8 @@ class SimulatedEthernetBoard(ServedBoard):
             lambda: pins_verilog(DatagramEngine(config=self.config, digest=digest)),
             f"{self.digest} ethernet",
         )
-        self.core = VerilatedDatagrams(source, self.config.clock_hz, trace)
+        hertz = self.config.clock_hz
+        self.core = VerilatedDatagrams(source, hertz, trace, count_engine_cycles(hertz))
         self._socket = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)
         self._socket.bind(("127.0.0.1", port))
         self.device = "udp:{}:{}".format(*self._socket.getsockname())

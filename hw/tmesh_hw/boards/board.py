@@ -14,6 +14,7 @@ from tmesh.support import checks
 from tmesh_hw.boards.clock import add_clock
 from tmesh_hw.boards.leds import StatusLights, add_leds
 from tmesh_hw.ethernet import DatagramEngine, UdpCore, udp_core
+from tmesh_hw.ethernet.crossing import count_engine_cycles
 from tmesh_hw.link import SerialEngine
 from tmesh_hw.vendor import Vendor, vendor_of
 
@@ -41,6 +42,8 @@ class Board:
     address: str | None = None
     #: The revisions of the board that need another `flash` command, each with that command.
     revisions: tuple[tuple[str, str], ...] = ()
+    #: nextpnr's placer, if not its default. ``static`` gives shorter wires on a crowded chip.
+    placer: str | None = None
 
     @property
     def config(self) -> CoreConfig:
@@ -75,8 +78,11 @@ class BoardTop(Elaboratable):
             reset = add_clock(m, platform, hertz)
             linked, receiving = self._add_serial(m, platform, reset)
         else:
-            reset = add_clock(m, platform, hertz, udp_core.PHY_RESET)
-            linked, receiving = self._add_ethernet(m, platform, board.address, reset)
+            engine = DatagramEngine(config=board.config, digest=self.digest)
+            ratio = count_engine_cycles(hertz)
+            hertz, fast = hertz / ratio, (engine.engine_clock, ratio) if ratio > 1 else None
+            reset = add_clock(m, platform, hertz, udp_core.PHY_RESET, fast)
+            linked, receiving = self._add_ethernet(m, platform, engine, board.address, reset)
         lights = StatusLights(hertz=hertz)
         m.submodules.lights = ResetInserter(reset)(lights)
         m.d.comb += lights.receiving.eq(receiving)
@@ -106,13 +112,13 @@ class BoardTop(Elaboratable):
         return answered, receiving
 
     def _add_ethernet(
-        self, m: Module, platform: Any, address: str, reset: Signal
+        self, m: Module, platform: Any, engine: DatagramEngine, address: str, reset: Signal
     ) -> tuple[Signal, Signal]:
-        """Add the engine and LiteEth's UDP core, which connects it to the board's Ethernet pins.
+        """Add `engine` and LiteEth's UDP core, which connects it to the board's Ethernet pins.
 
         Returns two bits: the link is up, and data are arriving.
         """
-        config, port = self.board.config, platform.request("eth_rgmii", 0, dir="-")
+        port = platform.request("eth_rgmii", 0, dir="-")
         renamed = {"rst_n": "rst", "rx_ctl": "rx_ctrl", "tx_ctl": "tx_ctrl"}
         pins = {name: getattr(port, renamed.get(name, name)).io for name in udp_core.PINS}
         # The KSZ9031 reads its mode from these pins as its reset ends. All high means RGMII, at
@@ -122,7 +128,7 @@ class BoardTop(Elaboratable):
         platform.add_clock_constraint(pins["rx_clk"], udp_core.RGMII_CLOCK)
         platform.add_file(f"{udp_core.MODULE}.v", udp_core.generate_verilog())
         m.submodules.udp = udp = UdpCore(pins=pins, address=address)
-        m.submodules.engine = engine = DatagramEngine(config=config, digest=self.digest)
+        m.submodules.engine = engine
         wiring.connect(m, engine.socket, udp.socket)
         m.d.comb += [udp.reset.eq(reset), engine.reset.eq(reset)]
         return udp.linked, udp.receiving
@@ -168,10 +174,13 @@ BOARDS = {
     for board in (
         Board("icebreaker", "iCEBreaker", "iCE40UP5K", _icebreaker, "iceprog", depth=128),
         Board("ulx3s-25f", "ULX3S 25F", "LFE5U-25F", _ulx3s("25F"), _LOADER),
+        Board(
+            "ulx3s-25f-map", "ULX3S 25F, maps", "LFE5U-25F", _ulx3s("25F"), _LOADER, placer="static"
+        ),
         _ULX3S_85F,
         dataclasses.replace(_ULX3S_85F, name="ulx3s-85f-gossip", title="ULX3S 85F, three lanes"),
         _ECPIX5,
-        dataclasses.replace(_ECPIX5, name="ecpix5-map", title="ECPIX-5 85F, maps"),
+        dataclasses.replace(_ECPIX5, name="ecpix5-map", title="ECPIX-5 85F, maps", placer="static"),
     )
 }
 

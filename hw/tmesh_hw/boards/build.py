@@ -76,6 +76,8 @@ def _plan(board: Board, digest: int) -> BuildPlan:
     # nextpnr fails if the design misses its timing.
     platform = board.platform()
     options = vendor_of(platform).build_options(board.seed)
+    if board.placer:
+        options["nextpnr_opts"] += f" --placer {board.placer}"
     return platform.prepare(BoardTop(board, digest), "top", emit_src=False, **options)
 
 

@@ -12,11 +12,19 @@ from tmesh_hw.vendor import vendor_of
 SETTLE = 15e-6
 
 
-def add_clock(m: Module, platform: Any, hertz: float, settle: float = SETTLE) -> Any:
+def add_clock(
+    m: Module,
+    platform: Any,
+    hertz: float,
+    settle: float = SETTLE,
+    fast: tuple[Signal, int] | None = None,
+) -> Any:
     """Add the clock domain ``sync``, which a PLL drives at `hertz` Hz from the board's oscillator.
 
     The domain has no built-in reset. Instead, the function returns a power-on reset signal, which
     stays high until `settle` seconds after the PLL has locked.
+
+    `fast` may hold a signal and a ratio. That signal then gets a clock so many times as fast.
 
     Raises ``ValueError`` for a frequency that the device cannot make from its oscillator.
     """
@@ -24,7 +32,14 @@ def add_clock(m: Module, platform: Any, hertz: float, settle: float = SETTLE) ->
     m.domains.sync = domain = ClockDomain(reset_less=True)
     oscillator = platform.request(platform.default_clk, dir="-")
     source = platform.default_clk_constraint.frequency
-    clock, locked = vendor_of(platform).phase_locked_loop(m, oscillator, source, hertz)
+    vendor = vendor_of(platform)
+    if fast is None:
+        clock, locked = vendor.phase_locked_loop(m, oscillator, source, hertz)
+    else:
+        signal, ratio = fast
+        faster, locked, clock = vendor.two_clocks(m, oscillator, source, ratio * hertz, ratio)
+        m.d.comb += signal.eq(faster)
+        platform.add_clock_constraint(faster, ratio * hertz)
     m.d.comb += [domain.clk.eq(clock), power.clk.eq(clock)]
     platform.add_clock_constraint(clock, hertz)
     # Count down to −1, so that the sign bit marks the end.

@@ -17,6 +17,7 @@ from tmesh.support import checks
 from tmesh.support.errors import InvalidInput
 from tmesh_hw.engine import component
 from tmesh_hw.ethernet import batcher
+from tmesh_hw.ethernet.crossing import ClockCrossing, count_engine_cycles
 from tmesh_hw.ethernet.layouts import PEER, SOCKET
 from tmesh_hw.ethernet.receiver import DatagramReceiver
 from tmesh_hw.ethernet.sender import DatagramSender
@@ -179,14 +180,19 @@ class DatagramLink(wiring.Component):
             written.eq(written + (replies.valid & replies.ready)),
             unanswered.eq(unanswered + asked - answered),
         ]
+        # A fast engine empties the queue within a packet, but is not idle then.
+        in_packet = Signal()
+        with m.If(commands.valid & commands.ready):
+            m.d.sync += in_packet.eq(~commands.payload.last)
         with m.If(clear):
-            m.d.sync += [written.eq(0), unanswered.eq(0)]
+            m.d.sync += [written.eq(0), unanswered.eq(0), in_packet.eq(0)]
+        has_work = commands.valid | (unanswered != 0)
         m.d.comb += [
             batch.waiting.eq(written - self._outward.position),
             batch.room.eq(limit - self._outward.position),
-            batch.busy.eq(commands.valid | (unanswered != 0)),
+            batch.busy.eq(has_work | in_packet),
             batch.starts.eq(self._sender.start.valid),
-            self.busy.eq(batch.holds | (batch.busy & replies.ready)),
+            self.busy.eq(batch.holds | (has_work & replies.ready)),
         ]
 
     def _start_datagrams(self, m: Module, session: Signal) -> None:
@@ -245,19 +251,29 @@ class DatagramEngine(wiring.Component):
     socket: The interface to the UDP core, see `SOCKET`.
     busy: High while the design may still send without new input.
     reset: Restarts everything, as after power-up. Hold it for at least three cycles.
+    engine_clock: Only for a `config` whose clock is too fast for the link. The link then runs
+       `count_engine_cycles` times as slowly.
     """
 
     def __init__(self, *, config: CoreConfig, digest: int = 0) -> None:
         if not config.has_engine:
             raise InvalidInput("config has no engine (gossip_lanes = 0)")
         self._link, self._engine = DatagramLink(link=config.link), component(config, digest)
-        super().__init__({"socket": Out(SOCKET), "busy": Out(1), "reset": In(1)})
+        clock = {"engine_clock": In(1)} if count_engine_cycles(config.clock_hz) > 1 else {}
+        super().__init__({"socket": Out(SOCKET), "busy": Out(1), "reset": In(1), **clock})
 
     def elaborate(self, platform: Any) -> Module:
         m = Module()
         m.submodules.link = ResetInserter(self.reset)(self._link)
-        commands = add_engine(m, platform, self._link, self._engine, self.reset)
-        connect_engine(m, self._link, commands, self._engine)
+        if "engine_clock" in self.signature.members:
+            m.submodules.crossing = crossing = ClockCrossing(self._engine)
+            wiring.connect(m, self._link.commands, crossing.i)
+            wiring.connect(m, crossing.o, self._link.replies)
+            m.d.comb += crossing.clock.eq(self.engine_clock)
+            m.d.comb += crossing.reset.eq(self._link.reset | self.reset)
+        else:
+            commands = add_engine(m, platform, self._link, self._engine, self.reset)
+            connect_engine(m, self._link, commands, self._engine)
         wiring.connect(m, self._link.socket, wiring.flipped(self.socket))
         m.d.comb += self.busy.eq(self._link.busy)
         return m

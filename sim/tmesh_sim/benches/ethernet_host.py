@@ -19,6 +19,7 @@ from cocotb.triggers import Timer, with_timeout
 from cocotbext.eth import GmiiFrame, RgmiiSink, RgmiiSource
 
 from tmesh.core.isa import datagrams
+from tmesh_hw.ethernet.crossing import count_engine_cycles
 from tmesh_hw.ethernet.udp_core import TX_DELAY
 from tmesh_sim.benches.ethernet_top import CONFIG
 from tmesh_sim.benches.lan_traffic import BOARD_IP, BOARD_MAC, Station, other_traffic
@@ -51,7 +52,8 @@ class Host:
 
     async def plug_in(self) -> None:
         """Start the clocks, reset the board, and ask for its MAC address."""
-        Clock(self.dut.clk, 2 * round(0.5e12 / CONFIG.clock_hz), "ps").start()
+        hertz = CONFIG.clock_hz / count_engine_cycles(CONFIG.clock_hz)
+        Clock(self.dut.clk, 2 * round(0.5e12 / hertz), "ps").start()
         Clock(self.dut.rx_clk, 8, "ns").start()
         cocotb.start_soon(self._delay_tx_clock())
         self.dut.rst.value = 1

@@ -4,6 +4,7 @@ from typing import Any
 
 import cocotb
 import numpy as np
+from cocotb.clock import Clock
 from cocotb.task import bridge
 from scipy.spatial.transform import Rotation
 
@@ -27,6 +28,7 @@ def sight_each_other(robots: int) -> list[tmesh.Sightings]:
 @cocotb.test(timeout_time=20, timeout_unit="ms")
 async def a_map_amid_other_traffic_has_the_bits_of_the_model(dut: Any) -> None:
     host, evidence = Host(dut), sight_each_other(5)
+    Clock(dut.engine_clock, 2 * round(0.5e12 / CONFIG.clock_hz), "ps").start()
     await host.plug_in()
     host.crowd = 4
 

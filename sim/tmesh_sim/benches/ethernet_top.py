@@ -18,21 +18,22 @@ ADDRESS = "192.0.2.50"
 CONFIG = CONFIGS["ecpix5-map"]
 
 #: Ports that the bench drives or reads.
-PORTS = ["clk", "rst", "delayed_tx_clk", "linked", "receiving", *udp_core.PINS]
+PORTS = ["clk", "engine_clock", "rst", "delayed_tx_clk", "linked", "receiving", *udp_core.PINS]
 
 
 class EthernetTop(wiring.Component):
     """A test design that hands the host's words to `user`: an engine, or a loop that echoes them.
 
-    Its ports are the pins to the Ethernet PHY chip, the `UdpCore`'s outputs for LEDs, and one
-    input, `delayed_tx_clk`, that exists only for the test bench. The bench drives that input with a
-    delayed copy of the transmit clock, and samples the output pins at its edges.
+    Its ports are the pins to the Ethernet PHY chip, the `UdpCore`'s outputs for LEDs, the
+    `engine_clock`, and `delayed_tx_clk`, an input only for the test bench. The bench drives it with
+    a delayed copy of the transmit clock, and samples the output pins at its edges.
     """
 
     def __init__(self, user: DatagramEngine | DatagramLoopback) -> None:
         self.user, flows = user, {"i": In, "o": Out}
         pins = {name: flows[way](bits) for name, (bits, way) in udp_core.PINS.items()}
-        super().__init__({**pins, "delayed_tx_clk": In(1), "linked": Out(1), "receiving": Out(1)})
+        clocks = {"engine_clock": In(1), "delayed_tx_clk": In(1)}
+        super().__init__({**pins, **clocks, "linked": Out(1), "receiving": Out(1)})
 
     def elaborate(self, platform: Any) -> Module:
         m = Module()
@@ -47,6 +48,7 @@ class EthernetTop(wiring.Component):
         ]
         if isinstance(self.user, DatagramEngine):
             m.d.comb += self.user.reset.eq(ResetSignal())
+            m.d.comb += self.user.engine_clock.eq(self.engine_clock)
         return m
 
 

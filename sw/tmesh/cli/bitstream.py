@@ -14,7 +14,8 @@ def bitstream(
         str,
         typer.Argument(
             metavar="BOARD",
-            help="icebreaker, ulx3s-25f, ulx3s-85f, ulx3s-85f-gossip, ecpix5, ecpix5-map",
+            help="ecpix5-map, ulx3s-25f-map, ecpix5, ulx3s-85f, ulx3s-85f-gossip, ulx3s-25f or "
+            "icebreaker",
         ),
     ],
     root: Annotated[Path, typer.Option(help="Folder for the build files of all boards.")] = Path(

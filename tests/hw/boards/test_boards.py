@@ -78,9 +78,10 @@ def test_the_loop_makes_the_clock(name: str) -> None:
         assert 533e6 <= oscillator <= 1066e6
     else:
         compared = board.platform().default_clk_frequency / loop["CLKI_DIV"]
-        made = compared * loop["CLKFB_DIV"]
+        oscillator = compared * loop["CLKFB_DIV"] * loop["CLKOP_DIV"]
+        made = oscillator / loop.get("CLKOS_DIV", loop["CLKOP_DIV"])
         assert 10e6 <= compared <= 400e6
-        assert 400e6 <= made * loop["CLKOP_DIV"] <= 800e6
+        assert 400e6 <= oscillator <= 800e6
     assert made == board.config.clock_hz
 
 
@@ -143,6 +144,18 @@ def test_the_ethernet_board_has_its_pins_clock_and_address(no_engines: None) -> 
     assert digest != build.plan(BOARDS["ecpix5"])[1]
 
 
+@needs_platforms
+def test_the_engine_for_maps_has_three_clocks_in_each_of_its_link(no_engines: None) -> None:
+    plan, _ = build.plan(BOARDS["ecpix5-map"])
+    divider = {key: int(n) for key, n in re.findall(r"\\(CLK\w+)_DIV (\d+)$", str_of(plan), re.M)}
+    oscillator = 100 / divider["CLKI"] * divider["CLKFB"] * divider["CLKOP"]
+    assert (oscillator / divider["CLKOP"], oscillator / divider["CLKOS2"]) == (150, 50)
+    constrained = re.findall(r'FREQUENCY NET "(\w+)" (\d+)', plan.files["top.lpf"])
+    assert sorted(int(hertz) for _, hertz in constrained) == [50_000_000, 150_000_000]
+    (cycles,) = re.findall(r"\\init \d+'([01]+)\n\s*wire [^\n]*\\left$", str_of(plan), re.M)
+    assert (int(cycles, 2) + 1) / 50e6 == pytest.approx(0.02)  # the PHY's reset
+
+
 def port_at(plan: Any, site: str) -> str:
     """The name of the port that an ECP5's build plan puts at the pin `site`."""
     (port,) = re.findall(rf'LOCATE COMP "([^"]+)" SITE "{site}"', plan.files["top.lpf"])
@@ -187,6 +200,7 @@ class Unplugged(wiring.Component):
     rx: In(1)
     tx: Out(1)
     reset: In(1)
+    engine_clock: In(1)
 
     def elaborate(self, platform: Any) -> Module:
         return Module()

@@ -1,0 +1,85 @@
+"""An engine that runs on a faster clock than its link."""
+
+import math
+from typing import Any
+
+from amaranth import ClockDomain, ClockSignal, DomainRenamer, Module, Signal
+from amaranth.lib import wiring
+from amaranth.lib.cdc import FFSynchronizer
+from amaranth.lib.fifo import AsyncFIFO
+from amaranth.lib.wiring import In, Out
+
+from tmesh_hw.blocks import StreamRegister
+from tmesh_hw.vendor import vendor_of
+
+#: The highest clock rate of the link, in Hz. LiteEth reaches little more on an ECP5.
+FASTEST_LINK = 60e6
+
+#: The link's cycles for which a restart resets the engine and both FIFOs. It blocks the streams
+#: for twice as long, so that the FIFOs' pointers settle in both domains.
+RESETTING = 8
+
+
+def count_engine_cycles(hertz: float) -> int:
+    """Return how many cycles an engine that runs at `hertz` has in each cycle of its link."""
+    return math.ceil(hertz / FASTEST_LINK)
+
+
+class ClockCrossing(wiring.Component):
+    """Runs `engine` on the input `clock`, which must be no slower than this component's own.
+
+    Members
+    -------
+    i, o: the engine's streams of commands and replies
+    reset: a pulse restarts the engine, and drops all words on their way
+    """
+
+    def __init__(self, engine: wiring.Component) -> None:
+        self._engine, words = engine, engine.o.signature
+        super().__init__({"clock": In(1), "reset": In(1), "i": In(words), "o": Out(words)})
+
+    def elaborate(self, platform: Any) -> Module:
+        m, layout = Module(), self.i.payload.shape()
+        age, resets = Signal(range(2 * RESETTING + 1)), Signal(init=1)
+        is_open, far_resets = age == 2 * RESETTING, Signal()
+        m.d.sync += [age.eq(age + ~is_open), resets.eq(age < RESETTING)]
+        with m.If(self.reset):
+            m.d.sync += age.eq(0)
+        # Only a reset of the domain that writes a FIFO empties it.
+        m.domains.slow = slow = ClockDomain(local=True)
+        m.domains.fast = fast = ClockDomain(local=True)
+        m.submodules.reset = FFSynchronizer(resets, far_resets, o_domain="fast", init=1, stages=3)
+        m.d.comb += [
+            slow.clk.eq(ClockSignal()),
+            slow.rst.eq(resets),
+            fast.clk.eq(self.clock),
+            fast.rst.eq(vendor_of(platform).global_net(m, far_resets)),
+        ]
+        into = AsyncFIFO(width=layout.size, depth=16, w_domain="slow", r_domain="fast")
+        out_of = AsyncFIFO(width=layout.size, depth=16, w_domain="fast", r_domain="slow")
+        m.submodules.async_into, m.submodules.async_out_of = into, out_of
+        # The engine may be far from the link on the chip.
+        commands, replies = StreamRegister(layout), StreamRegister(layout)
+        for name, part in {
+            "commands": commands,
+            "engine": self._engine,
+            "replies": replies,
+        }.items():
+            m.submodules[name] = DomainRenamer("fast")(part)
+        wiring.connect(m, commands.o, self._engine.i)
+        wiring.connect(m, self._engine.o, replies.i)
+        m.d.comb += [
+            into.w_data.eq(self.i.payload),
+            into.w_en.eq(self.i.valid & is_open),
+            self.i.ready.eq(into.w_rdy & is_open),
+            commands.i.payload.eq(into.r_data),
+            commands.i.valid.eq(into.r_rdy),
+            into.r_en.eq(commands.i.ready),
+            out_of.w_data.eq(replies.o.payload),
+            out_of.w_en.eq(replies.o.valid),
+            replies.o.ready.eq(out_of.w_rdy),
+            self.o.payload.eq(out_of.r_data),
+            self.o.valid.eq(out_of.r_rdy & is_open),
+            out_of.r_en.eq(self.o.ready & is_open),
+        ]
+        return m
