@@ -1,17 +1,18 @@
 """An estimate of the time that a device call would take on a real Ethernet board.
 
 1. `record_call` simulates the board for a host that takes no time, and keeps the board's answers.
-2. `replay_call` measures the host's processor time on those answers.
+2. `measure_host` measures the host's processor time on those answers.
 3. `time_call` simulates the board again, for a host that takes the measured time.
 
-A live simulator would disturb the measurement: the host would poll it, and lose its caches to it.
+`replay_call` joins the last two. A live simulator would disturb the measurement: the host would
+poll it, and lose its caches to it.
 """
 
 import contextlib
 import dataclasses
 import socket
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from typing import TypeVar
 
 from tmesh.core.config import CoreConfig
@@ -31,8 +32,22 @@ class Recording:
 
     config: CoreConfig
     answers: list[bytes]  #: the board's datagrams
-    board: float  #: simulated cycles of board and link, at the configuration's clock
+    exchanges: list[float]  #: simulated time of each exchange
     simulation: float  #: processor time of the call on the Verilated board
+
+    @property
+    def board(self) -> float:
+        """The simulated time of board and link."""
+        return sum(self.exchanges)
+
+
+@dataclasses.dataclass(frozen=True)
+class BoardTime:
+    """The estimated seconds of one device call on an Ethernet board, without network latency."""
+
+    board: float  #: simulated cycles of board and link, at the configuration's clock
+    host: float  #: processor time of the call with recorded answers
+    overlapped: float  #: the total, with both at work at once
 
 
 @dataclasses.dataclass(frozen=True)
@@ -50,7 +65,15 @@ def record_call(config: CoreConfig, call: Callable[[Device], Result]) -> tuple[R
     return _simulate(config, call, HostTime())
 
 
-def replay_call(recording: Recording, call: Callable[[Device], object]) -> HostTime:
+def replay_call(
+    recording: Recording, call: Callable[[Device], object], host: HostTime | None = None
+) -> BoardTime:
+    """Estimate the time of `call` on a real board. Without a `host`, measure that once."""
+    host = host or measure_host(recording, call)
+    return BoardTime(recording.board, host.total, time_call(recording.config, call, host))
+
+
+def measure_host(recording: Recording, call: Callable[[Device], object]) -> HostTime:
     """Run `call` again on the board's recorded answers, and measure the host's time."""
     with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as board:
         replay = _Replay(board, recording.answers)
@@ -76,10 +99,10 @@ def _simulate(
     with contextlib.closing(SimulatedEthernetBoard(config)) as board:
         network = _PacedNetwork(board.core, config.clock_hz, host)
         with _MeteredDevice(network, config, lambda: network.now) as device:
-            connected, start = network.now, time.thread_time()
+            device.link.durations, start = [], time.thread_time()
             result = call(device)
             simulation = time.thread_time() - start
-    return result, Recording(config, network.received, network.now - connected, simulation)
+    return result, Recording(config, network.received, list(device.link.durations), simulation)
 
 
 class _PacedNetwork(BadNetwork):
@@ -108,10 +131,13 @@ class _MeteredLink(DatagramLink):
     """A link that sums the processor time of its exchanges, and of the writes within them."""
 
     exchanging, writing, writes = 0.0, 0.0, 0
+    #: The duration of each exchange, by the link's clock.
+    durations: Sequence[float] = ()
 
     def exchange(self, words: Words, last: Bools, answers: int) -> Words:
-        start = time.thread_time()
+        begin, start = self._clock(), time.thread_time()
         replies = super().exchange(words, last, answers)
+        self.durations = [*self.durations, self._clock() - begin]
         self.exchanging += time.thread_time() - start
         return replies
 

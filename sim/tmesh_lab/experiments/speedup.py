@@ -10,7 +10,7 @@ from tmesh.core.numeric import FloatArray
 from tmesh.support.errors import SimulationError
 from tmesh_lab.experiments import workloads
 from tmesh_lab.experiments.workloads import CONFIG, MODEL, NUMPY, SETS, C, Workload
-from tmesh_sim.board_time import record_call, replay_call, time_call
+from tmesh_sim.board_time import measure_host, record_call, replay_call
 
 #: Turns of which the fastest counts: on a shared machine the others measure the neighbours.
 REPEATS = 10
@@ -93,16 +93,16 @@ def _time_methods(work: Workload, chip: Device) -> dict[str, float]:
     turns, replays = [], []
     for _ in range(REPEATS):
         turns.append(work.time_software(model))
-        replays += [replay_call(recording, work.run) for _ in range(2)]
-    fastest = min(replays, key=lambda replay: replay.total)
+        replays += [measure_host(recording, work.run) for _ in range(2)]
+    fastest = replay_call(recording, work.run, min(replays, key=lambda replay: replay.total))
     return {
         **{name: min(turn[name] for turn in turns) for name in turns[0]},
         SIMULATOR: recording.simulation,
         CHIP: cycles / CONFIG.clock_hz,
-        BOARD: recording.board,
-        HOST: fastest.total,
-        ADDED: recording.board + fastest.total,
-        OVERLAPPED: time_call(CONFIG, work.run, fastest),
+        BOARD: fastest.board,
+        HOST: fastest.host,
+        ADDED: fastest.board + fastest.host,
+        OVERLAPPED: fastest.overlapped,
     }
 
 
