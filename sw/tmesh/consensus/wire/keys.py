@@ -148,6 +148,10 @@ class KeySet:
         # In the RFC's notation: S < L, and [S]B − [k]A encodes to exactly the bytes of R.
         return author in self.holding(message, {author: signature})
 
+    def verify_uncached(self, author: int, message: bytes, signature: bytes) -> bool:
+        """Verify like `verify`, but remember nothing. That suits signatures that come only once."""
+        return author < len(self) and _verify(self._keys[author], self.swarm + message, signature)
+
     def holding(self, message: bytes, signed: Mapping[int, bytes]) -> dict[int, bytes]:
         """Filter `signed`, a dict of signatures by author, to the valid signatures of `message`."""
         valid = self._select_valid(self.swarm + message, signed)
@@ -197,15 +201,19 @@ _public = functools.lru_cache(REMEMBERED)(Ed25519PublicKey.from_public_bytes)
 _verdicts: dict[tuple[bytes, bytes, bytes], bool] = {}
 
 
+def _verify(key: bytes, message: bytes, signature: bytes) -> bool:
+    try:
+        _public(key).verify(signature, message)
+    except (InvalidSignature, ValueError):
+        return False
+    return True
+
+
 def _verify_cached(key: bytes, message: bytes, digest: bytes, signature: bytes) -> bool:
     question = key, digest, signature
     verdict = _verdicts.get(question)
     if verdict is None:
-        try:
-            _public(key).verify(signature, message)
-            verdict = True
-        except (InvalidSignature, ValueError):
-            verdict = False
+        verdict = _verify(key, message, signature)
         if len(_verdicts) >= REMEMBERED:
             _verdicts.clear()
         _verdicts[question] = verdict

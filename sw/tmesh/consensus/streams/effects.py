@@ -1,0 +1,62 @@
+"""The effects that a `StreamAgent` returns to its host, besides `Send` and `Collapse`."""
+
+import dataclasses
+from typing import Any
+
+from tmesh.consensus.seam import Send
+from tmesh.consensus.sections.effects import Collapse
+from tmesh.consensus.streams.certificate import TickCertificate
+from tmesh.consensus.streams.items import StreamName
+from tmesh.fusion import Value
+
+
+@dataclasses.dataclass(frozen=True)
+class StoreBound:
+    """A request to store that the agent may have signed all ticks of a stream up to `bound`.
+
+    The host must write it to disk before it carries out any later effect, or else stop the agent.
+    """
+
+    stream: StreamName
+    bound: int
+
+
+@dataclasses.dataclass(frozen=True)
+class Estimate:
+    """The collapse of the openings that the agent holds for a tick. It is not signed.
+
+    Each estimate of a stream has a higher (`number`, `count`) than the one before.
+    """
+
+    stream: StreamName
+    number: int
+    #: The periods for which the tick has stood still. Only the count 0 can be certified.
+    count: int
+    #: When the agent opened the tick, on its host's clock.
+    opened: float
+    verdict: Value
+    #: The number of authors with evidence.
+    witnesses: int
+    #: The median time of the evidence, in seconds on the witnesses' clocks; 0 without any.
+    time: float
+
+    @property
+    def value(self) -> Any:
+        """The estimated result as a user's object, or None if the evidence was inconclusive."""
+        return self.verdict.result
+
+    @property
+    def backed(self) -> bool:
+        """Whether enough witnesses took part for the kind's promise to hold."""
+        return self.verdict.backed
+
+
+@dataclasses.dataclass(frozen=True)
+class Settled:
+    """Notice that an estimate's tick has ended: with its certificate, or with None if dropped."""
+
+    estimate: Estimate
+    certificate: TickCertificate | None
+
+
+StreamEffect = Send | Collapse | StoreBound | Estimate | Settled

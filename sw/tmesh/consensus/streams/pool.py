@@ -1,0 +1,90 @@
+"""The verified items of one tick."""
+
+from collections.abc import Iterator, Sequence
+
+from tmesh.consensus.sections.items import Form
+from tmesh.consensus.streams.items import TickItem, refer_to, split_references
+from tmesh.consensus.wire.bitmasks import bitmap
+
+
+class TickPool:
+    """Holds the first item of each form and author, and the openings that proposals name.
+
+    `quorum` attestations of one value make a certificate. The pool is stale from `expiry` on.
+    """
+
+    def __init__(self, tick: int, quorum: int, expiry: float) -> None:
+        self.tick, self.expiry, self._quorum = tick, expiry, quorum
+        self.openings: dict[int, TickItem] = {}
+        #: Only those proposals whose openings are all here.
+        self.proposals: dict[int, TickItem] = {}
+        self.attestations: dict[int, TickItem] = {}
+        #: The body that a quorum attested, or nothing.
+        self.certified = b""
+        self._referenced: dict[bytes, TickItem] = {}
+        #: The other proposals by author, each with the references of the openings that it lacks.
+        self._incomplete: dict[int, tuple[TickItem, set[bytes]]] = {}
+
+    @property
+    def is_complete(self) -> bool:
+        """Whether the pool has a quorum of attestations, and a proposal to compute their value."""
+        return bool(self.certified and self.proposals)
+
+    def lacks(self, item: TickItem) -> bool:
+        """Tell whether `add` would keep an item."""
+        if item.form == Form.ATTEST:
+            return item.author not in self.attestations
+        if item.form == Form.PROPOSAL:
+            return item.author not in self.proposals and item.author not in self._incomplete
+        if item.author not in self.openings:
+            return True
+        return any(refer_to(item) in lacking for _, lacking in self._incomplete.values())
+
+    def add(self, item: TickItem) -> list[TickItem]:
+        """Keep an item that the pool lacks. Return the items that are now fit for forwarding."""
+        if item.form == Form.ATTEST:
+            self.attestations[item.author] = item
+            if not self.certified and len(self.find_attestations(item.body)) >= self._quorum:
+                self.certified = item.body
+            return [item]
+        if item.form == Form.PROPOSAL:
+            lacking = set(split_references(item.body)) - self._referenced.keys()
+            self._incomplete[item.author] = item, lacking
+            return self._complete_proposals()
+        self._referenced[reference := refer_to(item)] = item
+        for _, lacking in self._incomplete.values():
+            lacking.discard(reference)
+        is_first = self.openings.setdefault(item.author, item) is item
+        return [item] * is_first + self._complete_proposals()
+
+    def find_attestations(self, body: bytes) -> list[TickItem]:
+        """Return the attestations with this body."""
+        return [item for item in self.attestations.values() if item.body == body]
+
+    def find_openings(self, references: bytes) -> list[TickItem]:
+        """Return the openings that the pool has among some joined references, each once."""
+        named = dict.fromkeys(split_references(references))
+        return [self._referenced[reference] for reference in named if reference in self._referenced]
+
+    def list_wanted(self, proposer: int) -> bytes:
+        """Join the references of the openings that an author's proposal still lacks."""
+        _, lacking = self._incomplete.get(proposer, (None, ()))
+        return b"".join(sorted(lacking))
+
+    def list_held(self) -> tuple[int, ...]:
+        """Return the bitmasks of the authors of the openings, proposals and attestations."""
+        return bitmap(self.openings), bitmap(self.proposals), bitmap(self.attestations)
+
+    def select_beyond(self, held: Sequence[int]) -> Iterator[TickItem]:
+        """Yield the items that another pool lacks, given its `list_held`."""
+        for items, authors in zip(
+            (self.openings, self.proposals, self.attestations), held, strict=True
+        ):
+            yield from (item for author, item in items.items() if not authors >> author & 1)
+
+    def _complete_proposals(self) -> list[TickItem]:
+        completed = [item for item, lacking in self._incomplete.values() if not lacking]
+        for item in completed:
+            del self._incomplete[item.author]
+            self.proposals[item.author] = item
+        return completed

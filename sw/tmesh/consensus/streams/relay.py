@@ -1,0 +1,309 @@
+"""Receiving, forwarding and repairing the items of one stream, without signing any.
+
+Authors send their items to all neighbours. An agent forwards a new item at once to each neighbour
+that is out of its author's range. If a tick makes no progress, the agent asks its neighbours for
+all items that it lacks. On a lossless full mesh, each item thus crosses each link once.
+"""
+
+import math
+from collections import defaultdict
+from collections.abc import Callable, Iterator, Sequence
+from typing import NamedTuple
+
+from tmesh.consensus.seam import Send
+from tmesh.consensus.sections.items import Form
+from tmesh.consensus.streams.items import (
+    LIMIT,
+    OPENING_HEAD,
+    REFERENCE,
+    StreamName,
+    TickItem,
+)
+from tmesh.consensus.streams.message import TickMessage
+from tmesh.consensus.streams.pool import TickPool
+from tmesh.consensus.streams.scope import StreamScope
+from tmesh.consensus.streams.shares import RateLimit
+from tmesh.consensus.wire.bitmasks import bits
+from tmesh.fusion import check_report
+from tmesh.support.errors import InvalidInput
+
+#: The periods after which a tick's items are stale.
+LIFE = 8
+
+#: The periods for which an author's newest opening can stand in for it in an estimate.
+FRESH = 2
+
+#: The requests for missing items in one period, and the most after each step of the agent.
+REPAIRS = 5
+
+#: Bytes a second: of the replies to a neighbour, and of an author's openings that the agent
+#: forwards beyond its pools, in the streams that its user has not started.
+REPLY_RATE, FORWARD_RATE = 1e6, 2.5e5
+
+#: The bytes that a rate limit charges for an item or a request, beyond its length.
+HANDLING_BYTES = 500
+
+#: A message's items fit one datagram together, unless one alone is longer.
+_DATAGRAM_BYTES, _ITEM_HEAD_BYTES = 1100, 76
+
+#: An agent that signs nothing tells its neighbours this often which authors to forward, in seconds.
+_HINT_SECONDS = 1.0
+
+
+class _Newest(NamedTuple):
+    tick: int
+    repeats: int  # the opening's count
+    heard: float
+    opening: TickItem
+
+
+class Relay:
+    """Holds a stream's recent ticks and each author's newest opening, and serves the neighbours.
+
+    `admits(author, time)` tells whether an author's opening with that signed time is within its
+    share of the streams.
+    """
+
+    def __init__(
+        self, scope: StreamScope, stream: StreamName, admits: Callable[[int, int], bool]
+    ) -> None:
+        self.stream, self._scope, self._admits = stream, scope, admits
+        self.deciders = scope.genesis.find_deciders(stream.resource)
+        self._quorum, self._me = self.deciders.quorum, scope.signer.author
+        #: The highest tick that f + 1 authors have reached, and the highest that n − f have.
+        self.front = self.rear = 0
+        #: Whether the user has started this stream.
+        self.is_started = False
+        self.pools: dict[int, TickPool] = {}
+        self._newest: dict[int, _Newest] = {}
+        #: By tick: the time of the next request for missing items, and the requests left.
+        self._repairs: dict[int, tuple[float, int]] = {}
+        #: By neighbour: the authors to forward to it; all, until it has sent a message.
+        self._distant: dict[int, int] = {}
+        self._forwarding, self._hinted = RateLimit(), -math.inf
+        self._outbox = defaultdict[tuple[int, int], list[TickItem]](list)
+
+    @property
+    def deadline(self) -> float:
+        """The time at which `advance` has work, or infinity."""
+        return min(self._repairs.values(), default=(math.inf,))[0]
+
+    def hear(self, message: TickMessage, source: int) -> None:
+        """Take a neighbour's items and answer it. Raises `InvalidInput` for a bad item."""
+        self._distant[source] = message.distant & self.deciders.members
+        for item in message.items:
+            self._take(message.tick, item, source)
+        if message.held or message.wanted:
+            self._answer(message, source)
+
+    def publish(self, tick: int, item: TickItem) -> None:
+        """Keep an item that this agent has signed, and send it to all neighbours."""
+        is_repeat = False
+        if item.form == Form.OPENING:
+            count, _ = OPENING_HEAD.unpack_from(item.body)
+            is_repeat = count > 0
+            self._note_newest(tick, count, item)
+        pool = self.pools.get(tick)
+        if pool is not None and not is_repeat and pool.lacks(item):
+            pool.add(item)
+        self._hinted = self._scope.now
+        for neighbour in self._list_neighbours():
+            self._outbox[tick, neighbour].append(item)
+
+    def open_pool(self, tick: int) -> TickPool:
+        """Return the pool of a tick. A new one starts with the fresh openings of that tick."""
+        if tick not in self.pools:
+            expiry = self._scope.now + LIFE * self.stream.period
+            self.pools = {t: pool for t, pool in self.pools.items() if self._is_recent(t)}
+            self.pools[tick] = TickPool(tick, self._quorum, expiry)
+            for newest in self._list_fresh():
+                if (newest.tick, newest.repeats) == (tick, 0):
+                    self.pools[tick].add(newest.opening)
+        return self.pools[tick]
+
+    def list_fresh_openings(self) -> list[TickItem]:
+        """List each author's newest opening, of any tick, if it arrived lately."""
+        return [newest.opening for newest in self._list_fresh()]
+
+    def start_repairs(self, tick: int, left: int = REPAIRS) -> None:
+        """Ask for a tick's missing items, unless it is complete within a fifth of a period."""
+        self._repairs[tick] = self._scope.now + self.stream.period / REPAIRS, left
+
+    def stop_repairs(self, tick: int) -> None:
+        """Stop asking for a tick's missing items."""
+        self._repairs.pop(tick, None)
+
+    def advance(self) -> None:
+        """Send the pending items, and the requests that are due."""
+        encoded: dict[object, list[bytes]] = {}  # most neighbours get the same items
+        for (tick, neighbour), items in self._outbox.items():
+            if (key := (tick, *items)) not in encoded:
+                encoded[key] = [self._encode(tick, items=part) for part in self._split(items)]
+            self._scope.effects += [Send(neighbour, message) for message in encoded[key]]
+        self._outbox.clear()
+        for tick, (due, left) in list(self._repairs.items()):
+            pool = self._find_live_pool(tick)
+            if pool is None or pool.is_complete or not left:
+                del self._repairs[tick]
+            elif due <= self._scope.now:
+                self.start_repairs(tick, left - 1)
+                request = self._encode(tick, held=pool.list_held())
+                self._scope.effects += [Send(to, request) for to in self._list_neighbours()]
+
+    # Items
+
+    def _take(self, tick: int, item: TickItem, source: int) -> None:
+        if not self.deciders.members >> item.author & 1:
+            raise InvalidInput(f"item: agent {item.author} does not decide this stream")
+        if item.form == Form.OPENING:
+            self._take_opening(tick, item, source)
+            return
+        pool = self._find_live_pool(tick, may_open=True)
+        if pool is None:
+            return
+        # After a quorum, an attestation matters only to those that a liar gave another vote.
+        is_spare = item.form == Form.ATTEST and pool.certified and not self._list_audience(item)
+        if not is_spare and pool.lacks(item):
+            self._verify(tick, item)
+            self._forward(tick, pool.add(item), source)
+        # An honest neighbour sends a proposal only when it holds all its openings.
+        if item.form == Form.PROPOSAL and (wanted := pool.list_wanted(item.author)):
+            self._reply(source, [self._encode(tick, wanted=wanted)])
+
+    def _take_opening(self, tick: int, item: TickItem, source: int) -> None:
+        count, time = OPENING_HEAD.unpack_from(item.body)
+        pool = None if count else self._find_live_pool(tick, may_open=True)
+        if pool is not None and not pool.lacks(item):
+            pool = None
+        is_newest = self._is_newest(tick, count, item.author)
+        if pool is None and not is_newest:
+            return
+        self._verify(tick, item)
+        if is_newest and not self._admits(item.author, time):
+            return
+        if pool is not None:
+            self._forward(tick, pool.add(item), source)
+        elif self._may_forward(item):
+            self._forward(tick, [item], source)
+        self._note_newest(tick, count, item)
+
+    def _verify(self, tick: int, item: TickItem) -> None:
+        keys, (form, author, body, signature) = self._scope.genesis.keys, item
+        message = self.stream.build_signed_bytes(tick, form, body)
+        if not keys.verify_uncached(author, message, signature):
+            raise InvalidInput(f"{form.name.lower()}: agent {author} did not sign it")
+        if form == Form.OPENING:
+            if max(OPENING_HEAD.unpack_from(body)) >= LIMIT:
+                raise InvalidInput("opening: its count or time is too large")
+            check_report(body[OPENING_HEAD.size :], author, len(keys))
+        elif form == Form.PROPOSAL:
+            authors = [author for author, _ in REFERENCE.iter_unpack(body)]
+            if len(authors) < self.deciders.size - self.deciders.faults:
+                raise InvalidInput("proposal: it names too few openings")
+            if authors != sorted(set(authors)):
+                raise InvalidInput("proposal: its authors do not ascend")
+
+    def _is_newest(self, tick: int, count: int, author: int) -> bool:
+        newest = self._newest.get(author)
+        return newest is None or (tick, count) > (newest.tick, newest.repeats)
+
+    def _note_newest(self, tick: int, count: int, opening: TickItem) -> None:
+        if not self._is_newest(tick, count, opening.author):
+            return
+        self._newest[opening.author] = _Newest(tick, count, self._scope.now, opening)
+        size, faults = self.deciders.size, self.deciders.faults
+        reached = sorted([newest.tick for newest in self._newest.values()], reverse=True)
+        reached += [0] * (size - len(reached))
+        has_moved = reached[faults] > self.front
+        self.front, self.rear = reached[faults], reached[size - faults - 1]
+        if has_moved and not self.is_started:  # otherwise the agent's own steps time the repairs
+            self.open_pool(self.front)
+            self.start_repairs(self.front)
+
+    def _list_fresh(self) -> list[_Newest]:
+        oldest = self._scope.now - FRESH * self.stream.period
+        return [newest for newest in self._newest.values() if newest.heard >= oldest]
+
+    def _is_recent(self, tick: int) -> bool:
+        """Tell whether a tick may have a pool. Liars alone can thus cause none, nor hurry them."""
+        return self.front > 0 and self.front - LIFE < tick <= self.front + 1
+
+    def _find_live_pool(self, tick: int, *, may_open: bool = False) -> TickPool | None:
+        pool = self.pools.get(tick)
+        if pool is None and may_open and self._is_recent(tick):
+            pool = self.open_pool(tick)
+        return pool if pool is not None and self._scope.now < pool.expiry else None
+
+    # Sending
+
+    def _may_forward(self, opening: TickItem) -> bool:
+        """Charge an opening outside the pools to its author; tell whether its share allows it."""
+        if self.is_started:
+            limit, cost = self._forwarding, self.stream.period / 2
+        else:
+            limit = self._scope.forwarding
+            cost = (HANDLING_BYTES + len(opening.body)) / FORWARD_RATE
+        if is_allowed := limit.allows(opening.author, self._scope.now):
+            limit.charge(opening.author, cost, self._scope.now)
+        return is_allowed
+
+    def _forward(self, tick: int, items: Sequence[TickItem], source: int) -> None:
+        for item in items:
+            for neighbour in self._list_audience(item):
+                if neighbour != source:
+                    self._outbox[tick, neighbour].append(item)
+        if not self.is_started and self._scope.now >= self._hinted + _HINT_SECONDS:
+            self._hinted, hint = self._scope.now, self._encode(tick)
+            self._scope.effects += [Send(to, hint) for to in self._list_neighbours()]
+
+    def _answer(self, request: TickMessage, source: int) -> None:
+        pool = self._find_live_pool(request.tick)
+        if pool is not None and self._scope.replies.allows(source, self._scope.now):
+            items = pool.find_openings(request.wanted)
+            if request.held:
+                items += pool.select_beyond(request.held)
+            parts = self._split(items)
+            self._reply(source, [self._encode(request.tick, items=part) for part in parts])
+
+    def _reply(self, neighbour: int, messages: Sequence[bytes]) -> None:
+        scope = self._scope
+        if scope.replies.allows(neighbour, scope.now):
+            size = HANDLING_BYTES + sum(map(len, messages))
+            scope.replies.charge(neighbour, size / REPLY_RATE, scope.now)
+            scope.effects += [Send(neighbour, message) for message in messages]
+
+    def _list_neighbours(self) -> Iterator[int]:
+        return bits(self._scope.neighbours & self.deciders.members & ~(1 << self._me))
+
+    def _list_audience(self, item: TickItem) -> list[int]:
+        """List the neighbours that cannot hear an item's author themselves."""
+        author, distant = item.author, self._distant
+        return [
+            neighbour
+            for neighbour in self._list_neighbours()
+            if distant.get(neighbour, -1) >> author & 1 and neighbour != author
+        ]
+
+    def _encode(
+        self,
+        tick: int,
+        items: tuple[TickItem, ...] = (),
+        held: tuple[int, ...] = (),
+        wanted: bytes = b"",
+    ) -> bytes:
+        distant = self.deciders.members & ~self._scope.neighbours & ~(1 << self._me)
+        return TickMessage(self.stream, tick, distant, items, held, wanted).encode()
+
+    def _split(self, items: Sequence[TickItem]) -> Iterator[tuple[TickItem, ...]]:
+        """Group items into datagrams, so that a lost one takes no others with it."""
+        part, room = list[TickItem](), 0
+        for item in items:
+            size = _ITEM_HEAD_BYTES + len(item.body)
+            if size > room:
+                if part:
+                    yield tuple(part)
+                part, room = [], _DATAGRAM_BYTES - len(self.stream.resource)
+            part.append(item)
+            room -= size
+        if part:
+            yield tuple(part)
