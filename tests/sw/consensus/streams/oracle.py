@@ -1,0 +1,93 @@
+"""A judge of streams that reads docs/streams.md's bytes itself, and shares no code with agents."""
+
+import hashlib
+import struct
+from collections import defaultdict
+
+import cbor2
+
+ATTESTATION, OPENING, PROPOSAL = 1, 3, 5
+
+
+def digest(data):
+    return hashlib.sha256(data).digest()
+
+
+def read_point(data):
+    """Read the report or, after its flag, the value of a point with no negative coordinate."""
+    ranks = struct.unpack(f">{data[0]}Q", data[1:])
+    return [struct.unpack(">d", (rank - (1 << 63)).to_bytes(8))[0] for rank in ranks]
+
+
+def take_lower_median(numbers):
+    return sorted(numbers)[(len(numbers) - 1) // 2]
+
+
+def find_first_proposer(tick, size):
+    rounds, place = divmod(tick, size)
+    return (place + rounds // 8) % size
+
+
+class TickOracle:
+    """Follows the messages of one stream under one genesis. `breaches` lists broken promises.
+
+    An honest agent a measures the point (a, time).
+    """
+
+    def __init__(self, genesis, resource, microseconds, liars, verify):
+        self.size, self.faults, self.liars = len(genesis.keys), genesis.faults, set(liars)
+        self.quorum, self.breaches = (self.size + self.faults) // 2 + 1, []
+        self._name, self._verify = [resource, microseconds], verify
+        self._id = digest(cbor2.dumps(["tmesh stream 1", *self._name]))
+        self._said, self._openings = {}, {}
+        self._proposals, self._attesters = defaultdict(set), defaultdict(lambda: defaultdict(set))
+
+    def note_message(self, sender, message):
+        """Record the items that `sender` signed in a well-formed message."""
+        _, *name, tick, _, items, _, _ = cbor2.loads(message)
+        for form, author, body, _ in items if name == self._name else ():
+            if author != sender:
+                continue
+            if form == OPENING:
+                self._openings[tick, author.to_bytes(4) + digest(body)] = body
+            elif form == PROPOSAL:
+                self._proposals[tick].add(body)
+            if author not in self.liars:
+                self._note_honest(tick, form, author, body)
+
+    def _note_honest(self, tick, form, author, body):
+        count = body[:8] if form == OPENING else b""
+        if self._said.setdefault((tick, form, author, count), body) != body:
+            self.breaches.append(f"agent {author} signed two items of form {form} in tick {tick}")
+        if form == ATTESTATION:
+            self._attesters[tick][body].add(author)
+            needed = self.quorum - len(self.liars)  # the liars may sign anything
+            if sum(len(honest) >= needed for honest in self._attesters[tick].values()) > 1:
+                self.breaches.append(f"tick {tick} can have two certificates")
+
+    def note_certificate(self, encoded):
+        """Check a certificate's signatures, and that its value is the median of a proposal."""
+        _, *name, _, tick, time, value, signers, signatures = cbor2.loads(encoded)
+        attested = time.to_bytes(8) + digest(b"tmesh value\0" + value)
+        signed = b"tmesh tick 1" + self._id + tick.to_bytes(8) + b"\1" + digest(attested)
+        authors = [a for a in range(self.size) if int.from_bytes(signers, "little") >> a & 1]
+        valid = [self._verify(a, signed, signatures[64 * i :][:64]) for i, a in enumerate(authors)]
+        if name != self._name or len(valid) < self.quorum or not all(valid):
+            self.breaches.append(f"tick {tick}: no quorum signed its certificate")
+        result = time, read_point(value[2:]) if value[0] else None
+        if not any(self._explains(tick, proposal, result) for proposal in self._proposals[tick]):
+            self.breaches.append(f"tick {tick}: {result} is the median of no proposal")
+
+    def _explains(self, tick, proposal, result):
+        references = [proposal[at : at + 36] for at in range(0, len(proposal), 36)]
+        bodies = [self._openings.get((tick, reference)) for reference in references]
+        if None in bodies or len({r[:4] for r in references}) < self.size - self.faults:
+            return False
+        if any(body[:8] != bytes(8) for body in bodies):  # a repeat is for estimates alone
+            return False
+        reports = [(int.from_bytes(b[8:16]), read_point(b[17:])) for b in bodies if len(b) > 16]
+        if not reports:
+            return result == (0, None)
+        times, points = zip(*reports, strict=True)
+        medians = [take_lower_median(column) for column in zip(*points, strict=True)]
+        return result == (take_lower_median(times), medians)

@@ -1,0 +1,267 @@
+"""Seeded adversarial schedules of streams. Each has a spell of trouble, and then a timely network.
+
+`python -m tests.sw.consensus.streams.schedules RUNS [FIRST_SEED]` prints the seeds that break a
+promise, and what happened in all runs.
+"""
+
+import itertools
+import random
+import sys
+import time
+from collections import Counter, defaultdict
+from functools import partial
+
+import networkx as nx
+
+from tmesh.consensus.sections.items import Form
+from tmesh.consensus.streams import StreamName
+from tmesh.consensus.streams.items import OPENING_HEAD, REFERENCE
+from tmesh.fusion import Point, encode_evidence
+from tmesh.simulation.adversaries.stream_liars import STREAM_LIARS, StreamLiar
+
+from .harness import Swarm, make_genesis
+from .oracle import TickOracle, find_first_proposer
+
+#: Periods of trouble, and those after it within which all honest agents must share a certificate.
+#: Each restart may add a second, as its agent skips the ticks up to its stored bound.
+TROUBLE, RECOVERY = 7, 10
+
+LIES = [encode_evidence(Point([lie, lie]), 0) for lie in (0, 1e6)]
+
+
+class Trickster(StreamLiar):
+    """Forges, withholds, hurries, replays and garbles at random. `heard` is what all liars got."""
+
+    def __init__(self, rng, heard, *identity):
+        super().__init__(*identity)
+        self.rng, self.heard, self.vigour = rng, heard, rng.choice([0.1, 0.3, 0.6])
+        self.tricks = Counter()  # by tick: without a limit, two tricksters incite each other
+
+    def receive(self, message, source, now):
+        self.heard.append(message)
+        return super().receive(message, source, now)
+
+    def forge(self, to, item):
+        rng, body = self.rng, item.body
+        if rng.random() > self.vigour:
+            return body
+        if rng.random() < 0.3:
+            return None
+        if item.form == Form.OPENING:
+            return body[:8] + rng.choice([0, 1 << 62]).to_bytes(8) + rng.choice([b"", *LIES])
+        if item.form == Form.PROPOSAL:  # without one opening, or with one twice
+            at = REFERENCE.size * rng.randrange(len(body) // REFERENCE.size)
+            return body[:at] + rng.choice([b"", body[-REFERENCE.size :]]) + body[at:][36:]
+        return rng.randbytes(len(body))
+
+    def tamper(self, to, message):
+        rng = self.rng
+        yield from super().tamper(to, message._replace(distant=rng.choice([0, 127])))
+        tick = max((tracker.tick for tracker in self.trackers.values()), default=0)
+        if rng.random() > self.vigour or self.tricks[tick] > 10:
+            return
+        self.tricks[tick] += 1
+        trick = rng.choice(["hurry", "hurry", "junk", "replay", "replay", "ask"])
+        if trick == "replay" and self.heard:
+            yield rng.choice(self.heard)
+        elif trick == "ask":
+            yield message._replace(items=(), held=(0, 0, 0)).encode()
+        else:
+            if trick == "junk":
+                message = message._replace(stream=StreamName(rng.randbytes(2), 5000))
+            message = message._replace(tick=message.tick + rng.choice([1, 1, 2, 9, 1 << 40]))
+            body = OPENING_HEAD.pack(rng.choice([0, 0, 5]), 0) + rng.choice(LIES)
+            yield message._replace(items=(self.sign_item(message, Form.OPENING, body),)).encode()
+
+
+class WatchedSwarm(Swarm):
+    """One generation of a schedule, under the eyes of an oracle."""
+
+    def __init__(self, rng, stream, heard, happened, previous):
+        size = rng.choice([4, 4, 4, 4, 4, 4, 4, 5, 5, 7])
+        odd = rng.sample(range(size), (size - 1) // 3)
+        role = rng.choice(["none", "dead", "relay", *STREAM_LIARS, *5 * ["trickster"]])
+        kind = partial(Trickster, rng, heard) if role == "trickster" else STREAM_LIARS.get(role)
+        mesh = draw_mesh(rng, size, odd if kind or role == "dead" else [])
+        genesis = make_genesis(size, sorted(map(sorted, mesh.edges)), previous)
+        liars = dict.fromkeys(odd if kind else (), kind)
+        options = {"seed": rng.random(), "genesis": genesis, "generation": int(bool(previous))}
+        super().__init__(liars=liars, **options)
+        self.stream, self.happened, self.restarts = stream, happened, 0
+        self.signers = [a for a in self.honest if role == "none" or a not in odd]
+        self.present = [a for a in range(size) if role != "dead" or a not in odd]
+        self.idle = odd if role == "relay" else []
+        self.hops = nx.diameter(mesh.subgraph(set(self.present) - set(liars)))
+        name = stream.resource, stream.microseconds
+        self.oracle = TickOracle(genesis, *name, liars, genesis.keys.verify_uncached)
+        self.certified, self._judged, self._last = defaultdict(set), set(), {}
+        happened.update([role, f"{size} agents", *["relayed"] * (self.hops > 1)])
+        for computer in self.computers:
+            computer.clock_rate = rng.uniform(0.98, 1.02)
+
+    def _act(self, computer, effects):
+        for message in {getattr(effect, "message", None) for effect in effects} - {None}:
+            self.oracle.note_message(computer.signer.author, message)
+        super()._act(computer, effects)
+
+    def note(self, agent, event):
+        if agent not in self.honest:
+            return
+        super().note(agent, event)
+        if not hasattr(event, "certificate"):
+            if (event.number, event.count) <= self._last.get(agent, (0, 0)):
+                self.oracle.breaches.append(f"agent {agent}: its ticks do not rise")
+            self._last[agent] = event.number, event.count
+            self.happened["repeat"] += event.count > 0
+        elif certificate := event.certificate:
+            self.certified[certificate.number].add(agent)
+            self.happened["certificate"] += 1
+            if certificate.encoded not in self._judged:
+                self._judged.add(certificate.encoded)
+                self.oracle.note_certificate(certificate.encoded)
+
+    def switch_on(self, agent):
+        if agent in self.idle:
+            self.boot(agent)
+        else:
+            self.launch([agent], self.stream)
+
+    def restart(self, agent):
+        self.kill(agent)
+        self.call_at(self.now + self.rng.random() * self.stream.period, partial(self.revive, agent))
+
+    def revive(self, agent):
+        if self.computers[agent].agent is None:
+            self.restarts += 1
+            self.switch_on(agent)
+
+    def perturb(self):
+        rng, links, period = self.rng, self.links, self.stream.period
+        event = rng.choice(["restart", "restart", "restarts", "partition", "loss", "delay", "slow"])
+        event = rng.choice([event, event, event, "heal", "stop and start"])
+        self.happened[event] += 1
+        agent = rng.choice(self.present)
+        if event.startswith("restart"):
+            for agent in rng.sample(self.present, len(self.present) - 1 if event[-1] == "s" else 1):
+                self.restart(agent)
+        elif event == "partition":
+            links.apart = {agent for agent in self.present if rng.random() < 0.4}
+        elif event == "loss":
+            links.loss = rng.choice([0.1, 0.3, 0.6])
+        elif event == "delay":
+            links.jitter = rng.choice([0.3, 1, 3]) * period
+        elif event == "slow":
+            self.computers[agent].collapse_seconds = rng.uniform(0, 2) * period
+        elif event == "heal":
+            self.calm()
+        elif self.computers[agent].agent and agent not in self.idle:
+            self.computers[agent].agent.stop(self.stream)
+            self.start(agent, self.stream)
+
+    def calm(self):
+        """Make the network timely: two delays across the mesh fit a third of the period."""
+        links, hop = self.links, self.stream.period / 6 / self.hops
+        links.apart, links.loss, links.delay, links.jitter = set(), 0, 0.4 * hop, 0.4 * hop
+        for computer in self.computers:
+            computer.collapse_seconds = 0
+
+    def suffer(self):
+        rng, period = self.rng, self.stream.period
+        self.calm()
+        for agent in self.present:
+            is_late = rng.random() < 0.15
+            self.happened["late start"] += is_late
+            start = rng.random() * period * (TROUBLE if is_late else 1)
+            self.call_at(start, partial(self.switch_on, agent))
+        for _ in range(rng.randint(1, 5)):
+            self.call_at(rng.uniform(1, TROUBLE - 1) * period, self.perturb)
+        self.run(TROUBLE * period)
+
+    def recover(self):
+        """Check that certificates come again, then at each honest turn and at the right pace."""
+        period, size, signers = self.stream.period, len(self.computers), set(self.signers)
+        self.calm()
+        self.run(period)
+        self.certified.clear()
+        deadline = self.now + RECOVERY * period + self.restarts
+        while not any(agents >= signers for agents in self.certified.values()):
+            if self.now > deadline:
+                return ["no certificates on a timely network"]
+            self.run(period)
+        self.run(period)  # an agent that has just caught up may not be awaited yet
+        first = max(self._last[agent][0] for agent in signers) + 1
+        self.run(1.25 * (size + 1) * period)
+        breaches = [
+            f"tick {tick} of an honest proposer is not certified"
+            for tick in range(first, first + size)
+            if find_first_proposer(tick, size) in signers and self.certified[tick] < signers
+        ]
+        for agent in signers:
+            (_, early), *_, (_, late) = self.estimates[agent]
+            seconds = (late.opened - early.opened) / self.computers[agent].clock_rate
+            if not -0.4 < seconds / period - 0.93 * (late.number - early.number) < 0.3 * size:
+                breaches.append(f"agent {agent}: its ticks are hurried or stalled")
+            for now, _, certificate in self.settled[agent]:
+                if certificate and not self.is_plausible(certificate, now):
+                    breaches.append(f"agent {agent}: {certificate} is stale or false")
+        return breaches
+
+    def is_plausible(self, certificate, now):
+        """Tell whether a value lies among the honest evidence of the last few periods."""
+        if not certificate.backed:
+            return bool(self.oracle.liars)  # their abstentions count among the n − f openings
+        (agent, measured), oldest = certificate.value, now - 3 * self.stream.period
+        is_fresh = oldest < measured <= now and oldest < certificate.time <= now + 1e-6
+        return is_fresh and min(self.signers) <= agent <= max(self.signers)
+
+    def check_memory(self):
+        agents = [self.computers[agent].agent for agent in self.signers]
+        relays = [relay for agent in agents if agent for relay in agent.relays.values()]
+        is_small = len(relays) <= len(agents) * (1 + 8 * len(self.oracle.liars))
+        return [] if is_small and all(len(r.pools) <= 10 for r in relays) else ["memory grows"]
+
+
+def draw_mesh(rng, size, faulty):
+    """Draw all links, or else so few that only the agents without a fault stay connected."""
+    mesh = nx.complete_graph(size)
+    links = list(itertools.combinations(range(size), 2))
+    for link in rng.sample(links, rng.choice([0, 0, 2, len(links)])):
+        mesh.remove_edge(*link)
+        if not nx.is_connected(mesh) or not nx.is_connected(mesh.subgraph(mesh.nodes - faulty)):
+            mesh.add_edge(*link)
+    return mesh
+
+
+def play(seed):
+    """Play one schedule. Return its broken promises, and the counts of its events."""
+    rng, heard, happened, breaches, previous = random.Random(seed), [], Counter(), [], b""
+    stream = StreamName.of("where", rng.choice([1, 2, 2, 3, 3, 10]))
+    generations = rng.choice([1, 1, 1, 1, 2])
+    happened["change of members"] += generations - 1
+    for generation in range(generations):  # the liars can replay all that they heard in the first
+        swarm = WatchedSwarm(rng, stream, heard, happened, previous)
+        swarm.suffer()
+        if generation == generations - 1:
+            breaches += swarm.recover()
+        breaches += swarm.oracle.breaches + swarm.check_memory()
+        previous = swarm.genesis.id
+    return breaches, +happened
+
+
+def main():
+    runs, first = int(sys.argv[1]), int(sys.argv[2]) if len(sys.argv) > 2 else 0
+    bad, happened, began = [], Counter(), time.process_time()
+    for seed in range(first, first + runs):
+        breaches, events = play(seed)
+        happened += events
+        if breaches:
+            bad.append(seed)
+            print(f"seed {seed}: {breaches[:3]}, {dict(events)}", flush=True)
+    print(f"{runs} schedules, {len(bad)} broke a promise: seeds {bad[:20]}")
+    print(f"processor seconds of a schedule: {(time.process_time() - began) / runs:.3f}")
+    print(", ".join(f"{name} {count}" for name, count in sorted(happened.items())))
+    return len(bad) > 0
+
+
+if __name__ == "__main__":
+    sys.exit(main())
