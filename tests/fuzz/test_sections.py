@@ -12,10 +12,17 @@ from tmesh.consensus.genesis import Genesis
 from tmesh.consensus.sections import SlotCertificate
 from tmesh.consensus.sections.fragments import Reassembly, split_frame
 from tmesh.consensus.sections.frame import decode_frame, encode_frames
-from tmesh.consensus.sections.items import OPENINGS, Form, Topic, prove_fraud
+from tmesh.consensus.sections.items import OPENINGS, Form, Topic, hash_body, prove_fraud
 from tmesh.consensus.sections.message import Gossip
 from tmesh.consensus.sections.notes import Aggregate, Tally, decode_note
-from tmesh.consensus.sections.proposal import decode_proposal, encode_proposal, find_proposer
+from tmesh.consensus.sections.proposal import (
+    Listing,
+    decode_proposal,
+    encode_proposal,
+    find_proposer,
+    unwrap_exhibit,
+    wrap_exhibit,
+)
 from tmesh.consensus.sections.records import JournalEntry
 from tmesh.consensus.wire.reconciliation import Reconciler
 from tmesh.consensus.wire.vote_keys import load_bls
@@ -26,7 +33,7 @@ from .test_parsers import BOMBS, RUNS, inputs, limited
 
 LIAR, VICTIM, *OTHERS = (find_proposer(PAD, 0b1111, epoch) for epoch in range(2, 6))
 
-RUN = Swarm()
+RUN = Swarm(hashed_proposals=True)
 RUN.open_slot([Point([1]), Point([2]), "east", None])
 RUN.run_until(1)
 FINAL = RUN.hosts[0].agent.certificates[PAD.id]
@@ -34,6 +41,8 @@ LOCK = RUN.sign_certificate([LIAR, *OTHERS], Topic(Form.ATTEST, 1), FINAL.verdic
 SECTION = sorted(RUN.collect_sent(OPENINGS))
 PROOF = prove_fraud(SECTION[3], RUN.sign_opening(3, "west"))
 PROPOSALS = [encode_proposal(proposal) for proposal in (LOCK, SECTION, [*SECTION[:3], PROOF])]
+PROPOSALS.append(encode_proposal(Listing.of_section([*SECTION[:3], PROOF])))
+EXHIBITS = [wrap_exhibit(item, 2) for item in (SECTION[0], PROOF)]
 ENTRIES = [RUN.sign_item(author, Topic(Form.ENTER, 2)) for author in OTHERS]
 MESSAGES = [
     *RUN.sent[::12],
@@ -68,7 +77,7 @@ def deliver_note(note: bytes) -> None:
 
 def deliver_message(message: bytes) -> None:
     """Give a message to an agent before it holds the slot, and again in the liar's epoch."""
-    swarm = Swarm(scripted=[LIAR, *OTHERS])
+    swarm = Swarm(scripted=[LIAR, *OTHERS], hashed_proposals=True)
     swarm.call(VICTIM, "receive", message, LIAR)
     swarm.inject_gossip(LIAR, VICTIM, *SECTION, *ENTRIES)
     swarm.call(VICTIM, "receive", message, LIAR)
@@ -78,7 +87,7 @@ def deliver_message(message: bytes) -> None:
 
 def deliver_frame(frame: bytes) -> None:
     """Give a frame to an agent before it holds the slot, while it does, and once it is final."""
-    swarm = RadioSwarm(scripted=[LIAR, *OTHERS])
+    swarm = RadioSwarm(scripted=[LIAR, *OTHERS], hashed_proposals=True)
     for items, certificate in (([*SECTION, *ENTRIES], b""), ([], FINAL.encoded)):
         swarm.call(VICTIM, "receive", frame, LIAR)
         swarm.run_until(swarm.now + 0.1)
@@ -94,12 +103,20 @@ def make_signed_delivery(topic: Topic) -> Callable[[bytes], None]:
     return deliver_body
 
 
+def deliver_exhibit(body: bytes) -> None:
+    """Give an agent a liar's proposal that names `body` as an exhibit, and then that exhibit."""
+    listing = Listing(1 << PROOF.author, hash_body(body))
+    proposal = RUN.sign_item(LIAR, Topic(Form.PROPOSAL, 2), encode_proposal(listing))
+    deliver_message(Gossip(PAD, items=(proposal, EXHIBITS[1]._replace(body=body))).encode())
+
+
 PARSERS = {
     "message": (MESSAGES, lambda data: Gossip.decode(data, 4)),
     "frame": (FRAMES, lambda data: decode_frame(data, 4)),
     "fragment": (FRAGMENTS, lambda data: Reassembly().add(data, 0)),
     "certificate": ([FINAL.encoded], lambda data: SlotCertificate.decode(data).verify(RUN.genesis)),
     "proposal": (PROPOSALS, decode_proposal),
+    "exhibit": ([e.body for e in EXHIBITS], lambda data: unwrap_exhibit(PROOF._replace(body=data))),
     "record": (RUN.hosts[0].records, lambda data: JournalEntry.decode(data).read_items()),
     "genesis": ([Swarm(teams=[{"prefix": "a", "agents": [1]}]).genesis.encoded], Genesis.decode),
     "genesis with vote keys": ([Swarm(1, scheme=load_bls()).genesis.encoded], Genesis.decode),
@@ -111,6 +128,7 @@ DELIVERIES = {
     "broadcasting agent": ([*FRAMES, *FRAGMENTS], deliver_frame),
     "agent's note": (NOTES[::4], deliver_note),
     "signed opening": ([item.body for item in SECTION], make_signed_delivery(OPENINGS)),
+    "named exhibit": ([exhibit.body for exhibit in EXHIBITS], deliver_exhibit),
     "signed proposal": (PROPOSALS, make_signed_delivery(Topic(Form.PROPOSAL, 2))),
 }
 

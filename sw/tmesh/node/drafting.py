@@ -79,7 +79,7 @@ def _change_section_rules(
     changes: dict[str, Any],
 ) -> SectionRules:
     if present is None:
-        kept = {}
+        kept: dict[str, Any] = {"hashed_proposals": True}
     elif present.sections is None:
         kept = {"beat": present.protocol.beat, "f": present.protocol.f}
     else:

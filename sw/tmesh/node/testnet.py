@@ -76,7 +76,8 @@ def folders(
             home.add_vote_key()
     cards = [Member.load(home.folder / CARD) for home in homes]
     beat = BEAT * max(1.0, nodes / FEW) ** 2
-    swarm = Swarm.in_order(cards, rules=rules or SectionRules(beat=beat, delta=5 * beat))
+    rules = rules or SectionRules(beat=beat, delta=5 * beat, hashed_proposals=True)
+    swarm = Swarm.in_order(cards, rules=rules)
     for home in homes:
         swarm.save(home.folder / SWARM)
     return [home.folder for home in homes]

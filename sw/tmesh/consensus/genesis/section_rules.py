@@ -77,18 +77,23 @@ class SectionRules(Settings):
     arithmetic: Annotated[int, Field(ge=1)] = 1
     """Version of the arithmetic that fuses the evidence, 1, 2 or 3. Version 2 has the faster
     eigensolver, and version 3 a better search for frames. Maps always use version 3."""
+    hashed_proposals: bool = False
+    """Let every proposal name its openings by hash, which earlier releases cannot read. Otherwise
+    only a section of over 1 MB is named so. `tmesh genesis` sets this for a new swarm."""
 
     @model_serializer(mode="wrap")
     def _omit_unused(self, serialise: SerializerFunctionWrapHandler) -> dict[str, Any]:
-        """Serialise the rules, leaving out the option `aggregate` (aggregate votes) if it is off.
-
-        A genesis written before this option existed then serialises to the same bytes as before.
-        Its swarm id, the digest of those bytes, therefore does not change.
-        """
+        """Serialise the rules without the later options that are off, so that old ids stay."""
         fields: dict[str, Any] = serialise(self)
-        if not self.aggregate:
-            fields.pop("aggregate", None)
+        for option in ("aggregate", "hashed_proposals"):
+            if not getattr(self, option):
+                fields.pop(option, None)
         return fields
+
+    def __setstate__(self, state: dict[Any, Any]) -> None:
+        """Load a pickle. That of an earlier release lacks the later rules."""
+        state["__dict__"].setdefault("hashed_proposals", False)
+        super().__setstate__(state)
 
     def renumber_teams(self, numbers: Mapping[int, int]) -> Self:
         """Return the rules after a change of members; `numbers` maps old agent numbers to new.

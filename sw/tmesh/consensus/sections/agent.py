@@ -1,6 +1,6 @@
 """The state machine of one agent of *sections*: it takes inputs and returns effects."""
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Collection, Iterable, Mapping
 
 from tmesh.consensus.finality.slot import Slot
 from tmesh.consensus.genesis import Genesis
@@ -12,7 +12,7 @@ from tmesh.consensus.sections.instance import Instance
 from tmesh.consensus.sections.items import DIGEST_BYTES, OPENINGS, Form, Topic
 from tmesh.consensus.sections.mandate import Mandate
 from tmesh.consensus.sections.message import FINAL, Gossip
-from tmesh.consensus.sections.offers import OfferQueue, Quotas
+from tmesh.consensus.sections.offers import Debts, OfferQueue, Quotas, may_fill_quota
 from tmesh.consensus.sections.records import Content, JournalEntry
 from tmesh.consensus.sections.scope import AgentScope
 from tmesh.consensus.sections.station import Station
@@ -24,9 +24,12 @@ from tmesh.support.errors import InvalidInput, NotSupported
 
 _ROTATION: Timer = (b"", 0)
 _REPLIES: Timer = (b"", 1)
+_REFILL: Timer = (b"", 2)
 
 #: Offered slots rotate after the window plus this many Δ, enough to establish a slot.
 TURN_DELTAS = 4
+
+_RESUMED = (Content.CALL, Content.VALUE, Content.LOCK)
 
 
 class SectionAgent:
@@ -92,8 +95,8 @@ class SectionAgent:
         self._lingering: dict[bytes, Instance] = {}
         self._archive = {} if archive is None else archive
         self._beliefs: dict[Slot, bytes] = {}
-        self._quotas, self._queue = Quotas(), OfferQueue()
-        self._last_offer, self._is_rotating = 0, False
+        self._quotas, self._debts, self._queue = Quotas(), Debts(), OfferQueue()
+        self._last_offer, self._is_rotating, self._is_refilling = 0, False, False
         for entry in map(JournalEntry.decode, records):
             self._restore(entry)
 
@@ -156,6 +159,9 @@ class SectionAgent:
             self._advance(instance)
         elif timer == _REPLIES:
             self._broadcast_replies()
+        elif timer == _REFILL and self._scope.station is not None:
+            self._is_refilling = False
+            self._scope.station.refill()
         elif (final := self._lingering.get(slot_id)) and number in final.scope.timers:
             final.scope.timers.pop(number)()
             if not final.scope.timers:
@@ -185,17 +191,21 @@ class SectionAgent:
         return self._take_effects()
 
     def note_lag(self, seconds: float) -> None:
-        """Tell the agent by how many seconds its host is behind with messages and timers.
-
-        The agent lengthens its timeouts accordingly, so that it does not resend messages that are
-        only waiting in a queue.
-        """
-        self._scope.lag = seconds
+        """Do nothing; earlier hosts call this. A peer can cause lag, so no timer depends on it."""
 
     def list_unanswered(self) -> list[Asked]:
-        """List the open slots for which this agent has not signed an opening yet."""
-        sections = {instance.scope.slot: instance.section for instance in self.instances.values()}
+        """List the open slots that wait for the host's evidence."""
+        sections = {i.scope.slot: i.section for i in self.instances.values() if i.is_asked}
         return [Asked(slot, s.reports) for slot, s in sections.items() if not s.has_opened]
+
+    def find_report(self, slot: Slot) -> bytes | None:
+        """Return the report that this agent signed or stored for an unfinished slot, or None."""
+        signed = self._find_signed_report(slot)
+        return self._beliefs.get(slot) if signed is None else signed
+
+    def list_sponsors(self, slot: Slot) -> Collection[int]:
+        """Return the members that a slot's work is charged to: this agent alone, if it called."""
+        return (self.me,) if slot in self._queue else self._quotas.list_members(slot)
 
     def abandon(self, slot: Slot) -> list[SectionEffect]:
         """Stop working on a slot, because the host obtained its certificate elsewhere.
@@ -206,6 +216,7 @@ class SectionAgent:
         """
         if self._beliefs.get(slot):
             self._scope.effects.append(Late(slot))
+        self._scope.was_missed |= not self._is_final(slot)
         self._clear_slot(slot)
         return self._take_effects()
 
@@ -232,7 +243,8 @@ class SectionAgent:
         self._scope.remember_entry(entry)
         if entry.content in (Content.BELIEF, Content.CALL):
             self._beliefs[slot] = entry.body
-        if entry.content != Content.BELIEF and self._scope.mandate.admits_slot(slot):
+        # A slot with only an opening is another member's, and resumes when that brings it up.
+        if entry.content in _RESUMED and self._scope.mandate.admits_slot(slot):
             self._queue.add(slot)
         for item in entry.read_items():
             if item.topic == OPENINGS:
@@ -248,13 +260,16 @@ class SectionAgent:
         report = encode_evidence(evidence, self.me)
         check_report(report, self.me, len(self.genesis.keys))
         is_final, signed = self._is_final(slot), self._find_signed_report(slot)
-        if not is_final and signed is None:
-            if slot.id not in self.instances:  # otherwise its opening is journalled at once
-                self._scope.persist(JournalEntry(content, slot, report))
+        is_in_time = not is_final and signed is None
+        is_new_call = content == Content.CALL and not is_final and slot not in self._queue
+        # The evidence for a slot that the agent holds is journalled at once, as its opening.
+        if is_new_call or (is_in_time and slot.id not in self.instances):
+            self._scope.persist(JournalEntry(content, slot, report if signed is None else signed))
+        if is_in_time:
             self._beliefs[slot] = report
         elif report and report != signed:
             self._scope.effects.append(Late(slot))
-        if content == Content.CALL and not is_final:
+        if is_new_call:
             self._queue.add(slot)
         if slot.id in self.instances:
             self._advance(self.instances[slot.id])
@@ -341,8 +356,11 @@ class SectionAgent:
         if station is None:
             scope.effects.append(Send(agent, gossip.encode()))
             return
+        if not station.has_credit(agent):
+            return
+        station.charge(agent, len(gossip.certificate))
         if not station.replies:
-            wait = station.draw_share() * scope.slowdown * scope.rules.beat
+            wait = station.draw_share() * scope.rules.beat
             scope.effects.append(SetTimer(wait, _REPLIES))
         station.queue_reply(gossip._replace(to=agent))
 
@@ -377,9 +395,20 @@ class SectionAgent:
             self._quotas.release(slot)
             return False
         self.instances[slot.id] = instance
-        if not (slot in self._beliefs or instance.section.has_opened or instance.ballot.best):
-            self._scope.effects.append(Asked(slot, instance.section.reports))
         return True
+
+    def _ask_host(self, instance: Instance) -> None:
+        """Ask the host for evidence, if it has stated none and a member has room for the debt."""
+        slot, section = instance.scope.slot, instance.section
+        if slot in self._beliefs or section.has_opened or instance.ballot.best:
+            instance.is_asked = True
+        elif (
+            section.window_started  # the agent signs an opening in any case
+            or section.has_enough_witnesses
+            or self._debts.charge(slot, section.list_askers())
+        ):
+            instance.is_asked = True
+            self._scope.effects.append(Asked(slot, section.reports))
 
     def _is_wanted(self, instance: Instance) -> bool:
         slot = instance.scope.slot
@@ -387,8 +416,8 @@ class SectionAgent:
 
     def _drop_if_unwanted(self, slot: Slot) -> None:
         if slot.id in self.instances and not self._is_wanted(self.instances[slot.id]):
-            del self.instances[slot.id]
-            self._scope.young.discard(slot.id)
+            if not self.instances.pop(slot.id).section.has_opened:
+                self._debts.release(slot)
             self._quotas.release(slot)
 
     def _offer_slot(self, slot: Slot, *, signed: bool) -> None:
@@ -402,6 +431,7 @@ class SectionAgent:
 
     def _rotate_offers(self) -> None:
         self._is_rotating = False
+        self._quotas.evictions.clear()
         for slot in self._queue.rotate():
             self._drop_if_unwanted(slot)
         for slot, rotations in list(self._queue.offered.items()):
@@ -413,11 +443,10 @@ class SectionAgent:
     def _advance(self, instance: Instance) -> None:
         slot = instance.scope.slot
         if instance.ballot.state.final is None:
+            if not instance.is_asked:
+                self._ask_host(instance)
             if slot in self._beliefs:
-                report = self._beliefs.pop(slot)
-                instance.section.sign_opening(report)
-                if report:  # a witness keeps the slot alive when its first offerer is gone
-                    self._queue.add(slot)
+                instance.section.sign_opening(self._beliefs.pop(slot))
             instance.advance()
             if instance.section.window_started and instance.is_established:
                 self._quotas.pin_slot(slot)
@@ -433,7 +462,9 @@ class SectionAgent:
         if self._beliefs.get(slot):
             self._scope.effects.append(Late(slot))
         stood = None if provisional is None else provisional.answer == certificate.verdict.answer
-        self._scope.effects.append(Finalised(certificate, stood, instance.section.reports))
+        counted = instance.has_counted(certificate.verdict)
+        self._scope.effects.append(Finalised(certificate, stood, instance.section.reports, counted))
+        self._scope.was_missed = not counted
         instance.relay.finish()
         if self._scope.station is not None:
             self._lingering[slot.id] = instance
@@ -442,10 +473,10 @@ class SectionAgent:
 
     def _clear_slot(self, slot: Slot) -> None:
         self.instances.pop(slot.id, None)
-        self._scope.young.discard(slot.id)
         self._scope.journal.pop(slot.id, None)
         self._beliefs.pop(slot, None)
         self._quotas.release(slot)
+        self._debts.release(slot)
         self._queue.remove(slot)
 
     def _take_effects(self) -> list[SectionEffect]:
@@ -457,10 +488,14 @@ class SectionAgent:
         """
         scope = self._scope
         while (slot := self._queue.offer_next()) is not None:
-            self._offer_slot(slot, signed=bool(self._queue.withdrawn))
-        if self._queue.offered and not self._is_rotating:
+            openings = len(scope.journal) - len(self._beliefs)
+            self._offer_slot(slot, signed=may_fill_quota(openings))
+        if not self._is_rotating and (self._queue.offered or self._quotas.evictions):
             self._is_rotating = True
-            turn = scope.rules.window + TURN_DELTAS * scope.rules.delta * scope.slowdown
+            turn = scope.rules.window + TURN_DELTAS * scope.rules.delta
             scope.effects.append(SetTimer(turn, _ROTATION))
+        if scope.station is not None and scope.station.needs_refill and not self._is_refilling:
+            self._is_refilling = True
+            scope.effects.append(SetTimer(scope.rules.beat, _REFILL))
         effects, scope.effects = scope.effects, []
         return effects

@@ -111,7 +111,7 @@ class Aggregator:
         return order[-1 - tree % len(order)]  # proposers take their turns from the other end
 
     def _measure_beats(self, beats: float) -> float:
-        return beats * self._scope.agent.rules.beat * self._scope.agent.slowdown
+        return beats * self._scope.agent.rules.beat
 
     def _start_tree_timer(self) -> None:
         rules = self._scope.agent.rules

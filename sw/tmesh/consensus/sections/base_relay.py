@@ -4,15 +4,18 @@ import abc
 from collections.abc import Hashable
 
 from tmesh.consensus.sections.ballot import Ballot
-from tmesh.consensus.sections.items import OPENINGS, Item, hash_body
+from tmesh.consensus.sections.items import OPENINGS, Form, Item, hash_body, split_items
 from tmesh.consensus.sections.message import FINAL, Gossip
 from tmesh.consensus.sections.scope import SlotScope
 
 #: Without news, the pause between two messages grows up to this many beats.
 LONGEST_PAUSE = 32
 
-#: A new slot counts towards the agent's load (`AgentScope.young`) for this many beats.
-YOUNG_BEATS = 4
+#: A neighbour that joins a slot gets up to this many bytes of items at once. Nodes allow 1 MiB.
+INTRODUCTION_BYTES = 1 << 19
+
+#: The items that can make an agent hold a slot.
+_HOLDING = (Form.OFFER, Form.OPENING, Form.PROOF)
 
 
 class BaseRelay(abc.ABC):
@@ -25,6 +28,18 @@ class BaseRelay(abc.ABC):
     def __init__(self, scope: SlotScope, ballot: Ballot) -> None:
         self._scope, self._pool, self._ballot = scope, scope.pool, ballot
         self._notes: dict[Hashable, tuple[bytes, int | None]] = {}
+        #: The bitmask of the neighbours that listed the agent's opening before they knew a lock.
+        self._receipts = 0
+
+    @property
+    def is_opening_delivered(self) -> bool:
+        """Whether the agent's opening reached its neighbours before they knew of a lock.
+
+        That takes f + 1 of them, or as many as are surely honest, but at least one.
+        """
+        scope, faults = self._scope, self._scope.deciders.faults
+        near = scope.agent.neighbours & scope.deciders.members & ~(1 << scope.me)
+        return self._receipts.bit_count() > max(0, min(faults, near.bit_count() - faults - 1))
 
     @property
     def _rank(self) -> int:
@@ -61,6 +76,19 @@ class BaseRelay(abc.ABC):
     @abc.abstractmethod
     def finish(self) -> None:
         """Send the last messages of a slot that has become final."""
+
+    def _note_receipt(self, source: int, gossip: Gossip) -> None:
+        if not gossip.rank and gossip.inventory.get(OPENINGS, 0) >> self._scope.me & 1:
+            self._receipts |= 1 << source
+
+    def _introduce_slot(self) -> list[Item]:
+        """Return the items for a neighbour that does not hold the slot, and judges messages alone.
+
+        Offers and short items go first, so that long lies cannot crowd out the slot's proof.
+        """
+        items = [item for topic in self._pool.listed for item in self._pool.select(topic)]
+        items.sort(key=lambda item: (item.topic.form not in _HOLDING, len(item.body)))
+        return split_items(items, INTRODUCTION_BYTES)[0]
 
     def _index_openings(self) -> dict[bytes, Item]:
         """Return the slot's openings, each keyed by a hash of its author and report.

@@ -10,14 +10,15 @@ that rule to silence an agent, by sending copies that the requester cannot hear.
 therefore always sends a requested item.
 """
 
+from collections.abc import Iterable
 from typing import Any
 
 import cbor2
 
 from tmesh.consensus.sections.ballot import Ballot
-from tmesh.consensus.sections.base_relay import LONGEST_PAUSE, YOUNG_BEATS, BaseRelay
+from tmesh.consensus.sections.base_relay import LONGEST_PAUSE, BaseRelay
 from tmesh.consensus.sections.certificate import SlotCertificate
-from tmesh.consensus.sections.items import OPENINGS, Form, Item, Topic, hash_body
+from tmesh.consensus.sections.items import OPENINGS, Form, Item, Topic, hash_body, measure_item
 from tmesh.consensus.sections.message import (
     FINAL,
     FINGERPRINT_BYTES,
@@ -26,6 +27,7 @@ from tmesh.consensus.sections.message import (
     merge_inventory,
 )
 from tmesh.consensus.sections.orders import LONGEST_REST, PATIENCE, Neighbour, Orders, cut_inventory
+from tmesh.consensus.sections.pool import count_topics
 from tmesh.consensus.sections.scope import SlotScope
 from tmesh.consensus.wire.bitmasks import bitmap
 from tmesh.consensus.wire.reconciliation import Reconciler
@@ -44,6 +46,9 @@ PUSHED_BYTES = 400
 #: after `LONGEST_LINGER` turns at most. Later stragglers get the whole certificate.
 LINGER_TURNS, LONGEST_LINGER = 8, 128
 
+#: The topics of exhibits, for which the frames of earlier releases have no room.
+_NEWER_TOPICS = 3
+
 
 class BroadcastRelay(BaseRelay):
     """Relays one slot's items by radio broadcasts, which all neighbours in range hear."""
@@ -55,7 +60,9 @@ class BroadcastRelay(BaseRelay):
         self._everyone = (1 << len(scope.agent.genesis.keys)) - 1
         self._neighbours: dict[int, Neighbour] = {}
         self._limit = BURST_FRAMES * self._station.frame_bytes // ITEM_BYTES
-        self._orders = Orders(self._pool, self._neighbours, self._limit)
+        # A liar can list each item in another topic, and the order must still fit a valid frame.
+        limit = min(self._limit, count_topics(len(scope.agent.genesis.keys)) - _NEWER_TOPICS)
+        self._orders = Orders(self._pool, self._neighbours, limit)
         self._turn, self._timer = 0, -1
         self._is_awake = self._is_hurrying = self._has_news = False
         #: The inventory and rank of the last status, its turn, and the turns until its repeat.
@@ -90,6 +97,7 @@ class BroadcastRelay(BaseRelay):
         neighbour = self._neighbours.get(source) or self._neighbours.setdefault(source, Neighbour())
         if gossip.span:
             self._hear_status(neighbour, gossip)
+            self._note_receipt(source, gossip)
         if gossip.orders:
             self._orders.overhear(gossip.orders, self._turn)
             if wanted := gossip.orders.get(self._scope.me):
@@ -108,7 +116,6 @@ class BroadcastRelay(BaseRelay):
         """
         scope = self._scope
         if self._timer < 0 and self._final_at is None:
-            scope.agent.young.add(scope.slot.id)
             self._station.replies.pop(scope.slot.id, None)
             scope.has_signed = True  # the items of its journal
         if not self._is_hurrying and (
@@ -156,21 +163,32 @@ class BroadcastRelay(BaseRelay):
 
     def _hear_request(self, source: int, gossip: Gossip) -> None:
         self._has_news, self._needed_at = True, self._turn
-        self._owes_lock |= gossip.asks
-        self._owes_all |= bool(gossip.subscribed)
+        if not self._station.has_credit(source):
+            return
+        if gossip.asks:
+            self._owes_lock = True
+            self._station.charge(source, len(self._ballot.best.encoded) if self._ballot.best else 0)
+        if gossip.subscribed and not self._owes_all:
+            self._owes_all = True
+            self._charge_items(source, self._introduce_slot())
         if gossip.ranges:
             openings = self._index_openings()
             ranges, lacking, _ = Reconciler(openings).answer(gossip.ranges)
             if ranges:
                 self._ranges[source] = ranges
-            if lacking:
-                self._send(items=tuple(openings[key] for key in sorted(lacking)))
+                self._station.charge(source, len(ranges))
+            if items := tuple(openings[key] for key in sorted(lacking)[: self._limit]):
+                self._charge_items(source, items)
+                self._send(items=items)
+
+    def _charge_items(self, neighbour: int, items: Iterable[Item]) -> None:
+        self._station.charge(neighbour, sum(map(measure_item, items)))
 
     # Sending
 
     @property
     def _beat(self) -> float:
-        return self._scope.agent.slowdown * self._scope.agent.rules.beat
+        return self._scope.agent.rules.beat
 
     @property
     def _status(self) -> tuple[Inventory, int]:
@@ -196,7 +214,11 @@ class BroadcastRelay(BaseRelay):
         - certificate: a new lock or certificate, if it is small and has an aggregate signature.
         """
         scope, best, lock = self._scope, self._ballot.best, b""
-        own = {topic for topic, mask in self._pool.listed.items() if mask >> scope.me & 1}
+        own = {
+            topic
+            for topic, mask in self._pool.listed.items()
+            if mask >> scope.me & 1 and topic.form != Form.EXHIBIT
+        }
         fresh, self._pushed, scope.has_signed = sorted(own - self._pushed), own, False
         if best and best is not self._pushed_lock and best.topic in self._pool.withheld:
             is_small = len(best.encoded) < min(PUSHED_BYTES, self._station.frame_bytes)
@@ -212,8 +234,6 @@ class BroadcastRelay(BaseRelay):
 
     def _take_turn(self) -> None:
         self._turn = self._turn + 1 if self._is_awake else self._announced_at + self._pause
-        if self._turn >= YOUNG_BEATS:
-            self._scope.agent.young.discard(self._scope.slot.id)
         if self._announced != self._status:
             self._pause = PATIENCE
         self._has_news = False
@@ -266,21 +286,23 @@ class BroadcastRelay(BaseRelay):
     def _collect_ordered(self) -> tuple[Item, ...]:
         """Return the items that neighbours requested and still lack, and clear their requests."""
         owed, listed = Inventory(), self._pool.listed
-        for neighbour in self._neighbours.values():
-            if neighbour.wants and neighbour.rank != FINAL:
+        for agent, neighbour in self._neighbours.items():
+            if neighbour.wants and neighbour.rank != FINAL and self._station.has_credit(agent):
                 lacking = {
                     topic: authors & listed[topic] & ~neighbour.holds.get(topic, 0)
                     for topic, authors in neighbour.wants.items()
                     if topic in listed
                 }
-                merge_inventory(owed, cut_inventory(lacking, self._limit))
+                granted = cut_inventory(lacking, self._limit)
+                merge_inventory(owed, granted)
+                for topic, authors in granted.items():
+                    self._charge_items(agent, self._pool.select(topic, authors))
             neighbour.wants = {}
         return tuple(item for t, authors in owed.items() for item in self._pool.select(t, authors))
 
     def _answer_requests(self) -> None:
-        if self._owes_all:  # a neighbour that does not hold the slot judges each message alone
-            items = tuple(item for topic in self._pool.listed for item in self._pool.select(topic))
-            self._send(items=items, is_whole=True)
+        if self._owes_all:
+            self._send(items=tuple(self._introduce_slot()), is_whole=True)
         for agent, ranges in self._ranges.items():
             self._send(to=agent, ranges=ranges)
         self._owes_all, self._ranges = False, {}

@@ -70,12 +70,14 @@ class Finalised:
     """Notice that a slot is final, with its certificate.
 
     `stood` says whether the last provisional result equals the final one; None if there was none.
+    `counted` says whether this agent's opening went into the value, as far as it can tell.
     """
 
     certificate: SlotCertificate
     stood: bool | None = None
     #: The evidence that the agent holds, by author.
     reports: Mapping[int, bytes] = dataclasses.field(default_factory=dict, compare=False)
+    counted: bool = dataclasses.field(default=False, compare=False)
 
 
 @dataclasses.dataclass(frozen=True)

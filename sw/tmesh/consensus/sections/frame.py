@@ -18,6 +18,7 @@ from tmesh.consensus.sections.message import (
     Gossip,
     intern_slot,
 )
+from tmesh.consensus.sections.pool import count_topics
 from tmesh.consensus.wire.bitmasks import bitmap, bits, packed
 from tmesh.consensus.wire.encoding import NUMBERS, octets
 from tmesh.fusion.encoding import Reader, encode_varint
@@ -212,8 +213,7 @@ class _FrameReader(Reader):
         return Topic.read(self.read_number("form"), self.read_number("epoch"))
 
     def read_inventory(self, first: int, width: int) -> dict[Topic, int]:
-        # Each author can have an entry and an offer in a topic alone; eleven topics are shared.
-        count = self.read_number("number of topics", min(2 * width + 12, self.sets_left + 1))
+        count = self.read_number("number of topics", min(count_topics(width), self.sets_left) + 1)
         self.sets_left -= count
         return {self.read_topic(): self._read_authors(width) << first for _ in range(count)}
 

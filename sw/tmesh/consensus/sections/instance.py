@@ -10,9 +10,18 @@ from tmesh.consensus.sections.base_relay import BaseRelay
 from tmesh.consensus.sections.broadcast import BroadcastRelay
 from tmesh.consensus.sections.certificate import SlotCertificate
 from tmesh.consensus.sections.effects import Collapse, Provisional
-from tmesh.consensus.sections.items import OPENINGS, PROOFS, Form, Item, Topic
+from tmesh.consensus.sections.items import OPENINGS, PROOFS, Form, Item, Topic, measure_item
 from tmesh.consensus.sections.message import Gossip
-from tmesh.consensus.sections.proposal import decode_proposal, encode_proposal, find_proposer
+from tmesh.consensus.sections.proposal import (
+    WHOLE_BYTES,
+    Listing,
+    Proposal,
+    decode_proposal,
+    encode_proposal,
+    find_proposer,
+    unwrap_exhibit,
+    wrap_exhibit,
+)
 from tmesh.consensus.sections.relay import Relay
 from tmesh.consensus.sections.scope import AgentScope, SlotScope
 from tmesh.consensus.sections.section import Section, build_collapse
@@ -44,6 +53,10 @@ class Instance:
         self._timed_epoch = self._judged_epoch = 0
         self._collapsing: dict[bytes, list[Callable[[Value], None]]] = {}
         self._last_collapse: dict[bytes, Value] = {}
+        #: The digests of the values that the agent derived from a section with its own opening.
+        self._own_digests: set[bytes] = set()
+        #: Whether the host has had its chance to state evidence.
+        self.is_asked = False
         #: The last provisional value that the caller got.
         self.provisional: Value | None = None
         entries = list(agent.journal.get(slot.id, ()))
@@ -53,14 +66,21 @@ class Instance:
 
     @property
     def is_established(self) -> bool:
-        """Whether the openings or a lock prove that an honest agent takes part in this slot.
+        """Whether the openings or a lock prove that this slot will end, with an honest agent in it.
 
-        Such a slot is not an invention of Byzantine agents. This agent therefore keeps the slot in
-        memory, even without an offer (a member's request to keep it).
+        The agent keeps such a slot in memory, even without an offer (a member's request for that).
         """
         section, faults = self.section, self.scope.deciders.faults
-        authors = section.covered if section.has_enough_witnesses else section.witnesses
-        return authors.bit_count() > faults or self.ballot.best is not None
+        is_running = section.has_enough_witnesses and section.covered.bit_count() > faults
+        return is_running or self.ballot.best is not None
+
+    def has_counted(self, value: Value) -> bool:
+        """Return whether this agent's opening went into the final `value`, as far as it can tell.
+
+        It did if the agent derived that value itself. A lost or false opening can prevent that, so
+        it also counts if the neighbours held the opening before they knew of any lock.
+        """
+        return value.digest in self._own_digests or self.relay.is_opening_delivered
 
     def take_openings(self, gossip: Gossip) -> Gossip | None:
         """Take a fast path for a received message that cannot trigger a protocol step.
@@ -97,7 +117,7 @@ class Instance:
                 self.scope.pool.add(item)
 
     def hear_votes(self, items: Sequence[Item]) -> None:
-        """Verify and store the votes and proposals in `items`.
+        """Verify and store the votes, proposals and exhibits in `items`.
 
         A proposal is a lock or section that an epoch's proposer asks all agents to attest. Raises
         `InvalidInput` at the first invalid item. The items before it remain stored.
@@ -112,8 +132,9 @@ class Instance:
                     scope.pool.add(item)
                     votes.append(item)
                 elif item.topic.form == Form.PROPOSAL and scope.lacks_item(item):
-                    self._check_proposal(item)
-                    scope.pool.add(item)
+                    self._take_proposal(item)
+                elif item.topic.form == Form.EXHIBIT and scope.lacks_item(item):
+                    self._take_exhibit(item)
         finally:  # a pooled vote never comes again, so a bad item must not keep it from the count
             self.ballot.count_votes(votes)
 
@@ -158,10 +179,12 @@ class Instance:
         is_voting = ballot.state.epoch > 1 or ballot.best or self._find_inherited()
         if not section.window_started and (section.has_enough_witnesses or is_voting):
             section.start_window()
+            if self.scope.agent.was_missed and not (is_voting or section.has_opened):
+                self._show_presence()
         has_just_closed = section.try_closing()
         if ballot.state.epoch == 1 and not ballot.has_attested:
             if has_just_closed:
-                self._collapse(build_collapse(self.scope, section.items), partial(ballot.attest, 1))
+                self._attest_section(1, section.items)
             elif not section.closed_with:
                 self._attest_early()
         if ballot.state.epoch > 1:
@@ -172,6 +195,11 @@ class Instance:
                 return
         if section.closed_with and ballot.state.timed and self._timed_epoch < ballot.state.epoch:
             self._start_epoch_timers(ballot.state.epoch)
+
+    def _show_presence(self) -> None:
+        """Sign an entry into epoch 1, so that distant agents wait for this one's opening again."""
+        if self.scope.pool.find_lacking(entry := Topic(Form.ENTER, 1)) >> self.scope.me & 1:
+            self.scope.sign_item(entry)
 
     def _find_inherited(self) -> Value | None:
         return self.scope.agent.mandate.find_inherited(self.scope.slot)
@@ -184,6 +212,15 @@ class Instance:
             self.scope.agent.effects.append(collapse)
         self._collapsing.setdefault(collapse.token, []).append(callback)
 
+    def _attest_section(self, epoch: int, items: Sequence[Item]) -> None:
+        has_own = any(item.author == self.scope.me for item in items)
+        self._collapse(build_collapse(self.scope, items), partial(self._attest, epoch, has_own))
+
+    def _attest(self, epoch: int, has_own: bool, value: Value) -> None:
+        if has_own:
+            self._own_digests.add(value.digest)
+        self.ballot.attest(epoch, value)
+
     def _attest_early(self) -> None:
         """Attest a value without waiting for more openings, if they could not change it.
 
@@ -192,11 +229,11 @@ class Instance:
         agents decide the slot, and up to f of them are Byzantine.
         """
         if value := self._find_inherited() or self.section.find_early_value():
-            self.ballot.attest(1, value)
+            self._attest(1, self.section.has_opened, value)
 
     def _start_epoch_timers(self, epoch: int) -> None:
         scope, self._timed_epoch = self.scope, epoch
-        seconds = EPOCH_DELTAS * epoch * scope.agent.rules.delta * scope.agent.slowdown
+        seconds = EPOCH_DELTAS * epoch * scope.agent.rules.delta
         scope.call_later(seconds, partial(self.ballot.end_epoch, epoch))
         if find_proposer(scope.slot, scope.deciders.members, epoch) == scope.me:
             # The wait lets every honest agent's lock and openings reach the proposer.
@@ -205,10 +242,41 @@ class Instance:
     def _propose(self, epoch: int) -> None:
         # Proposals are too large to journal, so the agent may have signed one before it resumed.
         if self._resumed_epoch < epoch == self.ballot.state.epoch:
-            body = encode_proposal(self.ballot.best or self.section.items)
+            items = self.section.items
+            proposal = self.ballot.best or (Listing.of_section(items) if self._lists else items)
+            body = encode_proposal(proposal)
             self.scope.sign_item(Topic(Form.PROPOSAL, epoch), body, durable=False)
+            self._exhibit_section(epoch)
 
-    def _check_proposal(self, item: Item) -> None:
+    @property
+    def _lists(self) -> bool:
+        """Whether sections are proposed by their hashes.
+
+        Without that rule, a swarm may have agents of earlier releases. It then uses hashes only for
+        a section that is too long to reach them anyway.
+        """
+        sizes = map(measure_item, self.section.items)
+        return self.scope.agent.rules.hashed_proposals or sum(sizes) > WHOLE_BYTES
+
+    def _find_proposal(self, epoch: int) -> Proposal | None:
+        items = self.scope.pool.select(Topic(Form.PROPOSAL, epoch))
+        return decode_proposal(items[0].body) if items else None
+
+    def _exhibit_section(self, epoch: int) -> None:
+        if isinstance(listing := self._find_proposal(epoch), Listing):
+            for item in self.section.items:
+                if listing.names(exhibit := wrap_exhibit(item, epoch)):
+                    self.scope.pool.add(exhibit)
+
+    def _take_exhibit(self, exhibit: Item) -> None:
+        listing = self._find_proposal(exhibit.topic.epoch)
+        # An honest neighbour may hold another proposal of a lying proposer.
+        if isinstance(listing, Listing) and listing.names(exhibit):
+            self.scope.check_item(entry := unwrap_exhibit(exhibit))
+            self.section.glue(entry)
+            self.scope.pool.add(exhibit)
+
+    def _take_proposal(self, item: Item) -> None:
         scope, epoch = self.scope, item.topic.epoch
         if item.author != find_proposer(scope.slot, scope.deciders.members, epoch):
             raise InvalidInput(f"proposal: agent {item.author} is not the proposer of its epoch")
@@ -218,11 +286,18 @@ class Instance:
             if proposal.slot != scope.slot or proposal.epoch > epoch:
                 raise InvalidInput("proposal: its lock is of another slot or a later epoch")
             proposal.verify_quorum(scope.agent.genesis)
+        elif isinstance(proposal, Listing):
+            if proposal.authors & ~scope.deciders.members:
+                raise InvalidInput("proposal: an author is none of the slot's deciders")
+            if not self._lists:
+                return  # it comes again once the long openings have arrived
         else:
             for entry in proposal:
                 if entry != scope.pool.get(entry.topic, entry.author):
                     scope.check_item(entry)
             self.gather(proposal)
+        scope.pool.add(item)
+        self._exhibit_section(epoch)
 
     def _judge_proposal(self, epoch: int) -> None:
         """Attest the value proposed for `epoch`, if the proposal has arrived and is acceptable.
@@ -231,16 +306,18 @@ class Instance:
         must include every author that this agent had heard from when it stopped waiting for
         openings. Even an acceptable proposal is attested only if the voting rules allow it.
         """
-        items = self.scope.pool.select(Topic(Form.PROPOSAL, epoch))
-        if not items or self._judged_epoch == epoch:
+        if self._judged_epoch == epoch or (proposal := self._find_proposal(epoch)) is None:
             return
-        proposal, closed_with = decode_proposal(items[0].body), self.section.closed_with
+        if isinstance(proposal, Listing):
+            exhibits = Topic(Form.EXHIBIT, epoch)
+            if self.scope.pool.authors.get(exhibits) != proposal.authors:
+                return
+            proposal = [unwrap_exhibit(item) for item in self.scope.pool.select(exhibits)]
         if isinstance(proposal, SlotCertificate):
             self._judged_epoch = epoch
             self.ballot.adopt(proposal)
             self.ballot.attest(epoch, proposal.verdict)
-        elif closed_with:
+        elif closed_with := self.section.closed_with:
             self._judged_epoch = epoch
             if not closed_with & ~bitmap(entry.author for entry in proposal):
-                collapse = build_collapse(self.scope, proposal)
-                self._collapse(collapse, partial(self.ballot.attest, epoch))
+                self._attest_section(epoch, proposal)

@@ -18,17 +18,21 @@ from tmesh.support.errors import InvalidInput
 
 DIGEST_BYTES = 32
 
+#: The most bytes of CBOR around one item.
+_BATCH_BYTES = 20
+
 
 class Form(enum.IntEnum):
-    """The type of a signed item: a vote, an opening, a fraud proof, a proposal or an offer."""
+    """The type of a signed item, such as a vote or an opening. The comments name its body."""
 
     ENTER = Act.ENTER.value  # nothing
     ATTEST = Act.ATTEST.value  # the digest of a value
     COMMIT = Act.COMMIT.value  # the digest of a value
     OPENING = 3  # a report of `tmesh.fusion`; an empty one abstains
     PROOF = 4  # the digests of two reports, and the signature of the second opening
-    PROPOSAL = 5  # a lock, or the items of a section
+    PROPOSAL = 5  # a lock, or a section's items or their hashes
     OFFER = 6  # nothing
+    EXHIBIT = 7  # the form and body of an item that a proposal names; it keeps its signature
 
 
 #: The forms that a swarm with aggregate votes signs with BLS.
@@ -134,6 +138,24 @@ def verify_item(keys: KeySet, slot: Slot, item: Item) -> None:
             is_signed = keys.verify(item.author, message, signature)
         if not is_signed:
             raise InvalidInput(f"{topic.form.name.lower()}: agent {item.author} did not sign it")
+
+
+def measure_item(item: Item) -> int:
+    """Return an upper bound on the bytes that an item adds to a message."""
+    return len(item.body) + len(item.signature) + item.author // 8 + _BATCH_BYTES
+
+
+def split_items(items: Iterable[Item], limit: int) -> list[list[Item]]:
+    """Split `items` into at least one list of up to `limit` bytes. A longer item stays alone."""
+    parts, room = [list[Item]()], limit
+    for item in items:
+        size = measure_item(item)
+        if size > room and parts[-1]:
+            parts.append([])
+            room = limit
+        parts[-1].append(item)
+        room -= size
+    return parts
 
 
 def pack_items(items: Iterable[Item]) -> list[Any]:

@@ -11,6 +11,7 @@ import cbor2
 
 from tmesh.consensus.finality.slot import Slot
 from tmesh.consensus.sections.items import Item, Topic, pack_items, unpack_items
+from tmesh.consensus.sections.pool import count_topics
 from tmesh.consensus.wire.bitmasks import packed, unpacked
 from tmesh.consensus.wire.encoding import NUMBERS, array, loaded, number, octets, shown
 from tmesh.support.errors import InvalidInput
@@ -18,7 +19,7 @@ from tmesh.support.errors import InvalidInput
 #: First in a message, and different from the start of any message of *rounds*.
 TAG = "s1"
 
-#: The most bytes of a message. A proposal holds a whole section.
+#: The most bytes of a message that an agent reads. A host may allow fewer.
 MAX_MESSAGE_BYTES = 1 << 26
 
 FINGERPRINT_BYTES = 16
@@ -89,8 +90,7 @@ class Gossip(NamedTuple):
         items, certificate, fingerprint, ranges, *notes = fields[8:]
         if tag != TAG:
             raise InvalidInput(f"message: it is of {shown(tag)}, not of {TAG!r}")
-        # Each author can have an entry and an offer in a topic alone; eleven topics are shared.
-        number("topics", len(array("inventory", topics)), below=2 * agents + 12)
+        number("topics", len(array("inventory", topics)), below=count_topics(agents) + 1)
         everyone, inventory = (1 << agents) - 1, {}
         for entry in topics:
             form, epoch, authors = array("inventory", entry, 3)

@@ -1,13 +1,17 @@
-"""Offers and quotas, which limit the slots that one member can make the others keep in memory.
+"""Offers, quotas and debts, which limit the slots that one member can make the others keep.
 
 Each agent holds a limited number of slots for each member: that member's quota. Slots that wait
 long for evidence could fill the quota and block all newer ones. To prevent that, a member offers
-its undecided slots in rotation, and numbers its offers. In a full quota, a new offer evicts the
+its undecided calls in rotation, and numbers its offers. In a full quota, a new offer evicts the
 slot with the oldest offer.
+
+An agent must remember an opening that it signed, even after the slot is evicted. Such an opening is
+a debt of the member that asked for it, until the slot ends.
 """
 
 import itertools
-from collections import defaultdict
+from collections import Counter, defaultdict
+from collections.abc import Collection, Iterable
 
 from tmesh.consensus.finality.slot import Slot
 
@@ -22,16 +26,23 @@ class Quotas:
     """Limits the slots that this agent keeps in memory on behalf of each other member.
 
     Each member numbers its offers, which are its requests to keep a slot. When a member has more
-    than `QUOTA` slots, the one with the lowest offer number is evicted.
+    than `QUOTA` slots, the one with the lowest offer number is evicted. In one turn, a member
+    can evict `QUOTA` of its signed offers, twice as many as an honest one rotates.
     """
 
     def __init__(self) -> None:
         self._numbers = defaultdict[int, dict[Slot, int]](dict)
         self._members: dict[Slot, set[int]] = {}
         self._pinned: set[Slot] = set()
+        #: The signed offers that each member has evicted in this turn.
+        self.evictions = Counter[int]()
 
     def __contains__(self, slot: Slot) -> bool:
         return bool(self._members.get(slot))
+
+    def list_members(self, slot: Slot) -> Collection[int]:
+        """Return the members whose quotas hold a slot."""
+        return self._members.get(slot, ())
 
     def charge(self, member: int, slot: Slot, number: int) -> Slot | None:
         """Count `slot` against the quota of `member`, which wants it kept in this agent's memory.
@@ -40,24 +51,26 @@ class Quotas:
         for the slot instead of an offer.
 
         Returns None unless the quota overflows. Then the member's slot with the lowest number is
-        evicted and returned, which may be `slot` itself. Slots exempted by `pin_slot` are skipped.
+        evicted and returned, which may be `slot` itself. See `pin_slot` for the exceptions.
         """
         numbers = self._numbers[member]
         numbers[slot] = max(number, numbers.get(slot, 0))
         self._members.setdefault(slot, set()).add(member)
         if len(numbers) <= QUOTA:
             return None
-        movable = (other for other in reversed(numbers) if other not in self._pinned)
+        movable = (s for s in reversed(numbers) if s not in self._pinned or not numbers[s])
         displaced = min(movable, key=numbers.__getitem__, default=slot)
+        if displaced != slot and numbers[displaced]:
+            self.evictions[member] += 1
+            displaced = displaced if self.evictions[member] <= QUOTA else slot
         del numbers[displaced]
         self._members[displaced].remove(member)
         return displaced
 
     def pin_slot(self, slot: Slot) -> None:
-        """Protect a slot from being evicted by an overflow of a member's quota.
+        """Keep the signed offers of a running slot in their quotas until the slot is final.
 
-        Use it for a slot that this agent will keep in memory until it is final, whatever other
-        members request.
+        A mere opening still makes way for its author's offers, as a liar may have caused it.
         """
         self._pinned.add(slot)
 
@@ -68,8 +81,38 @@ class Quotas:
             del self._numbers[member][slot]
 
 
+class Debts:
+    """Limits the unfinished slots about which each member has made this agent ask its host.
+
+    A member may have `QUOTA` of them for each resource, and as many more with signed offers. A liar
+    can make an honest member sign openings, but no offers, so it cannot use up the latter.
+    """
+
+    def __init__(self) -> None:
+        self._accounts: dict[Slot, tuple[bytes, int, bool]] = {}
+        self._counts = Counter[tuple[bytes, int, bool]]()
+
+    def charge(self, slot: Slot, askers: Iterable[tuple[int, bool]]) -> bool:
+        """Charge a slot to the first of `askers` with room, and return whether one had room.
+
+        Each asker is a member, and whether it signed an offer.
+        """
+        accounts = ((slot.resource, *asker) for asker in askers)
+        if account := next((a for a in accounts if self._counts[a] < QUOTA), None):
+            self._accounts[slot] = account
+            self._counts[account] += 1
+        return account is not None
+
+    def release(self, slot: Slot) -> None:
+        """Cancel the debt of a slot that has ended, or that left nothing in the journal."""
+        if account := self._accounts.pop(slot, None):
+            self._counts[account] -= 1
+            if not self._counts[account]:
+                del self._counts[account]
+
+
 class OfferQueue:
-    """The slots that this agent wants decided, of which it offers only a few at a time.
+    """The slots that this agent's host has called, of which it offers only a few at a time.
 
     Up to `OFFERED_SLOTS` are offered to the other members. Further slots wait in a queue.
     """
@@ -78,8 +121,9 @@ class OfferQueue:
         #: The offered slots, each with the rotations that it has seen.
         self.offered: dict[Slot, int] = {}
         self._line: dict[Slot, None] = {}
-        #: Slots that were rotated out. They may still fill the agent's quota at the others.
-        self.withdrawn: set[Slot] = set()
+
+    def __contains__(self, slot: Slot) -> bool:
+        return slot in self.offered or slot in self._line
 
     def add(self, slot: Slot) -> None:
         """Queue a slot, unless it is already queued or offered."""
@@ -87,10 +131,9 @@ class OfferQueue:
             self._line[slot] = None
 
     def remove(self, slot: Slot) -> None:
-        """Forget a slot: stop offering it, unqueue it, and drop any record of its past offers."""
+        """Forget a slot, whether it is offered or queued."""
         self.offered.pop(slot, None)
         self._line.pop(slot, None)
-        self.withdrawn.discard(slot)
 
     def offer_next(self) -> Slot | None:
         """Move the first queued slot to the offered ones, and return it.
@@ -114,5 +157,9 @@ class OfferQueue:
         leaving = list(itertools.islice(aged, len(self._line)))
         self.offered = {slot: n + 1 for slot, n in self.offered.items() if slot not in leaving}
         self._line |= dict.fromkeys(leaving)
-        self.withdrawn.update(leaving)
         return leaving
+
+
+def may_fill_quota(openings: int) -> bool:
+    """Return whether a member with this many unfinished `openings` must sign its next offer."""
+    return openings >= OFFERED_SLOTS

@@ -9,10 +9,20 @@ from tmesh.consensus.wire.bitmasks import bits
 LATEST_ONLY = (Form.ENTER, Form.OFFER)
 
 #: Other votes and proposals are kept this many epochs around the agent's own. Older ones matter
-#: only as a whole lock, and later ones come again. So an author has at most a dozen items.
+#: only as a whole lock, and later ones come again. So an author has a bounded number.
 NEAR_EPOCHS = 1
 
 _EMPTY: Mapping[int, Item] = {}
+
+
+def count_topics(agents: int) -> int:
+    """Return the most topics of a pool. Each author can be alone in two, and 14 are shared."""
+    return len(LATEST_ONLY) * agents + 14
+
+
+def can_take(inventory: Mapping[Topic, int], topic: Topic) -> bool:
+    """Return whether an agent with `inventory` can check a topic: exhibits need their proposal."""
+    return topic.form != Form.EXHIBIT or Topic(Form.PROPOSAL, topic.epoch) in inventory
 
 
 class Pool:
@@ -68,7 +78,7 @@ class Pool:
                     held |= authors
         elif topic == OPENINGS:
             held |= self.authors.get(PROOFS, 0)
-        elif self._is_far(topic):
+        elif self._is_far(topic) or not can_take(self.authors, topic):
             return 0
         return ~held
 
@@ -90,15 +100,15 @@ class Pool:
     def enter_epoch(self, epoch: int) -> None:
         """Set the current epoch, and drop the items of distant epochs to bound the memory.
 
-        Attestations, commits and proposals are dropped if their epoch differs from `epoch` by more
-        than `NEAR_EPOCHS`.
+        Attestations, commits, proposals and exhibits are dropped if their epoch differs from
+        `epoch` by more than `NEAR_EPOCHS`.
         """
         self._epoch = epoch
         for topic in [topic for topic in self.authors if self._is_far(topic)]:
             self._remove(topic, -1)
 
     def _is_far(self, topic: Topic) -> bool:
-        timed = topic.form in (Form.ATTEST, Form.COMMIT, Form.PROPOSAL)
+        timed = topic.form in (Form.ATTEST, Form.COMMIT, Form.PROPOSAL, Form.EXHIBIT)
         return timed and abs(topic.epoch - self._epoch) > NEAR_EPOCHS
 
     def _remove(self, topic: Topic, authors: int) -> None:

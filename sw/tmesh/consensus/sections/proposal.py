@@ -2,24 +2,80 @@
 
 If epoch 1 ends without a certificate, each later epoch has one proposer. It sends a lock or its
 section, so that all agents can attest the same value.
+
+A section can be longer than a message, so a proposal may list only the hashes of its items. Each
+agent *exhibits* the listed items that it holds: it copies them into a topic of that epoch. The
+relays then bring an agent exactly the missing ones, even if it has another opening of their author.
 """
 
 import functools
 import hashlib
 from collections.abc import Sequence
+from typing import NamedTuple, Self
 
 import cbor2
 
 from tmesh.consensus.finality.slot import Slot
 from tmesh.consensus.sections.certificate import SlotCertificate
-from tmesh.consensus.sections.items import OPENINGS, PROOFS, Item, pack_items, unpack_items
+from tmesh.consensus.sections.items import (
+    BODY_BYTES,
+    DIGEST_BYTES,
+    OPENINGS,
+    PROOFS,
+    Form,
+    Item,
+    Topic,
+    hash_body,
+    pack_items,
+    unpack_items,
+)
 from tmesh.consensus.sections.message import MAX_MESSAGE_BYTES
-from tmesh.consensus.wire.bitmasks import bits
-from tmesh.consensus.wire.encoding import loaded
+from tmesh.consensus.wire.bitmasks import bitmap, bits, packed, unpacked
+from tmesh.consensus.wire.encoding import array, loaded, octets
 from tmesh.support.errors import InvalidInput
 
-#: A lock, or the items of a section.
-Proposal = SlotCertificate | Sequence[Item]
+#: The most bytes of a section that a proposal holds whole. It then fits a message between nodes.
+WHOLE_BYTES = 1_000_000
+
+
+class Listing(NamedTuple):
+    """A section by its hashes: the bitmask of its authors, and the hash of each one's exhibit."""
+
+    authors: int
+    hashes: bytes
+
+    @classmethod
+    def of_section(cls, items: Sequence[Item]) -> Self:
+        """List a section's openings and proofs."""
+        hashes = {item.author: hash_body(wrap_exhibit(item, 1).body) for item in items}
+        return cls(bitmap(hashes), b"".join(hashes[author] for author in sorted(hashes)))
+
+    def names(self, exhibit: Item) -> bool:
+        """Return whether this list names an exhibit."""
+        if not self.authors >> exhibit.author & 1:
+            return False
+        start = DIGEST_BYTES * (self.authors % (1 << exhibit.author)).bit_count()
+        return self.hashes.startswith(hash_body(exhibit.body), start)
+
+
+#: A lock, or a section as its items or their hashes.
+Proposal = SlotCertificate | Listing | Sequence[Item]
+
+
+def wrap_exhibit(item: Item, epoch: int) -> Item:
+    """Copy an opening or proof into the topic of the exhibits of `epoch`."""
+    return item._replace(
+        topic=Topic(Form.EXHIBIT, epoch), body=bytes([item.topic.form]) + item.body
+    )
+
+
+def unwrap_exhibit(exhibit: Item) -> Item:
+    """Return the opening or proof in an exhibit. Raises `InvalidInput` if it holds neither."""
+    for topic in (OPENINGS, PROOFS):
+        if exhibit.body[:1] == bytes([topic.form]):
+            body = octets("exhibit", exhibit.body[1:], BODY_BYTES.get(topic.form))
+            return exhibit._replace(topic=topic, body=body)
+    raise InvalidInput("exhibit: it is neither an opening nor a proof")
 
 
 def find_proposer(slot: Slot, members: int, epoch: int) -> int | None:
@@ -38,14 +94,16 @@ def draw_order(slot_id: bytes, members: int) -> list[int]:
 
 
 def encode_proposal(proposal: Proposal) -> bytes:
-    """Encode a proposal, which is a lock or a section's items, as the body of a signed item."""
+    """Encode a proposal as the body of a signed item."""
     if isinstance(proposal, SlotCertificate):
         return cbor2.dumps(proposal.encoded)
+    if isinstance(proposal, Listing):
+        return cbor2.dumps([packed(proposal.authors), proposal.hashes])
     return cbor2.dumps(pack_items(proposal))
 
 
 def decode_proposal(body: bytes) -> Proposal:
-    """Decode an epoch's proposal, which is a lock or a section's items; signatures are not checked.
+    """Decode an epoch's proposal, without checking signatures.
 
     Raises `InvalidInput` if `body` is malformed or not in the canonical encoding.
     """
@@ -53,6 +111,10 @@ def decode_proposal(body: bytes) -> Proposal:
     proposal: Proposal
     if isinstance(fields, bytes):
         proposal = SlotCertificate.decode(fields)
+    elif isinstance(fields, list) and fields and isinstance(fields[0], bytes):
+        mask, hashes = array("proposal", fields, 2)
+        listed = unpacked("authors", mask)
+        proposal = Listing(listed, octets("hashes", hashes, DIGEST_BYTES * listed.bit_count()))
     else:
         proposal = unpack_items(fields)
         authors = {item.author for item in proposal if item.topic in (OPENINGS, PROOFS)}

@@ -15,8 +15,8 @@ from collections.abc import Mapping, Sequence
 
 from tmesh.consensus.seam import Send
 from tmesh.consensus.sections.ballot import Ballot
-from tmesh.consensus.sections.base_relay import LONGEST_PAUSE, YOUNG_BEATS, BaseRelay
-from tmesh.consensus.sections.items import OPENINGS, Item, Topic, hash_body
+from tmesh.consensus.sections.base_relay import LONGEST_PAUSE, BaseRelay
+from tmesh.consensus.sections.items import OPENINGS, Item, Topic, hash_body, split_items
 from tmesh.consensus.sections.message import (
     FINAL,
     FINGERPRINT_BYTES,
@@ -24,6 +24,7 @@ from tmesh.consensus.sections.message import (
     Inventory,
     merge_inventory,
 )
+from tmesh.consensus.sections.pool import can_take
 from tmesh.consensus.sections.scope import SlotScope
 from tmesh.consensus.wire.bitmasks import bits
 from tmesh.consensus.wire.reconciliation import Reconciler
@@ -34,7 +35,7 @@ BATCHING = 1 / 8
 #: Without news, each pause between beats grows by this factor, up to `LONGEST_PAUSE` beats.
 BACKOFF = 1.5
 
-#: A message takes no further item once its bodies have this many bytes.
+#: The most bytes of items in a message. A longer item travels alone.
 FULL_MESSAGE_BYTES = 1 << 16
 
 
@@ -72,7 +73,7 @@ class Relay(BaseRelay):
         # Whether a neighbour needs items of others. Where all hear each other, none does.
         self._is_relay = False
         self._last_sent = Gossip(scope.slot, rank=-1), b""
-        self._beats, self._pause, self._beat_timer = 0, 1.0, -1
+        self._pause, self._beat_timer = 1.0, -1
 
     def update_peers(self) -> None:
         """Update the relay's list of neighbours after agents have come into range or left it.
@@ -96,7 +97,8 @@ class Relay(BaseRelay):
         """
         peer = self._peers.get(source) or self._peers.setdefault(source, _Peer(Gossip(gossip.slot)))
         self._has_news |= (gossip.inventory, gossip.rank) != (peer.last.inventory, peer.last.rank)
-        peer.last = gossip._replace(items=(), certificate=b"", ranges=b"")
+        peer.last = gossip._replace(items=(), certificate=b"", ranges=b"", notes=())
+        self._note_receipt(source, gossip)
         peer.holds = dict(gossip.inventory)
         for sent in peer.in_flight:
             merge_inventory(peer.holds, sent)
@@ -113,7 +115,8 @@ class Relay(BaseRelay):
             openings = self._index_openings()
             ranges, lacking, _ = Reconciler(openings).answer(gossip.ranges)
             if ranges or lacking:
-                self._send(source, [openings[key] for key in sorted(lacking)], ranges=ranges or b"")
+                last = self._send_overflow(source, [openings[key] for key in sorted(lacking)])
+                self._send(source, last, ranges=ranges or b"")
 
     def spread(self) -> None:
         """Send the neighbours the items and notes that are pending for them, now or after a delay.
@@ -125,10 +128,7 @@ class Relay(BaseRelay):
             self._flush()
         elif not self._is_batching and (self._notes or self._has_work()):
             self._is_batching = True
-            agent = self._scope.agent
-            self._scope.call_later(max(BATCHING * agent.rules.beat, agent.lag), self._end_batch)
-        if self._beat_timer < 0:
-            self._scope.agent.young.add(self._scope.slot.id)
+            self._scope.call_later(BATCHING * self._scope.agent.rules.beat, self._end_batch)
         if self._beat_timer < 0 or (self._has_news and self._pause > 1):
             self._schedule_beat(1.0)
 
@@ -167,6 +167,7 @@ class Relay(BaseRelay):
             topic: owed
             for topic, authors in self._pool.listed.items()
             if (owed := authors & wanted & ~peer.holds.get(topic, 0))
+            and can_take(peer.last.inventory, topic)
         }
 
     def _end_batch(self) -> None:
@@ -178,18 +179,12 @@ class Relay(BaseRelay):
         posted, self._notes = self._notes.values(), {}
         authors = _unite(self._pool.authors)
         for agent, peer in self._peers.items():
-            owed, items, size = self._find_owed(peer), list[Item](), 0
-            # A neighbour that does not hold the slot judges each message alone, so it needs all.
-            is_joining = peer.last.subscribed and not peer.last.inventory
-            if owed and is_joining:
-                owed = self._pool.listed
-            for topic, mask in owed.items():
-                for item in self._pool.select(topic, mask):
-                    if size >= FULL_MESSAGE_BYTES and not is_joining:
-                        self._send(agent, items)
-                        items, size = [], 0
-                    items.append(item)
-                    size += len(item.body)
+            owed, items = self._find_owed(peer), list[Item]()
+            if owed and peer.last.subscribed and not peer.last.inventory:
+                owed, items = self._pool.listed, self._introduce_slot()
+            elif owed:
+                items = [i for topic, mask in owed.items() for i in self._pool.select(topic, mask)]
+                items = self._send_overflow(agent, items)
             notes = tuple(data for data, to in posted if to in (None, agent)) if posted else ()
             if items or notes or self._is_due(peer, authors):
                 self._send(agent, items, fingerprint=fingerprint, notes=notes)
@@ -197,6 +192,13 @@ class Relay(BaseRelay):
                 merge_inventory(peer.holds, owed)
                 merge_inventory(peer.in_flight[0], owed)
                 self._has_news |= bool(items)
+
+    def _send_overflow(self, agent: int, items: Sequence[Item]) -> list[Item]:
+        """Send all but the last message's worth of `items`, and return the rest."""
+        *full, last = split_items(items, FULL_MESSAGE_BYTES)
+        for part in full:
+            self._send(agent, part)
+        return last
 
     def _send(
         self,
@@ -227,9 +229,7 @@ class Relay(BaseRelay):
     def _schedule_beat(self, pause: float) -> None:
         scope, self._pause = self._scope, pause
         scope.timers.pop(self._beat_timer, None)
-        self._beat_timer = scope.call_later(
-            max(pause, scope.agent.slowdown) * scope.agent.rules.beat, self._beat
-        )
+        self._beat_timer = scope.call_later(pause * scope.agent.rules.beat, self._beat)
 
     def _beat(self) -> None:
         """Run the relay's periodic check for lost messages, and schedule the next check.
@@ -238,9 +238,6 @@ class Relay(BaseRelay):
         each neighbour that got no message since the last check. While nothing changes, the time
         between checks grows.
         """
-        self._beats += 1
-        if self._beats == YOUNG_BEATS:
-            self._scope.agent.young.discard(self._scope.slot.id)
         for peer in self._peers.values():
             peer.in_flight = {}, peer.in_flight[0]
             peer.due |= not peer.served
@@ -269,6 +266,7 @@ class Relay(BaseRelay):
                     if order := lacking & unordered.get(topic, 0) & ~peer.subscribed:
                         self._subscribe(peer, order)
                         unordered[topic] &= ~order
+                        self._has_news = True  # each false list costs a beat, and no longer pause
 
     def _ask_for_lock(self) -> None:
         """Request a newer lock from one neighbour, if this agent has failed to catch up by itself.

@@ -28,10 +28,6 @@ from tmesh.consensus.wire import Signer
 from tmesh.fusion import check_report
 from tmesh.support.errors import InvalidInput
 
-#: A beat lasts at least this many times the host's lag. A request and its answer each wait for
-#: the sender's timer and the receiver's queue, and lags vary.
-LAGS_PER_BEAT = 12
-
 #: The most BLS votes that share a check. One false vote wastes the work on all of them.
 VOTES_PER_BATCH = 64
 
@@ -50,24 +46,13 @@ class AgentScope:
     station: Station | None = None
     #: The bitmask of the members that missed a slot and were not heard since.
     absent: int = 0
-    #: The ids of the slots in their first beats. Slots that merely wait are no load.
-    young: set[bytes] = dataclasses.field(default_factory=set)
-    #: The seconds by which the host is behind with messages and timers.
-    lag: float = 0.0
+    #: Whether the last slot may have ended without this agent, so that others count it as absent.
+    was_missed: bool = False
     #: The effects of the present call.
     effects: list[SectionEffect] = dataclasses.field(default_factory=list)
     #: The entries of open slots, by slot id. A dropped slot resumes from them.
     journal: dict[bytes, list[JournalEntry]] = dataclasses.field(default_factory=dict)
     timer_numbers: Iterator[int] = dataclasses.field(default_factory=itertools.count)
-
-    @property
-    def slowdown(self) -> float:
-        """The factor, at least 1, by which the agent lengthens its timeouts under load.
-
-        It grows with the number of newly opened slots, and with the host's processing delay.
-        Without it, queued messages would be taken for lost and resent, adding to the load.
-        """
-        return max(1, len(self.young), LAGS_PER_BEAT * self.lag / self.rules.beat)
 
     def broadcast(self, gossip: Gossip) -> None:
         """Split a message into radio frames, and queue the effects that broadcast them."""

@@ -1,14 +1,15 @@
 """An agent's section of one slot: it collects openings, and decides when to stop waiting."""
 
 import hashlib
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from functools import partial
 
 import cbor2
 
 from tmesh.consensus.sections.effects import Collapse, Excluded
-from tmesh.consensus.sections.items import OPENINGS, PROOFS, Item, prove_fraud
+from tmesh.consensus.sections.items import OPENINGS, PROOFS, Form, Item, prove_fraud
 from tmesh.consensus.sections.scope import SlotScope
+from tmesh.consensus.wire.bitmasks import bits
 from tmesh.fusion import Value, early_value
 from tmesh.fusion.reports import count_supporters
 
@@ -67,6 +68,14 @@ class Section:
         """
         needed, deciders = self._scope.agent.rules.witnesses, self._scope.deciders
         return self.witnesses.bit_count() >= min(needed, deciders.size - deciders.faults)
+
+    def list_askers(self) -> Iterator[tuple[int, bool]]:
+        """Yield each member with an offer or an opening here, and whether it has an offer."""
+        offered = sum(
+            mask for topic, mask in self._pool.authors.items() if topic.form == Form.OFFER
+        )
+        yield from ((member, True) for member in bits(offered))
+        yield from ((member, False) for member in bits(self.covered & ~offered))
 
     def sign_opening(self, report: bytes) -> None:
         """Sign the agent's opening, unless it has signed one. An empty report abstains."""

@@ -2,6 +2,7 @@
 
 import hashlib
 import itertools
+from collections import Counter
 from collections.abc import Iterable, Sequence
 
 from tmesh.consensus.seam import Broadcast, Send
@@ -17,6 +18,9 @@ MIN_FRAME_BYTES = 48
 
 #: The most slots whose replies wait at a time. A neighbour that gets none asks again.
 MAX_REPLIES = 64
+
+#: The bytes of replies that one neighbour may draw in a beat. A longer reply uses later beats.
+REPLY_BYTES = 1 << 17
 
 
 class Station:
@@ -37,6 +41,23 @@ class Station:
         self._seed = hashlib.sha256(b"tmesh turns 1" + signer.secret).digest()
         self._draws = itertools.count()
         self._reassembly = Reassembly()
+        self._drawn = Counter[int]()
+        #: Whether a neighbour has drawn half of its share, so that `refill` is due after a beat.
+        self.needs_refill = False
+
+    def has_credit(self, neighbour: int) -> bool:
+        """Return whether a neighbour's requests are answered now."""
+        return self._drawn[neighbour] < REPLY_BYTES
+
+    def charge(self, neighbour: int, size: int) -> None:
+        """Count a reply of `size` bytes against the share of the neighbour that asked for it."""
+        self._drawn[neighbour] += size
+        self.needs_refill |= 2 * self._drawn[neighbour] > REPLY_BYTES
+
+    def refill(self) -> None:
+        """Give each neighbour the share of another beat."""
+        self._drawn -= Counter(dict.fromkeys(self._drawn, REPLY_BYTES))
+        self.needs_refill = 2 * max(self._drawn.values(), default=0) > REPLY_BYTES
 
     def draw_share(self) -> float:
         """Draw a pseudo-random number in [0, 1) to jitter a timer. No neighbour can predict it."""

@@ -6,6 +6,7 @@ sums of the old and the new parent may both contain the agent's votes. Such over
 be added.
 """
 
+from tmesh.consensus.genesis.genesis import AGENTS
 from tmesh.consensus.sections.notes import Tally
 
 #: An agent leaves its parent for a neighbour that is this many hops nearer. That breaks loops.
@@ -76,7 +77,7 @@ class Tree:
             return None
         if agent in self.shunned or (tally.depth == 0) != (agent == self._root):
             return None
-        return tally.depth
+        return None if tally.depth == AGENTS - 1 else tally.depth  # no tally can say one more
 
     def choose_parent(self) -> None:
         """Choose this agent's parent in the tree that sums votes, if it needs a new one.

@@ -66,7 +66,3 @@ class Bench:
             if number in self.scope.timers:
                 self.scope.timers.pop(number)()
                 self.react()
-
-    def slow_down(self, factor: float) -> None:
-        """Let the host lag so much that a beat stretches by `factor`."""
-        self.agent.lag = factor * BEAT / 12

@@ -5,7 +5,7 @@ from collections import defaultdict
 from collections.abc import Mapping, Sequence
 from typing import Any
 
-ATTEST, COMMIT, OPENING, PROOF, PROPOSAL = 1, 2, 3, 4, 5
+ATTEST, COMMIT, OPENING, PROOF, PROPOSAL, EXHIBIT = 1, 2, 3, 4, 5, 7
 
 
 class Violation(Exception):

@@ -6,7 +6,7 @@ loss seldom leaves a lock without a certificate, so it also withholds drawn topi
 agents. Messages are timely afterwards, and every honest agent must get a certificate.
 
 A quarter as many further runs aggregate their votes. In a tenth as many, of either sort, agents
-broadcast frames of a drawn size.
+broadcast frames of a drawn size. Odd seeds propose by hashes. A fiftieth as many are `sieges`.
 
 For speed, a keyed hash stands in for Ed25519, and `StandIn` for BLS.
 """
@@ -38,7 +38,7 @@ from tmesh.fusion import Point, encode_evidence
 from tmesh.simulation.adversaries.colluders import COLLUDERS, Colluder, Collusion
 
 from .harness import HOP, STAND_IN, Host, Swarm
-from .oracle import ATTEST, COMMIT, OPENING, PROPOSAL, Oracle, require
+from .oracle import ATTEST, COMMIT, EXHIBIT, OPENING, PROPOSAL, Oracle, require
 
 
 class Usurper(Colluder):
@@ -126,12 +126,12 @@ class Schedule(Swarm):
         links = draw_sparse_links(self.honest, liars, rng) if rng.random() < 0.5 else None
         self.witnesses = rng.choice([1, faults + 1])
         rules = {"window": 0.1, "delta": 0.08, "beat": self.beat, "witnesses": self.witnesses}
-        super().__init__(size, links=links, scheme=scheme, **rules)
+        super().__init__(size, links=links, scheme=scheme, hashed_proposals=seed % 2 == 1, **rules)
         # With short trees, flooding and later epochs begin during the storm.
         self.tree_beats = rng.choice([0, aggregator.TREE_BEATS]) if scheme else 0
         self.storm = rng.choice([0, 1, 1.5, 2, 2, 3])
         self.loss, self.crashes = rng.choice([0, 0, 0.05, 0.3]), rng.choice([0, 0.05, 0.15])
-        self.withholding = {OPENING: 0.25, ATTEST: 0.3, COMMIT: 0.8, PROPOSAL: 0.1}
+        self.withholding = {OPENING: 0.25, ATTEST: 0.3, COMMIT: 0.8, PROPOSAL: 0.1, EXHIBIT: 0.2}
         self.withheld = dict[tuple[int, ...], bool]()
         self.features = {"sparse mesh" if links else "complete mesh"}
         collusion = Collusion({liar: self.signers[liar] for liar in liars}, rng)
@@ -327,3 +327,7 @@ if __name__ == "__main__":
         all_runs = total + total // 10
         each = f"{1000 * (time.process_time() - started) / all_runs:.0f} ms each"
         print(f"{all_runs:7,}  schedules with {votes} votes and without a violation, {each}")
+    from .sieges import run_sieges
+
+    slots, share = run_sieges(total := -(-count // 50), first)
+    print(f"{total:7,}  sieges: {slots:,} decisions, the slowest in {share:.0%} of its deadline")

@@ -107,12 +107,13 @@ def test_the_host_is_not_asked_about_a_slot_with_its_belief_or_a_lock():
     assert not pick(Asked, tell(make_agent(), 1, certificate=LOCK.encoded))
 
 
-@pytest.mark.parametrize(("evidence", "turns"), [("east", [407]), (None, [])])
-def test_only_a_witness_offers_a_slot_that_another_member_opened(evidence, turns):
+@pytest.mark.parametrize(("method", "turns"), [("open", [407]), ("believe", [])])
+def test_only_a_caller_offers_a_slot_and_resumes_it_after_a_restart(method, turns):
     agent = make_agent()
-    agent.believe(PAD, evidence)
-    timers = pick(SetTimer, tell(agent, 1, SWARM.sign_opening(1, "west")))
-    assert [timer.seconds for timer in timers if timer.timer[0] != PAD.id] == turns
+    effects = tell(agent, 1, SWARM.sign_opening(1, "west")) + agent.believe(PAD, "east")
+    effects += getattr(agent, method)(PAD, "east")
+    for run in (effects, make_agent(records=read_records(effects)).start()):
+        assert [timer.seconds for timer in pick(SetTimer, run) if not timer.timer[0]] == turns
 
 
 @pytest.mark.parametrize(("evidence", "late"), [("west", [Late(PAD)]), (None, [])])
@@ -214,10 +215,9 @@ def test_an_agent_asks_for_proof_of_an_unknown_slot_and_holds_nothing(fields, re
 def test_replies_by_radio_share_one_random_wait_of_up_to_a_beat():
     agent = make_agent(frame_bytes=1452, archive={PAD.id: CERTIFICATE})
     agent._scope.station.draw_share = lambda: 0.75
-    agent.note_lag(1 / 8)  # a beat lasts twelve times the lag
     for _ in range(2):
         (timer,) = tell(agent, 2, span=0, to=0, asks=True)
-        assert (timer.seconds, tell(agent, 3, slot=DOCK, rank=1)) == (0.75 * 1.5, [])
+        assert (timer.seconds, tell(agent, 3, slot=DOCK, rank=1)) == (0.75 * 0.5, [])
         assert read_frames(agent.expire(timer.timer)) == [
             Gossip(PAD, rank=FINAL, certificate=CERTIFICATE.encoded, span=31, to=2),
             Gossip(DOCK, asks=True, span=31, to=3),
@@ -290,7 +290,8 @@ def test_a_slot_gets_one_signed_offer_after_a_whole_turn_unless_it_is_establishe
 def test_offers_count_on_after_a_restart():
     record = JournalEntry.of_item(PAD, SWARM.sign_item(0, Topic(Form.OFFER, 7))).encode()
     earlier = JournalEntry.of_item(DOCK, SWARM.sign_item(0, Topic(Form.OFFER, 3), slot=DOCK))
-    agent = make_agent(records=[record, earlier.encode()])
+    calls = [JournalEntry(Content.CALL, slot, b"").encode() for slot in (PAD, DOCK)]
+    agent = make_agent(records=[*calls, record, earlier.encode()])
     turn = agent.start()[-1]
     signed = read_signed(agent.expire(turn.timer) + agent.expire(turn.timer))
     assert signed == [(PAD, Topic(Form.OFFER, 8)), (DOCK, Topic(Form.OFFER, 9))]
@@ -351,9 +352,9 @@ def test_a_slot_that_ends_or_finds_no_room_fills_no_quota(monkeypatch):
 def test_only_an_established_slot_is_safe_from_later_offers(monkeypatch, witnesses, is_pinned):
     monkeypatch.setattr("tmesh.consensus.sections.offers.QUOTA", 1)
     agent = make_agent()
-    tell(agent, 1, *(SWARM.sign_opening(author, "east") for author in witnesses[:1]))
+    offer(agent, 1, PAD, 1)
     tell(agent, 1, *(SWARM.sign_opening(author, "east") for author in witnesses))
-    offer(agent, 1, SLOTS[0], 1)
+    offer(agent, 1, SLOTS[0], 2)
     assert list(agent.instances) == [PAD.id if is_pinned else SLOTS[0].id]
 
 

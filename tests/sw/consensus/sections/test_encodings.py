@@ -63,7 +63,7 @@ def test_the_bitmasks_of_a_message_lose_all_strangers():
         (0, "s1", "s2"),
         (1, b"pad", "pad"),
         (2, LAST, LAST + 1),
-        (3, list_offers(19), list_offers(20)),
+        (3, list_offers(22), list_offers(23)),
         (3, [[3, 0, b""]], [[3, 0, b"", 0]]),
         (4, FINAL, FINAL + 1),
         (7, 1, 2),
@@ -85,11 +85,11 @@ def test_a_message_has_twelve_fields_and_at_most_64_mib():
             decode(bytes((1 << 26) + 1))
 
 
-@pytest.mark.parametrize("form", range(7))
+@pytest.mark.parametrize("form", range(8))
 def test_only_openings_and_proofs_have_epoch_zero(form):
     good, bad = ([0], [1]) if form in (3, 4) else ([1, LAST], [0, LAST + 1])
     assert [Topic.read(form, epoch) for epoch in good] == [(form, epoch) for epoch in good]
-    for fields in [*((form, epoch) for epoch in [*bad, True, 1.0, False]), (7, 1), (True, 1)]:
+    for fields in [*((form, epoch) for epoch in [*bad, True, 1.0, False]), (8, 1), (True, 1)]:
         with pytest.raises(InvalidInput):
             Topic.read(*fields)
 

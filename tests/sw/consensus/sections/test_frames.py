@@ -153,7 +153,7 @@ def list_offers(count):
 @pytest.mark.parametrize(
     ("largest", "beyond"),
     [
-        (list_offers(19), list_offers(20)),
+        (list_offers(22), list_offers(23)),
         (b"\x01\x03\x00", b"\x01\x04\x00"),
         (b"\x02\x03\x03\x00", b"\x02\x04\x03\x00"),
         (b"\x02\x03\x03\x00", b"\x02\x03\x04\x00"),

@@ -18,7 +18,15 @@ def make_genesis(**rules: Any) -> Genesis:
 
 
 @pytest.mark.parametrize(
-    "rules", [{"window": 1}, {"witnesses": 3}, {"delta": 0.1}, {"f": 12}, {"teams": TEAMS}]
+    "rules",
+    [
+        {"window": 1},
+        {"witnesses": 3},
+        {"delta": 0.1},
+        {"f": 12},
+        {"teams": TEAMS},
+        {"hashed_proposals": True},
+    ],
 )
 def test_a_rule_changes_the_id_and_survives_encoding(rules: dict[str, Any]) -> None:
     genesis = make_genesis(**rules)

@@ -4,7 +4,7 @@ import pytest
 
 from tmesh.consensus.sections import Slot
 from tmesh.consensus.sections.items import OPENINGS, PROOFS, Form, Topic
-from tmesh.consensus.sections.offers import OfferQueue, Quotas
+from tmesh.consensus.sections.offers import Debts, OfferQueue, Quotas
 from tmesh.consensus.sections.pool import Pool
 from tmesh.consensus.sections.records import Content, JournalEntry
 
@@ -98,13 +98,38 @@ def test_a_slot_stays_while_any_member_has_room_for_it():
 
 
 def test_a_pinned_slot_is_not_displaced_until_it_is_released():
-    quotas = fill_quota(lambda slot: slot.number)
+    quotas = fill_quota(lambda slot: slot.number + 1)
     for slot in SLOTS[:65]:
         quotas.pin_slot(slot)
     assert quotas.charge(1, SLOTS[64], 99) == SLOTS[64]
     quotas.release(SLOTS[0])
     assert (SLOTS[0] in quotas, quotas.charge(1, SLOTS[0], 0)) == (False, None)
     assert quotas.charge(1, SLOTS[65], 99) == SLOTS[0]
+
+
+def test_an_offer_displaces_its_authors_mere_opening_even_in_a_pinned_slot():
+    quotas = fill_quota(lambda _: 0)
+    for slot in SLOTS[:65]:
+        quotas.pin_slot(slot)
+    assert [quotas.charge(1, SLOTS[64], number) for number in (0, 1)] == [SLOTS[64], SLOTS[63]]
+
+
+def test_a_member_displaces_64_of_its_offers_in_a_turn():
+    quotas, later = fill_quota(lambda slot: slot.number + 1), [Slot("dock", n) for n in range(66)]
+    displaced = [quotas.charge(1, slot, 99 + slot.number) for slot in later[:65]]
+    assert displaced == [*SLOTS[:64], later[64]]
+    quotas.evictions.clear()
+    assert quotas.charge(1, later[65], 999) == later[0]
+
+
+def test_a_member_has_64_debts_for_each_resource_and_as_many_for_its_offers():
+    debts, opener, offerer = Debts(), (1, False), (1, True)
+    assert [debts.charge(slot, [opener]) for slot in SLOTS[:65]] == 64 * [True] + [False]
+    assert debts.charge(Slot("dock"), [opener])
+    assert debts.charge(SLOTS[64], [offerer])
+    assert debts.charge(SLOTS[65], [opener, (2, False)])
+    debts.release(SLOTS[0])
+    assert [debts.charge(slot, [opener]) for slot in SLOTS[66:68]] == [True, False]
 
 
 def test_32_slots_are_offered_and_each_waiting_one_replaces_an_offer_of_a_whole_turn():
@@ -114,9 +139,9 @@ def test_32_slots_are_offered_and_each_waiting_one_replaces_an_offer_of_a_whole_
     assert list(iter(queue.offer_next, None)) == SLOTS[:32]
     queue.add(SLOTS[5])
     queue.remove(SLOTS[34])
-    assert (queue.rotate(), queue.rotate(), queue.withdrawn) == ([], SLOTS[:2], set(SLOTS[:2]))
+    assert (queue.rotate(), queue.rotate()) == ([], SLOTS[:2])
     assert list(iter(queue.offer_next, None)) == SLOTS[32:34]
     assert queue.offered == dict.fromkeys(SLOTS[2:32], 2) | dict.fromkeys(SLOTS[32:34], 0)
     for slot in SLOTS[1:4]:
         queue.remove(slot)
-    assert (list(iter(queue.offer_next, None)), queue.withdrawn) == (SLOTS[:1], {SLOTS[0]})
+    assert list(iter(queue.offer_next, None)) == SLOTS[:1]

@@ -12,7 +12,7 @@ from tmesh.consensus.sections.message import FINAL, Gossip
 from tmesh.consensus.sections.relay import Relay
 from tmesh.consensus.wire.reconciliation import Reconciler
 
-from .bench import ATTESTS, BEAT, COMMITS, Bench, make_item, make_lock, mask
+from .bench import ATTESTS, COMMITS, Bench, make_item, make_lock, mask
 from .harness import PAD
 
 FAR = mask(4, 5)
@@ -72,12 +72,10 @@ def test_an_own_item_goes_to_each_neighbour_at_once_and_only_once(bench):
     assert bench.listen(1) == []
 
 
-@pytest.mark.parametrize(("lag", "wait"), [(0, 1 / 8), (1 / 4, 1 / 4)])
-def test_a_greeting_waits_an_eighth_of_a_beat_or_the_hosts_lag(lag, wait):
+def test_a_greeting_waits_an_eighth_of_a_beat():
     bench = Unicast(neighbours=[0, 1])
-    bench.agent.lag = lag * BEAT
     bench.react()
-    assert bench.listen(1) == [(wait, 1, Gossip(PAD, unrouted=mask(2, 3, 4, 5)))]
+    assert bench.listen(1) == [(1 / 8, 1, Gossip(PAD, unrouted=mask(2, 3, 4, 5)))]
 
 
 def test_pauses_without_news_grow_by_half_up_to_32_beats(bench):
@@ -89,7 +87,7 @@ def test_pauses_without_news_grow_by_half_up_to_32_beats(bench):
 
 @pytest.mark.parametrize(
     ("fields", "times"),
-    [({}, []), ({"rank": 1}, [101, 102]), ({"inventory": {OPENINGS: 0b10}}, [101, 102])],
+    [({}, []), ({"rank": 1}, [101, 102]), ({"inventory": {OPENINGS: 0b10}}, [101, 102, 103])],
     ids=["no news", "rank", "inventory"],
 )
 def test_only_news_from_a_neighbour_ends_a_long_pause(bench, fields, times):
@@ -104,7 +102,7 @@ def test_a_second_piece_of_news_does_not_put_the_beat_off(bench):
     bench.listen(100.5)
     bench.hear(1, {OPENINGS: mask(1, 2)})
     bench.hear(1, {OPENINGS: mask(1, 2)})
-    assert [time for time, to, _ in bench.listen(103) if to == 2] == [101, 102]
+    assert [time for time, to, _ in bench.listen(102) if to == 2] == [101, 102]
 
 
 def test_a_distant_author_is_subscribed_at_the_first_neighbour_that_lists_it(bench):
@@ -162,7 +160,7 @@ def test_an_overdue_item_is_subscribed_at_one_more_neighbour_in_each_beat(bench)
     first = {}
     for time, to, authors in bench.watch("subscribed", 5):
         first.setdefault(to, (time, authors))
-    assert first == {1: (0.375, mask(4)), 2: (2, mask(4)), 3: (3.5, mask(4))}
+    assert first == {1: (0.375, mask(4)), 2: (2, mask(4)), 3: (3, mask(4))}
 
 
 def test_overdue_items_of_one_topic_add_up_and_a_held_one_is_not_overdue(bench):
@@ -191,17 +189,26 @@ def test_a_neighbour_is_reminded_of_an_overdue_subscription_in_a_busy_beat(bench
 @pytest.mark.parametrize(
     ("size", "inventory", "counts"),
     [
-        (1 << 15, {COMMITS: 2}, [2, 2, 1]),
-        ((1 << 16) - 1, {COMMITS: 2}, [2, 2, 1]),
+        (32_000, {COMMITS: 2}, [2, 2, 1]),
+        (1 << 15, {COMMITS: 2}, [1, 1, 1, 1, 1]),
+        (1 << 17, {COMMITS: 2}, [1, 1, 1, 1, 1]),
         (1 << 15, {}, [5]),
     ],
-    ids=["full", "a byte short", "joining"],
+    ids=["two fit", "one fits", "none fits", "joining"],
 )
 def test_a_message_is_full_at_64_kib_unless_its_receiver_joins(bench, size, inventory, counts):
     items = bench.hold(OPENINGS, 1, 2, 3, 4, 5, body=bytes(size))
     bench.hear(1, inventory, subscribed=mask(1, 2, 3, 4, 5))
     batches = [batch for _, _, batch in bench.watch("items", 0.5)]
     assert ([len(batch) for batch in batches], sum(batches, ())) == (counts, items)
+
+
+def test_a_neighbour_that_joins_gets_the_shortest_openings_that_fit_half_a_mebibyte(bench):
+    lies = bench.hold(OPENINGS, 1, 2, 3, body=bytes(200_000))
+    votes, short = bench.hold(ATTESTS, 1), bench.hold(OPENINGS, 4, 5)
+    bench.hear(1, subscribed=0b111111)
+    ((_, _, items),) = bench.watch("items", 0.5)
+    assert (items, votes[0] in items) == (short + lies[:2], False)
 
 
 def test_a_neighbour_that_joins_gets_even_the_items_that_are_in_flight(bench):
@@ -317,7 +324,7 @@ def test_the_record_of_sent_items_shrinks_with_the_pool(bench):
 
 def test_the_record_of_a_neighbour_keeps_no_payload(bench):
     ranges, items = Reconciler([]).open(), (make_item(OPENINGS, 1),)
-    bench.hear(1, rank=1, items=items, certificate=b"lock", ranges=ranges)
+    bench.hear(1, rank=1, items=items, certificate=b"lock", ranges=ranges, notes=(b"note",))
     assert bench.relay._peers[1].last == Gossip(PAD, rank=1)
 
 
@@ -370,17 +377,6 @@ def test_sending_an_item_ends_a_long_pause(bench):
     bench.scope.sign_item(OPENINGS, b"mine")
     bench.react()
     assert [time for time, to, _ in bench.listen(103) if to == 2] == [100, 102]
-
-
-def test_a_slot_is_young_for_four_beats_whatever_the_number_of_its_first_timer():
-    bench = Unicast(neighbours=[])
-    bench.react()
-    bench.listen(0.5)
-    bench.react()
-    bench.listen(5.5)  # beats at 1, 2 and 3.5
-    assert bench.agent.young == {PAD.id}
-    bench.listen(5.75)
-    assert bench.agent.young == set()
 
 
 @pytest.mark.parametrize("rank", [0, 1])

@@ -38,49 +38,31 @@ def read_sent(effects: list[Any]) -> dict[int, Gossip]:
     return {e.to: Gossip.decode(e.message, 4) for e in effects if isinstance(e, Send)}
 
 
-def test_the_beat_stretches_with_each_young_slot() -> None:
-    _, agent = make_agent()
-    assert [min(list_timers(agent.open(Slot(name), EAST))) for name in "abc"] == [1, 2, 3]
+def test_no_timer_depends_on_other_slots_or_the_hosts_lag() -> None:
+    def list_all_timers(junk: int, lag: float) -> list[float]:
+        swarm, agent = make_agent()
+        agent.note_lag(lag)
+        for slot in (Slot("dock", number) for number in range(1, junk + 1)):
+            offer = swarm.sign_item(1, Topic(Form.OFFER, slot.number), slot=slot)
+            swarm.inject_gossip(1, 0, offer, slot=slot)
+        items = [swarm.sign_opening(author, EAST) for author in (1, 2, 3)]
+        items += [swarm.sign_item(author, ATTEST, make_value(EAST).digest) for author in (1, 2)]
+        effects = agent.open(PAD, EAST)
+        for heard in (items[:2], items):
+            effects += agent.receive(Gossip(PAD, items=tuple(heard)).encode(), 1)
+        return sorted(list_timers(effects))
+
+    # A beat, the window, the window and 2Δ, epoch 1, and a turn of the offers.
+    assert list_all_timers(0, 0) == list_all_timers(60, 0.5) == [1, 7, 207, 300, 407]
 
 
-@pytest.mark.parametrize(("beats", "seconds"), [(3, 2), (4, 1)])
-def test_a_slot_is_no_load_after_four_beats(beats: int, seconds: int) -> None:
-    _, agent = make_agent()
-    effects = agent.open(PAD, EAST)
-    for _ in range(beats):
-        beat = min((e for e in effects if isinstance(e, SetTimer)), key=lambda e: e.seconds)
-        effects = agent.expire(beat.timer)
-    assert min(list_timers(agent.open(Slot("dock"), EAST))) == seconds
-
-
-def test_a_slot_that_a_full_quota_displaces_is_no_load() -> None:
-    swarm, agent = make_agent()
-    for number in range(1, 70):
-        slot = Slot("dock", number)
-        offer = swarm.sign_item(1, Topic(Form.OFFER, number), slot=slot)
-        swarm.inject_gossip(1, 0, offer, slot=slot)
-    assert 64 + 1 in list_timers(agent.open(PAD, EAST))
-
-
-def test_two_young_slots_double_epochs_and_turns() -> None:
-    swarm, agent = make_agent()
-    turn = agent.open(Slot("dock"), EAST)[-1]
-    agent.open(PAD, EAST)
-    assert [turn.seconds, *list_timers(agent.expire(turn.timer))] == [407, 807]
-    items = [swarm.sign_opening(author, EAST) for author in (1, 2, 3)]
-    items += [swarm.sign_item(author, ATTEST, make_value(EAST).digest) for author in (1, 2)]
-    agent.receive(Gossip(PAD, items=tuple(items[:2])).encode(), 1)
-    assert 600 in list_timers(agent.receive(Gossip(PAD, items=tuple(items)).encode(), 1))
-
-
-def test_an_abandoned_slot_falls_silent_and_is_no_load() -> None:
+def test_an_abandoned_slot_falls_silent() -> None:
     swarm, agent = make_agent()
     swarm.open_slot([EAST])
     assert agent.abandon(PAD) == []
     swarm.sent.clear()
     swarm.run_until(2000)
     assert (swarm.sent, swarm.events, agent.instances) == ([], [], {})
-    assert min(list_timers(agent.open(Slot("dock"), EAST))) == 1
 
 
 @pytest.mark.parametrize(("evidence", "effects"), [(EAST, [Late(PAD)]), (None, [])])
@@ -208,10 +190,3 @@ def test_a_certificate_survives_the_form_that_nodes_hand_out() -> None:
     swarm, _ = make_agent()
     final = swarm.sign_certificate((0, 2, 3), Topic(Form.COMMIT, 5), make_value(EAST))
     assert SlotCertificate.from_labelled(final.to_labelled(swarm.genesis)).encoded == final.encoded
-
-
-@pytest.mark.parametrize(("lag", "beat"), [(0.01, 1), (0.5, 6)])
-def test_the_beat_stretches_on_a_host_that_lags(lag: float, beat: int) -> None:
-    _, agent = make_agent()
-    agent.note_lag(lag)
-    assert min(list_timers(agent.open(PAD, EAST))) == beat

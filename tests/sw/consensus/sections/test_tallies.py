@@ -82,12 +82,10 @@ def settled(sent):
     return sent
 
 
-@pytest.mark.parametrize("load", [1, 3])
-def test_the_root_announces_itself_to_all_after_a_quarter_of_a_beat(load):
+def test_the_root_announces_itself_to_all_after_a_quarter_of_a_beat():
     bench = Summing(ROOT)
-    bench.slow_down(load)
     bench.attest()
-    assert bench.listen(TREE - 1) == [(load / 4, ALL, tally(0, None, bench.add(ROOT)))]
+    assert bench.listen(TREE - 1) == [(1 / 4, ALL, tally(0, None, bench.add(ROOT)))]
     assert bench.keys.checks == 0
 
 

@@ -77,19 +77,17 @@ def hash_opening(author, report):
 
 
 @pytest.mark.parametrize(
-    ("frame_bytes", "share", "load", "hurry", "turns"),
+    ("frame_bytes", "share", "hurry", "turns"),
     [
-        (1024, 0.5, 1, 1 / 8, [0.625, 2.625]),
-        (1024, 0, 1, 0, [0.25, 1.75]),
-        (128, 0.25, 1, 1 / 4, [0.4375, 2.1875]),
-        (1024, 0.5, 3, 3 / 8, [1.875, 7.875]),
+        (1024, 0.5, 1 / 8, [0.625, 2.625]),
+        (1024, 0, 0, [0.25, 1.75]),
+        (128, 0.25, 1 / 4, [0.4375, 2.1875]),
     ],
 )
-def test_random_shares_and_load_set_the_delays(frame_bytes, share, load, hurry, turns):
+def test_random_shares_set_the_delays(frame_bytes, share, hurry, turns):
     """An own item waits for its share of 256 bytes, and turns vary by a quarter of a beat."""
     radio = Radio(frame_bytes, share)
     radio.now = 0
-    radio.slow_down(load)
     radio.hold(OPENINGS, 0)
     assert radio.list_times(turns[-1]) == [hurry, *turns]
 
@@ -116,15 +114,11 @@ def test_a_relay_with_nothing_urgent_sets_only_the_timer_of_its_turn(radio):
     assert len(radio.scope.timers) == 2
 
 
-def test_a_slot_that_opens_cancels_its_waiting_reply_and_is_young_for_four_turns():
+def test_a_slot_that_opens_cancels_its_waiting_reply():
     radio = Radio()
     radio.agent.station.queue_reply(Gossip(PAD, asks=True, to=1))
     radio.hear(1, HELD)
-    radio.listen(3)
-    assert (radio.agent.station.replies, radio.agent.young) == ({}, {PAD.id})
-    radio.listen(4)
-    radio.relay.spread()
-    assert radio.agent.young == set()
+    assert radio.agent.station.replies == {}
 
 
 def test_pauses_double_up_to_32_beats_while_a_neighbour_is_silent(radio):

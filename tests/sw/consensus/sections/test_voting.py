@@ -164,19 +164,17 @@ def test_a_closed_section_is_collapsed_once_and_its_value_attested():
     assert voter.find_vote(ATTEST, 1) == EAST.digest
 
 
-@pytest.mark.parametrize("load", [1, 2])
-def test_epoch_e_lasts_3e_deltas_from_the_votes_of_n_minus_f_agents(load):
+def test_epoch_e_lasts_3e_deltas_from_the_votes_of_n_minus_f_agents():
     voter = Voter()
-    voter.slow_down(load)
     voter.close()
     voter.ballot.attest(1, EAST)
     voter.hear_votes(COMMIT, 1, WEST, 1)
     for epoch, form, value in ((1, COMMIT, WEST), (2, ENTER, None), (3, ENTER, None)):
         voter.run_until(start := voter.now + 500)
         voter.hear_votes(form, epoch, value, 2)
-        voter.run_until(start + 3 * epoch * DELTA * load - 0.01)
+        voter.run_until(start + 3 * epoch * DELTA - 0.01)
         assert voter.ballot.state.epoch == epoch
-        voter.run_until(start + 3 * epoch * DELTA * load)
+        voter.run_until(start + 3 * epoch * DELTA)
         assert voter.ballot.state.epoch == epoch + 1
 
 
