@@ -4,6 +4,7 @@ import functools
 import hashlib
 import inspect
 import threading
+import traceback
 from collections.abc import Callable, Iterator
 from pathlib import Path
 from types import CodeType
@@ -39,7 +40,7 @@ def compiled(function: Callable[P, R]) -> Callable[P, R]:
     Numba's own ``njit(cache=True)`` makes the import of a module fail if no cache folder is
     writable. This decorator instead waits for the first call, and caches in
     `tmesh.support.files.cache_folder`. If that folder is missing or full, it compiles without
-    caching. Importing Numba takes a second, so that is also put off until the first call.
+    caching, and it replaces damaged files. Importing Numba takes a second, so that waits too.
     """
 
     @functools.cache
@@ -73,8 +74,22 @@ def compiled(function: Callable[P, R]) -> Callable[P, R]:
             return kept()(*arguments, **named)
         except OSError:  # nothing compiled does input or output, so this is the cache
             return plain()(*arguments, **named)
+        except Exception as error:
+            if not _is_from_cache(error):
+                raise
+        try:
+            kept().recompile()  # type: ignore[attr-defined]  # this empties the cache's index
+            return kept()(*arguments, **named)
+        except OSError:
+            return plain()(*arguments, **named)
 
     return call
+
+
+def _is_from_cache(error: Exception) -> bool:
+    """Tell whether Numba raised `error` on reading a file, which a power cut may have damaged."""
+    frames = traceback.walk_tb(error.__traceback__)
+    return any(frame.f_globals.get("__name__") == "numba.core.caching" for frame, _ in frames)
 
 
 def _hash_dependencies(function: Callable[..., Any]) -> str:
