@@ -7,6 +7,7 @@ import socket
 from collections import defaultdict
 from collections.abc import Iterator, Mapping
 from functools import partial
+from ipaddress import IPv6Address
 from typing import Any
 
 from tmesh.node.network.addresses import Address, format_address, parse_ip, split_address
@@ -127,7 +128,8 @@ class UdpWire:
 
     async def _update_candidates(self, peer: Peer, name: str) -> None:
         try:
-            peer.candidates = (await resolve_address(name))[:MAX_CANDIDATES]
+            found = _scope_link_local(name, self._local) or await resolve_address(name)
+            peer.candidates = found[:MAX_CANDIDATES]
         except (OSError, UnicodeError) as error:
             problem = f"cannot resolve {name}: {_describe_error(error)}"
             self._note_problem(peer.number, name, problem)
@@ -160,6 +162,31 @@ async def resolve_address(text: str) -> tuple[Address, ...]:
     look_up = partial(socket.getaddrinfo, str(ip or host), port, type=socket.SOCK_DGRAM)
     entries = look_up() if ip else await run_detached(look_up)  # only names can block
     return tuple(dict.fromkeys(_from_socket_address(address) for *_, address in entries))
+
+
+def _scope_link_local(text: str, local: Address) -> tuple[Address, ...]:
+    """Return a link-local `HOST:PORT` on each interface that may lead there; none for other hosts.
+
+    The interface on a card is its owner's, and may have another name here. A node that listens at a
+    link-local address, `local`, has only that interface. Any other tries the card's name first.
+    """
+    host, port = split_address(text)
+    ip = parse_ip(host)
+    if not (isinstance(ip, IPv6Address) and ip.is_link_local):
+        return ()
+    host, own = host.partition("%")[0], local[0].partition("%")[2]
+    interfaces = sorted(socket.if_nameindex(), key=lambda entry: ip.scope_id not in map(str, entry))
+    scopes = [own] if own else [str(index) for index, _ in interfaces]
+    return tuple(filter(_has_route, ((f"{IPv6Address(host)}%{scope}", port) for scope in scopes)))
+
+
+def _has_route(address: Address) -> bool:
+    try:
+        with socket.socket(socket.AF_INET6, socket.SOCK_DGRAM) as probe:
+            probe.connect(_to_socket_address(address))  # this sends nothing
+    except OSError:
+        return False
+    return True
 
 
 def _read_datagrams(listener: socket.socket) -> Iterator[tuple[bytes, Address]]:

@@ -9,7 +9,7 @@ import asyncio
 import json
 import logging
 import re
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
 from typing import Any
 
 from tmesh.node.network.exchange import Datagram, Exchange
@@ -30,6 +30,8 @@ STARTUP = 2.0
 #: Seconds between two tries to connect, and between two checks of the session's links.
 RECHECK = 1.0
 
+_SHARED_MEMORY = "transport/shared_memory/enabled"
+
 
 class ZenohWire:
     """Carries a node's datagrams over a Zenoh session.
@@ -41,8 +43,10 @@ class ZenohWire:
     def __init__(self, swarm: bytes, settings: Mapping[str, Any]) -> None:
         self._prefix = f"tmesh/{swarm.hex()[:16]}"
         self._config = zenoh.Config()
-        # Shared memory would connect hosts in separate networks.
-        for key, value in {"transport/shared_memory/enabled": False, **settings}.items():
+        # Shared memory would connect hosts in separate networks. Its key comes last, since a table
+        # resets all keys below it.
+        is_chosen = _SHARED_MEMORY in _list_paths(settings)
+        for key, value in [*settings.items(), *([] if is_chosen else [(_SHARED_MEMORY, False)])]:
             try:
                 self._config.insert_json5(key, json.dumps(value))
             except zenoh.ZError as error:
@@ -145,6 +149,13 @@ class ZenohWire:
     def _report_problem(self, problem: str | None) -> None:
         for peer in self._exchange.peers.values():
             peer.problem = problem
+
+
+def _list_paths(table: Mapping[str, Any]) -> Iterator[str]:
+    """Yield the full key of each value in nested tables."""
+    for key, value in table.items():
+        below = _list_paths(value) if isinstance(value, Mapping) else [""]
+        yield from (f"{key}/{path}".strip("/") for path in below)
 
 
 def _describe_error(error: Exception) -> str:
