@@ -121,14 +121,21 @@ def believe(
     up: Up = None,
     position: Position = None,
     abstain: Abstain = False,
+    max_age: Annotated[
+        float | None, typer.Option(help="Seconds after which the belief ends.")
+    ] = None,
+    numbers: Annotated[
+        str | None,
+        typer.Option(metavar="FIRST-LAST", help="The only numbers that the belief is used for."),
+    ] = None,
 ) -> None:
     """Store evidence that a node uses whenever another member opens a decision on a resource."""
-    from tmesh.cli.node_text import parse_words
+    from tmesh.cli.node_text import parse_range, parse_words
     from tmesh.node.client import Client
 
     view = parse_view_options(sensor, up, position)
     stated = parse_words(evidence or [], kind, tolerance, frames, one_sided, abstain, view)
-    Client(folder).believe(resource, stated)
+    Client(folder).believe(resource, stated, max_age=max_age, numbers=parse_range(numbers))
 
 
 @node.command()
@@ -144,7 +151,14 @@ def decide(
     folder: Folder,
     resource: Resource,
     evidence: Words = None,
-    number: Number = 0,
+    number: Annotated[
+        str,
+        typer.Option(
+            metavar="NUMBER",
+            help="Number of the decision on this resource. Each number is decided only once; "
+            "`next` takes the next unspent one.",
+        ),
+    ] = "0",
     certificate: Annotated[
         Path | None, typer.Option(help="Write the certificate to this file.")
     ] = None,
@@ -160,7 +174,13 @@ def decide(
     as_json: AsJson = False,
 ) -> None:
     """Open a decision with this node's evidence, and wait for the certificate."""
-    from tmesh.cli.node_text import explain_delay, parse_words, print_notes, print_result
+    from tmesh.cli.node_text import (
+        explain_delay,
+        parse_slot_number,
+        parse_words,
+        print_notes,
+        print_result,
+    )
     from tmesh.cli.options import check_outputs
     from tmesh.node.client import Client
     from tmesh.support import checks
@@ -171,7 +191,7 @@ def decide(
     stated = parse_words(evidence or [], kind, tolerance, frames, one_sided, abstain, view)
     seconds = None if timeout is None else checks.positive("timeout", timeout)
     try:
-        result = Client(folder, seconds).decide(resource, stated, number)
+        result = Client(folder, seconds).decide(resource, stated, parse_slot_number(number))
     except TimeoutError:
         print(
             f"tmesh: no certificate after {seconds:g} s: {explain_delay(folder)}", file=sys.stderr
@@ -180,6 +200,8 @@ def decide(
     if certificate is not None:
         with replacing(certificate) as new:
             new.write_bytes(result.encoded)
+    if number == "next" and not as_json:
+        print(f"note: this is number {result.slot.number}", file=sys.stderr)
     print_notes(result, own_frame=frames is not None or as_json)
     print_result(result, as_json, own_frame=frames is not None)
 

@@ -2,11 +2,12 @@
 
 import dataclasses
 import json
+import re
 import shlex
 import sys
 from collections.abc import Mapping
 from pathlib import Path
-from typing import Any
+from typing import Any, Literal
 
 from tmesh.consensus.finality import Certificate, ValueCertificate
 from tmesh.consensus.finality.certificate import VALUE_CERTIFICATE
@@ -17,6 +18,8 @@ from tmesh.fusion.plain import parse_evidence
 from tmesh.node.client import Client
 from tmesh.node.own_frame import get_frames_digest
 from tmesh.node.replies import describe_result
+from tmesh.node.storage.beliefs import parse_numbers
+from tmesh.support import checks
 from tmesh.support.errors import InvalidInput
 from tmesh.support.files import named, read_at_most
 from tmesh.support.settings import within
@@ -87,6 +90,23 @@ def parse_words(
         fields["evidence"] = {"agents": agents, "landmarks": seen}
     evidence = parse_evidence(fields)
     return dataclasses.replace(evidence, **view) if isinstance(evidence, Sightings) else evidence
+
+
+def parse_slot_number(text: str) -> int | Literal["next"]:
+    """Parse the option --number of `decide`. Raises `InvalidInput` for other text."""
+    try:
+        return "next" if text == "next" else checks.integer("--number", int(text), 0)
+    except ValueError:
+        raise InvalidInput(f"--number: {text[:40]!r} is neither 0, 1, 2 … nor next") from None
+
+
+def parse_range(text: str | None) -> range | None:
+    """Parse the option --numbers, which is one number or FIRST-LAST."""
+    if text is None:
+        return None
+    if not (ends := re.fullmatch(r"(\d{1,20})(?:-(\d{1,20}))?", text)):
+        raise InvalidInput(f"--numbers: {text[:40]!r} is not FIRST-LAST, such as 1-3")
+    return parse_numbers([int(ends[1]), int(ends[2] or ends[1])])
 
 
 def _is_label(word: str) -> bool:

@@ -22,6 +22,12 @@ def verify(
             "swarm file. Give a file of hexadecimal keys, or simulated:AGENTS:SEED."
         ),
     ] = None,
+    backed: Annotated[
+        bool,
+        typer.Option(
+            "--backed", help="Fail unless the value has enough witnesses to outweigh liars."
+        ),
+    ] = False,
 ) -> None:
     """Check a certificate with the swarm file alone, and print the outcome."""
     from tmesh.cli.node_text import may_be_old, print_notes, print_result, read_certificate
@@ -33,6 +39,8 @@ def verify(
         from tmesh.legacy.first_release import library_files
 
         if keys is not None or library_files.is_of_first_release(certificate):
+            if backed:
+                raise InvalidInput("--backed: a file of this kind does not count its witnesses")
             for finding in library_files.verify_library_file(certificate, keys):
                 print(json.dumps(finding) if as_json else escape_controls(finding["text"]))
             return
@@ -46,6 +54,8 @@ def verify(
         raise InvalidCertificate(
             f"{error}: it is false, or {swarm} is old or of another swarm"
         ) from None
+    if backed and not getattr(result, "backed", False):  # a certificate of rounds lacks the flag
+        raise InvalidCertificate(f"{certificate}: it is genuine, but its value is not backed")
     print_result(result, as_json, named=True)
     if not as_json:
         print(f"{result.signers.bit_count()} of {result.deciders.size} members signed it")

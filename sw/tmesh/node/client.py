@@ -7,7 +7,7 @@ import socket
 import time
 from collections.abc import Generator, Iterator
 from pathlib import Path
-from typing import Any
+from typing import Any, Literal
 
 from tmesh.consensus.finality import Certificate
 from tmesh.consensus.sections import Provisional
@@ -15,7 +15,7 @@ from tmesh.fusion import Evidence
 from tmesh.fusion.plain import describe_evidence
 from tmesh.node.inquiry import Inquiry
 from tmesh.node.replies import parse_certificate, parse_provisional
-from tmesh.node.storage.beliefs import uses_agent_numbers
+from tmesh.node.storage.beliefs import describe_limits, uses_agent_numbers
 from tmesh.support import checks
 from tmesh.support.errors import InvalidInput, LinkError
 
@@ -27,6 +27,9 @@ MAX_ADDRESS_BYTES = 103
 
 #: Seconds that a call waits for a node that restarts with other members, and between its tries.
 RESTART_SECONDS, RETRY_SECONDS = 15.0, 0.05
+
+#: Seconds that such a call waits for one status, which a stopping node may never send.
+STATUS_SECONDS = 1.0
 
 
 @contextlib.contextmanager
@@ -66,25 +69,39 @@ class Client:
         """Return the node's peers, its open and final decisions, and its counters."""
         return self._call("status")
 
-    def believe(self, resource: str, evidence: Evidence | None) -> None:
+    def believe(
+        self,
+        resource: str,
+        evidence: Evidence | None,
+        *,
+        max_age: float | None = None,
+        numbers: range | None = None,
+    ) -> None:
         """Store default evidence for `resource`.
 
         The node submits it whenever another member opens a slot of that resource. If `evidence` is
-        None, the node abstains at once in each such slot.
+        None, the node abstains at once in each such slot. The belief ends after `max_age` seconds,
+        and covers only `numbers`.
         """
-        self._call("believe", resource=resource, **describe_evidence(evidence))
+        limits = describe_limits(max_age, numbers)
+        self._call("believe", resource=resource, **describe_evidence(evidence), **limits)
 
     def forget(self, resource: str) -> None:
         """Delete the default evidence that `believe` stored for a resource."""
         self._call("forget", resource=resource)
 
-    def decide(self, resource: str, evidence: Evidence | None, number: int = 0) -> Certificate:
+    def decide(
+        self, resource: str, evidence: Evidence | None, number: int | Literal["next"] = 0
+    ) -> Certificate:
         """Submit this robot's evidence for a slot, and wait for the certificate of the result.
 
-        `resource` and `number` identify the slot. If `evidence` is None, the robot abstains.
+        `resource` and `number` identify the slot; "next" takes the next unspent number. If
+        `evidence` is None, the robot abstains.
         """
-        reply = self._call("decide", **_name_slot(resource, number), **describe_evidence(evidence))
-        return parse_certificate(reply)
+        slot: dict[str, Any] = {"resource": resource, "number": number}
+        if number != "next":
+            slot = _name_slot(resource, number)
+        return parse_certificate(self._call("decide", **slot, **describe_evidence(evidence)))
 
     def final(self, resource: str, number: int = 0) -> Certificate:
         """Wait for a slot's certificate. The call submits neither evidence nor an abstention."""
@@ -131,9 +148,10 @@ class Client:
         Gives up silently after `RESTART_SECONDS`.
         """
         deadline = time.monotonic() + RESTART_SECONDS
+        impatient = Client(self._folder, STATUS_SECONDS)
         while time.monotonic() < deadline:
-            with contextlib.suppress(LinkError):
-                if self.status()["swarm"] == swarm_id:
+            with contextlib.suppress(LinkError, TimeoutError):
+                if impatient.status()["swarm"] == swarm_id:
                     return
             time.sleep(RETRY_SECONDS)
 

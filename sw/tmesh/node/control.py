@@ -20,6 +20,7 @@ from tmesh.node.client import CONTROL, open_socket_address
 from tmesh.node.members import Swarm
 from tmesh.node.node import Node
 from tmesh.node.replies import describe_result
+from tmesh.node.storage.beliefs import parse_numbers
 from tmesh.support.errors import FileError, InvalidInput, LinkError, TMeshError
 
 #: The most bytes of a line.
@@ -31,13 +32,17 @@ HANG_UP_POLL = 1.0
 #: Seconds in which callers get their last replies when the node ends.
 GRACE = 0.2
 
+#: The turns of the event loop that asyncio needs to hand over a new connection. A server that
+#: closes meanwhile leaves the connection open, and its caller waits for ever.
+_ACCEPTING_TURNS = 8
+
 _EVIDENCE_OPTIONS = ("kind", "tolerance_degrees", "frames", "one_sided")
 
 #: The required and the optional arguments of each command.
 _ARGUMENTS: dict[str, tuple[tuple[str, ...], tuple[str, ...]]] = {
     "decide": (("resource", "evidence"), ("number", *_EVIDENCE_OPTIONS)),
     "answer": (("resource", "evidence"), ("number", *_EVIDENCE_OPTIONS)),
-    "believe": (("resource", "evidence"), _EVIDENCE_OPTIONS),
+    "believe": (("resource", "evidence"), ("max_age", "numbers", *_EVIDENCE_OPTIONS)),
     "forget": (("resource",), ()),
     "final": (("resource",), ("number",)),
     "provisional": (("resource",), ("number",)),
@@ -66,8 +71,12 @@ class Control:
         return self
 
     async def __aexit__(self, *exception: object) -> None:
-        self._server.close()
         self._path.unlink(missing_ok=True)
+        try:
+            for _ in range(_ACCEPTING_TURNS):
+                await asyncio.sleep(0)
+        finally:
+            self._server.close()
         if self._replying:
             _, waiting = await asyncio.wait(self._replying, timeout=GRACE)
             for task in waiting:
@@ -110,7 +119,8 @@ class Control:
             case {"status": _}:
                 yield node.status()
             case {"believe": {"resource": str(name), "evidence": _} as fields}:
-                node.believe(name, parse_evidence(fields))
+                max_age, numbers = fields.get("max_age"), parse_numbers(fields.get("numbers"))
+                node.believe(name, parse_evidence(fields), max_age=max_age, numbers=numbers)
                 yield {}
             case {"forget": {"resource": str(name)}}:
                 node.forget(name)
@@ -153,7 +163,8 @@ def _check_arguments(command: object) -> None:
     for name in command.keys() & _ARGUMENTS.keys():
         required, optional = _ARGUMENTS[name]
         given = command[name] if isinstance(command[name], dict) else {}
-        unknown_keys = [key.casefold() for key in given if key not in required + optional]
+        known = *required, *optional, "number"  # `believe` has always ignored a `number`
+        unknown_keys = [key.casefold() for key in given if key not in known]
         for key in required + optional:
             if key in required and key not in given:
                 raise InvalidInput(f"{name}: `{key}` is missing")

@@ -30,7 +30,7 @@ from tmesh.node.storage.archive import Archive
 from tmesh.node.storage.beliefs import Beliefs
 from tmesh.node.storage.journal import Journal
 from tmesh.node.storage.records import Records
-from tmesh.support.errors import FileError, InvalidInput, TMeshError
+from tmesh.support.errors import FileError, InvalidInput, NotSupported, TMeshError
 from tmesh.support.text import escape_controls
 
 if TYPE_CHECKING:
@@ -72,7 +72,7 @@ class Host(abc.ABC):
             raise FileError(
                 f"{home.folder}: a node runs here already, and holds the journal"
             ) from None
-        self.beliefs = Beliefs(beliefs, self.swarm.genesis.id)
+        self.beliefs = Beliefs(beliefs, self.swarm.genesis.id, self._loop.time)
         self.archive = stack.enter_context(contextlib.closing(Archive(home.archive, self.swarm)))
         self._records = Records(journal, self.archive)
         self.archive.import_archives(map(home.find_archive, self.swarm.geneses))
@@ -135,12 +135,16 @@ class Host(abc.ABC):
     # The parts of each protocol
 
     @abc.abstractmethod
-    def believe(self, resource: str, evidence: Evidence | None) -> None:
+    def believe(self, resource: str, evidence: Evidence | None, limits: Mapping[str, Any]) -> None:
         """Store evidence for all decisions about a resource; see `tmesh.Node.believe`."""
 
     @abc.abstractmethod
     async def decide(self, slot: Slot, evidence: Evidence | None) -> Certificate:
         """Submit evidence for a slot, and wait for its certificate; see `tmesh.Node.decide`."""
+
+    async def decide_next(self, resource: bytes, evidence: Evidence | None) -> Certificate:
+        """Decide the next unspent number of a resource; see `tmesh.Node.decide`."""
+        raise NotSupported('number: a swarm of rounds has no "next"')
 
     @abc.abstractmethod
     def answer(self, slot: Slot, evidence: Evidence | None) -> bool:
@@ -255,7 +259,7 @@ class Host(abc.ABC):
         """
         with ThreadPoolExecutor(1, "device") as thread:
             while self._computing and not self.stopped.done():
-                batch, self._computing = self._computing, []
+                batch = self._take_batch()
                 try:
                     results = await self._loop.run_in_executor(thread, self._evaluate, batch)
                 except Exception as error:
@@ -263,6 +267,11 @@ class Host(abc.ABC):
                     return
                 for effect, result in zip(batch, results, strict=True):
                     self._run(partial(self.agent.computed, effect.token, result))
+
+    def _take_batch(self) -> list[Any]:
+        """Remove the computations that run next from the queue, and return them."""
+        batch, self._computing = self._computing, []
+        return batch
 
     async def _close(self) -> None:
         self.stop(None)
@@ -292,7 +301,7 @@ class Host(abc.ABC):
         except InvalidInput:  # the other certificates of its message may be valid
             self.refused += 1
         else:
-            self._settle(certificate)
+            self._settle(certificate.drop_unsigned())
 
     def _answer_catch_up(self, station: int, message: bytes) -> None:
         for answer in self._catch_up.receive(message):

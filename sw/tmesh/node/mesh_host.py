@@ -5,7 +5,7 @@ import dataclasses
 import logging
 import math
 from collections import Counter
-from collections.abc import AsyncGenerator, Iterable, Sequence
+from collections.abc import AsyncGenerator, Iterable, Mapping, Sequence
 from functools import partial
 from typing import TYPE_CHECKING, Any, NoReturn
 
@@ -60,10 +60,13 @@ class MeshHost(Host):
         self._progress: object = None
         self._leaves_at = math.inf
 
-    def believe(self, resource: str, evidence: Evidence | None) -> None:
+    def believe(self, resource: str, evidence: Evidence | None, limits: Mapping[str, Any]) -> None:
         refuse_leaver()
 
     async def decide(self, slot: Slot, evidence: Evidence | None) -> Certificate:
+        refuse_leaver()
+
+    async def decide_next(self, resource: bytes, evidence: Evidence | None) -> Certificate:
         refuse_leaver()
 
     def answer(self, slot: Slot, evidence: Evidence | None) -> bool:

@@ -8,7 +8,7 @@ import sys
 import time
 from collections.abc import AsyncGenerator, Iterable
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, Self
+from typing import TYPE_CHECKING, Any, Literal, Self
 
 from tmesh.consensus.finality import Certificate
 from tmesh.consensus.finality.slot import SUCCESSION, Slot
@@ -26,6 +26,7 @@ from tmesh.node.network.transport import Messenger, Wire
 from tmesh.node.network.udp import UdpWire
 from tmesh.node.protocols import load_rounds
 from tmesh.node.sections_host import SectionsHost
+from tmesh.node.storage.beliefs import describe_limits
 from tmesh.support.errors import InvalidInput
 
 if TYPE_CHECKING:
@@ -67,7 +68,7 @@ class Node:
         self._began = time.monotonic()
         self._decided_count, self._decided_seconds = 0, 0.0
         self._is_running = False
-        self._early_beliefs: dict[str, Evidence | None] = {}
+        self._early_beliefs: dict[str, tuple[Evidence | None, dict[str, Any]]] = {}
 
     async def __aenter__(self) -> Self:
         home = self._home = Home(self._home.folder)  # the members may have changed since
@@ -79,7 +80,8 @@ class Node:
             await home.swarm.protocol.prepare()
             await self._host.accelerator.start()
             while self._early_beliefs:
-                self._host.believe(*self._early_beliefs.popitem())
+                resource, belief = self._early_beliefs.popitem()
+                self._host.believe(resource, *belief)
             keys = {peer: bytes.fromhex(directory.cards[peer].link_key) for peer in home.addresses}
             exchange = Exchange(directory.me, link_key(secret), keys, directory.network_id)
             self._transport = await stack.enter_async_context(
@@ -119,26 +121,38 @@ class Node:
         """
         return hasattr(self, "_host") and self._host.succeeded
 
-    def believe(self, resource: str, evidence: Evidence | None) -> None:
+    def believe(
+        self,
+        resource: str,
+        evidence: Evidence | None,
+        *,
+        max_age: float | None = None,
+        numbers: range | None = None,
+    ) -> None:
         """Set the evidence that this node submits when another member opens a slot of `resource`.
 
         If `evidence` is None, the node abstains at once, so that the swarm does not wait for it.
-        The setting is stored on disk until the next `believe` or `forget` for the resource. Raises
-        `InvalidInput` for bad evidence.
+        The setting is stored on disk until the next `believe` or `forget` for the resource.
+
+        Any member can spend the resource's numbers on this evidence. The belief therefore can end
+        after `max_age` seconds, and cover only `numbers`. Raises `InvalidInput` for a bad argument.
         """
         list_labels(evidence)  # bad labels fail now, and not at the start
         self._name_slot(resource)
+        limits = describe_limits(max_age, numbers)
+        if max_age is not None:
+            limits["stated"] = time.time()
         if self._is_running:
-            self._host.believe(resource, evidence)
+            self._host.believe(resource, evidence, limits)
         else:
-            self._early_beliefs[resource] = evidence
+            self._early_beliefs[resource] = evidence, limits
 
     def forget(self, resource: str) -> None:
         """Delete the default evidence that `believe` stored for a resource."""
         self._host.beliefs.forget(resource)
 
     async def decide(
-        self, resource: str, evidence: Evidence | None, number: int = 0
+        self, resource: str, evidence: Evidence | None, number: int | Literal["next"] = 0
     ) -> Certificate:
         """State this robot's evidence, and wait for the swarm's certificate.
 
@@ -149,6 +163,7 @@ class Node:
         ----------
         resource, number
             The slot, which gets one value for good. Another number decides the resource again.
+            "next" takes the lowest unspent number, and further ones until this evidence counts.
         evidence
             For a choice, a dict from each option's label to its weight. For the other kinds, a
             `tmesh.Sightings`, `Point`, `Direction`, `Attitude` or `Frames`. None abstains.
@@ -164,8 +179,11 @@ class Node:
         InvalidInput
             For bad evidence, or a resource of a team without this node.
         """
-        slot, begin = self._name_slot(resource, number), time.monotonic()
-        certificate = await self._host.decide(slot, evidence)
+        begin = time.monotonic()
+        if number == "next":
+            certificate = await self._host.decide_next(self._name_slot(resource).resource, evidence)
+        else:
+            certificate = await self._host.decide(self._name_slot(resource, number), evidence)
         self._decided_count += 1
         self._decided_seconds += time.monotonic() - begin
         return certificate

@@ -1,7 +1,9 @@
 """Running an agent of the protocol *sections* on a real node."""
 
+import asyncio
 import contextlib
 import dataclasses
+import itertools
 import logging
 from collections.abc import AsyncGenerator, Iterable, Iterator, Mapping, Sequence
 from functools import partial
@@ -9,7 +11,7 @@ from typing import Any
 
 from tmesh.consensus.finality import Certificate, ValueCertificate
 from tmesh.consensus.finality.slot import Slot
-from tmesh.consensus.seam import Broadcast, Persist, Send
+from tmesh.consensus.seam import Broadcast, Persist, Send, SetTimer
 from tmesh.consensus.sections import (
     Asked,
     Collapse,
@@ -20,6 +22,7 @@ from tmesh.consensus.sections import (
     SectionAgent,
     SlotCertificate,
 )
+from tmesh.consensus.sections.items import DIGEST_BYTES
 from tmesh.consensus.sections.records import Content
 from tmesh.consensus.wire.bitmasks import bitmap
 from tmesh.core.devices import Device
@@ -55,8 +58,17 @@ _LIGHT_CODES = frozenset(kind.code for kind in KINDS.values() if not kind.opcode
 #: The slots for which the node remembers its report and provisional value, for `late` and `stood`.
 REMEMBERED_SLOTS = 1024
 
+#: A certificate lists the labels of another member's report only if it has at most this many.
+FOREIGN_LABELS = 16
+
+#: The spent numbers that a search for the next one skips before other tasks get a turn.
+_SKIPPED_AT_ONCE = 1024
+
 #: The recipient that marks a broadcast frame in the outbox.
 _EVERYONE = -1
+
+#: The sponsor of a slot that no member's quota holds.
+_NOBODY = -1
 
 
 class SectionsHost(MeshHost):
@@ -72,6 +84,13 @@ class SectionsHost(MeshHost):
         self._inquiries = Feed[Inquiry](self.stopped)
         self._provisionals: dict[Slot, Value] = {}
         self._own_reports: dict[Slot, bytes | None] = {}
+        #: Whether the node's opening went into a slot's value.
+        self._counted: dict[Slot, bool] = {}
+        #: The lowest number that may be unspent, by a resource's slot 0.
+        self._unspent: dict[Slot, int] = {}
+        #: The turn at which each member last had a collapse on the device.
+        self._served: dict[int, int] = {}
+        self._turns = itertools.count(1)
         self._opened_duties: set[Slot] = set()
         self._excluded: set[int] = set()
         self._group: Multicast | None = None
@@ -86,9 +105,9 @@ class SectionsHost(MeshHost):
 
     # Calls
 
-    def believe(self, resource: str, evidence: Evidence | None) -> None:
+    def believe(self, resource: str, evidence: Evidence | None, limits: Mapping[str, Any]) -> None:
         self._encode_evidence(evidence)
-        self.beliefs.store(resource, evidence)
+        self.beliefs.store(resource, evidence, limits)
         for asked in self.agent.list_unanswered():
             if asked.slot in self.beliefs:
                 self.act([asked])
@@ -117,6 +136,22 @@ class SectionsHost(MeshHost):
         if certificate.own_value is None:  # the frames of the evidence may not be in the archive
             certificate = self._own_frame.localise(certificate, evidence)
         return dataclasses.replace(certificate, late=is_late, warnings=warnings)
+
+    async def decide_next(self, resource: bytes, evidence: Evidence | None) -> Certificate:
+        report, first = self._encode_evidence(evidence), Slot(resource)
+        for number in itertools.count(self._unspent.get(first, 0)):
+            slot = Slot(resource, number)
+            if self.archive.is_final(slot) or self._membership.heritage.find_values(slot):
+                if self._unspent.get(first, 0) == number:
+                    _remember(self._unspent, first, number + 1)
+                if number % _SKIPPED_AT_ONCE == 0:
+                    await asyncio.sleep(0)
+            elif self.agent.find_report(slot) in (None, report):
+                certificate = await self.decide(slot, evidence)
+                is_late = not isinstance(certificate, ValueCertificate) or certificate.late
+                if self._counted.get(slot) and not is_late:
+                    break
+        return certificate
 
     async def find_provisional(self, slot: Slot) -> Provisional | Certificate:
         with self._news.subscribe(slot) as news:
@@ -172,9 +207,19 @@ class SectionsHost(MeshHost):
         check_report(report, self.agent.me, len(self.swarm.members))
         return report
 
-    def _note_own_report(self, slot: Slot, reports: Mapping[int, bytes]) -> None:
+    def _note_own_report(self, slot: Slot, reports: Mapping[int, bytes], counted: bool) -> None:
         if self._membership.find_inherited(slot) is None:  # no evidence changes an inherited value
             _remember(self._own_reports, slot, reports.get(self.agent.me))
+            _remember(self._counted, slot, counted)
+
+    def _collect_labels(self, slot: Slot, reports: Mapping[int, bytes]) -> set[str]:
+        """Return the labels of a slot's reports, without those that would pad its certificate."""
+        labels = set[str]()
+        for report, author in {report: author for author, report in reports.items()}.items():
+            named = Inquiry.of_reports(slot, {author: report}).labels
+            if len(named) <= FOREIGN_LABELS or report == reports.get(self.agent.me):
+                labels.update(named)
+        return labels
 
     # The agent
 
@@ -237,7 +282,6 @@ class SectionsHost(MeshHost):
         if self._broadcaster is not None and subject == Subject.SENDER_KEY:
             self._broadcaster.accept_keys(station, body)
         else:
-            self.agent.note_lag(self.messenger.lag)
             self._effects.extend(self.agent.receive(body, agent))
 
     def _advance_membership(self) -> None:
@@ -252,6 +296,10 @@ class SectionsHost(MeshHost):
         match effect:
             case Send():  # most effects, so it comes first
                 super()._carry_out(effect)
+            case SetTimer(seconds, timer):
+                expire = partial(self._run, partial(self.agent.expire, timer))
+                faults = self.swarm.faults
+                self._loop.call_later(seconds, self.messenger.call_in_turn, faults, expire)
             case Broadcast(frame):
                 super()._carry_out(Send(_EVERYONE, frame))
             case Persist(record) if record[0] == Content.CERTIFICATE:
@@ -260,11 +308,11 @@ class SectionsHost(MeshHost):
                 self._effects.extend(self.agent.computed(token, _fuse(effect, self._model)))
             case Collapse():
                 self._queue_for_device(effect)
-            case Finalised(certificate, _, reports):
-                labels = Inquiry.of_reports(certificate.slot, reports).labels
+            case Finalised(certificate, _, reports, counted):
+                labels = self._collect_labels(certificate.slot, reports)
                 labelled = certificate.to_labelled(self.swarm.genesis).with_labels(labels)
                 warn_of_case(certificate.slot, labels)
-                self._note_own_report(certificate.slot, reports)
+                self._note_own_report(certificate.slot, reports, counted)
                 self._settle(labelled)
             case Asked(slot) if slot in self.beliefs:
                 self._effects.extend(self.agent.believe(slot, self.beliefs.find(slot)))
@@ -279,6 +327,20 @@ class SectionsHost(MeshHost):
             case _:
                 super()._carry_out(effect)
 
+    def _take_batch(self) -> list[Any]:
+        """Take one collapse: of the node's own calls, or else of the member that waited longest."""
+
+        def rank(job: Collapse) -> tuple[int, int]:
+            instance = self.agent.instances.get(job.token[:DIGEST_BYTES])
+            sponsors = self.agent.list_sponsors(instance.scope.slot) if instance else ()
+            turns = ((self._served.get(member, 0), member) for member in sponsors or [_NOBODY])
+            return (-1, self.agent.me) if self.agent.me in sponsors else min(turns)
+
+        ranks = list(map(rank, self._computing))
+        place = min(range(len(ranks)), key=lambda place: ranks[place][0])
+        self._served[ranks[place][1]] = next(self._turns)
+        return [self._computing.pop(place)]
+
     def _evaluate(self, effects: Sequence[Collapse]) -> list[Value]:
         verdicts = []
         for job in effects:
@@ -289,7 +351,8 @@ class SectionsHost(MeshHost):
 
     def _settle(self, certificate: Certificate) -> None:
         if instance := self.agent.instances.get(certificate.slot.id):
-            self._note_own_report(certificate.slot, instance.section.reports)
+            counted = instance.relay.is_opening_delivered
+            self._note_own_report(certificate.slot, instance.section.reports, counted)
         effects = self.agent.abandon(certificate.slot)
         if isinstance(certificate, ValueCertificate):
             certificate = self._own_frame.localise(certificate)

@@ -116,6 +116,10 @@ class Certificate(abc.ABC):
         """The certificate as deterministic CBOR."""
         return cbor2.dumps(self._list_fields(), canonical=True)
 
+    def drop_unsigned(self) -> Self:
+        """Return the certificate without the parts that its sender could have chosen freely."""
+        return self
+
     def _check_signatures(self, keys: KeySet) -> None:
         count = self.signers.bit_count()
         if len(self.signatures) != count * SIGNATURE_BYTES:
@@ -192,6 +196,8 @@ class ValueCertificate(Certificate):
     #: Messages for the user about the result.
     warnings: tuple[str, ...] = dataclasses.field(default=(), compare=False)
 
+    _is_decoded = False
+
     def __init__(
         self,
         decision: "Decision | None" = None,
@@ -240,6 +246,9 @@ class ValueCertificate(Certificate):
         """Return a copy of a choice's certificate that lists `labels` and the winner."""
         return dataclasses.replace(self, labels=tuple(labels))
 
+    def drop_unsigned(self) -> Self:
+        return self.with_labels(())
+
     @property
     def value(self) -> Any:
         """The decided result as a user's object, or None if the evidence was inconclusive.
@@ -251,7 +260,12 @@ class ValueCertificate(Certificate):
 
     @property
     def label(self) -> str:
-        """The winner of a choice, spelt as in `labels`. For other kinds, read `value`."""
+        """The winner of a choice. For other kinds, read `value`.
+
+        A caller of `decide` gets its own spelling. A decoded certificate gives the signed one.
+        """
+        if self._is_decoded and self.labels and not self.slot.is_reserved:
+            return str(self.value)
         if self.labels:
             return self.labels[self.outcome]
         return "inconclusive" if self.value is None else self.verdict.kind  # as released
@@ -333,7 +347,7 @@ def _read_value_certificate(parts: list[Any]) -> ValueCertificate:
         raise InvalidInput(f"it is of {shown(parts[0])}, not of {VALUE_CERTIFICATE!r}")
     _, subject, *vote, signers, signatures, value = array("certificate", parts, 8)
     resource, slot_number, labels, members, faults = array("decision", subject, 5)
-    return ValueCertificate(
+    certificate = ValueCertificate(
         slot=Slot(octets("resource", resource), slot_number),
         deciders=Deciders(unpacked("agents", members), faults),
         vote=Vote(*vote),
@@ -342,6 +356,8 @@ def _read_value_certificate(parts: list[Any]) -> ValueCertificate:
         signers=unpacked("signers", signers),
         signatures=signatures,
     )
+    vars(certificate)["_is_decoded"] = True
+    return certificate
 
 
 def _load_rounds_certificate(base: type = Certificate) -> "type[RoundsCertificate]":

@@ -51,8 +51,8 @@ class RoundsHost(Host):
         self._archived: list[bytes] = []
         self.agent = self._make_agent()
 
-    def believe(self, resource: str, evidence: Evidence | None) -> None:
-        self.beliefs.store(resource, _check_choice(evidence))
+    def believe(self, resource: str, evidence: Evidence | None, limits: Mapping[str, Any]) -> None:
+        self.beliefs.store(resource, _check_choice(evidence), limits)
 
     async def decide(self, slot: Slot, evidence: Evidence | None) -> Certificate:
         decision = build_decision(self.swarm.genesis, slot, list_labels(evidence))

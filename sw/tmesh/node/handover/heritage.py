@@ -16,7 +16,7 @@ from collections import defaultdict
 from pathlib import Path
 from typing import NamedTuple
 
-from tmesh.consensus.finality import Certificate, ValueCertificate
+from tmesh.consensus.finality import Certificate
 from tmesh.consensus.finality.slot import Slot
 from tmesh.fusion import Value
 from tmesh.node.handover.seal import MAX_SEAL_BYTES, Estate, Seal
@@ -70,7 +70,8 @@ class Heritage:
         self._locks: dict[Slot, dict[bytes, Inherited]] = {}
         self._generations = range(self._swarm.root_generation, self._swarm.generation)
         self._signers = {
-            g: self._swarm.geneses[g].find_signer(home.secret) for g in self._generations
+            g: self._swarm.geneses[g].find_signer(home.secret)
+            for g in (*self._generations, self._swarm.generation)
         }
         stored = archive.stored if self._generations else set()
         for generation in self._generations:
@@ -127,8 +128,20 @@ class Heritage:
                 else:
                     self.add_lock(quorum)
             if self._archive.is_whole:  # a seal without a damaged certificate would free its slot
-                locks = [inherited.lock for inherited in self.list_locks()]
-                self.store_seal(Seal.sign(signer, estate, self._archive.stored, locks))
+                self.store_seal(Seal.sign(signer, estate, *self._list_holdings(estate)))
+
+    def _list_holdings(self, estate: Estate) -> tuple[set[bytes], list[Certificate]]:
+        """Return the keys of an estate's certificates, and its locks.
+
+        Those of other teams stay out, as a team of liars can sign any number of them.
+        """
+        genesis, prefix = self._swarm.geneses[estate[0]], estate[1]
+        locks = [
+            i.lock for i in self.list_locks() if genesis.find_prefix(i.lock.resource) == prefix
+        ]
+        # Prefixes never change, except that *rounds* has no teams yet.
+        keys = self._archive.select_stored(prefix) if genesis.sections else self._archive.stored
+        return keys, locks
 
     def store_seal(self, seal: Seal) -> bool:
         """Save an old member's verified seal to disk, and return whether it is now stored.
@@ -153,16 +166,14 @@ class Heritage:
     def add_lock(self, lock: Certificate) -> None:
         """Store a verified lock from before a change of members.
 
-        Only the most recent lock of each decision is kept.
+        Only the most recent lock of each decision is kept, and none of a team without this node.
         """
-        if lock.slot.is_reserved:
+        if lock.slot.is_reserved or not self._has_decided(lock.resource):
             return
         rank = self._swarm.find_generation(lock), lock.epoch
         locks, key = self._locks.setdefault(lock.slot, {}), _make_key(lock)
-        if isinstance(lock, ValueCertificate):  # its labels are unsigned, so a liar can pad them
-            lock = lock.with_labels(())
         if key not in locks or locks[key].rank < rank:
-            locks[key] = Inherited(rank, lock)
+            locks[key] = Inherited(rank, lock.drop_unsigned())
 
     def list_locks(self) -> list[Inherited]:
         """Return the locks from earlier geneses whose decisions have no certificate yet."""
@@ -180,6 +191,13 @@ class Heritage:
         """Return why a slot cannot be decided after a move from *rounds* to *sections*, or None."""
         quorums, is_final = self._list_quorums(slot), self._archive.is_final(slot)
         return find_signing_protocol(*quorums).find_conflict(quorums, is_final=is_final)
+
+    def _has_decided(self, resource: bytes) -> bool:
+        """Tell whether this node is or was one of the deciders of a resource."""
+        return any(
+            signer and self._swarm.geneses[g].find_deciders(resource).members >> signer.author & 1
+            for g, signer in self._signers.items()
+        )
 
     def _list_quorums(self, slot: Slot) -> list[Certificate]:
         return self._archive.find(slot) + [lock for _, lock in self._prune_locks(slot)]
@@ -205,6 +223,7 @@ class Heritage:
             for generation, signer in self._signers.items()
             for prefix, deciders in self._swarm.geneses[generation].deciders.items()
             if signer
+            and generation in self._generations
             and (deciders.members & ~self.authors[generation, prefix]) >> signer.author & 1
         ]
 

@@ -13,7 +13,7 @@ from typing import NamedTuple
 from cryptography.hazmat.primitives.asymmetric.x25519 import X25519PrivateKey, X25519PublicKey
 
 from tmesh.node.network.addresses import Address, format_address
-from tmesh.node.network.parts import WANT, Receiver, Sender
+from tmesh.node.network.parts import PART_BYTES, WANT, WINDOW, Receiver, Sender
 from tmesh.node.network.session import (
     DATA,
     DATAGRAM_BYTES,
@@ -37,9 +37,11 @@ RETRY, SLOW_RETRY, EAGER_HELLOS = 0.5, 1.5, 60
 #: Seconds between two checks whether a lost peer is due for a hello.
 SEARCH = 0.25
 
-#: Rate limit of a peer: bytes per second, and bytes in a burst. The excess is dropped. Parts that
-#: the peer requests count too.
+#: Rate limit of a link in each direction: bytes per second, and in a burst. The excess is dropped.
 RATE, BURST = 4e6, 4e6
+
+#: A message is sent only if the limit has room for it this many times, so short ones pass first.
+HEADROOM = 3
 
 #: The most messages queued for a peer that has not answered yet. Its agent requests older ones.
 UNSENT = 64
@@ -51,6 +53,21 @@ class Datagram(NamedTuple):
     agent: int
     to: Address
     data: bytes
+
+
+class Bucket:
+    """A token bucket that limits one direction of a link to `RATE`."""
+
+    def __init__(self) -> None:
+        self._bytes, self._refilled = BURST, -math.inf
+
+    def take(self, size: int, now: float, headroom: int = 1) -> bool:
+        """Take `size` bytes if the bucket holds them `headroom` times; return whether it did."""
+        self._bytes = min(BURST, self._bytes + (now - self._refilled) * RATE)
+        self._refilled = now
+        has_room = self._bytes >= headroom * size
+        self._bytes -= size * has_room
+        return has_room
 
 
 @dataclasses.dataclass
@@ -80,9 +97,8 @@ class Peer:
     delay: float | None = None
     #: Set when the peer is new, back or restarted. The node clears it when it starts catching up.
     returned: bool = False
-    #: A token bucket: the bytes that it may still send, and the time of the last refill.
-    allowance: float = BURST
-    refilled: float = -math.inf
+    incoming: Bucket = dataclasses.field(default_factory=Bucket)
+    outgoing: Bucket = dataclasses.field(default_factory=Bucket)
     unsent: deque[bytes] = dataclasses.field(default_factory=lambda: deque(maxlen=UNSENT))
     sender: Sender = dataclasses.field(default_factory=Sender)
     receiver: Receiver = dataclasses.field(default_factory=Receiver)
@@ -169,7 +185,9 @@ class Exchange:
         """
         peer = self.peers[to]
         if peer.session.ready and peer.address is not None:
-            return _seal_contents(peer, peer.sender.contents(message))
+            # The parts beyond the first window count when the peer asks for them.
+            is_allowed = peer.outgoing.take(min(len(message), WINDOW * PART_BYTES), now, HEADROOM)
+            return _seal_contents(peer, peer.sender.contents(message)) if is_allowed else []
         peer.unsent.append(message)
         return []
 
@@ -277,16 +295,13 @@ class Exchange:
         self, peer: Peer, content: bytes, source: Address, now: float
     ) -> list[Datagram]:
         self._mark_heard(peer, now)
-        peer.allowance = min(BURST, peer.allowance + (now - peer.refilled) * RATE)
-        peer.refilled = now
-        if peer.allowance < len(content):
+        if not peer.incoming.take(len(content), now):
             return []
-        peer.allowance -= len(content)
         hellos = self._challenge_source(peer, source, now)
         if content[:1] == WANT:
             answer = peer.sender.answer(content)
-            peer.allowance -= sum(map(len, answer))
-            return hellos + _seal_contents(peer, answer)
+            is_allowed = peer.outgoing.take(sum(map(len, answer)), now, HEADROOM)
+            return hellos + _seal_contents(peer, answer if is_allowed else ())
         message = peer.receiver.take(content, now)
         if message is not None:
             self.arrived.append((peer.number, message))

@@ -23,9 +23,6 @@ TICK = 0.02
 #: Seconds between these checks while no part is missing and no peer is about to be lost.
 IDLE_TICK = 0.1
 
-#: The weight of each tick in `Messenger.lag`, and the most seconds that one tick counts.
-LAG_WEIGHT, MAX_LAG = 0.3, 0.5
-
 #: Seconds of reading messages in one turn. Their answers share one write to the journal.
 READING = 0.005
 
@@ -93,7 +90,10 @@ class Unread:
     """A fair queue of received messages, which gives each neighbour the same processing time."""
 
     def __init__(self) -> None:
-        self._messages: dict[int, deque[bytes]] = {}
+        #: The number of messages that have ever arrived.
+        self.arrivals = 0
+        # Each message waits with the number of those that arrived before it.
+        self._messages: dict[int, deque[tuple[int, bytes]]] = {}
         self._bytes: dict[int, int] = {}
         self._spent: dict[int, float] = {}
 
@@ -108,10 +108,15 @@ class Unread:
             self._spent[sender] = max(self._spent.get(sender, 0.0), least_spent)
             self._messages[sender], self._bytes[sender] = deque(), 0
         waiting = self._messages[sender]
-        waiting.append(message)
+        waiting.append((self.arrivals, message))
+        self.arrivals += 1
         self._bytes[sender] += len(message)
         while self._bytes[sender] > UNREAD:
-            self._bytes[sender] -= len(waiting.popleft())
+            self._bytes[sender] -= len(waiting.popleft()[1])
+
+    def count_senders(self, arrivals: int) -> int:
+        """Count the neighbours with an unread message among the first `arrivals` messages."""
+        return sum(waiting[0][0] < arrivals for waiting in self._messages.values())
 
     def read(self, read: Reader) -> None:
         """Remove one queued message, and pass it with its sender to the callback `read`.
@@ -119,7 +124,7 @@ class Unread:
         For fairness, it comes from the neighbour whose messages took the least time to process.
         """
         sender = min(self._messages, key=self._spent.__getitem__)
-        message = self._messages[sender].popleft()
+        _, message = self._messages[sender].popleft()
         self._bytes[sender] -= len(message)
         if not self._messages[sender]:
             del self._messages[sender]
@@ -143,8 +148,8 @@ class Messenger:
         self._medium = None if channel is None else channel.open(np.random.default_rng())
         self._wire, self._read = wire, read
         self._unread, self._reading = Unread(), False
-        #: The mean seconds by which the event loop is late, as other work holds the processor.
-        self.lag = 0.0
+        # The callbacks of `call_in_turn`, each with the arrivals before it and the senders to skip.
+        self._in_turn = deque[tuple[int, int, Callable[[], None]]]()
         #: The peers that were heard in the last `SILENCE` seconds.
         self.answering: frozenset[int] = frozenset()
         #: Called after `answering` changes, and before a new peer's first message is read.
@@ -157,7 +162,7 @@ class Messenger:
     async def __aenter__(self) -> Self:
         self._loop = asyncio.get_running_loop()
         await self._wire.open(self.exchange, self._receive)
-        self._opened = self._tick_due = self._loop.time()
+        self._opened = self._loop.time()
         self._tick()
         return self
 
@@ -169,6 +174,24 @@ class Messenger:
     def send(self, to: int, message: bytes) -> None:
         """Send a message to the agent `to`. Until the handshake is done, it waits in a queue."""
         self._transmit(self.exchange.send(to, message, self._loop.time()))
+
+    def call_in_turn(self, faults: int, callback: Callable[[], None]) -> None:
+        """Call `callback` once the messages that have arrived until now are read.
+
+        A busy node runs its timers so, or it would take waiting messages for lost and add to the
+        load. The call skips the queues of `faults` neighbours, so that liars cannot delay it.
+        """
+        skipped = max(0, min(faults, len(self.answering) - 1))
+        self._in_turn.append((self._unread.arrivals, skipped, callback))
+        self._run_callbacks()
+
+    def _run_callbacks(self) -> None:
+        while self._in_turn:
+            arrivals, skipped, callback = self._in_turn[0]
+            if self._unread.count_senders(arrivals) > skipped:
+                return
+            self._in_turn.popleft()
+            callback()
 
     def _transmit(self, datagrams: Iterable[Datagram]) -> None:
         for datagram in datagrams:
@@ -203,6 +226,7 @@ class Messenger:
         try:
             while self._unread:
                 self._unread.read(self._read)
+                self._run_callbacks()
                 if time.perf_counter() > end:
                     break
         finally:  # an exception in the reader must not leave the node deaf
@@ -212,9 +236,8 @@ class Messenger:
 
     def _tick(self) -> None:
         now = self._loop.time()
-        self.lag += LAG_WEIGHT * (min(max(0.0, now - self._tick_due), MAX_LAG) - self.lag)
-        self._tick_due = now + (TICK if self.exchange.is_urgent() else IDLE_TICK)
-        self._ticking = self._loop.call_at(self._tick_due, self._tick)
+        pause = TICK if self.exchange.is_urgent() else IDLE_TICK
+        self._ticking = self._loop.call_at(now + pause, self._tick)
         self._transmit(self.exchange.tick(now))
         if self.exchange.answering != self.answering:
             self._announce_change()

@@ -37,7 +37,8 @@ class Archive(Mapping[bytes, Certificate]):
 
     def __init__(self, path: Path, swarm: Swarm | None = None) -> None:
         self._path, self._swarm, self._new = path, swarm, dict[bytes, Certificate]()
-        self._keys, self._damaged = dict[bytes, None](), set[bytes]()
+        # Each key has the prefix of the team that decides its slot now, or None if it is damaged.
+        self._keys, self._damaged = dict[bytes, str | None](), set[bytes]()
         # A slot of *rounds* can have a certificate for each list of outcomes.
         self._rounds_keys: dict[bytes, tuple[bytes, ...]] = {}
         self._frames_keys: dict[bytes, bytes] = {}
@@ -143,6 +144,10 @@ class Archive(Mapping[bytes, Certificate]):
         """The keys of the certificates on disk that are not known to be damaged."""
         return self._keys.keys() - self._new.keys() - self._damaged
 
+    def select_stored(self, prefix: str) -> set[bytes]:
+        """Return those of the `stored` keys whose slots belong to the team with this prefix."""
+        return {key for key in self.stored if self._keys[key] == prefix}
+
     @property
     def reconciler(self) -> Reconciler:
         """The `Reconciler` that finds which certificates on disk differ from another node's."""
@@ -194,7 +199,9 @@ class Archive(Mapping[bytes, Certificate]):
         return find_signing_protocol(certificate).make_key(certificate, inherited=inherited)
 
     def _index(self, key: bytes, certificate: Certificate) -> None:
-        self._keys[key] = None
+        self._keys[key] = (
+            self._swarm.genesis.find_prefix(certificate.resource) if self._swarm else ""
+        )
         if not isinstance(certificate, ValueCertificate):
             siblings = self._rounds_keys.get(certificate.slot.id, ())
             self._rounds_keys[certificate.slot.id] = tuple(dict.fromkeys([*siblings, key]))

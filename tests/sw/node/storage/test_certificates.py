@@ -23,7 +23,10 @@ GENESIS = AGENTS.genesis
 
 #: The members of a swarm file that an archive uses.
 SWARM = SimpleNamespace(
-    sections=GENESIS.sections, geneses=[GENESIS], verify=lambda proof: proof.verify(GENESIS.keys)
+    sections=GENESIS.sections,
+    genesis=GENESIS,
+    geneses=[GENESIS],
+    verify=lambda proof: proof.verify(GENESIS.keys),
 )
 
 
