@@ -10,6 +10,7 @@ import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
+from unittest import mock
 
 import numpy as np
 import pytest
@@ -18,6 +19,8 @@ import tmesh
 from tmesh.cli import main
 from tmesh.consensus.genesis import SectionRules
 from tmesh.node import service
+from tmesh.node.client import open_socket_address
+from tmesh.node.control import Control
 from tmesh.node.home import SETTINGS, Home
 from tmesh.support.errors import FileError, InvalidInput, LinkError
 
@@ -208,3 +211,59 @@ async def test_a_board_fuses_unless_it_lacks_matrices(
     assert result.value == pytest.approx([0, 0.6, 0.8], abs=1e-3)
     assert (status["device_jobs"], status["fallbacks"]["unsupported"]) == (on_board, not on_board)
     assert ("`model` fuses" in caplog.text) == (not on_board)
+
+
+def test_commands_limit_a_belief_take_the_next_number_and_refuse_an_unbacked_value(
+    tmp_path, run_command
+):
+    folders, proof = make_swarm(tmp_path, 4, window=0.2), tmp_path / "pad.cert"
+    verify = "verify", proof, "--swarm", folders[0] / "swarm.json"
+    with serving(folders):
+        for folder in folders[1:]:
+            run_command("node", "believe", folder, "pad", "west", "--numbers=0-1", "--max-age=600")
+        for number, (value, status) in enumerate([("west", 0), ("west", 0), ("east", 2)]):
+            words = "pad", "east", "--number", "next", "--certificate", proof
+            shown = run_command("node", "decide", folders[0], *words)
+            assert (shown.out, f"this is number {number}\n" in shown.err) == (f"{value}\n", True)
+            run_command(*verify)
+            refusal = run_command(*verify, "--backed", status=status).err
+            assert ("genuine, but its value is not backed" in refusal) == bool(status)
+        for command, option in (("decide", "--number=-1"), ("believe", "--numbers=3-1")):
+            assert (
+                "number" in run_command("node", command, folders[0], "a", "b", option, status=2).err
+            )
+
+
+@pytest.mark.parametrize("turns", range(5))
+def test_a_stopping_node_leaves_no_connection_without_an_end(tmp_path, turns):
+    """The server closes after this many turns of its event loop, while it accepts a caller."""
+
+    async def stop_during_a_call(caller):
+        async with Control(mock.Mock(status=dict), tmp_path):
+            with open_socket_address(tmp_path) as address:
+                caller.connect(address)
+            caller.sendall(b'{"status": {}}\n')
+            for _ in range(turns):
+                await asyncio.sleep(0)
+        await asyncio.sleep(0.01)
+        return caller.recv(99, socket.MSG_DONTWAIT)
+
+    with socket.socket(socket.AF_UNIX) as caller:
+        assert asyncio.run(stop_during_a_call(caller)) == b"{}\n"
+
+
+def test_amend_does_not_wait_for_a_status_that_never_comes(tmp_path, monkeypatch):
+    monkeypatch.setattr("tmesh.node.client.STATUS_SECONDS", 0.2)
+    replies = [b'{"value": "x", "successor": "new"}\n', None, b'{"swarm": "new"}\n']
+    with socket.socket(socket.AF_UNIX) as server, ThreadPoolExecutor(1) as thread:
+        with open_socket_address(tmp_path) as address:
+            server.bind(address)
+        server.listen()
+        server.settimeout(30)
+        call = thread.submit(tmesh.Client(tmp_path).amend, '{"sections": {"f": 16}}')
+        with contextlib.ExitStack() as connections:
+            for reply in replies:
+                connection = connections.enter_context(server.accept()[0])
+                connection.recv(999)
+                connection.sendall(reply or b"")
+            assert call.result(30) is None

@@ -1,6 +1,7 @@
 """Which peers count as answering, in simulated time."""
 
 import asyncio
+import itertools
 import logging
 import random
 import socket
@@ -174,3 +175,20 @@ def test_metrics_show_the_quorum_and_each_peer_s_silence() -> None:
         'tmesh_peer_silent_seconds{peer="1"} 0.25',
         'tmesh_peer_silent_seconds{peer="5"} +Inf',
     }
+
+
+@pytest.mark.parametrize(("faults", "read_before"), [(1, {2, 3}), (0, {1, 2, 3})])
+def test_a_timer_waits_for_earlier_messages_but_not_for_those_of_f_neighbours(
+    link: Link, faults: int, read_before: set[int]
+) -> None:
+    """Neighbour 1 floods the node, and the others have three messages each."""
+    events = list[object]()
+    messenger = Messenger(make_exchange(FIRST), link.radios[0], lambda *read: events.append(read))
+    messenger.answering, messenger._reading = frozenset({1, 2, 3}), True
+    messages = [(1, b"flood")] * 5000 + [(2, b"vote"), (3, b"vote")] * 3
+    messenger.deliver([*messages, *((sender, b"last") for sender in (1, 2, 3))])
+    messenger.call_in_turn(faults, lambda: events.append("timer"))
+    with mock.patch("time.perf_counter", side_effect=itertools.count(0, 1e-9)):
+        messenger._hand_over()
+    before = events[: events.index("timer")]
+    assert {sender for sender in (1, 2, 3) if (sender, b"last") in before} == read_before

@@ -3,6 +3,8 @@
 import importlib
 import sys
 
+import pytest
+
 KERNEL = """
 from . import helpers
 from tmesh.support.compiled import compiled
@@ -28,7 +30,8 @@ def outer(x):
 """
 
 
-def test_the_cache_serves_a_kernel_only_until_a_helper_or_constant_changes(tmp_path, monkeypatch):
+@pytest.fixture
+def run(tmp_path, monkeypatch):
     monkeypatch.setenv("TMESH_CACHE", str(tmp_path / "cache"))
     monkeypatch.setattr("numba.config.CACHE_DIR", "")
     monkeypatch.setattr(sys, "dont_write_bytecode", True)
@@ -50,4 +53,19 @@ def test_the_cache_serves_a_kernel_only_until_a_helper_or_constant_changes(tmp_p
                 del sys.modules[name]
         return result, len(list((tmp_path / "cache").rglob("*.nbc")))
 
+    return run
+
+
+def test_the_cache_serves_a_kernel_only_until_a_helper_or_constant_changes(run):
     assert [run(2, 1), run(2, 1), run(3, 1), run(3, 5)] == [(21, 1), (21, 1), (31, 2), (35, 3)]
+
+
+@pytest.mark.parametrize("pattern", ["*.nbi", "*.nbc"])
+@pytest.mark.parametrize("share", [0, 0.5], ids=["empty", "cut"])
+def test_a_damaged_file_of_the_cache_is_replaced(run, tmp_path, pattern, share):
+    run(2, 1)
+    (path,) = (tmp_path / "cache").rglob(pattern)
+    damaged = path.read_bytes()[: int(share * path.stat().st_size)]
+    path.write_bytes(damaged)
+    assert run(2, 1) == (21, 1)
+    assert path.stat().st_size > len(damaged)

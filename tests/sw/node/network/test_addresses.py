@@ -139,3 +139,19 @@ def test_status_and_log_say_why_a_peer_is_out_of_reach(
     run_simulated(story())
     (line,) = caplog.messages
     assert reason in line
+
+
+@pytest.mark.parametrize(
+    ("card", "listen", "scopes"),
+    [("wlan0", "::", [2, 3]), ("wlp2s0", "::", [3, 2]), ("eth0", "fe80::2%3", [3])],
+    ids=["unknown name", "same name", "own link-local address"],
+)
+def test_a_link_local_peer_is_sought_on_this_machines_interfaces(
+    monkeypatch: pytest.MonkeyPatch, card: str, listen: str, scopes: list[int]
+) -> None:
+    monkeypatch.setattr(socket, "if_nameindex", lambda: [(1, "lo"), (2, "eth0"), (3, "wlp2s0")])
+    monkeypatch.setattr(udp, "_has_route", lambda address: not address[0].endswith("%1"))
+    wire = udp.UdpWire(f"[{listen}]:7400", {SECOND: f"[FE80:0::1%{card}]:7400"})
+    wire._local, wire._peers = (listen, 7400), make_exchange(FIRST).peers
+    run_simulated(wire._update_candidates(wire._peers[SECOND], wire._addresses[SECOND]))
+    assert wire._peers[SECOND].candidates == tuple((f"fe80::1%{n}", 7400) for n in scopes)

@@ -146,6 +146,17 @@ def test_a_flood_of_one_neighbour_is_cut_at_its_rate() -> None:
     assert len(receiver.arrived) * 1001 > 1.5 * RATE
 
 
+def test_replies_to_one_neighbour_are_cut_at_the_rate_and_short_messages_still_pass() -> None:
+    wire = Wire()
+    wire.run(1)
+    sent, agent = 0, wire.agents[0]
+    for now in np.linspace(1, 2, 1000):
+        sent += sum(len(datagram.data) for datagram in agent.send(1, bytes(30_000), now))
+        assert agent.send(1, bytes(200), now)
+    assert 1.5 * RATE < sent < 2.1 * RATE
+    assert agent.send(2, bytes(30_000), 2.0)
+
+
 def test_parts_that_a_neighbour_asks_for_count_as_its_own() -> None:
     wire = Wire()
     wire.run(1)

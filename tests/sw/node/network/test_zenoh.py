@@ -77,3 +77,20 @@ def test_a_port_in_use_ends_the_start(endpoint: str) -> None:
     messenger = make_messenger(FIRST, {"listen/endpoints": [endpoint]})
     with open_router(endpoint), pytest.raises(LinkError, match="in use"):
         asyncio.run(messenger.__aenter__())
+
+
+@pytest.mark.parametrize(
+    ("settings", "is_on"),
+    [
+        ({}, False),
+        ({"transport": {"link": {"tx": {"keep_alive": 2}}}}, False),
+        ({"transport/shared_memory": {"mode": "lazy"}}, False),
+        ({"transport": {"shared_memory": {"enabled": True}}}, True),
+        ({"transport/shared_memory/enabled": True}, True),
+    ],
+)
+def test_shared_memory_is_off_unless_the_user_turns_it_on(settings: Any, is_on: bool) -> None:
+    from tmesh.node.network.zenoh import ZenohWire
+
+    config = ZenohWire(SWARM, settings)._config
+    assert json.loads(config.get_json("transport/shared_memory/enabled")) is is_on
