@@ -16,7 +16,7 @@ from tmesh.consensus.streams.items import (
     TickItem,
 )
 from tmesh.consensus.wire.bitmasks import packed, unpacked
-from tmesh.consensus.wire.encoding import array, loaded, number, octets
+from tmesh.consensus.wire.encoding import array, decoded_once, loaded, number, octets
 from tmesh.consensus.wire.keys import SIGNATURE_BYTES
 from tmesh.support.errors import InvalidInput
 
@@ -59,8 +59,9 @@ class TickMessage(NamedTuple):
         requests = [packed(authors) for authors in self.held], self.wanted
         return cbor2.dumps([*head, packed(self.distant), items, *requests])
 
-    @classmethod
-    def decode(cls, data: bytes) -> "TickMessage":
+    @staticmethod
+    @decoded_once(64, 1200)  # several neighbours may send the same repair
+    def decode(data: bytes) -> "TickMessage":
         """Decode a message, without verifying its items. Raises `InvalidInput` if malformed."""
         fields = array("message", loaded(data, MAX_BYTES), 8)
         version, resource, period, tick, distant, items, held, wanted = fields
@@ -69,7 +70,7 @@ class TickMessage(NamedTuple):
             raise InvalidInput("message: too many items, or not three bitmasks")
         if len(octets("wanted", wanted)) not in _REFERENCES_BYTES:
             raise InvalidInput("wanted: no list of references")
-        return cls(
+        return TickMessage(
             _intern_name(octets("resource", resource), number("period", period)),
             number("tick", tick, 1, LIMIT),
             unpacked("distant", distant),

@@ -1,4 +1,4 @@
-"""The verified items of one tick."""
+"""The authentic items of one tick."""
 
 from collections.abc import Iterator, Sequence
 
@@ -21,6 +21,8 @@ class TickPool:
         self.attestations: dict[int, TickItem] = {}
         #: The body that a quorum attested, or nothing.
         self.certified = b""
+        #: Whether an item's signature is valid, for those that the agent has checked.
+        self.signed: dict[TickItem, bool] = {}
         self._referenced: dict[bytes, TickItem] = {}
         #: The other proposals by author, each with the references of the openings that it lacks.
         self._incomplete: dict[int, tuple[TickItem, set[bytes]]] = {}

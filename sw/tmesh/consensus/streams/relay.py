@@ -3,11 +3,14 @@
 Authors send their items to all neighbours. An agent forwards a new item at once to each neighbour
 that is out of its author's range. If a tick makes no progress, the agent asks its neighbours for
 all items that it lacks. On a lossless full mesh, each item thus crosses each link once.
+
+Checking signatures is slow. On a full mesh, an opening or proposal that comes straight from its
+author is therefore verified only if the agent passes it on; the link has authenticated it.
 """
 
 import math
 from collections import defaultdict
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from typing import NamedTuple
 
 from tmesh.consensus.seam import Send
@@ -86,7 +89,7 @@ class Relay:
     @property
     def deadline(self) -> float:
         """The time at which `advance` has work, or infinity."""
-        return min(self._repairs.values(), default=(math.inf,))[0]
+        return min(self._repairs.values())[0] if self._repairs else math.inf
 
     def hear(self, message: TickMessage, source: int) -> None:
         """Take a neighbour's items and answer it. Raises `InvalidInput` for a bad item."""
@@ -106,6 +109,7 @@ class Relay:
         pool = self.pools.get(tick)
         if pool is not None and not is_repeat and pool.lacks(item):
             pool.add(item)
+            pool.signed[item] = True
         self._hinted = self._scope.now
         for neighbour in self._list_neighbours():
             self._outbox[tick, neighbour].append(item)
@@ -121,6 +125,16 @@ class Relay:
                     self.pools[tick].add(newest.opening)
         return self.pools[tick]
 
+    def select_signed(self, pool: TickPool, items: Iterable[TickItem]) -> list[TickItem]:
+        """Return those of a pool's items whose signatures others will accept."""
+        signed = []
+        for item in items:
+            if item not in pool.signed:
+                pool.signed[item] = self._is_signed(pool.tick, item)
+            if pool.signed[item]:
+                signed.append(item)
+        return signed
+
     def list_fresh_openings(self) -> list[TickItem]:
         """List each author's newest opening, of any tick, if it arrived lately."""
         return [newest.opening for newest in self._list_fresh()]
@@ -135,12 +149,8 @@ class Relay:
 
     def advance(self) -> None:
         """Send the pending items, and the requests that are due."""
-        encoded: dict[object, list[bytes]] = {}  # most neighbours get the same items
-        for (tick, neighbour), items in self._outbox.items():
-            if (key := (tick, *items)) not in encoded:
-                encoded[key] = [self._encode(tick, items=part) for part in self._split(items)]
-            self._scope.effects += [Send(neighbour, message) for message in encoded[key]]
-        self._outbox.clear()
+        if self._outbox:
+            self._flush()
         for tick, (due, left) in list(self._repairs.items()):
             pool = self._find_live_pool(tick)
             if pool is None or pool.is_complete or not left:
@@ -164,8 +174,9 @@ class Relay:
         # After a quorum, an attestation matters only to those that a liar gave another vote.
         is_spare = item.form == Form.ATTEST and pool.certified and not self._list_audience(item)
         if not is_spare and pool.lacks(item):
-            self._verify(tick, item)
-            self._forward(tick, pool.add(item), source)
+            is_trusted = self._may_trust(item, source)
+            self._check(tick, item, is_trusted=is_trusted)
+            self._add(pool, item, source, is_trusted=is_trusted)
         # An honest neighbour sends a proposal only when it holds all its openings.
         if item.form == Form.PROPOSAL and (wanted := pool.list_wanted(item.author)):
             self._reply(source, [self._encode(tick, wanted=wanted)])
@@ -178,24 +189,44 @@ class Relay:
         is_newest = self._is_newest(tick, count, item.author)
         if pool is None and not is_newest:
             return
-        self._verify(tick, item)
+        is_trusted = pool is not None and self._may_trust(item, source)
+        self._check(tick, item, is_trusted=is_trusted)
         if is_newest and not self._admits(item.author, time):
             return
         if pool is not None:
-            self._forward(tick, pool.add(item), source)
+            self._add(pool, item, source, is_trusted=is_trusted)
         elif self._may_forward(item):
-            self._forward(tick, [item], source)
+            self._forward(tick, item, source)
         self._note_newest(tick, count, item)
 
-    def _verify(self, tick: int, item: TickItem) -> None:
-        keys, (form, author, body, signature) = self._scope.genesis.keys, item
-        message = self.stream.build_signed_bytes(tick, form, body)
-        if not keys.verify_uncached(author, message, signature):
+    def _may_trust(self, item: TickItem, source: int) -> bool:
+        """Tell whether the check of a signature can wait until the item is passed on.
+
+        It cannot in a relay, whose neighbours may have no other source for a proposal's openings.
+        """
+        if source != item.author or item.form == Form.ATTEST:
+            return False
+        return not any(self._distant.get(neighbour, -1) for neighbour in self._list_neighbours())
+
+    def _add(self, pool: TickPool, item: TickItem, source: int, *, is_trusted: bool) -> None:
+        ready = pool.add(item)
+        if not is_trusted:  # otherwise no neighbour needs forwarding
+            pool.signed[item] = True
+            for signed in self.select_signed(pool, ready):
+                self._forward(pool.tick, signed, source)
+
+    def _is_signed(self, tick: int, item: TickItem) -> bool:
+        message = self.stream.build_signed_bytes(tick, item.form, item.body)
+        return self._scope.genesis.keys.verify_uncached(item.author, message, item.signature)
+
+    def _check(self, tick: int, item: TickItem, *, is_trusted: bool) -> None:
+        form, author, body, _ = item
+        if not (is_trusted or self._is_signed(tick, item)):
             raise InvalidInput(f"{form.name.lower()}: agent {author} did not sign it")
         if form == Form.OPENING:
             if max(OPENING_HEAD.unpack_from(body)) >= LIMIT:
                 raise InvalidInput("opening: its count or time is too large")
-            check_report(body[OPENING_HEAD.size :], author, len(keys))
+            check_report(body[OPENING_HEAD.size :], author, len(self._scope.genesis.keys))
         elif form == Form.PROPOSAL:
             authors = [author for author, _ in REFERENCE.iter_unpack(body)]
             if len(authors) < self.deciders.size - self.deciders.faults:
@@ -247,14 +278,22 @@ class Relay:
             limit.charge(opening.author, cost, self._scope.now)
         return is_allowed
 
-    def _forward(self, tick: int, items: Sequence[TickItem], source: int) -> None:
-        for item in items:
-            for neighbour in self._list_audience(item):
-                if neighbour != source:
-                    self._outbox[tick, neighbour].append(item)
+    def _forward(self, tick: int, item: TickItem, source: int) -> None:
+        for neighbour in self._list_audience(item):
+            if neighbour != source:
+                self._outbox[tick, neighbour].append(item)
         if not self.is_started and self._scope.now >= self._hinted + _HINT_SECONDS:
             self._hinted, hint = self._scope.now, self._encode(tick)
             self._scope.effects += [Send(to, hint) for to in self._list_neighbours()]
+
+    def _flush(self) -> None:
+        encoded: dict[object, list[bytes]] = {}  # most neighbours get the same items
+        for (tick, neighbour), items in self._outbox.items():
+            if (key := (tick, *items)) not in encoded:
+                encoded[key] = [self._encode(tick, items=part) for part in self._split(items)]
+            for message in encoded[key]:
+                self._scope.effects.append(Send(neighbour, message))
+        self._outbox.clear()
 
     def _answer(self, request: TickMessage, source: int) -> None:
         pool = self._find_live_pool(request.tick)
@@ -262,7 +301,7 @@ class Relay:
             items = pool.find_openings(request.wanted)
             if request.held:
                 items += pool.select_beyond(request.held)
-            parts = self._split(items)
+            parts = self._split(self.select_signed(pool, items))
             self._reply(source, [self._encode(request.tick, items=part) for part in parts])
 
     def _reply(self, neighbour: int, messages: Sequence[bytes]) -> None:

@@ -201,9 +201,11 @@ class Tracker:
 
     def _vote(self, turn: _Turn, pool: TickPool) -> None:
         is_proposer = turn.proposers[-1] == self._scope.signer.author
-        if is_proposer and not turn.has_proposed and len(pool.openings) >= self._enough:
-            turn.has_proposed = True
-            self._sign(turn.tick, Form.PROPOSAL, join_references(pool.openings.values()))
+        if is_proposer and not turn.has_proposed:
+            section = self._relay.select_signed(pool, pool.openings.values())
+            if len(section) >= self._enough:
+                turn.has_proposed = True
+                self._sign(turn.tick, Form.PROPOSAL, join_references(section))
         if not turn.chosen and pool.proposals:
             offered = (pool.proposals[a].body for a in turn.proposers if a in pool.proposals)
             turn.chosen = next(offered, b"")

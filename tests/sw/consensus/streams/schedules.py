@@ -35,6 +35,7 @@ class Trickster(StreamLiar):
     def __init__(self, rng, heard, *identity):
         super().__init__(*identity)
         self.rng, self.heard, self.vigour = rng, heard, rng.choice([0.1, 0.3, 0.6])
+        self.distant = rng.choice([0, 127])
         self.tricks = Counter()  # by tick: without a limit, two tricksters incite each other
 
     def receive(self, message, source, now):
@@ -56,7 +57,10 @@ class Trickster(StreamLiar):
 
     def tamper(self, to, message):
         rng = self.rng
-        yield from super().tamper(to, message._replace(distant=rng.choice([0, 127])))
+        if rng.random() < self.vigour / 2:
+            items = (item._replace(signature=bytes(64)) for item in message.items)
+            message = message._replace(items=tuple(items))
+        yield from super().tamper(to, message._replace(distant=rng.choice([0, self.distant])))
         tick = max((tracker.tick for tracker in self.trackers.values()), default=0)
         if rng.random() > self.vigour or self.tricks[tick] > 10:
             return

@@ -5,7 +5,7 @@ import pytest
 from tmesh.consensus.seam import Send
 from tmesh.consensus.sections.items import Form
 from tmesh.consensus.streams import StreamName
-from tmesh.consensus.streams.items import OPENING_HEAD, REFERENCE
+from tmesh.consensus.streams.items import OPENING_HEAD, REFERENCE, TickItem
 from tmesh.consensus.streams.message import TickMessage
 from tmesh.fusion import Point, encode_evidence
 from tmesh.support.errors import InvalidInput
@@ -93,6 +93,16 @@ def test_invalid_items_are_refused_and_change_nothing():
     assert [agent.receive(message, LIAR, swarm.now) for message in messages] == [[]] * 8
     assert agent.refused == 8
     assert len(swarm.run(0.5).list_certificates(4)) >= 4
+
+
+def test_an_unchecked_opening_with_a_bad_signature_is_never_passed_on():
+    swarm = Swarm(4).launch([1, 2, 3]).run(0.45)
+    forged = TickItem(Form.OPENING, LIAR, bytes(16), bytes(64))
+    swarm.deliver(LIAR, 1, TickMessage(WHERE, 5, items=(forged,)).encode())  # 1 proposes in tick 5
+    assert swarm.computers[1].agent.relays[WHERE.id].pools[5].openings[LIAR] == forged
+    swarm.deliver(3, 1, TickMessage(WHERE, 5, held=(0, 0, 0)).encode())
+    assert [certificate.number for certificate in swarm.run(0.1).list_certificates(3)] == [5]
+    assert swarm.computers[3].agent.refused == 0
 
 
 def test_a_user_gets_clear_errors_for_what_others_would_refuse():
