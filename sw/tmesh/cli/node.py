@@ -2,13 +2,16 @@
 
 import sys
 from pathlib import Path
-from typing import Annotated
+from typing import TYPE_CHECKING, Annotated
 
 import typer
 
 from tmesh.cli.options import AsJson
 from tmesh.cli.sighting_options import SensorFields, Up, parse_view_options
 from tmesh.support.text import escape_controls, format_json
+
+if TYPE_CHECKING:
+    from tmesh.fusion import Evidence
 
 Folder = Annotated[Path, typer.Argument(help="The node's folder.")]
 Resource = Annotated[
@@ -204,6 +207,55 @@ def decide(
         print(f"note: this is number {result.slot.number}", file=sys.stderr)
     print_notes(result, own_frame=frames is not None or as_json)
     print_result(result, as_json, own_frame=frames is not None)
+
+
+@node.command(context_settings=WITH_NUMBERS)
+def track(
+    folder: Folder,
+    resource: Resource,
+    evidence: Words = None,
+    hertz: Annotated[float, typer.Option(help="Ticks a second; the same for all members.")] = 10.0,
+    ticks: Annotated[int | None, typer.Option(min=1, help="End after this many ticks.")] = None,
+    max_age: Annotated[
+        float | None,
+        typer.Option(help="Abstain when evidence is this many seconds old; by default ten ticks."),
+    ] = None,
+    record: Annotated[
+        Path | None, typer.Option(help="Append the certificates to this file, for `tmesh verify`.")
+    ] = None,
+    record_bytes: Annotated[
+        int, typer.Option(help="The most bytes of that file and its older part, FILE.1, together.")
+    ] = 64_000_000,
+    kind: Kind = "choice",
+    tolerance: Tolerance = 8.0,
+    frames: FramesFile = None,
+    one_sided: OneSided = False,
+    sensor: SensorFields = None,
+    up: Up = None,
+    position: Position = None,
+    abstain: Abstain = False,
+    as_json: AsJson = False,
+) -> None:
+    """Run a stream, and print each tick's value until Ctrl-C.
+
+    Without evidence or --abstain, each line of standard input is new evidence.
+    """
+    from tmesh.cli.node_text import parse_words
+    from tmesh.cli.ticks import feed_from_input, print_ticks
+    from tmesh.node.client import Client
+
+    view = parse_view_options(sensor, up, position)
+
+    def parse(words: list[str]) -> "Evidence | None":
+        return parse_words(words, kind, tolerance, frames, one_sided, abstain, view)
+
+    stated, client = parse(evidence or []) if evidence or abstain else None, Client(folder)
+    with client.stream(
+        resource, hertz, max_age=max_age, record=record, record_bytes=record_bytes
+    ) as stream:
+        if not (evidence or abstain):
+            feed_from_input(stream, parse)
+        print_ticks(stream, ticks, as_json, stated)
 
 
 @node.command()

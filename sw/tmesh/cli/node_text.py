@@ -157,9 +157,9 @@ def print_result(
         return
     if own_frame and fields["value"] is not None and not fields.get("own_value"):
         cause = "this robot has no frame" if _is_in_frames(result) else "its witnesses used none"
-        value = _format_value(fields["value"])
+        value = format_value(fields["value"])
         raise InvalidInput(f"frames: the result {value} is final, but {cause}; omit --frames")
-    line = _format_value(fields["own_value" if own_frame else "value"])
+    line = format_value(fields["own_value" if own_frame else "value"])
     if isinstance(result, Provisional):
         line = f"provisional, witnesses {result.witnesses}: {line}"
     elif fields["kind"] == "choice":
@@ -171,7 +171,8 @@ def _is_in_frames(result: Certificate | Provisional) -> bool:
     return isinstance(result, ValueCertificate) and bool(get_frames_digest(result.verdict))
 
 
-def _format_value(value: Any) -> str:
+def format_value(value: Any) -> str:
+    """Format the JSON form of a result in the command line's syntax for evidence."""
     if isinstance(value, dict) and "landmarks" in value:
         places = [*value["agents"].items(), *value["landmarks"].items()]
         words = (f"{name}={','.join(f'{x:z.4f}' for x in place)}" for name, place in places)

@@ -11,7 +11,8 @@ from tmesh.cli.options import AsJson
 
 def verify(
     certificate: Annotated[
-        Path, typer.Argument(help="The file that `tmesh node decide --certificate` wrote.")
+        Path,
+        typer.Argument(help="A file of `tmesh node decide --certificate`, or of `track --record`."),
     ],
     swarm: Annotated[Path, typer.Option(help="The swarm file.")] = Path("swarm.json"),
     as_json: AsJson = False,
@@ -31,10 +32,15 @@ def verify(
 ) -> None:
     """Check a certificate with the swarm file alone, and print the outcome."""
     from tmesh.cli.node_text import may_be_old, print_notes, print_result, read_certificate
+    from tmesh.cli.ticks import verify_ticks
     from tmesh.node.members import Swarm
+    from tmesh.node.streams.recording import holds_ticks
     from tmesh.support.errors import InvalidCertificate, InvalidInput
     from tmesh.support.text import escape_controls
 
+    if keys is None and holds_ticks(certificate):
+        verify_ticks(certificate, swarm, as_json, backed)
+        return
     if keys is not None or may_be_old(certificate):
         from tmesh.legacy.first_release import library_files
 

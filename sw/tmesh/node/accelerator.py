@@ -71,7 +71,7 @@ class Accelerator:
         on_host: Callable[[], Result],
         find_obstacle: Callable[[Device], str | None],
     ) -> Result:
-        """Run a job by one of two functions with equal results. Call it from one worker thread.
+        """Run a job by one of two functions with equal results. Call it from a worker thread.
 
         `find_obstacle` says why a device cannot do the job, such as "lacks matrices", or gives
         None. If the device fails midway, the host does the whole job again.

@@ -5,17 +5,22 @@ import json
 import os
 import socket
 import time
-from collections.abc import Generator, Iterator
+from collections.abc import Callable, Generator, Iterator
+from functools import partial
 from pathlib import Path
 from typing import Any, Literal
 
 from tmesh.consensus.finality import Certificate
 from tmesh.consensus.sections import Provisional
+from tmesh.consensus.streams import StreamName
 from tmesh.fusion import Evidence
 from tmesh.fusion.plain import describe_evidence
 from tmesh.node.inquiry import Inquiry
 from tmesh.node.replies import parse_certificate, parse_provisional
 from tmesh.node.storage.beliefs import describe_limits, uses_agent_numbers
+from tmesh.node.streams.client import ClientStream
+from tmesh.node.streams.recording import RECORD_BYTES, Recorder
+from tmesh.node.streams.ticks import check_max_age
 from tmesh.support import checks
 from tmesh.support.errors import InvalidInput, LinkError
 
@@ -115,6 +120,22 @@ class Client:
         reply = self._call("provisional", **_name_slot(resource, number))
         return parse_certificate(reply) if reply["final"] else parse_provisional(reply)
 
+    def stream(
+        self,
+        resource: str,
+        hertz: float,
+        *,
+        max_age: float | None = None,
+        record: str | Path | None = None,
+        record_bytes: int = RECORD_BYTES,
+    ) -> ClientStream:
+        """Start a stream, as `tmesh.Node.stream` does. It goes on across a change of members."""
+        name = StreamName.of(resource, hertz)
+        arguments = {"resource": resource, "hertz": float(hertz)}
+        arguments["max_age"] = check_max_age(name, max_age)
+        recorder = None if record is None else Recorder(record, record_bytes)
+        return ClientStream(name, partial(self._stream, "track", **arguments), recorder)
+
     def questions(self) -> Iterator[Inquiry]:
         """Yield each slot that another member opens while the node has no evidence for it."""
         for reply in self._stream("questions"):
@@ -159,8 +180,14 @@ class Client:
         with contextlib.closing(self._stream(command, **arguments)) as replies:
             return next(replies)
 
-    def _stream(self, command: str, **arguments: object) -> Generator[dict[str, Any], None, None]:
-        """Send a command to the node, and yield its replies.
+    def _stream(
+        self,
+        command: str,
+        on_connection: Callable[[socket.socket], None] = lambda connection: None,
+        /,
+        **arguments: object,
+    ) -> Generator[dict[str, Any], None, None]:
+        """Send a command to the node, pass the connection to a callback, and yield the replies.
 
         If the node restarts for a change of members, the command is sent again. But the change may
         renumber the agents. A restart therefore raises `LinkError` if the command's evidence refers
@@ -175,6 +202,7 @@ class Client:
                 contextlib.suppress(BrokenPipeError, ConnectionResetError, json.JSONDecodeError),
             ):
                 connection.sendall(request)
+                on_connection(connection)
                 restart_deadline = 0.0
                 for reply in map(json.loads, lines):
                     if "error" not in reply:

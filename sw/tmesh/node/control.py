@@ -21,6 +21,7 @@ from tmesh.node.members import Swarm
 from tmesh.node.node import Node
 from tmesh.node.replies import describe_result
 from tmesh.node.storage.beliefs import parse_numbers
+from tmesh.node.streams.server import serve_stream
 from tmesh.support.errors import FileError, InvalidInput, LinkError, TMeshError
 
 #: The most bytes of a line.
@@ -46,6 +47,7 @@ _ARGUMENTS: dict[str, tuple[tuple[str, ...], tuple[str, ...]]] = {
     "forget": (("resource",), ()),
     "final": (("resource",), ("number",)),
     "provisional": (("resource",), ("number",)),
+    "track": (("resource", "hertz"), ("max_age",)),
     "amend": (("swarm",), ()),
     **dict.fromkeys(("status", "watch", "questions"), ((), ())),
 }
@@ -93,10 +95,16 @@ class Control:
         with contextlib.ExitStack() as stack:
             stack.callback(writer.close)
             try:
-                line = await reader.readline()
+                command = _parse_line(await reader.readline())
+                _check_arguments(command)
+                if fields := command.get("track"):
+                    name, max_age = (fields["resource"], fields["hertz"]), fields.get("max_age")
+                    with self._node.stream(*name, max_age=max_age) as stream:
+                        await serve_stream(stream, _parse_update, reader, writer)
+                    return
                 watchdog = _cancel_on_hang_up(asyncio.current_task(), reader, writer)
                 stack.callback(asyncio.create_task(watchdog).cancel)
-                async with contextlib.aclosing(self._answer(line)) as replies:
+                async with contextlib.aclosing(self._answer(command)) as replies:
                     async for reply in replies:
                         writer.write(json.dumps(reply, ensure_ascii=False).encode() + b"\n")
                         await writer.drain()
@@ -108,13 +116,8 @@ class Control:
             except ConnectionError:
                 pass  # the caller did not wait for the end
 
-    async def _answer(self, line: bytes) -> AsyncGenerator[dict[str, Any], None]:
+    async def _answer(self, command: object) -> AsyncGenerator[dict[str, Any], None]:
         node = self._node
-        try:
-            command = json.loads(line)
-        except (ValueError, RecursionError) as error:
-            raise InvalidInput(f"control: the line is not JSON: {error}") from None
-        _check_arguments(command)
         match command:
             case {"status": _}:
                 yield node.status()
@@ -151,6 +154,20 @@ class Control:
                 raise InvalidInput("control: `resource` and `swarm` must be text")
 
 
+def _parse_line(line: bytes) -> Any:
+    try:
+        return json.loads(line)
+    except (ValueError, RecursionError) as error:
+        raise InvalidInput(f"control: the line is not JSON: {error}") from None
+
+
+def _parse_update(line: bytes) -> dict[str, Any]:
+    """Parse a further line of the command `track`, which holds evidence."""
+    fields = _parse_line(line)
+    _check_keys("track", fields, ("evidence",), ("time", *_EVIDENCE_OPTIONS))
+    return fields
+
+
 def _check_arguments(command: object) -> None:
     """Raise `InvalidInput` for an unknown control command, or a missing or misspelt argument.
 
@@ -161,17 +178,20 @@ def _check_arguments(command: object) -> None:
     if not isinstance(command, dict) or not command.keys() & _ARGUMENTS.keys():
         raise InvalidInput(f"control: this command is unknown; use {', '.join(_ARGUMENTS)}")
     for name in command.keys() & _ARGUMENTS.keys():
-        required, optional = _ARGUMENTS[name]
-        given = command[name] if isinstance(command[name], dict) else {}
-        known = *required, *optional, "number"  # `believe` has always ignored a `number`
-        unknown_keys = [key.casefold() for key in given if key not in known]
-        for key in required + optional:
-            if key in required and key not in given:
-                raise InvalidInput(f"{name}: `{key}` is missing")
-            if key not in given and (
-                near := difflib.get_close_matches(key, unknown_keys, cutoff=0.68)
-            ):
-                raise InvalidInput(f"{name}: {near[0]!r} is no argument; did you mean `{key}`?")
+        _check_keys(name, command[name], *_ARGUMENTS[name])
+
+
+def _check_keys(
+    name: str, fields: object, required: tuple[str, ...], optional: tuple[str, ...]
+) -> None:
+    given = fields if isinstance(fields, dict) else {}
+    known = *required, *optional, "number"  # `believe` has always ignored a `number`
+    unknown_keys = [key.casefold() for key in given if key not in known]
+    for key in required + optional:
+        if key in required and key not in given:
+            raise InvalidInput(f"{name}: `{key}` is missing")
+        if key not in given and (near := difflib.get_close_matches(key, unknown_keys, cutoff=0.68)):
+            raise InvalidInput(f"{name}: {near[0]!r} is no argument; did you mean `{key}`?")
 
 
 async def _cancel_on_hang_up(

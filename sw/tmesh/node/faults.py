@@ -5,10 +5,12 @@ The faults come from the simulator, which a node without these settings never lo
 
 import logging
 import random
+from collections.abc import Mapping
 from typing import Any
 
 from tmesh.consensus.genesis import Genesis
 from tmesh.consensus.sections import SectionAgent
+from tmesh.consensus.streams import StreamAgent
 from tmesh.consensus.wire import Signer
 from tmesh.node.network.channel import ChannelModel
 from tmesh.node.protocols import load_rounds
@@ -37,3 +39,15 @@ def build_sections_adversary(
         kind = "stubborn"
     collusion = Collusion({signer.author: signer}, random.Random(), frame_bytes=frame_bytes)
     return find_colluder(kind)(genesis, signer.author, collusion)
+
+
+def build_stream_agent(
+    kind: str, genesis: Genesis, signer: Signer, generation: int, bounds: Mapping[bytes, int]
+) -> StreamAgent:
+    """Build a node's agent for streams. It is honest unless `kind` names an attack on streams."""
+    agent_class = StreamAgent
+    if kind:
+        from tmesh.simulation.adversaries.stream_liars import STREAM_LIARS
+
+        agent_class = STREAM_LIARS.get(kind, StreamAgent)
+    return agent_class(genesis, signer, generation, bounds)

@@ -40,7 +40,7 @@ ANSWERED_PULSES = 16
 #: leavers, and needs the swarm file from one of them.
 LINGER = 30.0
 
-_FOR_AGENT = (Subject.GOSSIP, Subject.FRAME, Subject.SENDER_KEY)
+_FOR_AGENT = (Subject.GOSSIP, Subject.FRAME, Subject.SENDER_KEY, Subject.STREAM)
 
 
 class MeshHost(Host):

@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING, Any, Literal, Self
 from tmesh.consensus.finality import Certificate
 from tmesh.consensus.finality.slot import SUCCESSION, Slot
 from tmesh.consensus.sections import Provisional
+from tmesh.consensus.streams import StreamName
 from tmesh.fusion import Evidence
 from tmesh.node.cards import link_key
 from tmesh.node.handover.heritage import check_not_sealed
@@ -27,7 +28,10 @@ from tmesh.node.network.udp import UdpWire
 from tmesh.node.protocols import load_rounds
 from tmesh.node.sections_host import SectionsHost
 from tmesh.node.storage.beliefs import describe_limits
-from tmesh.support.errors import InvalidInput
+from tmesh.node.streams.recording import RECORD_BYTES, Recorder
+from tmesh.node.streams.stream import Stream
+from tmesh.node.streams.ticks import check_max_age
+from tmesh.support.errors import InvalidInput, LinkError, NotSupported, TMeshError
 
 if TYPE_CHECKING:
     from tmesh.legacy.rounds.decision import Decision
@@ -69,6 +73,7 @@ class Node:
         self._decided_count, self._decided_seconds = 0, 0.0
         self._is_running = False
         self._early_beliefs: dict[str, tuple[Evidence | None, dict[str, Any]]] = {}
+        self._streams: list[Stream] = []
 
     async def __aenter__(self) -> Self:
         home = self._home = Home(self._home.folder)  # the members may have changed since
@@ -89,6 +94,7 @@ class Node:
             )
             stack.callback(self._host.stop, None)
             self._host.start(self._transport)
+            self._resume_streams()
             if settings.metrics:
                 self._serve_metrics(settings.metrics, stack)
             self._stack, self._is_running = stack.pop_all(), True
@@ -104,6 +110,7 @@ class Node:
                 await asyncio.sleep(swarm.protocol.beat / 4)
         finally:
             await self._stack.aclose()
+            self._suspend_streams(self._host.stopped)
 
     @property
     def agent(self) -> int | None:
@@ -188,6 +195,50 @@ class Node:
         self._decided_seconds += time.monotonic() - begin
         return certificate
 
+    def stream(
+        self,
+        resource: str,
+        hertz: float,
+        *,
+        max_age: float | None = None,
+        record: str | Path | None = None,
+        record_bytes: int = RECORD_BYTES,
+    ) -> Stream:
+        """Start a stream: a value that the swarm fuses and certifies `hertz` times a second::
+
+            stream = node.stream("where", hertz=10)
+            stream.update(seen)
+            async for tick in stream:
+                print(tick.number, tick.estimate.value, await tick.certificate())
+
+        After a change of members, the stream goes on once this node is entered again.
+
+        Parameters
+        ----------
+        resource, hertz
+            All members must give the same. The rate is from 0.1 to 200.
+        max_age
+            The seconds after an update from which the node abstains; by default ten periods.
+        record, record_bytes
+            A file for the certificates, and the most bytes of it and of its older part together.
+
+        Raises
+        ------
+        InvalidInput
+            For a bad argument, a resource of a team without this node, or a ninth stream.
+        NotSupported
+            In a swarm of *rounds*, and on a node that has left its swarm.
+        """
+        self._name_slot(resource)
+        name = StreamName.of(resource, hertz)
+        if not self._is_running or self._host.stopped.done():
+            raise LinkError("the node is not running")
+        max_age = check_max_age(name, max_age)
+        stream = Stream(name, max_age, None if record is None else Recorder(record, record_bytes))
+        self._attach(stream)
+        self._streams = [*(other for other in self._streams if not other.is_closed), stream]
+        return stream
+
     def questions(self) -> AsyncGenerator[Inquiry, None]:
         """Yield each slot that another member opens while this node has no evidence for it."""
         return self._host.stream_inquiries()
@@ -266,6 +317,26 @@ class Node:
             "cpu_seconds": time.process_time(),
             "memory_bytes": RSS_UNIT * usage.getrusage(usage.RUSAGE_SELF).ru_maxrss,
         }
+
+    def _attach(self, stream: Stream) -> None:
+        if not isinstance(self._host, SectionsHost):
+            raise NotSupported("stream: only the members of a swarm of sections run streams")
+        stream.attach(self._host.streams)
+
+    def _resume_streams(self) -> None:
+        """Run the open streams on the host that has just started, until it stops."""
+        self._host.stopped.add_done_callback(self._suspend_streams)
+        for stream in self._streams:
+            try:
+                if not stream.is_closed:
+                    self._attach(stream)
+            except TMeshError as error:  # the node has left the swarm, or the stream's team
+                stream.fail(error)
+
+    def _suspend_streams(self, stopped: asyncio.Future[None]) -> None:
+        if stopped is self._host.stopped:  # otherwise the node has started again already
+            for stream in self._streams:
+                stream.suspend(may_restart=self._host.succeeded)
 
     def _name_slot(self, resource: str, number: int = 0) -> Slot:
         """Return the slot that a call means. Raises `InvalidInput` for a bad argument."""

@@ -47,13 +47,11 @@ from tmesh.node.network.envelope import Subject
 from tmesh.node.network.multicast import Multicast
 from tmesh.node.own_frame import OwnFrame, find_mismatch
 from tmesh.node.storage.archive import Archive
+from tmesh.node.streams.host import LIGHT_CODES, StreamHost
 from tmesh.node.warm_up import open_model
 from tmesh.support.errors import InvalidInput, NotSupported
 
 log = logging.getLogger("tmesh.node")
-
-#: The first bytes of reports whose collapse takes less time than a switch of threads.
-_LIGHT_CODES = frozenset(kind.code for kind in KINDS.values() if not kind.opcodes)
 
 #: The slots for which the node remembers its report and provisional value, for `late` and `stood`.
 REMEMBERED_SLOTS = 1024
@@ -102,6 +100,8 @@ class SectionsHost(MeshHost):
             self._group = stack.enter_context(contextlib.closing(group))
         self.agent = self._make_agent()
         self._own_frame = OwnFrame(self.swarm, self.archive, self.agent.me)
+        services = self._run, self._send_tick, self._run_on_device, self._own_frame.check_evidence
+        self.streams = StreamHost(home, stack, *services)
 
     # Calls
 
@@ -195,7 +195,8 @@ class SectionsHost(MeshHost):
                 for instance in self.agent.instances.values()
             ],
             "excluded": sorted(self._excluded),
-            "refused": self.refused + self.agent.refused,
+            "refused": self.refused + self.agent.refused + self.streams.agent.refused,
+            "streams": self.streams.describe(),
             "device": "model" if device is None or self._find_obstacle(device) else device.name,
             "multicast": sorted(self.directory.agents[station] for station in audience),
         }
@@ -253,9 +254,9 @@ class SectionsHost(MeshHost):
 
     def _meet_neighbours(self) -> None:
         agents = self.directory.agents
-        self.act(
-            self.agent.connect(bitmap(agents[s] for s in self.messenger.answering & agents.keys()))
-        )
+        neighbours = bitmap(agents[s] for s in self.messenger.answering & agents.keys())
+        self.streams.agent.connect(neighbours)
+        self.act(self.agent.connect(neighbours))
         super()._meet_neighbours()
 
     def _send_pulses(self, stations: Iterable[int]) -> None:
@@ -272,8 +273,14 @@ class SectionsHost(MeshHost):
         else:  # a Byzantine agent's frame for one neighbour
             self._send(self.directory.stations[agent], Subject.FRAME, message)
 
+    def _send_tick(self, agent: int, message: bytes) -> None:
+        self._send(self.directory.stations[agent], Subject.STREAM, message)
+
     def _hear_member(self, station: int, subject: int, body: bytes) -> None:
         agent = self.directory.agents[station]
+        if subject == Subject.STREAM:
+            self.streams.receive(body, agent)
+            return
         if (subject == Subject.GOSSIP) != (self._broadcaster is None):
             if agent not in self._misfits:
                 self._misfits.add(agent)
@@ -304,7 +311,7 @@ class SectionsHost(MeshHost):
                 super()._carry_out(Send(_EVERYONE, frame))
             case Persist(record) if record[0] == Content.CERTIFICATE:
                 pass  # the archive takes it; after a kill, the journalled commits give it again
-            case Collapse(token, reports) if all(r[0] in _LIGHT_CODES for r in reports.values()):
+            case Collapse(token, reports) if all(r[0] in LIGHT_CODES for r in reports.values()):
                 self._effects.extend(self.agent.computed(token, _fuse(effect, self._model)))
             case Collapse():
                 self._queue_for_device(effect)
@@ -342,12 +349,12 @@ class SectionsHost(MeshHost):
         return [self._computing.pop(place)]
 
     def _evaluate(self, effects: Sequence[Collapse]) -> list[Value]:
-        verdicts = []
-        for job in effects:
-            is_map = all(report[0] == KINDS["map"].code for report in job.reports.values())
-            fuse, obstacle = partial(_fuse, job), partial(self._find_obstacle, is_map=is_map)
-            verdicts.append(self.accelerator.run(fuse, partial(fuse, self._model), obstacle))
-        return verdicts
+        return [self._run_on_device(job, self._model) for job in effects]
+
+    def _run_on_device(self, job: Collapse, model: Device) -> Value:
+        is_map = all(report[0] == KINDS["map"].code for report in job.reports.values())
+        fuse, obstacle = partial(_fuse, job), partial(self._find_obstacle, is_map=is_map)
+        return self.accelerator.run(fuse, partial(fuse, model), obstacle)
 
     def _settle(self, certificate: Certificate) -> None:
         if instance := self.agent.instances.get(certificate.slot.id):

@@ -25,6 +25,7 @@ class Subject(enum.IntEnum):
     SEAL_PART = 9
     FRAME = 10  # of an agent that broadcasts
     SENDER_KEY = 11  # of `tmesh.node.network.sender_keys`
+    STREAM = 12  # of `tmesh.consensus.streams`
 
 
 class Envelope(NamedTuple):
@@ -45,7 +46,7 @@ class Envelope(NamedTuple):
         Messages of the protocol *rounds* have no such header. Any message without one becomes the
         body as a whole, with the placeholder type 0 and genesis number −1.
         """
-        if len(message) < _HEAD.size or not Subject.GOSSIP <= message[0] <= Subject.SENDER_KEY:
+        if len(message) < _HEAD.size or not Subject.GOSSIP <= message[0] <= Subject.STREAM:
             return cls(0, -1, message)
         subject, generation = _HEAD.unpack_from(message)
         return cls(subject, generation, message[_HEAD.size :])

@@ -1,0 +1,56 @@
+"""The command `track` of the control socket: evidence comes in, and ticks go out."""
+
+import asyncio
+import json
+from collections.abc import Callable, Mapping
+from typing import Any
+
+from tmesh.fusion.plain import parse_evidence
+from tmesh.node.streams.lines import describe_certificate, describe_drop, describe_estimate
+from tmesh.node.streams.stream import Stream, Tick
+from tmesh.support.errors import InvalidInput, TMeshError
+
+#: Parses a line of evidence, and raises `InvalidInput` for a missing or misspelt key.
+LineParser = Callable[[bytes], Mapping[str, Any]]
+
+
+async def serve_stream(
+    stream: Stream, parse: LineParser, reader: asyncio.StreamReader, writer: asyncio.StreamWriter
+) -> None:
+    """Serve a stream until its caller hangs up, which may raise `ConnectionError`.
+
+    Raises `InvalidInput` for a bad line, and `LinkError` if the node stops.
+    """
+
+    def write(fields: Mapping[str, Any]) -> None:
+        if not writer.is_closing():
+            writer.write(json.dumps(fields, ensure_ascii=False).encode() + b"\n")
+
+    async def read_evidence() -> None:
+        try:
+            while line := await reader.readline():
+                fields = parse(line)
+                stream.update(parse_evidence(fields), fields.get("time"))
+        except (TMeshError, ValueError) as error:
+            stream.fail(error if isinstance(error, TMeshError) else InvalidInput(str(error)))
+        except ConnectionError:
+            stream.close()
+
+    async def report_end(tick: Tick) -> None:
+        if certificate := await tick.certificate():
+            write(describe_certificate(certificate))
+        else:
+            write(describe_drop(tick.generation, tick.estimate))
+
+    stream.patience = 0  # after a change of members, the caller connects again
+    tasks = {asyncio.create_task(read_evidence())}
+    try:
+        write({})
+        async for tick in stream:
+            write(describe_estimate(tick.generation, tick.estimate))
+            tasks.add(task := asyncio.create_task(report_end(tick)))
+            task.add_done_callback(tasks.discard)
+            await writer.drain()
+    finally:
+        for task in tasks:
+            task.cancel()

@@ -1,0 +1,121 @@
+"""The handle that `Node.stream` returns."""
+
+import asyncio
+import time as clock
+from typing import Self
+
+from tmesh.consensus.streams import Estimate, Settled, StreamName, TickCertificate
+from tmesh.fusion import Evidence
+from tmesh.node.client import RESTART_SECONDS
+from tmesh.node.streams.host import StreamHost
+from tmesh.node.streams.recording import Recorder
+from tmesh.node.streams.ticks import BaseTick, Unsettled
+from tmesh.support.errors import InvalidInput, LinkError, TMeshError
+
+
+class Tick(BaseTick[asyncio.Event]):
+    """A tick of a `Stream`, with its `number`, `generation` and `estimate`."""
+
+    async def certificate(self) -> TickCertificate | None:
+        """Wait for the tick's certificate. Return None if the tick was dropped."""
+        await self._ended.wait()
+        return self._certificate
+
+
+class Stream:
+    """A running stream of a `tmesh.Node`: `update` feeds it, and ``async for`` yields its ticks.
+
+    A slow reader skips to the newest tick. `close`, or the end of a ``with`` block, ends the
+    iteration. Once the node has stopped for good, `update` and the iteration raise `LinkError`.
+    """
+
+    def __init__(self, name: StreamName, max_age: float, recorder: Recorder | None) -> None:
+        self.name, self._max_age, self._unsettled = name, max_age, Unsettled(recorder)
+        self.is_closed = False
+        #: The seconds that the stream waits for its node to start again after a change of members.
+        self.patience = RESTART_SECONDS
+        self._host: StreamHost | None = None
+        self._newest: Tick | None = None
+        self._news = asyncio.Event()
+        self._error: TMeshError | None = None
+        self._timeout: asyncio.TimerHandle | None = None
+
+    def update(self, evidence: Evidence | None, time: float | None = None) -> None:
+        """Replace this robot's evidence for the next ticks, without blocking. None abstains.
+
+        `time` is when the evidence was measured, in seconds; by default ``time.time()``. Raises
+        `InvalidInput` for bad evidence, and the earlier evidence then stays.
+        """
+        if self.is_closed:
+            raise self._error or InvalidInput("stream: it is closed")
+        if self._host is not None:  # else the members are changing, and their numbers with them
+            measured = clock.time() if time is None else time
+            self._host.update(self.name, evidence, measured, self._max_age)
+
+    def close(self) -> None:
+        """End this handle. Without another one, the node then only relays the stream."""
+        self._detach()
+        self.is_closed = True
+        self._news.set()
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(self, *exception: object) -> None:
+        self.close()
+
+    def __aiter__(self) -> Self:
+        return self
+
+    async def __anext__(self) -> Tick:
+        while not self.is_closed:
+            if self._newest is not None:
+                tick, self._newest = self._newest, None
+                return tick
+            self._news.clear()
+            await self._news.wait()
+        raise self._error or StopAsyncIteration
+
+    # For the node
+
+    def attach(self, host: StreamHost) -> None:
+        """Run the stream on a node that has started."""
+        self._detach()
+        host.subscribe(self.name, self._hear)
+        self._host = host
+
+    def suspend(self, *, may_restart: bool) -> None:
+        """Note that the node has stopped. The stream fails unless the node restarts in time."""
+        self._detach()
+        error = LinkError("the node has stopped")
+        if may_restart and self.patience:
+            self._timeout = asyncio.get_running_loop().call_later(self.patience, self.fail, error)
+        else:
+            self.fail(error)
+
+    def fail(self, error: TMeshError) -> None:
+        """Close the stream, so that its calls raise `error`."""
+        if not self.is_closed:
+            self._error = error
+            self.close()
+
+    def _detach(self) -> None:
+        if self._timeout is not None:
+            self._timeout.cancel()
+        if self._host is not None:
+            self._host.unsubscribe(self.name, self._hear)
+        self._host = self._newest = None
+        self._unsettled.drop_all()
+
+    def _hear(self, event: Estimate | Settled) -> None:
+        if isinstance(event, Settled):
+            try:
+                self._unsettled.settle(
+                    event.estimate.number, event.estimate.count, event.certificate
+                )
+            except TMeshError as error:  # a full disk ends the recording's stream, not the node
+                self.fail(error)
+        elif self._host is not None:
+            self._newest = Tick(self._host.generation, event, asyncio.Event())
+            self._unsettled.add(self._newest)
+            self._news.set()
