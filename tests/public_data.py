@@ -17,6 +17,7 @@ SOURCES = {
     "pose-graphs": "mit-acl/dpgo",
     "quadrotor-imus": "ansfl/Quadrotor-Dead-Reckoning-with-Multiple-Inertial-Sensors",
     "room-scans": "andyzeng/3dmatch-toolbox",
+    "turku-tracks": "adthoms/dcora",
 }
 
 #: The folder without TMESH_DATA: `shared/data` beside the checkout.

@@ -153,12 +153,12 @@ def measure(case: Case, decisions: int, port: int) -> dict[str, Any]:
     Returns the latency of each decision, and a node's mean traffic and processor time per decision.
     """
     evidence, slow = case.list_evidence(), case.far is not None or case.pauses is not None
-    with run_case(case, port) as (swarm, last_process):
+    with run_case(case, port) as (swarm, processes):
         asked = swarm[: case.honest - slow]
         if case.kind != "choice":  # the first collapse loads compiled code
             Client(swarm[0]).decide("slot", evidence[0], decisions)
         before = read_costs(asked)
-        with _pausing(last_process, case.pauses):
+        with _pausing(processes[-1], case.pauses):
             seconds = list(_decide(asked, evidence, decisions))
         costs = np.subtract(read_costs(asked), before).mean(axis=0) / decisions
         status = Client(swarm[0]).status()
@@ -174,11 +174,11 @@ def measure(case: Case, decisions: int, port: int) -> dict[str, Any]:
 
 
 @contextlib.contextmanager
-def run_case(case: Case, port: int) -> Iterator[tuple[list[Path], Process]]:
+def run_case(case: Case, port: int) -> Iterator[tuple[list[Path], list[Process]]]:
     """Run a swarm of real nodes as `case` describes, for the duration of a `with` block.
 
-    Each node gets its evidence in advance. Yields the nodes' folders, and the last node's process
-    so that the caller can suspend it.
+    Each node gets its evidence in advance. Yields the nodes' folders, and their processes so that
+    the caller can suspend or kill some.
     """
     with tempfile.TemporaryDirectory() as place:
         swarm = folders(Path(place), case.nodes, port, rules=ROUNDS_RULES if case.rounds else None)
@@ -193,7 +193,7 @@ def run_case(case: Case, port: int) -> Iterator[tuple[list[Path], Process]]:
             for folder, evidence in zip(swarm, case.list_evidence(), strict=True):
                 # "slot" is only the name of the resource.
                 Client(folder).believe("slot", evidence)
-            yield swarm, started[swarm[-1]]
+            yield swarm, [started[folder] for folder in swarm]
 
 
 def _decide(swarm: Sequence[Path], evidence: Sequence[Evidence], decisions: int) -> Iterator[float]:

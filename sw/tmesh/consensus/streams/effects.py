@@ -32,7 +32,7 @@ class Estimate:
     number: int
     #: The periods for which the tick has stood still. Only the count 0 can be certified.
     count: int
-    #: When the agent opened the tick, on its host's clock.
+    #: When the agent opened the tick, on its host's clock; at a node, that is ``time.monotonic``.
     opened: float
     verdict: Value
     #: The number of authors with evidence.
