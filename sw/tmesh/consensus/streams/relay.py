@@ -1,7 +1,7 @@
 """Receiving, forwarding and repairing the items of one stream, without signing any.
 
 Authors send their items to all neighbours. An agent forwards a new item at once to each neighbour
-that is out of its author's range. If a tick makes no progress, the agent asks its neighbours for
+that is out of its author's range. If a tick makes no progress, the agent asks a few neighbours for
 all items that it lacks. On a lossless full mesh, each item thus crosses each link once.
 
 Checking signatures is slow. On a full mesh, an opening or proposal that comes straight from its
@@ -38,6 +38,9 @@ FRESH = 2
 
 #: The requests for missing items in one period, and the most after each step of the agent.
 REPAIRS = 5
+
+#: The neighbours that get each request, in turn. Asking all would swamp a swarm that is just slow.
+ASKED = 3
 
 #: Bytes a second: of the replies to a neighbour, and of an author's openings that the agent
 #: forwards beyond its pools, in the streams that its user has not started.
@@ -84,6 +87,7 @@ class Relay:
         #: By neighbour: the authors to forward to it; all, until it has sent a message.
         self._distant: dict[int, int] = {}
         self._forwarding, self._hinted = RateLimit(), -math.inf
+        self._last_asked = self._me
         self._outbox = defaultdict[tuple[int, int], list[TickItem]](list)
 
     @property
@@ -157,8 +161,7 @@ class Relay:
                 del self._repairs[tick]
             elif due <= self._scope.now:
                 self.start_repairs(tick, left - 1)
-                request = self._encode(tick, held=pool.list_held())
-                self._scope.effects += [Send(to, request) for to in self._list_neighbours()]
+                self._ask(pool)
 
     # Items
 
@@ -294,6 +297,12 @@ class Relay:
             for message in encoded[key]:
                 self._scope.effects.append(Send(neighbour, message))
         self._outbox.clear()
+
+    def _ask(self, pool: TickPool) -> None:
+        request, last = self._encode(pool.tick, held=pool.list_held()), self._last_asked
+        for neighbour in sorted(self._list_neighbours(), key=lambda agent: agent <= last)[:ASKED]:
+            self._scope.effects.append(Send(neighbour, request))
+            self._last_asked = neighbour
 
     def _answer(self, request: TickMessage, source: int) -> None:
         pool = self._find_live_pool(request.tick)
