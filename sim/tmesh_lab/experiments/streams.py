@@ -191,8 +191,9 @@ def measure_stream(
 
         listen(WARM_UP / hertz + 0.2)
         before, start = _read_costs(honest), listen(0)
-        end = listen(seconds)
-        cpu_seconds, growth = _read_costs(honest) - before
+        listen(seconds / 2)
+        halfway, end = _read_costs(honest), listen(seconds / 2)
+        after = _read_costs(honest)
         listen(COOL_DOWN / hertz)
     estimates, certificates, ticks = list[float](), list[float](), 0
     for track in tracks[: len(honest)]:
@@ -209,8 +210,8 @@ def measure_stream(
         "certified": 100 * len(certificates) / ticks,
         "estimate_ms": 1e3 * float(np.median(estimates)),
         "certificate_ms": 1e3 * float(np.median(certificates)),
-        "cpu_ms": 1e3 * cpu_seconds * len(honest) / ticks,
-        "growth_kb": growth / 1e3,
+        "cpu_ms": 1e3 * (after - before)[0] * len(honest) / ticks,
+        "growth_kb": (after - halfway)[1] / 1e3,
     }
 
 
@@ -218,7 +219,7 @@ def _read_costs(swarm: Sequence[Path]) -> np.ndarray:
     """Return a node's mean processor seconds, and the bytes of its peak memory and its files."""
     costs = []
     for folder in swarm:
-        status, files = Client(folder).status(), folder.glob("ticks.log")
+        status, files = Client(folder).status(), filter(Path.is_file, folder.iterdir())
         size = status["memory_bytes"] + sum(path.stat().st_size for path in files)
         costs.append((status["cpu_seconds"], size))
     return np.mean(costs, axis=0)
