@@ -121,6 +121,16 @@ def test_each_real_node_finds_the_pad_in_its_own_frame(run_example):
     assert example.printed.count("backed: True") == 4
 
 
+@pytest.mark.slow
+def test_the_stream_has_the_driver_where_it_was_at_the_certified_time(run_example):
+    example = run_example("14_track_a_moving_robot.py", "--port", find_free_ports(4))
+    lines = example.printed.splitlines()
+    _, seconds, east, north = np.transpose([read_numbers(line, "tick") for line in lines])
+    assert len(lines) >= 3
+    assert np.median(east - 0.5 * seconds) == pytest.approx(0, abs=0.1)
+    assert north == pytest.approx(8, abs=0.02)
+
+
 def test_the_certificate_holds_the_map_of_the_real_nodes_and_a_forgery_fails(run_example):
     example = run_example("06_check_a_certificate.py")
     view = runpy.run_path(str(EXAMPLES / "05_run_real_nodes.py"))["VIEWS"][0]
