@@ -23,6 +23,8 @@ from tmesh.consensus.sections import Slot, SlotCertificate
 from tmesh.consensus.sections.frame import encode_frames
 from tmesh.consensus.sections.items import OPENINGS, Form, Topic, sign_item
 from tmesh.consensus.sections.message import Gossip
+from tmesh.consensus.streams import StreamName
+from tmesh.consensus.streams.message import TickMessage
 from tmesh.consensus.wire.reconciliation import Reconciler
 from tmesh.fusion import encode_evidence
 from tmesh.fusion.plain import parse_evidence
@@ -35,7 +37,7 @@ from tmesh.node.members import Swarm
 from tmesh.node.network import multicast
 from tmesh.node.network.envelope import Envelope, Subject
 from tmesh.node.network.sender_keys import SenderKeys
-from tmesh.support.errors import InvalidInput, TMeshError
+from tmesh.support.errors import InvalidInput
 
 from .test_parsers import BOMBS, RUNS, inputs, limited
 
@@ -51,6 +53,7 @@ EVIDENCE = [
     {"kind": "attitude", "evidence": [1, 0, 0, 0]},
     {"kind": "frames", "evidence": {"1": [1, 0, 0, 0]}, "one_sided": True},
 ]
+TRACK = {"track": {"resource": "pad", "hertz": 10, "max_age": 1}}
 ODD_VALUES = [
     None,
     True,
@@ -162,14 +165,18 @@ class Bench:
 
     def send_line(self, line):
         async def await_reply(node):
-            with contextlib.suppress(TMeshError, TimeoutError):
-                replies = Control(node, self.folders[0])._answer(line)
-                async with asyncio.timeout(0.001), contextlib.aclosing(replies):
-                    json.dumps(await anext(replies))
+            reader, writer = asyncio.StreamReader(), mock.Mock(drain=mock.AsyncMock())
+            reader.feed_data(line + b"\n")
+            with contextlib.suppress(TimeoutError):
+                async with asyncio.timeout(0.001):
+                    await Control(node, self.folders[0])._serve(reader, writer)
 
         for node in (self.node, self.rounds_node):
             self.runner.run(await_reply(node))
         self.check_nodes()
+
+    def send_update(self, line):
+        self.send_line(json.dumps(TRACK).encode() + b"\n" + line)
 
     def read_signed_seal(self, body):
         Seal.decode(self.old_signers[1].sign(body) + body, self.swarm)
@@ -200,12 +207,17 @@ class Bench:
         heard = sign_item(self.multicast_neighbour, Slot("pad"), OPENINGS, opening.body)
         bodies[Subject.FRAME] = encode_frames(Gossip(Slot("pad"), items=(heard,)), 4, 1000)
         bodies[Subject.SENDER_KEY] = [SenderKeys(1).build_introduction(0, 0)]
+        stream = StreamName.of("pad", 10)
+        ticked = stream.sign_item(self.list_signers()[1], 1, Form.OPENING, bytes(16) + opening.body)
+        bodies[Subject.STREAM] = [TickMessage(stream, 1, items=(ticked,)).encode()]
+        updates = [json.dumps({"time": 1.5, **fields}).encode() for fields in EVIDENCE]
         calls = ("believe", "decide", "answer")
         commands = [{c: {"resource": "pad", "number": 1, **e}} for c in calls for e in EVIDENCE]
         commands += [
             {c: {"resource": "pad", "number": 1}} for c in ("final", "provisional", "forget")
         ]
         commands += [
+            TRACK,
             {"status": {}},
             {"watch": {}},
             {"questions": {}},
@@ -217,6 +229,7 @@ class Bench:
             **{s.name: (bodies[s], partial(self.deliver_body, s)) for s in Subject},
             "envelope": (envelopes, self.deliver_message),
             "control line": ([json.dumps(c).encode() for c in commands], self.send_line),
+            "line of a stream": (updates, self.send_update),
             "signed seal": ([seal[64:]], self.read_signed_seal),
             "value certificate": (finals, lambda data: swarm.verify(Certificate.decode(data))),
             "swarm file": ([text], Swarm.parse),
@@ -240,9 +253,10 @@ def bench(tmp_path_factory):
 
 
 PARSERS = ["signed seal", "value certificate", "swarm file", "evidence"]
+WHOLE_INPUTS = ["envelope", "control line", "line of a stream"]
 
 
-@pytest.mark.parametrize("name", [*PARSERS, *Subject.__members__, "envelope", "control line"])
+@pytest.mark.parametrize("name", [*PARSERS, *Subject.__members__, *WHOLE_INPUTS])
 def test_hostile_bytes_raise_only_declared_errors_and_stop_no_node(bench, name):
     (valid, read), host = bench.list_targets()[name], bench.node._host
     declared = [InvalidInput] if name in PARSERS else []

@@ -1,6 +1,7 @@
 """The parsers of streams raise only `InvalidInput`, and no message makes an agent raise."""
 
 import contextlib
+import io
 import os
 from collections.abc import Callable
 
@@ -11,6 +12,7 @@ from tests.sw.consensus.streams.harness import WHERE, Swarm
 from tmesh.consensus.sections.items import Form
 from tmesh.consensus.streams import TickCertificate
 from tmesh.consensus.streams.message import TickMessage
+from tmesh.node.streams.recording import read_certificates
 from tmesh.simulation.adversaries.stream_liars import STREAM_LIARS
 from tmesh.support.errors import InvalidInput
 
@@ -55,6 +57,10 @@ def make_signed_delivery(form: Form) -> tuple[list[bytes], Callable[[bytes], Non
 PARSERS = {
     "message": (sorted(MESSAGES), TickMessage.decode),
     "certificate": ([CERTIFICATE], lambda data: TickCertificate.decode(data).verify([RUN.genesis])),
+    "recording": (
+        [CERTIFICATE, 2 * (CERTIFICATE.hex().encode() + b"\n")],
+        lambda data: list(read_certificates(io.BufferedReader(io.BytesIO(data)))),
+    ),
 }
 DELIVERIES = {
     "agent": (sorted(MESSAGES), deliver_message),
