@@ -6,7 +6,8 @@ appear in it picks another parent.
 
 The first agent whose sum reaches a quorum spreads that sum through the tree. If a tree yields no
 certificate in time, the agents build another. After `TREES` failed trees, they relay each vote
-separately.
+separately. An agent skips a tree that does not reach it, as its root is probably faulty, and
+returns if it hears of a route after all.
 """
 
 from collections import defaultdict
@@ -27,6 +28,9 @@ TREES = 4
 
 #: A tree lasts this many Δ, for the way out and back, and this many beats for detours.
 TREE_DELTAS, TREE_BEATS = 2, 8
+
+#: An agent skips a tree after this share of its time without a route.
+SKIP_SHARE = 1 / 4
 
 #: New votes wait this fraction of a beat, so that several children share a tally and a check.
 HOLD = 1 / 4
@@ -55,6 +59,9 @@ class Aggregator:
         #: The neighbours that wait for this agent's tally.
         self._waiting: set[int] = set()
         self._tries, self._hold_timer, self._retry_timer, self._tree_timer = 0, -1, -1, -1
+        #: The trees that the agent may return to, and the first tree that it has never left.
+        self._skipped: set[int] = set()
+        self._untried, self._skip_timer = 0, -1
         scope.pool.withheld |= {Topic(form, 1) for form in SUMMED}
 
     @property
@@ -117,18 +124,34 @@ class Aggregator:
         rules = self._scope.agent.rules
         beats = TREE_DELTAS * rules.delta / rules.beat + TREE_BEATS
         self._tree_timer = self._scope.call_later(self._measure_beats(beats), self._end_tree)
+        if self._untried <= self._tree.number < TREES - 1:
+            wait = self._measure_beats(SKIP_SHARE * beats)
+            self._skip_timer = self._scope.call_later(wait, self._skip_tree)
+
+    def _skip_tree(self) -> None:
+        if not self._tree.has_joined:
+            self._skipped.add(self._tree.number)
+            self._begin_tree(self._tree.number + 1)
 
     def _end_tree(self) -> None:
+        self._skipped.clear()
         if self._tree.number + 1 == TREES:
             self._flood_votes()
-            return
-        self._tree.begin_next(self._find_root(self._tree.number + 1))
+        else:
+            self._begin_tree(self._tree.number + 1)
+
+    def _begin_tree(self, number: int) -> None:
+        self._untried = max(self._untried, number)
+        self._skipped -= set(range(number, TREES))
+        for timer in (self._tree_timer, self._skip_timer):
+            self._scope.timers.pop(timer, None)
+        self._tree.begin(number, self._find_root(number))
         self._cancel_retries()
         self._start_tree_timer()
         self._schedule_tally()
 
     def _flood_votes(self) -> None:
-        for timer in (self._hold_timer, self._retry_timer, self._tree_timer):
+        for timer in (self._hold_timer, self._retry_timer, self._tree_timer, self._skip_timer):
             self._scope.timers.pop(timer, None)
         self._scope.pool.withheld.clear()
         self._scope.has_signed = True  # the relay has not seen the agent's votes yet
@@ -138,6 +161,10 @@ class Aggregator:
     def _hear_tally(self, source: int, tally: Tally) -> None:
         tree, me = self._tree, self._scope.me
         previous, tree.heard[source] = tree.heard.get(source), tally
+        if self._relay.is_dropper(source):
+            tree.shunned.add(source)
+        if tally.tree in self._skipped and tally.depth is not None and source not in tree.shunned:
+            self._begin_tree(tally.tree)
         is_for_me = tally.parent == me or (tally.depth is None and tally.asks)
         if tally.form < self._form and (is_for_me or source == tree.parent):
             self._post_note(Quorum(Form.ATTEST, self._quorums[Form.ATTEST]), [source])

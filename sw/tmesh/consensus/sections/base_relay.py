@@ -55,6 +55,10 @@ class BaseRelay(abc.ABC):
         """
         self._notes[key] = data, to
 
+    def is_dropper(self, agent: int) -> bool:
+        """Return whether a neighbour has listed items of other authors, and never delivered any."""
+        return False
+
     @abc.abstractmethod
     def update_peers(self) -> None:
         """Update the relay's state after the set of neighbours in range has changed."""

@@ -46,6 +46,10 @@ PUSHED_BYTES = 400
 #: after `LONGEST_LINGER` turns at most. Later stragglers get the whole certificate.
 LINGER_TURNS, LONGEST_LINGER = 8, 128
 
+#: A neighbour counts as a dropper after this many orders without any delivery. It is then asked for
+#: a lock this many times less often than others.
+DROPPED_ORDERS, DROPPER_RARITY = 3, 8
+
 #: The topics of exhibits, for which the frames of earlier releases have no room.
 _NEWER_TOPICS = 3
 
@@ -95,6 +99,8 @@ class BroadcastRelay(BaseRelay):
         or abstentions). Raises `InvalidInput` if that request is malformed.
         """
         neighbour = self._neighbours.get(source) or self._neighbours.setdefault(source, Neighbour())
+        if gossip.items and not neighbour.has_relayed:
+            neighbour.has_relayed = any(item.author != source for item in gossip.items)
         if gossip.span:
             self._hear_status(neighbour, gossip)
             self._note_receipt(source, gossip)
@@ -106,6 +112,10 @@ class BroadcastRelay(BaseRelay):
             neighbour.fingerprint = gossip.fingerprint
         if gossip.to == self._scope.me:
             self._hear_request(source, gossip)
+
+    def is_dropper(self, agent: int) -> bool:
+        neighbour = self._neighbours.get(agent)
+        return bool(neighbour and neighbour.orders >= DROPPED_ORDERS and not neighbour.has_relayed)
 
     def spread(self) -> None:
         """Schedule this slot's pending radio broadcasts. Call it after each input to the agent.
@@ -260,9 +270,11 @@ class BroadcastRelay(BaseRelay):
         """Broadcast the unchanged list of this agent's items again, and lengthen the next pause.
 
         The pause between repeats doubles each time, up to `LONGEST_PAUSE` turns. The pause jumps to
-        that maximum once every neighbour has been heard from and has caught up with this agent.
+        that maximum once every neighbour has been heard from and has caught up with this agent. It
+        does not jump while votes are summed, since no list shows their progress.
         """
-        self._pause = LONGEST_PAUSE if self._do_all_agree() else min(2 * self._pause, LONGEST_PAUSE)
+        is_idle = self._do_all_agree() and not (self._pool.withheld and self._ballot.best)
+        self._pause = LONGEST_PAUSE if is_idle else min(2 * self._pause, LONGEST_PAUSE)
         self._send_status(self._compare_openings() if self._final_at is None else {})
 
     def _plan_next_turn(self) -> None:
@@ -368,8 +380,15 @@ class BroadcastRelay(BaseRelay):
     def _draw_neighbour(self, agents: list[int]) -> int:
         """Pick, among `agents`, the neighbour that has been asked least often so far.
 
-        Rotating the requests keeps a Byzantine neighbour from receiving and ignoring them all.
+        Rotating the requests keeps a Byzantine neighbour from receiving and ignoring them all. A
+        dropper gets fewer of them.
         """
-        agent = min(agents, key=lambda agent: self._neighbours[agent].draws)
+
+        def count_draws(agent: int) -> int:
+            return (self._neighbours[agent].draws + 1) * (
+                DROPPER_RARITY if self.is_dropper(agent) else 1
+            )
+
+        agent = min(agents, key=count_draws)
         self._neighbours[agent].draws += 1
         return agent

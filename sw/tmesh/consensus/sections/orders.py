@@ -41,6 +41,9 @@ class Neighbour:
     #: Its failed orders in a row, and the turn until which it gets no more.
     strikes: int = 0
     rests_until: int = 0
+    #: Its orders for items of other authors, and whether it was ever heard to send such an item.
+    orders: int = 0
+    has_relayed: bool = False
     #: How often it got a second order, or was asked for its lock or its openings.
     draws: int = 0
 
@@ -101,6 +104,7 @@ class Orders:
         self._order_greedily(free, unordered, orders)
         for agent, ordered in orders.items():
             free[agent].ordered, free[agent].deadline = ordered, turn + PATIENCE
+            free[agent].orders += any(mask & ~(1 << agent) for mask in ordered.values())
         return orders
 
     def _find_missing(self, rank: int) -> None:

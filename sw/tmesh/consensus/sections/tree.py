@@ -31,17 +31,22 @@ class Tree:
     """
 
     def __init__(self, me: int, root: int) -> None:
-        self._me, self.number = me, -1
+        self._me = me
         self.heard: dict[int, Tally] = {}
         self.shunned: set[int] = set()
-        self.begin_next(root)
+        self.begin(0, root)
 
-    def begin_next(self, root: int) -> None:
-        """Switch to a new vote tree with this `root`, forgetting the agent's parent and depth."""
-        self.number += 1
+    def begin(self, number: int, root: int) -> None:
+        """Switch to the vote tree with this `number` and `root`, without a parent."""
+        self.number = number
         self._root, self._detours, self._last_depth = root, 0, 0
         self.depth: int | None = 0 if root == self._me else None
         self.parent: int | None = None
+
+    @property
+    def has_joined(self) -> bool:
+        """Whether the agent has ever had a route to the root of this tree."""
+        return self._root == self._me or self._last_depth > 0
 
     @property
     def children(self) -> dict[int, Tally]:

@@ -120,9 +120,9 @@ def test_votes_are_flooded_when_no_note_arrives():
         source, to, Gossip.decode(message, 5)._replace(notes=()).encode()
     )
     swarm.open_slot(5 * ["east"])
-    swarm.run_until(3.5)
+    swarm.run_until(1.5)  # three skipped trees, and the last one
     assert not swarm.collect_sent(ATTEST)
-    swarm.run_until(5)
+    swarm.run_until(3)
     assert swarm.list_results() == 5 * ["east"]
     certificate = swarm.hosts[0].agent.certificates[PAD.id]
     assert certificate.epoch == 1

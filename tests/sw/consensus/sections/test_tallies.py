@@ -27,10 +27,15 @@ TREE = 2 * DELTA + 8
 class Summing(Bench):
     """It stands in for the relay, and so gets the notes."""
 
+    droppers = ()
+
     def __init__(self, me=ME, **rules):
         super().__init__(10, me=me, scheme=STAND_IN, **rules)
         self.ballot, self.keys = Ballot(self.scope), self.swarm.genesis.keys.votes
         self.aggregator, self.notes = Aggregator(self.scope, self.ballot, self, self.keys), []
+
+    def is_dropper(self, agent):
+        return agent in self.droppers
 
     def post_note(self, key, data, to):
         assert key == (type(decode_note(data)), to)
@@ -96,11 +101,11 @@ def test_an_agent_without_a_vote_offers_its_route_and_starts_no_timer():
 
 
 @pytest.mark.parametrize(("delta", "pause"), [(10, 5), (3, 2)])
-def test_an_agent_without_a_route_asks_all_every_half_delta_or_two_beats(delta, pause):
+def test_an_agent_without_a_route_asks_all_after_half_a_delta_or_two_beats(delta, pause):
     bench = Summing(delta=delta * BEAT)
     bench.attest()
     question = tally(None, None, asks=True)
-    assert bench.listen(1 + 2 * pause) == [(0.25 + n * pause, ALL, question) for n in (1, 2)]
+    assert bench.listen(1 + pause) == [(0.25 + pause, ALL, question)]
 
 
 def test_only_an_agent_with_a_route_answers_a_neighbour_that_asks_for_one(settled):
@@ -115,7 +120,7 @@ def test_only_an_agent_with_a_route_answers_a_neighbour_that_asks_for_one(settle
 
 def test_a_receipt_ends_the_retries(settled):
     settled.hear(A, tally(1, ROOT))
-    assert len(settled.scope.timers) == 1
+    assert len(settled.scope.timers) == 2  # to skip the tree, and to end it
     assert settled.listen(TREE - 1) == []
 
 
@@ -281,7 +286,30 @@ def test_each_tree_has_the_previous_proposer_as_its_root(number, me):
     bench = Summing(me)
     bench.attest()
     rooted = [entry for entry in bench.listen(999) if entry[2].depth == 0]
-    assert rooted == [(number * TREE + 0.25, ALL, tally(0, None, bench.add(me), tree=number))]
+    assert rooted == [(number * TREE / 4 + 0.25, ALL, tally(0, None, bench.add(me), tree=number))]
+
+
+def test_an_agent_returns_once_to_a_tree_that_it_skipped():
+    bench = Summing()
+    bench.attest()
+    bench.listen(TREE / 4 + 1)
+    bench.hear(A, tally(1, ROOT))
+    assert bench.listen(TREE / 4 + 2) == [
+        (TREE / 4 + 1.25, ALL, tally(2, A, bench.add(ME), asks=True))
+    ]
+    for time in range(TREE // 4 + 3, 5 * TREE):  # a liar keeps offering routes in all trees
+        for number in range(4):
+            bench.hear(B, tally(0, None, tree=number))
+        bench.listen(time)
+    assert not bench.aggregator.is_running
+
+
+def test_a_dropper_is_no_parent_even_as_the_root():
+    bench = Summing()
+    bench.droppers = (ROOT, A)
+    for source, route in ((ROOT, tally(0, None)), (A, tally(1, ROOT)), (B, tally(5, C))):
+        bench.hear(source, route)
+    assert bench.listen(1) == [(0.25, ALL, tally(6, B))]
 
 
 def test_a_tally_of_the_next_tree_counts_once_that_tree_begins(settled):
@@ -298,9 +326,10 @@ def test_a_new_tree_without_a_route_starts_quietly(settled):
 
 def test_votes_are_flooded_after_four_trees(settled):
     settled.scope.has_signed = False
-    settled.listen(4 * TREE - 0.1)
+    end = 2.5 * TREE  # it skips the second and third, which give it no route
+    settled.listen(end - 0.1)
     assert settled.scope.pool.listed == {}
-    settled.listen(4 * TREE)
+    settled.listen(end)
     assert settled.scope.pool.listed == {ATTESTS: mask(ME)}
     assert (settled.scope.has_signed, settled.scope.timers) == (True, {})
 

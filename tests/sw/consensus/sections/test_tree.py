@@ -80,7 +80,7 @@ def test_an_agent_leaves_a_tree_at_the_seventh_detour_and_starts_afresh_in_the_n
         places = [route(tree, {5: depth}) for depth in range(1, 8)]
         assert places == [(5, depth) for depth in range(2, 8)] + [(None, None)]
         assert route(tree, {ROOT: 0}) == (None, None)
-        tree.begin_next(ROOT)
+        tree.begin(tree.number + 1, ROOT)
     assert tree.number == 2
 
 

@@ -281,6 +281,30 @@ def test_neighbours_of_higher_rank_are_asked_in_turn_and_ever_more_rarely(radio)
     assert asked == [(2, 1), (4, 2), (6, 1), (9, 2), (12, 1), (16, 2), (20, 1), (25, 2), (30, 1)]
 
 
+def test_a_neighbour_that_delivers_none_of_three_orders_is_a_dropper_until_it_relays(radio):
+    radio.hear(1, {OPENINGS: mask(1, 5)})
+    radio.hear(2, {OPENINGS: mask(2)})
+    radio.hear(1, items=(make_item(OPENINGS, 1),))
+    radio.listen(5)
+    assert not radio.relay.is_dropper(1)
+    radio.listen(20)
+    assert [radio.relay.is_dropper(agent) for agent in (1, 2, 3)] == [True, False, False]
+    for neighbour in (1, 2):
+        radio.hear(neighbour, HELD, rank=FINAL)
+    asked = [gossip.to for _, gossip in radio.listen(600) if gossip.asks]
+    assert (asked[:7], 1 in asked) == (7 * [2], True)
+    radio.hear(1, items=(make_item(OPENINGS, 5),))
+    assert not radio.relay.is_dropper(1)
+
+
+def test_pauses_only_double_while_an_agent_with_a_lock_awaits_summed_commits(radio):
+    radio.scope.pool.withheld.add(COMMITS)
+    radio.ballot.best = make_lock(1)
+    for neighbour in (1, 2):
+        radio.hear(neighbour, HELD, rank=1)
+    assert radio.list_times(40) == [2, 4, 8, 16, 32]
+
+
 def test_the_pause_between_requests_for_a_lock_grows_to_32_turns(radio):
     radio.hear(1, HELD, rank=1)
     times = [time for time, _ in radio.watch("asks", 600)]
