@@ -29,7 +29,8 @@ _REFILL: Timer = (b"", 2)
 #: Offered slots rotate after the window plus this many Δ, enough to establish a slot.
 TURN_DELTAS = 4
 
-_RESUMED = (Content.CALL, Content.VALUE, Content.LOCK)
+#: The records that make a slot one of the agent's own after a restart.
+_OWNING = (Content.CALL, Content.VALUE, Content.LOCK)
 
 
 class SectionAgent:
@@ -101,7 +102,18 @@ class SectionAgent:
             self._restore(entry)
 
     def start(self) -> list[SectionEffect]:
-        """Start the agent, and return the effects that resume the open slots in its journal."""
+        """Start the agent, and return the effects that resume the open slots in its journal.
+
+        Of the slots that other members called, only the newest `QUOTA` resume at once. The rest do
+        when a neighbour brings them up.
+        """
+        for entries in reversed(list(self._scope.journal.values())):
+            slot = entries[0].slot
+            is_foreign = slot not in self._queue and slot not in self._beliefs
+            if is_foreign and self._scope.mandate.admits_slot(slot):
+                self._quotas.charge(self.me, slot, 0)
+                if slot in self._quotas:
+                    self._offer_slot(slot, signed=False)
         return self._take_effects()
 
     def believe(self, slot: Slot, evidence: Evidence | None) -> list[SectionEffect]:
@@ -205,7 +217,7 @@ class SectionAgent:
 
     def list_sponsors(self, slot: Slot) -> Collection[int]:
         """Return the members that a slot's work is charged to: this agent alone, if it called."""
-        return (self.me,) if slot in self._queue else self._quotas.list_members(slot)
+        return {self.me} if slot in self._queue else {*self._quotas.list_members(slot)} - {self.me}
 
     def abandon(self, slot: Slot) -> list[SectionEffect]:
         """Stop working on a slot, because the host obtained its certificate elsewhere.
@@ -243,8 +255,7 @@ class SectionAgent:
         self._scope.remember_entry(entry)
         if entry.content in (Content.BELIEF, Content.CALL):
             self._beliefs[slot] = entry.body
-        # A slot with only an opening is another member's, and resumes when that brings it up.
-        if entry.content in _RESUMED and self._scope.mandate.admits_slot(slot):
+        if entry.content in _OWNING and self._scope.mandate.admits_slot(slot):
             self._queue.add(slot)
         for item in entry.read_items():
             if item.topic == OPENINGS:

@@ -108,7 +108,7 @@ def test_the_host_is_not_asked_about_a_slot_with_its_belief_or_a_lock():
 
 
 @pytest.mark.parametrize(("method", "turns"), [("open", [407]), ("believe", [])])
-def test_only_a_caller_offers_a_slot_and_resumes_it_after_a_restart(method, turns):
+def test_only_a_caller_offers_a_slot_also_after_a_restart(method, turns):
     agent = make_agent()
     effects = tell(agent, 1, SWARM.sign_opening(1, "west")) + agent.believe(PAD, "east")
     effects += getattr(agent, method)(PAD, "east")
@@ -285,6 +285,15 @@ def test_a_slot_gets_one_signed_offer_after_a_whole_turn_unless_it_is_establishe
     tell(agent, 1, SWARM.sign_opening(1, "east", DOCK), slot=DOCK)
     signed = [read_signed(agent.expire(turn.timer)) for _ in range(3)]
     assert signed == [[], [(PAD, Topic(Form.OFFER, 1))], []]
+
+
+def test_a_restart_resumes_the_newest_64_slots_of_other_members():
+    openings = [JournalEntry.of_item(slot, SWARM.sign_opening(0, "east", slot)) for slot in SLOTS]
+    agent = make_agent(records=[entry.encode() for entry in openings])
+    agent.start()
+    assert agent.instances.keys() == {slot.id for slot in SLOTS[-64:]}
+    offer(agent, 1, SLOTS[0], 1)
+    assert agent.instances[SLOTS[0].id].section.has_opened
 
 
 def test_offers_count_on_after_a_restart():
