@@ -218,6 +218,8 @@ class Bench:
         ]
         commands += [
             TRACK,
+            {"believe": {"resource": "pad", "evidence": "east", "max_age": 5, "numbers": [1, 3]}},
+            {"decide": {"resource": "pad", "evidence": "east", "number": "next"}},
             {"status": {}},
             {"watch": {}},
             {"questions": {}},
