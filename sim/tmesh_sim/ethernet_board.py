@@ -102,13 +102,15 @@ class SimulatedEthernetBoard(ServedBoard):
         self.config = core_config(config)
         digest = build_digest(self.config)
         self.digest = f"{digest:032x}"
+        ratio = count_engine_cycles(self.config.clock_hz)
         # Amaranth warns of a circuit that is made but not used, as it would be with a cached build.
         source = Source(
-            lambda: pins_verilog(DatagramEngine(config=self.config, digest=digest)),
+            lambda: pins_verilog(
+                DatagramEngine(config=self.config, digest=digest, two_clocks=ratio > 1)
+            ),
             f"{self.digest} ethernet",
         )
-        hertz = self.config.clock_hz
-        self.core = VerilatedDatagrams(source, hertz, trace, count_engine_cycles(hertz))
+        self.core = VerilatedDatagrams(source, self.config.clock_hz, trace, ratio)
         self._socket = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)
         self._socket.bind(("127.0.0.1", port))
         self.device = "udp:{}:{}".format(*self._socket.getsockname())

@@ -78,8 +78,8 @@ class BoardTop(Elaboratable):
             reset = add_clock(m, platform, hertz)
             linked, receiving = self._add_serial(m, platform, reset)
         else:
-            engine = DatagramEngine(config=board.config, digest=self.digest)
             ratio = count_engine_cycles(hertz)
+            engine = DatagramEngine(config=board.config, digest=self.digest, two_clocks=ratio > 1)
             hertz, fast = hertz / ratio, (engine.engine_clock, ratio) if ratio > 1 else None
             reset = add_clock(m, platform, hertz, udp_core.PHY_RESET, fast)
             linked, receiving = self._add_ethernet(m, platform, engine, board.address, reset)

@@ -283,8 +283,8 @@ class Engine(wiring.Component):
     def _control(self, m: Module, parts: Parts) -> None:
         """Add the control FSM, which executes one command after another.
 
-        Consecutive commands for the `Rounds` unit, or for the `MatrixPort`, start without waiting
-        for the previous reply.
+        Consecutive commands for one of `Rounds`, `MatrixPort` and `GeometryPort` start without
+        waiting for the previous reply.
         """
         header, words, reply = parts.decoder.o, parts.decoder.body, parts.replies.i
         units = {

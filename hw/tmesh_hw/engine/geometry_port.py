@@ -26,7 +26,7 @@ class GeometryPort(wiring.Component):
     The records wait in a FIFO until the whole packet is checked, so a bad packet changes nothing.
     They then stream through their datapath, whose results are appended to the reply. The next
     packet enters the FIFO meanwhile. If it has the same command, it follows through the datapath
-    without a gap. All of the engine's replies pass through this unit.
+    without draining it. All of the engine's replies pass through this unit.
 
     Members
     -------

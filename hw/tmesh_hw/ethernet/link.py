@@ -17,7 +17,7 @@ from tmesh.support import checks
 from tmesh.support.errors import InvalidInput
 from tmesh_hw.engine import component
 from tmesh_hw.ethernet import batcher
-from tmesh_hw.ethernet.crossing import ClockCrossing, count_engine_cycles
+from tmesh_hw.ethernet.crossing import ClockCrossing
 from tmesh_hw.ethernet.layouts import PEER, SOCKET
 from tmesh_hw.ethernet.receiver import DatagramReceiver
 from tmesh_hw.ethernet.sender import DatagramSender
@@ -245,21 +245,21 @@ class DatagramEngine(wiring.Component):
     ----------
     config: the core configuration.
     digest: a 128-bit number that identifies the build to the host.
+    two_clocks: whether the engine has its own clock.
 
     Members
     -------
     socket: The interface to the UDP core, see `SOCKET`.
     busy: High while the design may still send without new input.
     reset: Restarts everything, as after power-up. Hold it for at least three cycles.
-    engine_clock: Only for a `config` whose clock is too fast for the link. The link then runs
-       `count_engine_cycles` times as slowly.
+    engine_clock: Only with `two_clocks`. It must be no slower than the link's clock.
     """
 
-    def __init__(self, *, config: CoreConfig, digest: int = 0) -> None:
+    def __init__(self, *, config: CoreConfig, digest: int = 0, two_clocks: bool = False) -> None:
         if not config.has_engine:
             raise InvalidInput("config has no engine (gossip_lanes = 0)")
         self._link, self._engine = DatagramLink(link=config.link), component(config, digest)
-        clock = {"engine_clock": In(1)} if count_engine_cycles(config.clock_hz) > 1 else {}
+        clock = {"engine_clock": In(1)} if two_clocks else {}
         super().__init__({"socket": Out(SOCKET), "busy": Out(1), "reset": In(1), **clock})
 
     def elaborate(self, platform: Any) -> Module:

@@ -54,6 +54,10 @@ class EthernetTop(wiring.Component):
 
 def ethernet_verilog(with_engine: bool = False) -> str:
     """Return the Verilog of `EthernetTop`, with LiteEth and models of the FPGA's I/O cells."""
-    user = DatagramEngine(config=CONFIG) if with_engine else DatagramLoopback(link=CONFIG.link)
+    user = (
+        DatagramEngine(config=CONFIG, two_clocks=True)
+        if with_engine
+        else DatagramLoopback(link=CONFIG.link)
+    )
     cells = Path(__file__).with_name("rgmii_cells.v").read_text(encoding="utf-8")
     return "\n".join([udp_core.generate_verilog(), cells, pins_verilog(EthernetTop(user))])

@@ -102,6 +102,7 @@ class CoreConfig:
             or self.agents > 1 << 13
             or self.operators > 16
             or self.rounds == 0
+            or self.folded
         ):
             raise InvalidInput(
                 "a microcoded core has f = 14, link = 32, lanes = 0, gossip_lanes = 1, rounds, at "

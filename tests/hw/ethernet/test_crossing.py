@@ -3,10 +3,12 @@
 import random
 
 import pytest
-from amaranth import ClockDomain, Module
+from amaranth import ClockDomain, Fragment, Module
 from amaranth.sim import Simulator
 
+from tmesh.core.config import CONFIGS
 from tmesh_hw.blocks import Queue
+from tmesh_hw.ethernet import DatagramEngine
 from tmesh_hw.ethernet.crossing import ClockCrossing
 from tmesh_hw.layouts import word_layout
 
@@ -45,3 +47,9 @@ def test_each_session_gets_its_own_words_back_in_order(ratio: float) -> None:
     simulator.add_clock(1e-6 / ratio, phase=0.1e-6, domain="other")
     simulator.add_testbench(run_sessions)
     simulator.run()
+
+
+def test_a_design_that_wires_no_second_clock_needs_none() -> None:
+    design = DatagramEngine(config=CONFIGS["sim-gossip"])
+    assert set(design.signature.members) == {"socket", "busy", "reset"}
+    Fragment.get(design, None)

@@ -64,7 +64,7 @@ class EngineClient:
 
         Raises `EngineError` unless the engine was built for the client's `config`, and has the
         build `digest` if one is given. With `any_arithmetic`, the engine may have any known version
-        of the arithmetic, and the client's `config` is changed to match.
+        of the arithmetic, and the client's `config` is changed to match, unless it is folded.
         """
         *stated, build = self._send(Command.IDENTIFY, np.arange(PARTS), None)["identity"]
         arithmetic = 1 + (int(stated[0][FIELDS.index("f")]) >> ARITHMETIC_SHIFT)

@@ -240,7 +240,8 @@ class UdpTransport:
         All but the last must have the same length. Returns False if none was sent, and the caller
         then has to `write` each.
         """
-        if not self._segments:
+        # A subclass with its own `write` must see every datagram.
+        if not self._segments or type(self).write is not UdpTransport.write:
             return False
         option = socket.IPPROTO_UDP, _UDP_SEGMENT, struct.pack("H", len(burst[0]))
         try:

@@ -79,6 +79,21 @@ def test_a_burst_arrives_as_its_datagrams_even_if_the_kernel_refuses_to_offload(
         transport.close()
 
 
+def test_a_subclass_sees_each_datagram_of_a_burst_in_its_write():
+    class Logged(UdpTransport):
+        def write(self, data):
+            written.append(data)
+
+    words, last, written = np.tile(WORDS, (5, 1)), np.ones(900, np.bool_), []
+    header = Header(Kind.AGAIN, 1, 2, 3, 4, 64)
+    with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as board:
+        board.bind(("127.0.0.1", 0))
+        transport = Logged(f"127.0.0.1:{board.getsockname()[1]}")
+        DatagramLink("board", lambda: transport, 64)._send(transport, header, words, last)
+        transport.close()
+    assert written == encode_datagrams(header, words, last)
+
+
 def test_an_address_may_name_a_port():
     assert split_address("localhost") == ("localhost", 29805)
     assert split_address("127.0.0.1:9") == ("127.0.0.1", 9)
