@@ -45,6 +45,9 @@ PERIOD = 1.0
 #: many periods.
 BUSY_PERIODS = 5
 
+#: The most labels that a certificate takes over from another member's report or certificate.
+FOREIGN_LABELS = 16
+
 
 class Host(abc.ABC):
     """Runs a node's agent in the asyncio event loop; `home` is the node's folder.
@@ -301,7 +304,7 @@ class Host(abc.ABC):
         except InvalidInput:  # the other certificates of its message may be valid
             self.refused += 1
         else:
-            self._settle(certificate.drop_unsigned())
+            self._settle(certificate.drop_unsigned(FOREIGN_LABELS))
 
     def _answer_catch_up(self, station: int, message: bytes) -> None:
         for answer in self._catch_up.receive(message):

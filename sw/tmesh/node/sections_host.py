@@ -38,7 +38,7 @@ from tmesh.fusion import (
 from tmesh.node.faults import build_sections_adversary
 from tmesh.node.feeds import Feed
 from tmesh.node.home import Home
-from tmesh.node.host import list_labels, warn_of_case
+from tmesh.node.host import FOREIGN_LABELS, list_labels, warn_of_case
 from tmesh.node.inquiry import Inquiry
 from tmesh.node.members import Swarm
 from tmesh.node.mesh_host import MeshHost
@@ -55,9 +55,6 @@ log = logging.getLogger("tmesh.node")
 
 #: The slots for which the node remembers its report and provisional value, for `late` and `stood`.
 REMEMBERED_SLOTS = 1024
-
-#: A certificate lists the labels of another member's report only if it has at most this many.
-FOREIGN_LABELS = 16
 
 #: The spent numbers that a search for the next one skips before other tasks get a turn.
 _SKIPPED_AT_ONCE = 1024

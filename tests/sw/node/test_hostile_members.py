@@ -190,6 +190,16 @@ async def test_a_relayed_certificate_keeps_neither_its_senders_spelling_nor_its_
 
 
 @simulated
+async def test_a_node_that_was_away_gets_the_labels_of_an_ordinary_choice(tmp_path):
+    folders = make_swarm(tmp_path)
+    async with running(folders[1:]) as nodes:
+        await decide_all(nodes, "pad", {"east": 0.1, "west": 0.9})
+        async with running(folders[:1]) as (node,):
+            final = await node.final("pad")
+    assert (final.labels, final.outcome) == (("east", "west"), 1)
+
+
+@simulated
 async def test_a_report_with_hundreds_of_labels_pads_only_its_authors_certificate(tmp_path):
     padded = {"east": 900} | {f"{number:064}": 1 for number in range(800)}
     async with running(make_swarm(tmp_path)) as nodes:

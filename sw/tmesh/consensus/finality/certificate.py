@@ -116,8 +116,11 @@ class Certificate(abc.ABC):
         """The certificate as deterministic CBOR."""
         return cbor2.dumps(self._list_fields(), canonical=True)
 
-    def drop_unsigned(self) -> Self:
-        """Return the certificate without the parts that its sender could have chosen freely."""
+    def drop_unsigned(self, max_labels: int = 0) -> Self:
+        """Return the certificate without the parts that its sender could have chosen freely.
+
+        A list of up to `max_labels` labels stays, if it spells the winner as it is signed.
+        """
         return self
 
     def _check_signatures(self, keys: KeySet) -> None:
@@ -246,8 +249,9 @@ class ValueCertificate(Certificate):
         """Return a copy of a choice's certificate that lists `labels` and the winner."""
         return dataclasses.replace(self, labels=tuple(labels))
 
-    def drop_unsigned(self) -> Self:
-        return self.with_labels(())
+    def drop_unsigned(self, max_labels: int = 0) -> Self:
+        is_plain = 0 < len(self.labels) <= max_labels and self.labels[self.outcome] == self.value
+        return self if is_plain else self.with_labels(())
 
     @property
     def value(self) -> Any:

@@ -24,11 +24,13 @@ class Claims:
     """The streams that an agent relays, at most `MAX_STREAMS` on behalf of each author.
 
     An author's streams with the latest signed times stay. A third party therefore cannot displace
-    them by replaying that author's openings of earlier streams.
+    them by replaying that author's openings of earlier streams. A new stream draws messages between
+    all members, so an author replaces at most `MAX_STREAMS` in a second.
     """
 
     def __init__(self) -> None:
         self._claims = defaultdict[int, dict[StreamName, _Claim]](dict)
+        self._replacing = RateLimit()
 
     def __contains__(self, stream: StreamName) -> bool:
         return any(stream in claims for claims in self._claims.values())
@@ -40,7 +42,12 @@ class Claims:
         if len(claims) <= MAX_STREAMS:
             return None
         ranks = {name: (now - c.heard < STALE_SECONDS, c.signed) for name, c in claims.items()}
-        del claims[loser := min(ranks, key=ranks.__getitem__)]
+        loser = min(ranks, key=ranks.__getitem__)
+        if not self._replacing.allows(author, now):
+            loser = stream
+        if loser != stream:
+            self._replacing.charge(author, 1 / MAX_STREAMS, now)
+        del claims[loser]
         return loser
 
 
