@@ -180,6 +180,8 @@ class SectionsHost(MeshHost):
     def describe_agent(self) -> dict[str, Any]:
         audience = () if self._broadcaster is None else self._broadcaster.audience
         device = self.accelerator.device
+        if device and self._find_obstacle(device) and self._find_obstacle(device, is_map=True):
+            device = None
         return super().describe_agent() | {
             "open": [
                 {
@@ -194,7 +196,7 @@ class SectionsHost(MeshHost):
             "excluded": sorted(self._excluded),
             "refused": self.refused + self.agent.refused + self.streams.agent.refused,
             "streams": self.streams.describe(),
-            "device": "model" if device is None or self._find_obstacle(device) else device.name,
+            "device": "model" if device is None else device.name,
             "multicast": sorted(self.directory.agents[station] for station in audience),
         }
 

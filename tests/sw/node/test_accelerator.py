@@ -182,6 +182,7 @@ def test_a_node_counts_each_map_that_exceeds_its_board(tmp_path, caplog):
         status = await decide_map(nodes)
         assert status["fallbacks"] == {"outage": 0, "unsupported": 0, "capacity": 2}
         assert (status["device_jobs"], status["device_problem"]) == (0, None)
+        assert status["device"] == "udp"  # although it cannot fuse the other kinds of this swarm
 
     with ModelledBoard(dataclasses.replace(CONFIGS["ecpix5-map"], agents=2)) as board:
         run_swarm(make_swarm(tmp_path, 3), board.device, work)
