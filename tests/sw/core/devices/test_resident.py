@@ -36,7 +36,7 @@ pytestmark = [
 #: States are on the coarsest grid.
 GRID = 2.0**-14
 #: Configurations for resident states alone.
-RESIDENT = [name for name, config in CONFIGS.items() if not config.lanes]
+RESIDENT = [name for name, config in CONFIGS.items() if config.gossip_lanes and not config.lanes]
 
 
 def vectors(rng: np.random.Generator, n: int) -> FloatArray:
