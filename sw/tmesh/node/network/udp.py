@@ -175,8 +175,8 @@ def _scope_link_local(text: str, local: Address) -> tuple[Address, ...]:
     if not (isinstance(ip, IPv6Address) and ip.is_link_local):
         return ()
     host, own = host.partition("%")[0], local[0].partition("%")[2]
-    interfaces = sorted(socket.if_nameindex(), key=lambda entry: ip.scope_id not in map(str, entry))
-    scopes = [own] if own else [str(index) for index, _ in interfaces]
+    listed = sorted(socket.if_nameindex(), key=lambda it: ip.scope_id not in (str(it[0]), it[1]))
+    scopes = [own] if own else [str(index) for index, _ in listed]
     return tuple(filter(_has_route, ((f"{IPv6Address(host)}%{scope}", port) for scope in scopes)))
 
 
