@@ -128,8 +128,8 @@ class UdpWire:
 
     async def _update_candidates(self, peer: Peer, name: str) -> None:
         try:
-            found = _scope_link_local(name, self._local) or await resolve_address(name)
-            peer.candidates = found[:MAX_CANDIDATES]
+            addresses = _scope_link_local(name, self._local) or await resolve_address(name)
+            peer.candidates = addresses[:MAX_CANDIDATES]
         except (OSError, UnicodeError) as error:
             problem = f"cannot resolve {name}: {_describe_error(error)}"
             self._note_problem(peer.number, name, problem)
