@@ -7,8 +7,10 @@ from pathlib import Path
 import pytest
 from hypothesis import settings
 
-# Examples are the same in each run, and a busy machine fails no test.
-settings.register_profile("tests", deadline=None, derandomize=True)
+# Examples are the same in each run, except in `make fuzz`, and a busy machine fails no test.
+settings.register_profile(
+    "tests", deadline=None, database=None, derandomize="TMESH_FUZZ" not in os.environ
+)
 settings.load_profile("tests")
 
 #: The folder of IHP-Open-PDK: named by the user, or beside this repository.

@@ -1,7 +1,6 @@
 """Feeds a target its valid inputs, the known bombs, and random mutations."""
 
 import contextlib
-import os
 from collections.abc import Callable, Sequence
 
 from hypothesis import HealthCheck, given, settings
@@ -25,10 +24,6 @@ def fuzz(
         target(data)
     for bomb in BOMBS.values():
         try_input(bomb)
-    settings(
-        max_examples=runs,
-        derandomize="TMESH_FUZZ" not in os.environ,
-        database=None,
-        deadline=None,
-        suppress_health_check=list(HealthCheck),
-    )(given(inputs(valid))(try_input))()
+    settings(max_examples=runs, suppress_health_check=list(HealthCheck))(
+        given(inputs(valid))(try_input)
+    )()

@@ -12,11 +12,7 @@ from tmesh import Attitude, Direction, Frames, InvalidInput, Point, open_device
 from tmesh.fusion import Value, check_report, collapse, early_value, encode_evidence
 
 #: `make fuzz` sets the number of inputs, and a seed.
-FUZZ = settings(
-    max_examples=int(os.environ.get("TMESH_FUZZ", "150")),
-    derandomize="TMESH_FUZZ" not in os.environ,
-    database=None,
-)
+FUZZ = settings(max_examples=int(os.environ.get("TMESH_FUZZ", "150")))
 
 AGENTS, FAULTS = 4, 1
 TURN = Rotation.from_rotvec([0.3, -1, 2])

@@ -1,6 +1,5 @@
 """The readers of bags, logs and graphs: a damaged file gives valid evidence, or one line."""
 
-import os
 import unicodedata
 from pathlib import Path
 
@@ -16,9 +15,7 @@ from tmesh.formats.logs import read_log
 from tmesh.fusion import check_report, encode_evidence
 from tmesh.support.errors import InvalidInput
 
-FUZZ = settings(
-    max_examples=RUNS, deadline=None, database=None, derandomize="TMESH_FUZZ" not in os.environ
-)
+FUZZ = settings(max_examples=RUNS)
 
 STEP = RigidTransform.from_translation([1, 2, 3])
 

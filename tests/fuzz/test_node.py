@@ -275,10 +275,6 @@ def test_hostile_bytes_raise_only_declared_errors_and_stop_no_node(bench, name):
     odd = [mutant for data in valid for mutant in list_odd_encodings(data)]
     for data in [*BOMBS.values(), *(odd if "TMESH_FUZZ" in os.environ else ())]:
         try_input(data)
-    settings(
-        max_examples=EXAMPLES,
-        derandomize="TMESH_FUZZ" not in os.environ,
-        database=None,
-        deadline=None,
-        suppress_health_check=list(HealthCheck),
-    )(given(inputs(valid) | st.sampled_from(odd))(try_input))()
+    settings(max_examples=EXAMPLES, suppress_health_check=list(HealthCheck))(
+        given(inputs(valid) | st.sampled_from(odd))(try_input)
+    )()

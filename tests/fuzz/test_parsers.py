@@ -531,13 +531,7 @@ def test_a_parser_raises_only_what_it_declares(name: str) -> None:
     tried, reasons = 0, list[str]()
     before = resource.getrusage(resource.RUSAGE_SELF).ru_maxrss
 
-    @settings(
-        max_examples=RUNS,
-        derandomize="TMESH_FUZZ" not in os.environ,
-        database=None,
-        deadline=None,
-        suppress_health_check=list(HealthCheck),
-    )
+    @settings(max_examples=RUNS, suppress_health_check=list(HealthCheck))
     @given(inputs(valid))
     def attempt(data: bytes) -> None:
         nonlocal tried

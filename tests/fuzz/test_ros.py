@@ -21,11 +21,7 @@ from tmesh.node.ros.transforms import TransformBuffer
 from tmesh.node.ros.translator import Translator
 
 #: `make fuzz` sets the number of inputs, and a seed.
-FUZZ = settings(
-    max_examples=int(os.environ.get("TMESH_FUZZ", "150")),
-    derandomize="TMESH_FUZZ" not in os.environ,
-    database=None,
-)
+FUZZ = settings(max_examples=int(os.environ.get("TMESH_FUZZ", "150")))
 
 NUMBER = st.just(0.5) | st.floats()
 HEADER = st.just(msg.Header(msg.Time(0, 0), "0"))

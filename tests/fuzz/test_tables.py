@@ -96,7 +96,7 @@ def test_a_damaged_table_gives_valid_evidence_or_a_refusal(tmp_path: Path, name:
     path.write_text(text)
     assert read_questions(path, options)
 
-    @settings(max_examples=RUNS, database=None, derandomize="TMESH_FUZZ" not in os.environ)
+    @settings(max_examples=RUNS)
     @given(damage_sample(text))
     def check_file(data: bytes) -> None:
         path.write_bytes(data)
@@ -127,9 +127,7 @@ def test_a_damaged_workbook_gives_valid_evidence_or_a_refusal(tmp_path: Path) ->
         members = {name: archive.read(name).decode() for name in archive.namelist()}
     parts = [name for name in members if "theme" not in name and "docProps" not in name]
 
-    @settings(
-        max_examples=RUNS, database=None, derandomize="TMESH_FUZZ" not in os.environ, deadline=None
-    )
+    @settings(max_examples=RUNS)
     @given(st.sampled_from(parts), st.data())
     def check_file(part: str, data: st.DataObject) -> None:
         tokens = re.split('([<>"])', members[part])
@@ -145,7 +143,7 @@ def test_a_damaged_workbook_gives_valid_evidence_or_a_refusal(tmp_path: Path) ->
 def test_a_damaged_radio_trace_gives_shares_or_a_refusal(tmp_path: Path) -> None:
     path = tmp_path / "trace"
 
-    @settings(max_examples=RUNS, database=None, derandomize="TMESH_FUZZ" not in os.environ)
+    @settings(max_examples=RUNS)
     @given(damage_sample('{"node_count": 2}\nsrc,dst,channel,pdr\n0,1,26,0.5\n1,0,26,1.0\n'))
     def check_file(data: bytes) -> None:
         path.write_bytes(data)
@@ -187,7 +185,7 @@ def test_a_damaged_table_of_a_scenario_is_valid_or_refused(tmp_path: Path, name:
     (path := tmp_path / "table").write_text(SCENARIO_SAMPLES[name])
     check_scenario_table(path, name)
 
-    @settings(max_examples=RUNS, database=None, derandomize="TMESH_FUZZ" not in os.environ)
+    @settings(max_examples=RUNS)
     @given(damage_sample(SCENARIO_SAMPLES[name]))
     def check_file(data: bytes) -> None:
         path.write_bytes(data)
