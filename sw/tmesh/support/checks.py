@@ -323,6 +323,8 @@ def _is_array(one: type) -> bool:
 
 def _build_dtype_error(name: str, array: npt.NDArray[Any], kind: str, form: str) -> InvalidInput:
     """Build the error for an array of the wrong dtype, showing an offending entry."""
+    if array.dtype.kind in "SU":  # NumPy's name for text, such as <U1, tells a user nothing
+        return InvalidInput(f"{name} must be {kind}{form}, not text")
     entries, changed = array.reshape(-1), np.zeros(array.size, dtype=np.bool_)
     if array.dtype.kind == "c":
         changed = np.asarray(entries.imag != 0)

@@ -284,6 +284,12 @@ def test_a_truth_value_is_found_at_any_place(data: st.DataObject, shape: list[in
         checks.reals("x", entries.tolist())
 
 
+@pytest.mark.parametrize("value", ["5", b"5", [1, "a"]])
+def test_text_in_place_of_a_number_is_called_text(value):
+    with pytest.raises(tmesh.InvalidInput, match=r"^hertz must be real numbers, not text$"):
+        checks.real("hertz", value)
+
+
 def test_a_sheaf_without_noise_has_no_tolerance() -> None:
     """τ = 0: every residual that is not zero is a conflict."""
     x = np.zeros((3, 3))
