@@ -180,6 +180,8 @@ def fuse(
         _check_picture(picture, questions)
     parts = [questions]
     if tum and kind != "map":  # a swarm decides a pose as two questions
+        if pipes := [file for file in files if file.is_fifo()]:
+            raise InvalidInput(f"{pipes[0]}: --tum reads poses twice; save the pipe to a file")
         parts.append(read(files, replace(options, kind="attitude" if kind == "point" else "point")))
         locate_axes(parts)  # refuses before the fusion
     remarks: list[str] = []

@@ -1,6 +1,7 @@
 """`tmesh fuse --every` writes a row for each instant, and poses as TUM trajectories."""
 
 import csv
+import os
 import shlex
 from pathlib import Path
 
@@ -132,6 +133,15 @@ def test_tum_is_refused_without_poses(text: str, options: str, message: str, cap
     assert fuse(f"log.csv {options} --tum out.txt") != 0
     assert message in capsys.readouterr().err
     assert Path("out.txt").read_text() == "old"
+
+
+def test_tum_refuses_a_pipe_which_it_cannot_read_twice(capsys) -> None:
+    source, sink = os.pipe()
+    os.write(sink, b"time,agent,x,y,z,qw,qx,qy,qz\n0,a,1,2,3,1,0,0,0\n")
+    os.close(sink)
+    with os.fdopen(source):
+        assert fuse(f"/dev/fd/{source} --kind point --every 1 --tum out.txt") != 0
+    assert "save the pipe to a file" in capsys.readouterr().err
 
 
 @pytest.mark.parametrize("output", ["--output bag/bag.db3", "--tum bag/metadata.yaml"])
