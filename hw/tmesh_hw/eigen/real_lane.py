@@ -196,7 +196,8 @@ class RealLane(wiring.Component):
     def _collect(self, m: Module, control: "_Control", datapath: RealDatapath) -> None:
         """Gather a matrix's eigenvalues and eigenvectors in the output register.
 
-        The eigenvalues arrive one by one, and an insertion sort keeps them in ascending order.
+        The eigenvalues arrive one by one, and an insertion sort keeps them in ascending order. It
+        compares a value in one tick, and inserts it in the next.
         """
         n, row, word = self.n, datapath.row, datapath.stored
         o = Signal.like(self.o.payload, reset_less=True)
@@ -204,16 +205,22 @@ class RealLane(wiring.Component):
         values, stores = list(o["values"]), control.tick & control.leaving
         origins = [Signal(range(n), name=f"origin{k}", reset_less=True) for k in range(n)]
         arrived = Signal(range(n), reset_less=True)
-        is_value = Signal()
+        is_value, inserts = Signal(), Signal()
+        due, is_below = Signal.like(word, reset_less=True), Signal(n, reset_less=True)
+        # The sign of a difference is one carry chain; a comparison would become two.
+        below_due, *below = ((word - value) < 0 for value in (due, *values))
+        # Once `due` is in, place k holds min(values[k], max(values[k − 1], due)).
+        below_inserted = Cat(below) & (Cat(0, *below[:-1]) | (below_due | ~inserts).replicate(n))
         with m.If(control.tick):
-            m.d.sync += is_value.eq(row.store_value)
+            m.d.sync += [is_value.eq(row.store_value), inserts.eq(is_value)]
+            m.d.sync += [due.eq(word), is_below.eq(below_inserted)]
         with m.If(stores & is_value):
-            m.d.sync += [o.saturated.eq(o.saturated | datapath.saturated), arrived.eq(arrived + 1)]
-            # The sign of a difference is one carry chain; a comparison would become two.
-            is_below = [(word - value) < 0 for value in values]
+            m.d.sync += o.saturated.eq(o.saturated | datapath.saturated)
+        with m.If(stores & inserts):
+            m.d.sync += arrived.eq(arrived + 1)
             for k in range(n):
                 with m.If(is_below[k]):
-                    m.d.sync += [values[k].eq(word), origins[k].eq(arrived)]
+                    m.d.sync += [values[k].eq(due), origins[k].eq(arrived)]
                 if k:
                     with m.If(is_below[k - 1]):
                         m.d.sync += [values[k].eq(values[k - 1]), origins[k].eq(origins[k - 1])]
