@@ -40,7 +40,9 @@ class StreamRegister(wiring.Component):
     def elaborate(self, platform: Any) -> Module:
         m = Module()
         i, o = Value.cast(self.i.payload), Value.cast(self.o.payload)
-        there, free = Signal(), Signal(init=1)
+        parts = [slice(n, n + PART) for n in range(0, len(i), PART)]
+        # Synthesis would merge `free` with a slice's enable, which may lie far from the handshake.
+        there, free = Signal(), Signal(init=1, attrs={"keep": 1} if len(parts) > 1 else {})
         kept = Signal(len(i), reset_less=True)
         enters = self.i.valid & free
         there_next = Mux(there, ~self.o.ready, enters)
@@ -48,7 +50,6 @@ class StreamRegister(wiring.Component):
         m.d.comb += [self.i.ready.eq(free), self.o.valid.eq(there), o.eq(kept)]
         m.d.sync += [there.eq(there_next), free.eq(free_next)]
         # One enable register per slice, to limit fan-out.
-        parts = [slice(n, n + PART) for n in range(0, len(i), PART)]
         takes = vendor_of(platform).duplicate_register(
             m, free_next, len(parts), name="takes", init=1
         )

@@ -300,6 +300,8 @@ class Engine(wiring.Component):
                 alone &= is_idle
         if parts.states:
             m.d.sync += [parts.writes.eq(0), parts.states.bundles.start.eq(0)]
+        if parts.spectra:
+            m.d.sync += parts.spectra.start.valid.eq(0)
         with m.FSM():
             with m.State("START"):
                 m.d.sync += [
@@ -359,7 +361,7 @@ class Engine(wiring.Component):
                     m.next = "BUNDLES"
         if parts.spectra:
             with m.Elif(command[Command.SPECTRA.name]):
-                m.d.comb += parts.spectra.start.valid.eq(1)
+                m.d.sync += parts.spectra.start.valid.eq(1)
                 m.next = "SPECTRA"
         if parts.geometry:
             with m.Elif(_is_for(command, Unit.GEOMETRY)):

@@ -74,7 +74,6 @@ class GeometryPort(wiring.Component):
             reader.start.valid.eq(self.start.valid),
             reader.start.payload.eq(self.start.payload),
             received.eq(received + (records.i.valid & records.i.ready)),
-            unfed.eq(unfed - (records.o.valid & records.o.ready)),
             wanted.eq(Mux(reader.status == Status.OK, reader.order.kind, 0)),
             may_run.eq(~feeding & (self.idle | (wanted == kind))),
             self.verdict.payload.eq(reader.status),
@@ -83,6 +82,8 @@ class GeometryPort(wiring.Component):
             unfinished.eq(unfinished + (self.verdict.valid & owed.i.payload.any) - finishes),
             self.idle.eq(~feeding & ~self.verdict.valid & (unfinished == 0)),
         ]
+        with m.If(records.o.valid & records.o.ready):
+            m.d.sync += unfed.eq(unfed - 1)
         with m.If(owed.i.valid):
             m.d.sync += owed.i.payload.any.eq(0)
         with m.FSM():

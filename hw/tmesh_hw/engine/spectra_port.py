@@ -90,7 +90,8 @@ class SpectraPort(wiring.Component):
             oldest.i.valid.eq(store.r_rdy),
             store.r_en.eq(oldest.i.ready),
         ]
-        earlier_replies = self._append_results(m, oldest.o, unsent)
+        owes = Signal()
+        earlier_replies = self._append_results(m, oldest.o, unsent, owes)
         # A matrix that is taken in this cycle is not in `offered` yet.
         settled = Signal()
         m.d.sync += settled.eq(
@@ -116,7 +117,7 @@ class SpectraPort(wiring.Component):
                 with m.If(verdict.ready):
                     m.d.sync += self.busy.eq(0)
                     with m.If(verdict.payload.whole):
-                        m.d.sync += unsent.eq(stored)
+                        m.d.sync += [unsent.eq(stored), owes.eq(1)]
                     m.next = "IDLE"
         return m
 
@@ -187,11 +188,10 @@ class SpectraPort(wiring.Component):
             with m.If(entry.o.payload.saturated):
                 m.d.sync += self.o_verdict.payload.saturated.eq(1)
 
-    def _append_results(self, m: Module, results: Any, unsent: Signal) -> Value:
+    def _append_results(self, m: Module, results: Any, unsent: Signal, owes: Signal) -> Value:
         """Forward the engine's replies, and append the eigensolver's results to a SPECTRA reply.
 
-        The register `unsent` says how many of the stream `results` to append when the next reply
-        ends.
+        If the register `owes` is set, `unsent` of the stream `results` follow the next reply.
 
         Returns a signal that counts the replies which the engine has issued, but which have not
         been forwarded yet.
@@ -201,15 +201,16 @@ class SpectraPort(wiring.Component):
         replies, out, link = self.i_replies, queue.i, self.config.link
         words = spectra.count_words(spectra.RESULT_NUMBERS, self.config)
         record, place = Signal(words * link), Signal(range(words))
-        appending, waiting = Signal(), Signal(range(MAX_REPLIES))
+        appending, is_last, waiting = Signal(), Signal(), Signal(range(MAX_REPLIES))
         passes = replies.valid & replies.ready & replies.payload.last
         m.d.comb += record.eq(results.payload)
         m.d.sync += waiting.eq(waiting + self.queued - passes)
+        m.d.sync += is_last.eq(unsent == 1)  # in time, since results come at most every other cycle
         with m.If(appending):
             m.d.comb += [
                 out.valid.eq(results.valid),
                 out.payload.data.eq(record.word_select(place, link)),
-                out.payload.last.eq((unsent == 1) & (place == words - 1)),
+                out.payload.last.eq(is_last & (place == words - 1)),
             ]
             with m.If(out.valid & out.ready):
                 m.d.sync += [place.eq(place + 1), appending.eq(~out.payload.last)]
@@ -221,7 +222,8 @@ class SpectraPort(wiring.Component):
                 out.valid.eq(replies.valid),
                 replies.ready.eq(out.ready),
                 out.payload.data.eq(replies.payload.data),
-                out.payload.last.eq(replies.payload.last & (unsent == 0)),
+                out.payload.last.eq(replies.payload.last & ~owes),
             ]
-            m.d.sync += appending.eq(passes & (unsent != 0))
+            with m.If(passes):
+                m.d.sync += [appending.eq(owes), owes.eq(0)]
         return waiting
