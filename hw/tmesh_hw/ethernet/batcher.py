@@ -8,7 +8,7 @@ from amaranth.lib.wiring import In, Out
 
 from tmesh.core.isa.datagrams import POSITION_BITS
 
-#: Cycles for which a word or an acknowledgement waits for more words: 68 µs at 60 MHz.
+#: Cycles for which a word or an acknowledgement waits for more words: 82 µs at 50 MHz.
 LINGER = 4096
 
 #: Cycles from a change of an input until the outputs follow.

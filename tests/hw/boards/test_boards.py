@@ -145,15 +145,15 @@ def test_the_ethernet_board_has_its_pins_clock_and_address(no_engines: None) -> 
 
 
 @needs_platforms
-def test_the_engine_for_maps_has_two_clocks_in_each_of_its_link(no_engines: None) -> None:
+def test_the_engine_for_maps_has_three_clocks_in_each_of_its_link(no_engines: None) -> None:
     plan, _ = build.plan(BOARDS["ecpix5-map"])
     divider = {key: int(n) for key, n in re.findall(r"\\(CLK\w+)_DIV (\d+)$", str_of(plan), re.M)}
     oscillator = 100 / divider["CLKI"] * divider["CLKFB"] * divider["CLKOP"]
-    assert (oscillator / divider["CLKOP"], oscillator / divider["CLKOS2"]) == (120, 60)
+    assert (oscillator / divider["CLKOP"], oscillator / divider["CLKOS2"]) == (150, 50)
     constrained = re.findall(r'FREQUENCY NET "(\w+)" (\d+)', plan.files["top.lpf"])
-    assert sorted(int(hertz) for _, hertz in constrained) == [60_000_000, 120_000_000]
+    assert sorted(int(hertz) for _, hertz in constrained) == [50_000_000, 150_000_000]
     (cycles,) = re.findall(r"\\init \d+'([01]+)\n\s*wire [^\n]*\\left$", str_of(plan), re.M)
-    assert (int(cycles, 2) + 1) / 60e6 == pytest.approx(0.02)  # the PHY's reset
+    assert (int(cycles, 2) + 1) / 50e6 == pytest.approx(0.02)  # the PHY's reset
 
 
 def port_at(plan: Any, site: str) -> str:
