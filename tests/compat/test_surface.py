@@ -108,7 +108,7 @@ def test_scenarios_take_each_old_adversary(surface):
 
 @pytest.mark.parametrize(("old", "new"), MOVED.items())
 def test_a_row_leads_to_a_present_place_with_a_warning(old, new):
-    if old.startswith("tmesh.ros."):  # these modules needed the extra in their release, too
+    if old.startswith("tmesh.ros.translator"):  # it needed the extra in its release, too
         pytest.importorskip("cyclonedds", reason="`make robots` installs cyclonedds")
     with warnings.catch_warnings(action="error", category=Deprecated):  # no row leads to another
         target = pkgutil.resolve_name(new)
