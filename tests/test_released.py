@@ -2,8 +2,8 @@
 
 Each folder of tests/released records one release. surface.json lists its public interface,
 expected.json the right results, and the release itself read or wrote the other files. Additions to
-the interface fail no test. This file checks 28025b9, test_released_c4705b8.py the release after it,
-and tests/compat the one before it.
+the interface fail no test. This file checks 28025b9, test_released_*.py the releases after it, and
+tests/compat the one before it.
 """
 
 import asyncio

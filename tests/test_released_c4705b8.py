@@ -58,10 +58,10 @@ def folders() -> list[Path]:
     return move_to_free_ports()
 
 
-def check_keys(output: str, document: Any) -> None:
+def check_keys(output: str, document: Any, surface: Any = SURFACE) -> None:
     """Check that a document has the released keys of an output. `#` stands for an agent."""
     keys = {re.sub(r"\.\d+\b", ".#", key) for key in list_json_keys(document)}
-    assert set(SURFACE["json"][output]) - keys == set(), output
+    assert set(surface["json"][output]) - keys == set(), output
 
 
 def read_outputs(json_path: str, csv_path: str) -> dict[str, Any]:
@@ -78,9 +78,13 @@ def test_released_names_take_their_released_arguments(names: str) -> None:
 
 
 def test_released_commands_take_their_arguments_and_flags_and_require_no_others() -> None:
-    """A flag that ends with `=` takes a value."""
+    check_arguments_and_flags(SURFACE["commands"])
+
+
+def check_arguments_and_flags(commands: dict[str, Any]) -> None:
+    """Check each command's parameters. A flag that ends with `=` takes a value."""
     root = get_command(app)
-    for name, released in SURFACE["commands"].items():
+    for name, released in commands.items():
         command: Any = root
         for word in name.split()[1:]:
             command = command.commands[word]
@@ -96,14 +100,20 @@ def test_released_commands_take_their_arguments_and_flags_and_require_no_others(
         assert sum(each.required for each in command.params) <= released["required"], name
 
 
-@pytest.mark.parametrize("file", SURFACE["scenario keys"])
-def test_scenarios_with_every_released_key_run(file: str) -> None:
+def run_scenario(file: str, surface: Any = SURFACE) -> Any:
+    """Check that a scenario has its released keys and runs. Return the run's JSON."""
     written = tomllib.loads(Path(file).read_text(encoding="utf-8"))
     keys = {key.rstrip("[]{}").replace(".then.", ".") for key in list_json_keys(written)}
-    assert set(SURFACE["scenario keys"][file]) <= keys
+    assert set(surface["scenario keys"][file]) <= keys
     run_tmesh(f"run {file} --device model --json run.json")
     result = json.loads(Path("run.json").read_bytes())
     assert (result["agents"], result["disagreements"]) == (written["agents"], 0)
+    return result
+
+
+@pytest.mark.parametrize("file", SURFACE["scenario keys"])
+def test_scenarios_with_every_released_key_run(file: str) -> None:
+    run_scenario(file)
 
 
 def test_nodes_and_campaigns_keep_their_released_keys() -> None:
@@ -114,14 +124,19 @@ def test_nodes_and_campaigns_keep_their_released_keys() -> None:
         assert accepts_key(Study if step_key == key else Steps, step_key), key
 
 
+def run_fuse(arguments: str, surface: Any = SURFACE) -> list[Any]:
+    """Run `tmesh fuse`, check the keys that the record has for it, and return its results."""
+    run_tmesh(f"fuse {arguments} --json fused.json --output fused.csv")
+    outputs = read_outputs("fused.json", "fused.csv")
+    if f"fuse {arguments}" in surface["json"]:
+        check_keys(f"fuse {arguments}", outputs, surface)
+    return outputs["json"]["results"]
+
+
 @pytest.mark.parametrize("arguments", EXPECTED["fuse"])
 def test_released_tables_fuse_to_their_released_bits(arguments: str) -> None:
-    run_tmesh(f"fuse {arguments} --json fused.json --output fused.csv")
-    outputs, released = read_outputs("fused.json", "fused.csv"), EXPECTED["fuse"][arguments]
-    results = outputs["json"]["results"]
+    results, released = run_fuse(arguments), EXPECTED["fuse"][arguments]
     assert [{key: result[key] for key in released[0]} for result in results] == released
-    if f"fuse {arguments}" in SURFACE["json"]:
-        check_keys(f"fuse {arguments}", outputs)
 
 
 @pytest.mark.parametrize("kind", EXPECTED["digests"])
