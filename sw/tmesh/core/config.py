@@ -192,6 +192,9 @@ CONFIGS = {
     "ecpix5-map": CoreConfig(
         lanes=1, agents=1024, links=8192, rounds=0, iterative=False, clock_hz=150e6, arithmetic=3
     ),
+    "ecpix5-trail": CoreConfig(
+        lanes=1, agents=1024, links=8192, rounds=0, iterative=False, clock_hz=150e6, arithmetic=3
+    ),
     "ulx3s-25f-map": CoreConfig(
         lanes=0,
         agents=512,

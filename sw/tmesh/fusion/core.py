@@ -13,7 +13,8 @@ import numpy as np
 from tmesh.core.golden import fixed, quaternions
 from tmesh.core.golden.sweeps import ColouredLinks
 from tmesh.core.isa.opcodes import Opcode
-from tmesh.core.numeric import FloatArray, IntArray, round_shift
+from tmesh.core.isa.relax import HYPOTHESES, Framework, RelaxReply, Table
+from tmesh.core.numeric import BoolArray, FloatArray, IntArray, round_shift
 from tmesh.fusion import states
 from tmesh.fusion.sheaf import motions
 
@@ -142,6 +143,21 @@ class CountingCore:
         centroids = np.array([reply.centroid_a.T, reply.centroid_b.T]) / one
         gaps = (reply.values[:, 3] - reply.values[:, 2]) / one
         return FittedMotions(_to_rotations(reply.rotation), centroids, gaps)
+
+    def relax(
+        self,
+        framework: Framework,
+        coordinates: IntArray,
+        silenced: BoolArray,
+        schedule: Table,
+        *,
+        noisy: bool = False,
+    ) -> RelaxReply:
+        """Sweep over the links of all hypotheses, as `tmesh.Device.run_relax` does."""
+        sweeps = len(schedule) * HYPOTHESES
+        steps, links = sweeps * len(framework.rows), sweeps * len(framework.links)
+        with self._count_call(mac=steps, kronecker=steps, partial_trace=links):
+            return self._device.run_relax(framework, coordinates, silenced, schedule, noisy=noisy)
 
     def find_dominant(self, mixtures: IntArray) -> tuple[IntArray, IntArray]:
         """Return the dominant eigenvector and the entropy of each of m density matrices.

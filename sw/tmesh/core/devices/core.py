@@ -5,14 +5,15 @@ import abc
 import numpy as np
 
 from tmesh.core.config import CoreConfig
-from tmesh.core.devices import integer_operands, operands, registration
+from tmesh.core.devices import integer_operands, operands, registration, relax_operands
 from tmesh.core.devices.interface import Device, DeviceInfo
 from tmesh.core.devices.matrices import check_weight
 from tmesh.core.devices.resident import Observation
-from tmesh.core.golden import align, compose, fixed, fractions, pauli_sweeps
+from tmesh.core.golden import align, compose, fixed, fractions, pauli_sweeps, relax
 from tmesh.core.golden.align import AlignReply
 from tmesh.core.golden.sweeps import ColouredLinks
 from tmesh.core.isa.opcodes import SPECTRAL, Opcode
+from tmesh.core.isa.relax import Framework, RelaxReply, Table
 from tmesh.core.numeric import BoolArray, ComplexArray, FloatArray, IntArray
 from tmesh.support.errors import NotSupported
 
@@ -77,6 +78,20 @@ class CoreDevice(Device):
         self.saturations += int(np.count_nonzero(reply.saturated))
         return reply
 
+    def run_relax(
+        self,
+        framework: Framework,
+        coordinates: IntArray,
+        silenced: BoolArray,
+        schedule: Table,
+        *,
+        noisy: bool = False,
+    ) -> RelaxReply:
+        operands = relax_operands.check_operands(framework, coordinates, silenced, schedule)
+        reply = self._run_relax(*operands, bool(noisy))
+        self.saturations += int(np.count_nonzero(reply.saturated))
+        return reply
+
     def _solve_horn(
         self, a: FloatArray, b: FloatArray, weights: FloatArray
     ) -> tuple[FloatArray, FloatArray]:
@@ -84,8 +99,8 @@ class CoreDevice(Device):
         self.saturations += int(np.count_nonzero(reply.saturated))
         return self._q.value(reply.rotation), self._q.value(reply.values)
 
-    # A device overrides these three with faster code or with gateware. Their operands are checked,
-    # and are contiguous int64 arrays.
+    # A device overrides these four with faster code or with gateware. Their operands are checked,
+    # and are contiguous arrays.
 
     def _run_pauli_sweeps(
         self, axes: IntArray, links: ColouredLinks, couplings: IntArray
@@ -99,6 +114,16 @@ class CoreDevice(Device):
         self, a: IntArray, b: IntArray, weights: IntArray, starts: IntArray
     ) -> AlignReply:
         return align.align(a, b, weights, starts, self.config.f)
+
+    def _run_relax(
+        self,
+        framework: Framework,
+        coordinates: IntArray,
+        silenced: BoolArray,
+        schedule: Table,
+        noisy: bool,
+    ) -> RelaxReply:
+        return relax.relax(framework, coordinates, silenced, schedule, noisy)
 
     def _name_missing_block(self, opcode: Opcode) -> str:
         if opcode not in SPECTRAL:

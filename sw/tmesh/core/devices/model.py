@@ -15,6 +15,7 @@ from tmesh.core.golden.align import AlignReply
 from tmesh.core.golden.levels import in_levels
 from tmesh.core.golden.sweeps import ColouredLinks
 from tmesh.core.isa.opcodes import SPECTRAL, Opcode
+from tmesh.core.isa.relax import Framework, RelaxReply, Table
 from tmesh.core.numeric import BoolArray, ComplexArray, FloatArray, IntArray
 
 #: So few 2×2 matrices, as for a direction, stay with the golden model, which compiles faster.
@@ -181,6 +182,18 @@ class ModelDevice(GoldenDevice):
         from tmesh.core.tuned.align import align
 
         return align(a, b, weights, starts, self.config.f)
+
+    def _run_relax(
+        self,
+        framework: Framework,
+        coordinates: IntArray,
+        silenced: BoolArray,
+        schedule: Table,
+        noisy: bool,
+    ) -> RelaxReply:
+        from tmesh.core.tuned.relax import relax
+
+        return relax(framework, coordinates, silenced, schedule, noisy)
 
     def _is_batch(self, x: IntArray) -> bool:
         """Tell whether `x` holds valid operands (m, 4, 4, 2). The golden model handles all else."""

@@ -10,7 +10,8 @@ from tmesh.core.golden import fixed
 from tmesh.core.golden.align import AlignReply
 from tmesh.core.golden.sweeps import ColouredLinks, build_exchanges, build_operators
 from tmesh.core.isa.opcodes import Opcode
-from tmesh.core.numeric import IntArray
+from tmesh.core.isa.relax import Framework, RelaxReply, Table
+from tmesh.core.numeric import BoolArray, IntArray
 from tmesh.support.errors import InvalidInput, NotSupported
 
 
@@ -118,6 +119,26 @@ class TensorCore:
         from ``starts[k]`` up to ``starts[k + 1]``, at least 1 and at most 1,024. Its `weights`
         (pairs,) are not negative, and sum to exactly 2^f. `tmesh.core.golden.align` defines the
         bits.
+
+        Raises `InvalidInput` for other operands. The float64 device raises `NotSupported`.
+        """
+        raise NotSupported(f"the {self.name} device has no integer commands")
+
+    def run_relax(
+        self,
+        framework: Framework,
+        coordinates: IntArray,
+        silenced: BoolArray,
+        schedule: Table,
+        *,
+        noisy: bool = False,
+    ) -> RelaxReply:
+        """Move the bodies of `framework` from rest until its rows fit, in 32 hypotheses at once.
+
+        `coordinates` (bodies, 5, 32) is where the bodies start. A body that is `silenced`
+        (bodies, 32) feels forces, but exerts none. `schedule` has an entry for each sweep, and at
+        least one. If `noisy`, the rows get random errors in all hypotheses but the first.
+        `tmesh.core.isa.relax` has the formats, and `tmesh.core.golden.relax` defines the bits.
 
         Raises `InvalidInput` for other operands. The float64 device raises `NotSupported`.
         """

@@ -56,13 +56,23 @@ def floor(lanes: Lanes) -> Lanes:
 
 
 def minimum(a: Lanes, b: Lanes | float) -> Lanes:
-    """Return the lesser float of each lane."""
+    """Return the lesser number of each lane."""
     return np.minimum(a, b)
 
 
 def maximum(a: Lanes, b: Lanes | float) -> Lanes:
-    """Return the greater float of each lane."""
+    """Return the greater number of each lane."""
     return np.maximum(a, b)
+
+
+def to_float_bits(lanes: Lanes) -> Lanes:
+    """Round integers to float32, and return the bits of these as integers."""
+    return lanes.astype(np.float32).view(np.int32)
+
+
+def from_float_bits(lanes: Lanes) -> Lanes:
+    """Read integers as the bits of float32 numbers below 2³¹, and round those towards zero."""
+    return lanes.view(np.float32).astype(np.int32)
 
 
 def exceeds(lanes: Lanes, limit: float) -> bool:
@@ -145,7 +155,23 @@ def _emit_rounding(name: str, context: Any, builder: Any, signature: Any, argume
 
 def _emit_choice(order: str, context: Any, builder: Any, signature: Any, arguments: Any) -> Any:
     a, b = _emit_vectors(context, builder, signature, arguments)
-    return builder.select(builder.fcmp_ordered(order, a, b), a, b)
+    is_integer = signature.return_type.dtype == types.int32
+    compare = builder.icmp_signed if is_integer else builder.fcmp_ordered
+    return builder.select(compare(order, a, b), a, b)
+
+
+def _emit_integer(function: Any, context: Any, builder: Any, signature: Any, arguments: Any) -> Any:
+    """Emit a function of one vector of integers."""
+    (lanes,), floats = arguments, ir.VectorType(ir.FloatType(), INTEGERS)
+    if function is to_float_bits:
+        return builder.bitcast(builder.sitofp(lanes, floats), lanes.type)
+    if function is from_float_bits:
+        return builder.fptosi(builder.bitcast(lanes, floats), lanes.type)
+    zeros = lanes.type(None)
+    negated = builder.sub(zeros, lanes)
+    if function is operator.neg:
+        return negated
+    return builder.select(builder.icmp_signed("<", lanes, zeros), negated, lanes)
 
 
 def _emit_operator(name: str, context: Any, builder: Any, signature: Any, arguments: Any) -> Any:
@@ -178,3 +204,7 @@ for _function, _emit in _BINARY.items():
 for _function in (rint, floor):
     extending.type_callable(_function)(lambda _: lambda lanes: lanes)
     extending.lower_builtin(_function, _Vector)(partial(_emit_rounding, _function.__name__))
+
+for _function in (to_float_bits, from_float_bits, operator.neg, abs):
+    extending.type_callable(_function)(lambda _: lambda lanes: _find_vector(lanes, None))
+    extending.lower_builtin(_function, _Vector)(partial(_emit_integer, _function))
