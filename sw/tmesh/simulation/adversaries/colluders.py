@@ -17,6 +17,7 @@ from tmesh.consensus.wire import Signer
 from tmesh.consensus.wire.bitmasks import bitmap, bits
 from tmesh.fusion import Evidence, Value, encode_evidence
 from tmesh.simulation.adversaries.false_links import LINK_LIES
+from tmesh.simulation.adversaries.false_ranges import TRAIL_LIES
 from tmesh.simulation.adversaries.false_worlds import MAP_LIES
 from tmesh.simulation.adversaries.tampering import TamperingStation
 from tmesh.support import plugins
@@ -49,6 +50,8 @@ class Colluder(SectionAgent):
     link_lie: ClassVar[str] = ""
     #: Its joint lie about a map: a key of `tmesh.simulation.adversaries.false_worlds.MAP_LIES`.
     map_lie: ClassVar[str] = ""
+    #: Its joint lie about trails: a key of `tmesh.simulation.adversaries.false_ranges.TRAIL_LIES`.
+    trail_lie: ClassVar[str] = ""
 
     def __init__(self, genesis: Genesis, me: int, collusion: Collusion) -> None:
         super().__init__(genesis, collusion.signers[me])
@@ -281,13 +284,14 @@ class LockHider(LateOpener):
 
 
 def _make_joint_liar(lie: str) -> type[Colluder]:
-    """Build an attacker class that tells `lie`, a key of `LINK_LIES`, `MAP_LIES` or both.
+    """Build an attacker class that tells `lie`, a key of `LINK_LIES`, `MAP_LIES` or `TRAIL_LIES`.
 
     In a question to which the lie does not apply, the attacker simply states false evidence.
     """
     members = {
         "link_lie": lie if lie in LINK_LIES else "",
         "map_lie": lie if lie in MAP_LIES else "",
+        "trail_lie": lie if lie in TRAIL_LIES else "",
         "__module__": __name__,
     }
     return type("JointLiar", (FalseWitness,), members)
@@ -296,7 +300,7 @@ def _make_joint_liar(lie: str) -> type[Colluder]:
 #: The kinds by their names in a scenario.
 COLLUDERS: dict[str, type[Colluder]] = {
     "evidence": FalseWitness,
-    **{lie: _make_joint_liar(lie) for lie in (*LINK_LIES, *MAP_LIES)},
+    **{lie: _make_joint_liar(lie) for lie in (*LINK_LIES, *MAP_LIES, *TRAIL_LIES)},
     "mute": MuteColluder,
     "black-hole": BlackHole,
     "garbage": BitFlipper,

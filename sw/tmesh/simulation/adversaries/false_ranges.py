@@ -8,13 +8,17 @@ import dataclasses
 import math
 from collections.abc import Callable, Collection
 from functools import partial
+from typing import TYPE_CHECKING
 
 import numpy as np
 
 from tmesh.core.numeric import BoolArray, FloatArray
 from tmesh.fusion.trails.report import MAX_TARGETS
-from tmesh.simulation.swarm.flights import Flight, compute_distances, turn_about_z
+from tmesh.simulation.geometry import compute_distances, turn_about_z
 from tmesh.support import checks
+
+if TYPE_CHECKING:
+    from tmesh.simulation.swarm.flights import Flight
 
 #: The sizes of the lies, in metres.
 SHIFT_METRES, SCATTER_METRES, BEND_METRES, SPOOF_METRES = 2.5, 2.0, 0.3, 30.0
@@ -23,10 +27,10 @@ SHIFT_METRES, SCATTER_METRES, BEND_METRES, SPOOF_METRES = 2.5, 2.0, 0.3, 30.0
 SHRUNK = 0.85
 
 #: A lie takes a flight and a mask of the colluders, and returns the flight as it is reported.
-TrailLie = Callable[[Flight, BoolArray, np.random.Generator], Flight]
+TrailLie = Callable[["Flight", BoolArray, np.random.Generator], "Flight"]
 
 
-def falsify(flight: Flight, colluders: Collection[int], lie: str, seed: int) -> Flight:
+def falsify(flight: "Flight", colluders: Collection[int], lie: str, seed: int) -> "Flight":
     """Return `flight` with the measurements that result if `colluders` tell one of `TRAIL_LIES`."""
     tell = TRAIL_LIES[checks.choice("lie", lie, list(TRAIL_LIES))]
     lying = np.zeros(len(flight.truth), np.bool_)
@@ -34,7 +38,7 @@ def falsify(flight: Flight, colluders: Collection[int], lie: str, seed: int) -> 
     return tell(flight, lying, np.random.default_rng([checks.seed("seed", seed), len(lying)]))
 
 
-def shift_third(flight: Flight, lying: BoolArray, rng: np.random.Generator) -> Flight:
+def shift_third(flight: "Flight", lying: BoolArray, rng: np.random.Generator) -> "Flight":
     """Move a third of the honest drones sideways by 2.5 m, all in one direction."""
     paths, honest = flight.truth[..., :3].copy(), np.flatnonzero(~lying)
     paths[rng.permutation(honest)[: math.ceil(len(honest) / 3)]] += _draw_step(SHIFT_METRES, rng)
@@ -42,32 +46,32 @@ def shift_third(flight: Flight, lying: BoolArray, rng: np.random.Generator) -> F
 
 
 def scatter_all(
-    flight: Flight, lying: BoolArray, rng: np.random.Generator, metres: float
-) -> Flight:
+    flight: "Flight", lying: BoolArray, rng: np.random.Generator, metres: float
+) -> "Flight":
     """Move each honest drone by `metres`, in a random direction."""
     steps = rng.normal(size=(len(lying), 1, 3))
     steps *= metres * ~lying[:, None, None] / np.linalg.norm(steps, axis=-1, keepdims=True)
     return _fit_ranges(flight, lying, compute_distances(flight.truth[..., :3] + steps))
 
 
-def fold_half(flight: Flight, lying: BoolArray, rng: np.random.Generator) -> Flight:
+def fold_half(flight: "Flight", lying: BoolArray, rng: np.random.Generator) -> "Flight":
     """Lay the right half on the left. It moves as one body, so that its own links still hold."""
     return _fit_ranges(flight, lying, compute_distances(_fold(flight)))
 
 
-def shrink_ranges(flight: Flight, lying: BoolArray, rng: np.random.Generator) -> Flight:
+def shrink_ranges(flight: "Flight", lying: BoolArray, rng: np.random.Generator) -> "Flight":
     """Bring all drones 15 % nearer to each colluder."""
     return _fit_ranges(flight, lying, SHRUNK * compute_distances(flight.truth))
 
 
-def mirror_all(flight: Flight, lying: BoolArray, rng: np.random.Generator) -> Flight:
+def mirror_all(flight: "Flight", lying: BoolArray, rng: np.random.Generator) -> "Flight":
     """Swap left and right for all honest drones."""
     paths = flight.truth[..., :3].copy()
     paths[~lying, :, 0] = 2 * paths[..., 0].mean() - paths[~lying, :, 0]
     return _fit_ranges(flight, lying, compute_distances(paths))
 
 
-def invent_links(flight: Flight, lying: BoolArray, rng: np.random.Generator) -> Flight:
+def invent_links(flight: "Flight", lying: BoolArray, rng: np.random.Generator) -> "Flight":
     """Fold the swarm, and add links to the drones that would then be near. These never answer."""
     distances, links = compute_distances(_fold(flight)), flight.links
     ranges = _fit_ranges(flight, lying, distances).ranges
@@ -80,14 +84,14 @@ def invent_links(flight: Flight, lying: BoolArray, rng: np.random.Generator) -> 
     return dataclasses.replace(flight, ranges=ranges)
 
 
-def turn_upside_down(flight: Flight, lying: BoolArray, rng: np.random.Generator) -> Flight:
+def turn_upside_down(flight: "Flight", lying: BoolArray, rng: np.random.Generator) -> "Flight":
     """Negate the colluders' vertical odometry. Their ranges then fit the swarm's mirror image."""
     odometry = flight.odometry.copy()
     odometry[lying, :, 2] *= -1
     return dataclasses.replace(flight, odometry=odometry)
 
 
-def spoof_positions(flight: Flight, lying: BoolArray, rng: np.random.Generator) -> Flight:
+def spoof_positions(flight: "Flight", lying: BoolArray, rng: np.random.Generator) -> "Flight":
     """Give the colluders positions that lie 30 m to one side. Their ranges stay true."""
     positions, step = flight.positions.copy(), _draw_step(SPOOF_METRES, rng)
     positions[lying] = rng.normal(flight.truth[lying, :, :3] + step, flight.sensor.position_metres)
@@ -108,13 +112,13 @@ TRAIL_LIES: dict[str, TrailLie] = {
 }
 
 
-def _fit_ranges(flight: Flight, lying: BoolArray, distances: FloatArray) -> Flight:
+def _fit_ranges(flight: "Flight", lying: BoolArray, distances: FloatArray) -> "Flight":
     """Make the colluders' links measure `distances` (n, n, k), with their present errors."""
     changes = (distances - compute_distances(flight.truth)) * (lying[:, None] | lying)[..., None]
     return dataclasses.replace(flight, ranges=np.abs(flight.ranges + changes))
 
 
-def _fold(flight: Flight) -> FloatArray:
+def _fold(flight: "Flight") -> FloatArray:
     """Return the paths after the right half has made half a turn round the swarm's centre."""
     paths = flight.truth[..., :3].copy()
     homes = paths.mean(axis=1)

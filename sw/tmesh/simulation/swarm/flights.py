@@ -11,6 +11,7 @@ from tmesh.core.numeric import BoolArray, FloatArray
 from tmesh.fusion.maps.sightings import Sensor
 from tmesh.fusion.trails.drift import Drift
 from tmesh.fusion.trails.report import MAX_TARGETS
+from tmesh.simulation.geometry import compute_distances, turn_about_z
 from tmesh.support import checks
 from tmesh.support.errors import InvalidInput
 
@@ -107,6 +108,7 @@ def draw_flight(
     hover_seconds: int = 0,
     heights: bool = False,
     gps: float = 0.0,
+    places: FloatArray | None = None,
 ) -> Flight:
     """Draw a flight with one instant a second. The drones' places are 3 to 7 m high.
 
@@ -127,6 +129,8 @@ def draw_flight(
         The standard deviation of a link's offset in metres. Each of its two radios adds a part.
     heights, gps
         Whether the drones measure their heights, and the share that measure their positions.
+    places
+        The drones' places (n, 2) on the unit square, in place of random ones.
     """
     agents, seconds = checks.integer("agents", agents, 1), checks.integer("seconds", seconds, 1)
     move = MOTIONS[checks.choice("motion", motion, list(MOTIONS))]
@@ -141,6 +145,8 @@ def draw_flight(
     paths, wheels, radios, others = np.random.default_rng(checks.seed("seed", seed)).spawn(4)
 
     homes = paths.uniform([0, 0, 3, -math.pi], [side, side, 7, math.pi], (agents, 1, 4))
+    if places is not None:
+        homes[:, 0, :2] = side * places
     apart = np.zeros(agents, np.bool_)
     if motion == "two-groups":
         apart[math.ceil(_LARGER_SHARE * agents) :] = True
@@ -172,17 +178,6 @@ def draw_flight(
         ),
         DRIFT,
     )
-
-
-def compute_distances(paths: FloatArray) -> FloatArray:
-    """Return the distances (n, n, k) between `paths` (n, k, 3 or 4)."""
-    return np.asarray(np.linalg.norm(paths[:, None, :, :3] - paths[None, :, :, :3], axis=-1))
-
-
-def turn_about_z(points: FloatArray, angles: FloatArray | float) -> FloatArray:
-    """Turn `points` (..., 3) about the z axis by `angles` (...) in radians."""
-    turned = (points[..., 0] + 1j * points[..., 1]) * np.exp(1j * angles)
-    return np.stack(np.broadcast_arrays(turned.real, turned.imag, points[..., 2]), axis=-1)
 
 
 def _wander(homes: FloatArray, times: FloatArray, rng: np.random.Generator) -> FloatArray:
