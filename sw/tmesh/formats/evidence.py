@@ -9,7 +9,7 @@ from typing import NamedTuple
 from tmesh.formats.choices import read_choices
 from tmesh.formats.delimited import parse_delimited
 from tmesh.formats.exports import apply_conventions
-from tmesh.formats.g2o import is_g2o, parse_g2o, parse_pose_graph
+from tmesh.formats.g2o import is_g2o, is_pyfg, parse_g2o, parse_pose_graph
 from tmesh.formats.ids import SPLIT_THE_ROWS, note_similar_names, sort_ids
 from tmesh.formats.instants import sample_instants
 from tmesh.formats.layouts import KINDS, KNOWN_KEYS, Form, Layout, choose_layout
@@ -30,6 +30,7 @@ from tmesh.formats.text import read_text
 from tmesh.fusion import Evidence, Sensor
 from tmesh.fusion.encoding import MAX_AGENTS
 from tmesh.fusion.rays import DEFAULT_TOLERANCE_DEGREES, check_tolerance
+from tmesh.fusion.trails.drift import Drift
 from tmesh.support import checks
 from tmesh.support.errors import InvalidInput
 
@@ -61,10 +62,15 @@ class ReadOptions:
     columns: Sequence[str] = ()
     #: The columns to leave out, as names or patterns.
     ignore: Sequence[str] = ()
-    #: For a map: the noise of all sightings. By default it is ``Sensor()``, or a g2o file's own.
+    #: For a map or trails: the noise. By default it is ``Sensor()``, or a graph's own.
     sensor: Sensor | None = None
     #: For a map: the direction against gravity, for each observer whose rows state none.
     up: Sequence[float] | None = None
+    #: For trails: the arguments of every `Trail`. By default, the file or `Trail` sets them.
+    drift: Drift | None = None
+    flat: bool | None = None
+    antenna: Sequence[float] | None = None
+    step: float | None = None
 
     def __post_init__(self) -> None:
         if self.kind is not None:
@@ -205,6 +211,10 @@ class ParsedFile(NamedTuple):
 def open_file(path: Path, options: ReadOptions, is_alone: bool = True) -> ParsedFile:
     """Parse a file, and keep only the rows of a log's instants. Raises `InvalidInput`."""
     text, one_sided, sensor = read_text(path), options.one_sided, options.sensor
+    if options.kind == "trail":
+        raise blame_file(path, "trails are no table of questions; use read_trails")
+    if is_pyfg(text):
+        raise blame_file(path, "a PyFG file holds odometry and ranges; give --kind trail")
     if not is_g2o(path, text):
         table = parse_delimited(path, text, KNOWN_KEYS, options.titles)
     elif options.every is not None:

@@ -24,6 +24,9 @@ _TITLES = ("source", "target", "qx", "qy", "qz", "qw")
 
 _POSE_RECORD = re.compile(r"^[ \t]*(VERTEX|EDGE)_SE(2|2_XY|3:QUAT|3_TRACKXYZ)[ \t]", re.MULTILINE)
 
+#: Where an edge of g2o has its second id, an edge of PyFG has the name of a pose.
+_PYFG_EDGE = re.compile(r"^[ \t]*EDGE_SE(2|3:QUAT)[ \t]+[^\s#]+[ \t]+[A-Za-z]+\d", re.MULTILINE)
+
 #: Parallel edges of a map contradict each other beyond so many standard deviations, as links do.
 _DEVIATIONS = 6
 
@@ -42,6 +45,11 @@ class _Measured(NamedTuple):
 def is_g2o(path: Path, text: str) -> bool:
     """Detect a g2o pose graph by its file name or, for a pipe, by its records."""
     return path.name.lower().endswith((".g2o", ".g2o.gz")) or bool(_POSE_RECORD.search(text))
+
+
+def is_pyfg(text: str) -> bool:
+    """Tell a file of PyFactorGraph, which borrows g2o's types of record, by its odometry."""
+    return bool(_PYFG_EDGE.search(text))
 
 
 def parse_g2o(path: Path, text: str, tolerance_degrees: float = DEFAULT_TOLERANCE_DEGREES) -> Table:

@@ -112,7 +112,7 @@ class Records:
         source, target, *mount = map(self._read_id, fields[: 2 + has_mount])
         numbers = fields[2 + has_mount :]
         information = numbers[axes + rotation :]
-        is_measured = [not _ZERO.fullmatch(information[index]) for index in _list_diagonal(size)]
+        is_measured = [not _ZERO.fullmatch(information[index]) for index in list_diagonal(size)]
         point = quaternion = None
         if self._has_points and all(is_measured[:axes]):
             point = [*self._read_numbers("coordinate", numbers[:axes]), 0.0][:3]
@@ -162,6 +162,6 @@ class Records:
 
 
 @functools.cache
-def _list_diagonal(size: int) -> list[int]:
+def list_diagonal(size: int) -> list[int]:
     """List the places of a matrix's diagonal in its upper triangle, row by row."""
     return [row * size - row * (row - 1) // 2 for row in range(size)]

@@ -4,7 +4,7 @@ Each agent contributes its sample that lies nearest to an instant, within half a
 whole microseconds here, so that the rounding of floats moves no sample to another instant.
 """
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 from itertools import groupby
 from operator import itemgetter
@@ -30,7 +30,7 @@ MAX_SAMPLES = 500_000
 _MICROSECONDS = 10**6
 
 #: ArduPilot's `timestamp` is a Unix time, whereas its `TimeUS` starts at each robot's own boot.
-_CLOCK_KEYS = ("time", "t", "timestamp", *TIME_KEYS)
+CLOCK_KEYS = ("time", "t", "timestamp", *TIME_KEYS)
 
 
 def to_period(every: float) -> int:
@@ -61,6 +61,15 @@ def check_size(path: Path, *, samples: int = 0, entries: int = 0) -> None:
         raise blame_file(path, f"{cause}; raise --every, or choose fewer files or --topics")
 
 
+def read_seconds(table: Table, clock: Column, nanoseconds: Column | None) -> Iterator[float]:
+    """Yield each row's time. Raises `InvalidInput` for one that is invalid."""
+    for row, seconds in zip(table.rows, read_stamps(table, clock).tolist(), strict=True):
+        seconds += read_number(table, row, nanoseconds) / 1e9 if nanoseconds else 0
+        if not abs(seconds) < 1e12:
+            raise table.blame_row(row, "the time is out of range", "state its unit, as in time_ns")
+        yield seconds
+
+
 def sample_instants(
     table: Table,
     every: float,
@@ -77,8 +86,8 @@ def sample_instants(
     for column, cell in filters.items():
         table = table.keep_rows(column, cell)
     period, free = to_period(every), table.drop_columns([*filters, *grouping])
-    clock, nanoseconds = free.find_column(_CLOCK_KEYS), free.find_column(["nanosec"])
-    if clock is None and (taken := table.find_column(_CLOCK_KEYS)):
+    clock, nanoseconds = free.find_column(CLOCK_KEYS), free.find_column(["nanosec"])
+    if clock is None and (taken := table.find_column(CLOCK_KEYS)):
         cause = f"--every needs column {list_titles([taken])}"
         raise table.blame_header(cause, "leave out --every, or the --by or --where on that column")
     if clock is None:
@@ -90,10 +99,7 @@ def sample_instants(
     weight = table.find_column(["weight", "probability", "confidence"])
     are_joint = weight if agent else is_alone
     nearest: dict[tuple[int, tuple[str, ...]], tuple[int, int, list[Row]]] = {}
-    for row, seconds in zip(table.rows, read_stamps(table, clock).tolist(), strict=True):
-        seconds += read_number(table, row, nanoseconds) / 1e9 if nanoseconds else 0
-        if not abs(seconds) < 1e12:
-            raise table.blame_row(row, "the time is out of range", "state its unit, as in time_ns")
+    for row, seconds in zip(table.rows, read_seconds(table, clock, nanoseconds), strict=True):
         instant, distance = find_instant(time := round(seconds * _MICROSECONDS), period)
         key = instant, tuple([row.cells[position] for position in positions])
         best = nearest.get(key)

@@ -14,7 +14,7 @@ from tmesh.formats.quantities import Quantity, complete_angles, find_quantity
 from tmesh.formats.table import Column, Table, list_titles
 from tmesh.fusion.point import MAX_DIMENSION
 
-KINDS = ("choice", "point", "direction", "attitude", "frames", "map")
+KINDS = ("choice", "point", "direction", "attitude", "frames", "map", "trail")
 
 #: Keys of the column that names the agent. The first one that a header has is used.
 _AGENT_NOUNS = ("agent", "robot", "drone", "node", "sensor", "imu", "observer", "worker", "scan")

@@ -1,7 +1,7 @@
 """Finds the columns of a table of sightings, and the units of their numbers."""
 
 import re
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence, Set
 from dataclasses import dataclass, replace
 
 from tmesh.formats.layouts import AGENT_KEYS, Form, Layout, find_link_ends
@@ -23,7 +23,9 @@ _NOTATIONS = {
 _SYNONYMS = {"distance": "range", "azimuth": "bearing", "theta": "yaw"}
 _KEYS = {key for forms in _NOTATIONS.values() for form in forms for key in " ".join(form).split()}
 _ANGLE_KEYS = {"bearing", "elevation", "roll", "pitch", "yaw"}
-_LENGTH_KEYS = {"x", "y", "z", "range", "extra", "positionx", "positiony", "positionz"}
+_LENGTH_KEYS = {"x", "y", "z", "range", "extra", "height", "positionx", "positiony", "positionz"}
+
+USE_TRAILS = "give the robots' odometry too, with --kind trail"
 
 _NEEDED = "observer,target with x,y,z or range,bearing,elevation (see --rename)"
 
@@ -51,7 +53,7 @@ class SightingColumns:
 
 def has_sighting_columns(table: Table) -> bool:
     """Tell whether a header names an observer, a target, and a point, a range or a bearing."""
-    keys = {column.key for column in _name_columns(table).columns}
+    keys = {column.key for column in name_columns(table).columns}
     has_point = keys >= {"x", "y"} or bool(keys & {"range", "bearing"})
     return has_point and "w" not in keys and all(find_ends(table))  # x,y,z,w is a quaternion
 
@@ -66,9 +68,9 @@ def find_sighting_columns(
     """
     observer, target = find_ends(table)
     candidates = replace(table, columns=chosen or table.columns)
-    named = _name_columns(candidates)
-    quantities = {name: _match_notation(named, forms) for name, forms in _NOTATIONS.items()}
-    quantities["orientation"] = _find_orientation(candidates, quantities["orientation"])
+    named = name_columns(candidates)
+    quantities = {name: match_notation(named, forms) for name, forms in _NOTATIONS.items()}
+    quantities["orientation"] = find_orientation(candidates)
     if target and not quantities["point"]:
         _refuse_half_a_point(named)
     has_sightings = target and quantities["point"]
@@ -80,11 +82,9 @@ def find_sighting_columns(
     used = {column.position for column in (observer, target, *found.numbers) if column}
     if unused := [column for column in table.columns if column.position not in used]:
         table.add_note(f"columns not used: {list_titles(unused)}")
-    _check_lengths(table, found.numbers)
-    settled = {column.position: column for column in _settle_angles(table, found, angles)}
-    for name, columns in quantities.items():
-        quantities[name] = [settled.get(column.position, column) for column in columns]
-    return found
+    if named.find_column(["range"]) and not named.find_column(["bearing"]):
+        table.add_note(f"a map uses no ranges without bearings; {USE_TRAILS}")
+    return replace(found, quantities=settle_quantities(table, quantities, observer, angles))
 
 
 def find_ends(table: Table) -> tuple[Column | None, Column | None]:
@@ -95,7 +95,7 @@ def find_ends(table: Table) -> tuple[Column | None, Column | None]:
     return observer or table.find_column(AGENT_KEYS), table.find_column(["target", "targetid"])
 
 
-def _name_columns(table: Table) -> Table:
+def name_columns(table: Table, known: Set[str] = _KEYS) -> Table:
     """Replace synonyms in the keys, and take the last word of a title like ``z_mm`` as its unit.
 
     An unknown word is then refused as a unit. To skip that column would flatten the map.
@@ -104,16 +104,17 @@ def _name_columns(table: Table) -> Table:
     columns = []
     for column in table.columns:
         key, unit = _SYNONYMS.get(column.key, column.key), column.unit
-        if key not in _KEYS and (words := re.fullmatch(r"(.+)[ _/](\w+)", column.title)):
+        if key not in known and (words := re.fullmatch(r"(.+)[ _/](\w+)", column.title)):
             stem = Column.from_title(0, words[1]).key
-            if (stem := _SYNONYMS.get(stem, stem)) in _KEYS - keys:
+            if (stem := _SYNONYMS.get(stem, stem)) in known - keys:
                 key, unit = stem, words[2].casefold()
         columns.append(column._replace(key=key, unit=unit))
     return replace(table, columns=columns)
 
 
-def _find_orientation(table: Table, plain: Sequence[Column]) -> list[Column]:
-    """Return the columns of the targets' orientation, given those that `plain` titles name."""
+def find_orientation(table: Table) -> list[Column]:
+    """Return the columns of an orientation: a quaternion, angles, or none."""
+    plain = match_notation(name_columns(table), _NOTATIONS["orientation"])
     if len(plain) == 4:
         return list(plain)
     if plain:
@@ -125,10 +126,14 @@ def _refuse_half_a_point(table: Table) -> None:
     for present, absent in (("range", "bearing"), ("bearing", "range")):
         if table.find_column([present]):
             cause = f"a {present} without a {absent} does not place its target"
-            raise table.blame_header(cause, f"add a column {absent}, or the columns x,y")
+            fix = f"add a column {absent}, or the columns x,y"
+            raise table.blame_header(
+                cause, f"{fix}, or {USE_TRAILS}" if absent == "bearing" else fix
+            )
 
 
-def _match_notation(table: Table, notations: Iterable[tuple[str, str]]) -> list[Column]:
+def match_notation(table: Table, notations: Iterable[tuple[str, str]]) -> list[Column]:
+    """Return the columns of the first notation, as required and optional keys, that fits."""
     for required, optional in notations:
         columns = {key: table.find_column([key]) for key in f"{required} {optional}".split()}
         if all(columns[key] for key in required.split()):
@@ -150,10 +155,18 @@ def _check_lengths(table: Table, columns: Iterable[Column]) -> None:
         )
 
 
-def _settle_angles(table: Table, found: SightingColumns, given: str | None) -> list[Column]:
-    """Return the columns of angles with their units. They share one, unless each states its own."""
-    angles = [column for column in found.numbers if column.key in _ANGLE_KEYS]
-    if not angles:
-        return []
-    layout = Layout("map", Form.ANGLES, angles, found.observer)
-    return list(settle_angle_unit(table, layout, given).values)
+def settle_quantities(
+    table: Table,
+    quantities: Mapping[str, Sequence[Column]],
+    observer: Column | None,
+    angle_unit: str | None,
+) -> dict[str, Sequence[Column]]:
+    """Check the units of lengths, and give angles theirs. They share one unless each states one."""
+    numbers = [column for columns in quantities.values() for column in columns]
+    _check_lengths(table, numbers)
+    angles: Sequence[Column] = [column for column in numbers if column.key in _ANGLE_KEYS]
+    if angles:
+        layout = Layout("map", Form.ANGLES, angles, observer)
+        angles = settle_angle_unit(table, layout, angle_unit).values
+    settled = {column.position: column for column in angles}
+    return {name: [settled.get(c.position, c) for c in cs] for name, cs in quantities.items()}

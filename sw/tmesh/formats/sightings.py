@@ -66,7 +66,7 @@ def read_sightings(
 
 def _add_vectors(table: Table, row: Row, columns: SightingColumns, observer: _Observer) -> None:
     for name in ("up", "position"):
-        if numbers := _read_quantity(table, row, columns.quantities[name]):
+        if numbers := read_quantity(table, row, columns.quantities[name]):
             vector = [*numbers, 0.0][:3]
             if name not in observer.vectors:
                 option: dict[str, Any] = {name: vector}
@@ -97,7 +97,7 @@ def _add_sighting(
     if len(observer.seen) == MAX_SIGHTINGS:
         cause = f"agent {quote_cell(name)} has over {MAX_SIGHTINGS} sightings"
         raise table.blame_row(row, cause, "keep its nearest ones")
-    [extra] = _read_quantity(table, row, columns.quantities["extra"]) or [0.0]
+    [extra] = read_quantity(table, row, columns.quantities["extra"]) or [0.0]
     point = place if isinstance(place, list) else place.translation
     with table.blaming(row, "correct the row"):  # here, an error can still name its line
         Sightings({target: point}, extra_metres={target: extra})
@@ -109,27 +109,28 @@ def _read_place(
 ) -> list[float] | RigidTransform | None:
     """Read the point or pose of a row's target, or None if the point's cells have no value."""
     point_columns, orientation = columns.quantities["point"], columns.quantities["orientation"]
-    numbers = _read_quantity(table, row, point_columns)
+    numbers = read_quantity(table, row, point_columns)
     if numbers is None:
         return None
     point = [*numbers, 0.0][:3]
     if point_columns[0].key == "range":
-        point = _convert_polar(table, row, *point)
+        point = convert_polar(table, row, *point)
     form = Form.QUATERNION if len(orientation) == 4 else Form.ANGLES
     rotation = read_rotation(table, row, Layout("map", form, orientation))
     return point if rotation is None else RigidTransform.from_components(point, rotation)
 
 
-def _convert_polar(
+def convert_polar(
     table: Table, row: Row, distance: float, bearing: float, elevation: float
 ) -> list[float]:
+    """Convert a row's range and angles to a point. Raises `InvalidInput` for a negative range."""
     if distance < 0:  # many sensors write -1 for no echo
         raise table.blame_row(row, "the range is negative", "remove the row")
     level = distance * math.cos(elevation)
     return [level * math.cos(bearing), level * math.sin(bearing), distance * math.sin(elevation)]
 
 
-def _read_quantity(table: Table, row: Row, columns: Sequence[Column]) -> list[float] | None:
+def read_quantity(table: Table, row: Row, columns: Sequence[Column]) -> list[float] | None:
     """Read numbers in metres and radians, or None if their cells have no value."""
     numbers = read_numbers(table, row, columns)
     if numbers is None:

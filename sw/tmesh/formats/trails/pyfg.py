@@ -1,0 +1,210 @@
+"""Reads a PyFG file, the text format of PyFactorGraph, as a log of trails.
+
+A pose's name is a robot's letter and a step, such as ``A17``. Edges between a robot's successive
+poses are its odometry. Vertices are ground truth or guesses, and are not read.
+"""
+
+import itertools
+import math
+import re
+import statistics
+from collections import defaultdict
+from collections.abc import Mapping, Sequence
+from dataclasses import replace
+from pathlib import Path
+from typing import NamedTuple
+
+import numpy as np
+from scipy.spatial.transform import Rotation
+
+from tmesh.formats.g2o_records import Shape, list_diagonal
+from tmesh.formats.messages import blame_file, blame_line, list_names, quote_cell
+from tmesh.formats.numbers import is_unit_length, parse_number
+from tmesh.formats.text import list_notes
+from tmesh.formats.trails.log import Entry, Sort, TrailLog, build_log, to_quaternion
+from tmesh.fusion.maps.sightings import MAX_METRES, Sensor
+from tmesh.fusion.trails.drift import Drift
+
+_EDGES = {
+    "EDGE_SE2": Shape(2, 1),
+    "EDGE_SE3:QUAT": Shape(3, 4),
+    "EDGE_SE2_XY": Shape(2, 0),
+    "EDGE_SE3_XYZ": Shape(3, 0),
+    "EDGE_RANGE": Shape(1, 0),
+}
+_VERTICES = ("VERTEX_SE2", "VERTEX_SE3:QUAT", "VERTEX_XY", "VERTEX_XYZ")
+
+#: No robot has the letter L, which starts a landmark's name.
+_POSE = re.compile(r"(?!L)([A-Za-z]+)(\d{1,18})")
+
+#: An edge between two robots counts if their poses lie within so many seconds.
+_SAME_TIME = 0.25
+
+
+class _Edge(NamedTuple):
+    line: int
+    time: float
+    source: str
+    target: str
+    point: tuple[float, ...]  #: x, y, z, or a range
+    turn: tuple[float, ...]  #: a heading, a quaternion, or nothing
+    variance: float  #: along one axis
+    turn_variance: float  #: about z
+
+
+def parse_pyfg(path: Path, text: str) -> TrailLog:
+    """Parse the text of a PyFG file. The log's noise follows the file's covariances.
+
+    Raises `InvalidInput` for a malformed record, or a gap in a robot's odometry.
+    """
+    edges, notes = _read_records(path, text)
+    chains = _list_poses(edges)
+    successors = {a: b for chain in chains.values() for a, b in itertools.pairwise(chain)}
+    steps: dict[str, _Edge] = {}  # by the pose to which they lead
+    others = []
+    for edge in edges:
+        if edge.turn and successors.get(edge.source) == edge.target:
+            steps.setdefault(edge.target, edge)
+        else:
+            others.append(edge)
+    if not steps:
+        raise blame_file(path, "no robot has odometry; add edges such as EDGE_SE2 time A0 A1")
+    poses: dict[str, Entry] = {}
+    for robot, chain in chains.items():
+        poses |= _integrate(path, robot, chain, steps)
+    entries, kept = [*poses.values()], []
+    for edge in others:
+        if entry := _to_entry(path, edge, poses):
+            entries.append(entry)
+            kept.append(edge)
+    if skipped := len(others) - len(kept):
+        notes.append(f"edges that join no robot to a target at one time are skipped: {skipped:,}")
+    is_flat = all(len(edge.turn) == 1 for edge in steps.values())
+    if not is_flat:
+        notes.append("each robot's first pose is taken as level")
+    log = build_log(path, entries, notes)
+    return replace(log, sensor=_fit_sensor(kept), drift=_fit_drift([*steps.values()]), flat=is_flat)
+
+
+def _read_records(path: Path, text: str) -> tuple[list[_Edge], list[str]]:
+    """Return a file's edges, and the notes on it."""
+    edges, skipped = [], set[str]()
+    for line, record in enumerate(re.sub(r"#.*", "", text).split("\n"), 1):
+        tag, *fields = record.split(maxsplit=64) or [""]
+        if tag in _EDGES:
+            edges.append(_read_edge(path, line, tag, fields))
+        elif tag and tag not in _VERTICES:
+            skipped.add(tag)
+    note = f"records of other types are skipped: {list_names(sorted(skipped))}"
+    return edges, list_notes(text) + [note] * bool(skipped)
+
+
+def _read_edge(path: Path, line: int, tag: str, fields: Sequence[str]) -> _Edge:
+    axes, rotation = shape = _EDGES[tag]
+    count = 3 + axes + rotation + shape.size * (shape.size + 1) // 2
+    if len(fields) != count:
+        fix = "write the time, two names, the measurement and its covariance"
+        raise blame_line(path, line, f"{tag} takes {count} fields", fix)
+    source, target = fields[1:3]
+    for name in (source, target):
+        if not _POSE.fullmatch(name) and (rotation or not name.startswith("L")):
+            cause = f"{quote_cell(name)} names no pose{'' if rotation else ' or landmark'}"
+            raise blame_line(path, line, cause, "write a pose like A17, and a landmark like L0")
+    time, *numbers = _read_numbers(path, line, [fields[0], *fields[3:]])
+    point, turn = numbers[:axes] + [0.0] * (axes == 2), numbers[axes : axes + rotation]
+    variances = [numbers[axes + rotation + index] for index in list_diagonal(shape.size)]
+    if rotation == 4 and not is_unit_length(turn):
+        cause = f"the quaternion has length {math.hypot(*turn):.4g}, not 1"
+        raise blame_line(path, line, cause, "check its four numbers, or normalise them")
+    if min(variances) < 0 or max(map(abs, point)) > MAX_METRES:
+        cause = f"a variance is negative, or a length is over {MAX_METRES:,} m"
+        raise blame_line(path, line, cause, "correct or remove the line")
+    variance = statistics.fmean(variances[:axes])
+    return _Edge(line, time, source, target, tuple(point), tuple(turn), variance, variances[-1])
+
+
+def _read_numbers(path: Path, line: int, cells: Sequence[str]) -> list[float]:
+    numbers = []
+    for cell in cells:
+        if (number := parse_number(cell)) is None or abs(number) >= 1e12:
+            cause = f"{quote_cell(cell)} is no number within ±1e12"
+            raise blame_line(path, line, cause, "write seconds, metres and radians, like -1.57")
+        numbers.append(number)
+    return numbers
+
+
+def _list_poses(edges: Sequence[_Edge]) -> dict[str, list[str]]:
+    """List each robot's poses in the order of their steps."""
+    steps = defaultdict[str, list[tuple[int, str]]](list)
+    for name in sorted({name for edge in edges for name in (edge.source, edge.target)}):
+        if match := _POSE.fullmatch(name):
+            steps[match[1]].append((int(match[2]), name))
+    return {robot: [name for _, name in sorted(poses)] for robot, poses in steps.items()}
+
+
+def _integrate(
+    path: Path, robot: str, chain: Sequence[str], steps: Mapping[str, _Edge]
+) -> dict[str, Entry]:
+    """Compose a robot's odometry from the origin. A pose has the time of the edge that leads to it.
+
+    A robot with a single pose has no odometry, and so becomes a landmark.
+    """
+    for before, pose in itertools.pairwise(chain):
+        if pose not in steps:
+            cause = f"no odometry leads from {quote_cell(before)} to {quote_cell(pose)}"
+            raise blame_file(path, f"{cause}; add that edge, or split the file there")
+        if before in steps and steps[pose].time < steps[before].time:
+            cause = f"{quote_cell(pose)} is earlier than {quote_cell(before)}"
+            raise blame_line(path, steps[pose].line, cause, "give each edge its time in seconds")
+    if not (edges := [steps[pose] for pose in chain[1:]]):
+        return {}
+    matrices = np.tile(np.eye(4), (len(chain), 1, 1))
+    matrices[1:, :3, :3] = Rotation.from_quat([to_quaternion(e.turn) for e in edges]).as_matrix()
+    matrices[1:, :3, 3] = [edge.point for edge in edges]
+    matrices = np.array([*itertools.accumulate(matrices, np.matmul)])
+    if all(len(edge.turn) == 1 for edge in edges):
+        turns = np.arctan2(matrices[:, 1, :1], matrices[:, 0, :1])
+    else:
+        turns = Rotation.from_matrix(matrices[:, :3, :3]).as_quat()
+    period = edges[1].time - edges[0].time if edges[1:] else 1.0
+    edges.insert(0, edges[0]._replace(time=edges[0].time - period))
+    rows = np.hstack([matrices[:, :3, 3], turns]).tolist()
+    return {
+        pose: Entry(edge.time, robot, "odometry", "", tuple(numbers), path, edge.line)
+        for pose, edge, numbers in zip(chain, edges, rows, strict=True)
+    }
+
+
+def _to_entry(path: Path, edge: _Edge, poses: Mapping[str, Entry]) -> Entry | None:
+    """Convert an edge to a range or a sighting. Return None if it closes a loop across time."""
+    sort: Sort = "range" if len(edge.point) == 1 else "sighting"
+    ends = edge.source, edge.target
+    robot, target = (poses[name].robot if name in poses else name for name in ends)
+    stamps = [poses[name].time for name in ends if name in poses]
+    if not stamps or robot == target or abs(stamps[0] - stamps[-1]) > _SAME_TIME:
+        return None
+    return Entry(stamps[0], robot, sort, target, edge.point, path, edge.line)
+
+
+def _fit_sensor(edges: Sequence[_Edge]) -> Sensor | None:
+    """Return a sensor with the median noise of the ranges, or of the sightings if greater."""
+    groups = ([e.variance for e in edges if len(e.point) == axes] for axes in (1, 3))
+    variance = max((statistics.median(group) for group in groups if group), default=0)
+    metres = _round(min(math.sqrt(variance), MAX_METRES))
+    return Sensor(metres, range_share=0, bearing_degrees=0) if metres else None
+
+
+def _fit_drift(steps: Sequence[_Edge]) -> Drift | None:
+    """Return the drift that adds up to the variance of all steps, if the robots move at all."""
+    way = sum(math.hypot(*edge.point) for edge in steps)
+    turn = Rotation.from_quat([to_quaternion(edge.turn) for edge in steps]).magnitude().sum()
+    variance, turn_variance = np.sum([(e.variance, e.turn_variance) for e in steps], axis=0)
+    if way < 1 or not variance:
+        return None
+    degrees = math.degrees(math.sqrt(turn_variance / (turn + way / 10)))
+    return Drift(_round(min(math.sqrt(variance / way), 1)), _round(min(degrees, 90)))
+
+
+def _round(number: float) -> float:
+    """Keep two digits, so that the option which a note quotes gives the same bits."""
+    return float(f"{number:.2g}")

@@ -1,0 +1,178 @@
+"""Reads stamped tables of odometry, ranges, sightings, heights and positions as a log of trails.
+
+The cells that a row fills tell what it holds, so one table may mix all five.
+"""
+
+import re
+from collections.abc import Iterator, Sequence, Set
+from dataclasses import dataclass, replace
+from pathlib import Path
+
+from tmesh.formats.ids import note_similar_names, read_name
+from tmesh.formats.instants import CLOCK_KEYS, read_seconds
+from tmesh.formats.layouts import Form, Layout
+from tmesh.formats.messages import quote_cell
+from tmesh.formats.numbers import MISSING, NO_NUMBER, check_decimal_marks, remove_digit_groups
+from tmesh.formats.quantities import Quantity, find_quantity
+from tmesh.formats.rotations import read_rotation
+from tmesh.formats.sighting_columns import (
+    find_ends,
+    find_orientation,
+    match_notation,
+    name_columns,
+    settle_quantities,
+)
+from tmesh.formats.sightings import convert_polar, read_quantity
+from tmesh.formats.table import Column, Row, Table, list_titles
+from tmesh.formats.trails.log import Entry, Sort, TrailLog, build_log
+
+#: The required and the optional keys of each quantity but the orientation.
+_NOTATIONS = {
+    "point": ("x y", "z"),
+    "range": ("range", ""),
+    "ray": ("bearing", "elevation"),
+    "height": ("height", ""),
+    "position": ("positionx positiony", "positionz"),
+}
+_KEYS = {key for notation in _NOTATIONS.values() for key in " ".join(notation).split()}
+
+_NEEDED = "time with x,y,yaw, or with target,range (see --rename)"
+
+#: The name of a file, without endings such as ``.csv.gz``.
+_STEM = re.compile(r"(.+?)(\.[A-Za-z]\w{0,4})*")
+
+
+@dataclass(frozen=True)
+class _Sheet:
+    """A table with the roles of its columns. A quantity that it lacks has no columns."""
+
+    table: Table
+    robot: Column | None
+    target: Column | None
+    quantities: dict[str, Sequence[Column]]
+
+    def has(self, row: Row, quantity: str) -> bool:
+        return any(row.cells[c.position] not in NO_NUMBER for c in self.quantities[quantity])
+
+    def has_target(self, row: Row) -> bool:
+        return self.target is not None and row.cells[self.target.position] not in MISSING
+
+    def is_odometry(self, row: Row) -> bool:
+        """Tell whether a row's x and y are its robot's own, and not those of a sighted target."""
+        is_beside_range = self.quantities["range"] and self.has(row, "orientation")
+        is_own = not self.has_target(row) or is_beside_range or self.has(row, "range")
+        return bool(is_own) and self.has(row, "point")
+
+
+def holds_trails(tables: Sequence[Table]) -> bool:
+    """Tell whether some tables have targets, and rows of odometry with times."""
+    sheets = [_find_columns(table) for table in tables]
+    posed = [s for s in sheets if s.quantities["orientation"] and s.table.find_column(CLOCK_KEYS)]
+    poses = sum(sheet.is_odometry(row) for sheet in posed for row in sheet.table.rows)
+    return poses > 1 and any(sheet.target for sheet in sheets)
+
+
+def read_tables(tables: Sequence[Table], angles: str | None) -> TrailLog:
+    """Read the rows of all `tables` together. `angles` is the unit that the user gave, if any."""
+    entries = [entry for table in tables for entry in _read_rows(_find_columns(table), angles)]
+    ids = {name for entry in entries for name in (entry.robot, entry.target)} - {""}
+    owners = _name_robots([*dict.fromkeys(e.path for e in entries if not e.robot)], ids)
+    entries = [e if e.robot else e._replace(robot=owners[e.path]) for e in entries]
+    note_similar_names(tables[0], "ids", {*ids, *owners.values()})
+    for table in tables:
+        if table.path in owners:
+            table.add_note(f"no column names the robot, so it is {quote_cell(owners[table.path])}")
+    notes = [
+        note if all(note in other.notes for other in tables) else f"{table.path}: {note}"
+        for table in tables
+        for note in table.notes
+    ]
+    return build_log(tables[0].path, entries, [*dict.fromkeys(notes)])
+
+
+def _find_columns(table: Table) -> _Sheet:
+    named = name_columns(table, _KEYS)
+    found = {name: match_notation(named, [notation]) for name, notation in _NOTATIONS.items()}
+    found["orientation"] = find_orientation(table)
+    if found["orientation"] and not found["point"]:  # as in the pose of ROS
+        found["point"], found["position"] = find_quantity(table, Quantity.POSITION), []
+    robot, target = find_ends(table)
+    return _Sheet(table, robot, target, {**found})
+
+
+def _read_rows(sheet: _Sheet, angles: str | None) -> Iterator[Entry]:
+    """Yield a table's entries. Without a column of robots, their robot is empty."""
+    table, robot, target = sheet.table, sheet.robot, sheet.target
+    clock, nanoseconds = table.find_column(CLOCK_KEYS), table.find_column(["nanosec"])
+    numbers = [column for columns in sheet.quantities.values() for column in columns]
+    if not clock or not numbers:
+        cause = f"no {'measurement' if clock else 'time'} in {list_titles(table.columns)}"
+        raise table.blame_header(cause, f"a trail needs {_NEEDED}")
+    if not target and (aimed := [*sheet.quantities["range"], *sheet.quantities["ray"]]):
+        cause = f"no column names the target of {list_titles(aimed)}"
+        raise table.blame_header(cause, "name it with --rename OLD=target")
+    used = [column for column in (clock, nanoseconds, robot, target, *numbers) if column]
+    if unused := table.drop_columns(used).columns:
+        table.add_note(f"columns not used: {list_titles(unused)}")
+    table = remove_digit_groups(table, numbers)
+    check_decimal_marks(table, numbers)
+    settled = settle_quantities(table, sheet.quantities, robot, angles)
+    sheet = replace(sheet, table=table, quantities=settled)
+    for row, time in zip(table.rows, read_seconds(table, clock, nanoseconds), strict=True):
+        for sort, values in _read_row(sheet, row):
+            name = read_name(table, row, robot) if robot else ""
+            other = (
+                read_name(table, row, target) if target and sort in ("range", "sighting") else ""
+            )
+            yield Entry(time, name, sort, other, tuple(values), table.path, row.line)
+
+
+def _read_row(sheet: _Sheet, row: Row) -> Iterator[tuple[Sort, Sequence[float]]]:
+    table = sheet.table
+    point, distance, ray, height, position = (
+        read_quantity(table, row, sheet.quantities[name]) for name in _NOTATIONS
+    )
+    if point and sheet.is_odometry(row):
+        yield "odometry", [*[*point, 0.0][:3], *_read_turn(sheet, row)]
+    elif point:
+        yield "sighting", [*point, 0.0][:3]
+    if distance and ray:
+        yield "sighting", convert_polar(table, row, *[*distance, *ray, 0.0][:3])
+    elif distance:
+        yield "range", distance
+    elif ray:
+        table.add_note("bearings without a range are skipped")
+    if height:
+        yield "height", height
+    if position:
+        yield "position", [*position, 0.0][:3]
+
+
+def _read_turn(sheet: _Sheet, row: Row) -> Sequence[float]:
+    """Read the odometry's heading, or else its quaternion."""
+    table, columns = sheet.table, sheet.quantities["orientation"]
+    keys = {column.key for column in columns}
+    if keys == {"yaw"} and (heading := read_quantity(table, row, columns)):
+        return heading
+    form = Form.QUATERNION if len(columns) == 4 else Form.ANGLES
+    rotation = read_rotation(table, row, Layout("trail", form, columns))
+    if rotation is None or keys == {"roll", "pitch"}:
+        fix = "add yaw or qw,qx,qy,qz; a sighting needs a target and no range beside x,y"
+        raise table.blame_row(row, "this odometry has no heading", fix)
+    return list(rotation.as_quat().tolist())
+
+
+def _name_robots(paths: Sequence[Path], ids: Set[str]) -> dict[Path, str]:
+    """Name each file's robot after the file, or after its folder if the files' names repeat.
+
+    If that name holds just one of the `ids` as a word, as ``uav2_odom`` holds ``2``, the id wins.
+    """
+    labels = [match[1] if (match := _STEM.fullmatch(path.name)) else path.name for path in paths]
+    if len(set(labels)) < len(labels):
+        labels = [path.absolute().parent.name or "/" for path in paths]
+    names = {}
+    for path, label in zip(paths, labels, strict=True):
+        cuts = [0, *(word.end() for word in re.finditer(r"\d+|[^\W\d_]+|.", label))]
+        held = ids & {label[start:end] for start in cuts for end in cuts}
+        names[path] = min(held) if len(held) == 1 else label
+    return names
