@@ -17,6 +17,7 @@ if TYPE_CHECKING:
         Attitude,
         Choice,
         Direction,
+        Drift,
         Evidence,
         Frames,
         Fused,
@@ -24,6 +25,8 @@ if TYPE_CHECKING:
         Point,
         Sensor,
         Sightings,
+        Trail,
+        TrailMap,
         fuse,
     )
     from tmesh.legacy.rounds.swarm.result import Result
@@ -41,6 +44,7 @@ __all__ = [
     "Device",
     "DeviceInfo",
     "Direction",
+    "Drift",
     "Evidence",
     "Frames",
     "Fused",
@@ -55,6 +59,8 @@ __all__ = [
     "Sensor",
     "Sightings",
     "TMeshError",
+    "Trail",
+    "TrailMap",
     "bloch",
     "density",
     "fuse",
@@ -70,7 +76,8 @@ _MODULES = {
         "core.config": "CoreConfig",
         "core.devices": "Device DeviceInfo open_device",
         "core.numeric.states": "bloch density",
-        "fusion": "Attitude Choice Direction Evidence Frames Fused Map Point Sensor Sightings fuse",
+        "fusion": "Attitude Choice Direction Drift Evidence Frames Fused Map Point Sensor "
+        "Sightings Trail TrailMap fuse",
         "node.client": "Client",
         "node.node": "Node",
         "simulation.swarm": "Scenario run",

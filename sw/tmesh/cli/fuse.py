@@ -187,7 +187,7 @@ def fuse(
     remarks: list[str] = []
     _remark(remarks, [*_merge_notes(parts), *_note_idle_options(kind, tolerance, options)])
 
-    core = choose_config(kind == "map", config, arithmetic, device)
+    core = choose_config(kind, config, arithmetic, device)
     with open_device(device, core) as opened:
         # A board tells its own configuration, whose arithmetic is then checked.
         wanted = arithmetic if core is None else None

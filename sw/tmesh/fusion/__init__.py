@@ -23,6 +23,9 @@ from tmesh.fusion.offline import fuse
 from tmesh.fusion.point import Point
 from tmesh.fusion.reports import MAX_REPORT_BYTES, check_report, encode_evidence
 from tmesh.fusion.section import ARITHMETIC, Fused, collapse, early_value
+from tmesh.fusion.trails.chart import Reason, TrailMap
+from tmesh.fusion.trails.drift import Drift
+from tmesh.fusion.trails.trail import Trail
 from tmesh.fusion.value import Value
 
 __all__ = [
@@ -32,13 +35,17 @@ __all__ = [
     "Attitude",
     "Choice",
     "Direction",
+    "Drift",
     "Evidence",
     "Frames",
     "Fused",
     "Map",
     "Point",
+    "Reason",
     "Sensor",
     "Sightings",
+    "Trail",
+    "TrailMap",
     "Value",
     "check_device",
     "check_report",

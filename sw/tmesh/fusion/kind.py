@@ -17,7 +17,7 @@ from collections.abc import Mapping, Sequence
 from typing import Any, ClassVar, Generic, TypeVar
 
 from tmesh.core.isa.opcodes import Opcode
-from tmesh.core.numeric import IntArray
+from tmesh.core.numeric import FloatArray, IntArray
 from tmesh.fusion.core import CountingCore
 from tmesh.fusion.encoding import Reader
 from tmesh.support.errors import InvalidInput
@@ -63,13 +63,18 @@ class Testimony(Generic[ReadingT]):
 class Diagnostics:
     """Details that explain a fused value, such as pruned reports. Agents do not vote on them."""
 
-    #: The pruned authors; for frames the links (i, j), and for a map the sightings (author, key).
+    #: The pruned authors; for frames the links (i, j), and for a map or trails (author, key).
     pruned: tuple[Any, ...] = ()
     entropy: float = 0.0  #: of the final mixture, in nat; for frames and maps, the agents' mean
     links: tuple[Link, ...] = ()  #: the kept links of frames or of a map
     unmatched: tuple[Link, ...] = ()  #: stated links that the other end omits or contradicts
     trace: tuple[tuple[int, float], ...] = ()  #: the entropy in nat by sweep, or by pruned reports
     spoofed: tuple[int, ...] = ()  #: the authors whose `position` contradicts an anchored map
+    #: For traced trails, pairs of a stage and each robot's newest place in each hypothesis. The
+    #: places are (hypotheses, agents, 3), in metres in the map's frame, and NaN where absent.
+    hypotheses: tuple[tuple[str, FloatArray], ...] = dataclasses.field(
+        default=(), compare=False, repr=False
+    )
 
 
 class Kind(abc.ABC, Generic[EvidenceT, ReadingT, AnswerT]):
@@ -84,6 +89,10 @@ class Kind(abc.ABC, Generic[EvidenceT, ReadingT, AnswerT]):
     opcodes: ClassVar[tuple[Opcode, ...]] = ()  #: the commands that `collapse` needs of a device
     #: A configuration whose format and arithmetic this kind always uses; None for the device's.
     config: ClassVar[str | None] = None
+
+    def accepts(self, evidence: object) -> bool:
+        """Return whether `evidence` is of this kind."""
+        return isinstance(evidence, self.evidence_type)
 
     @abc.abstractmethod
     def encode_report(self, evidence: EvidenceT, author: int) -> bytes:
@@ -128,7 +137,7 @@ class Kind(abc.ABC, Generic[EvidenceT, ReadingT, AnswerT]):
     def is_contested(self, answer: AnswerT) -> bool:
         """Return whether fusion had to discard mesh links whose measurements contradict the others.
 
-        That happens only for maps and frames, so the default is False.
+        That happens only for trails, maps and frames, so the default is False.
         """
         return False
 

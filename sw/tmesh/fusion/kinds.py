@@ -1,4 +1,4 @@
-"""The registry of the kinds of question: map, choice, point, direction, attitude and frames."""
+"""The registry of the kinds of question, such as trail, map and choice."""
 
 from collections.abc import Mapping
 from typing import TYPE_CHECKING, Any, TypeAlias
@@ -13,6 +13,9 @@ from tmesh.fusion.kind import Kind
 from tmesh.fusion.maps.kind import MapKind
 from tmesh.fusion.maps.sightings import Sightings
 from tmesh.fusion.point import Point, PointKind
+from tmesh.fusion.trails.kind import TrailKind
+from tmesh.fusion.trails.report import TrailReport
+from tmesh.fusion.trails.trail import Trail
 from tmesh.support import checks
 from tmesh.support.errors import InvalidInput, NotSupported
 
@@ -21,7 +24,16 @@ if TYPE_CHECKING:
 
 #: One agent's measurement. A plain mapping or label is a `Choice`.
 Evidence: TypeAlias = (
-    Sightings | Choice | Point | Direction | Attitude | Frames | Mapping[str, float] | str
+    Trail
+    | TrailReport
+    | Sightings
+    | Choice
+    | Point
+    | Direction
+    | Attitude
+    | Frames
+    | Mapping[str, float]
+    | str
 )
 
 AnyKind: TypeAlias = Kind[Any, Any, Any]
@@ -36,6 +48,7 @@ KINDS: dict[str, AnyKind] = {
         AttitudeKind(),
         FramesKind(),
         MapKind(),
+        TrailKind(),
     )
 }
 

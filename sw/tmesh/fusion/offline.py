@@ -5,7 +5,7 @@ from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
 from tmesh.core.config import ARITHMETICS, CoreConfig, core_config
-from tmesh.fusion.kinds import Evidence, check_device
+from tmesh.fusion.kinds import KINDS, Evidence, check_device
 from tmesh.fusion.maps.kind import MapKind
 from tmesh.fusion.reports import round_evidence
 from tmesh.fusion.section import Fused, check_swarm, collapse_decoded
@@ -44,8 +44,8 @@ def fuse(
         during the fusion.
     arithmetic
         The version of the arithmetic, in place of the configuration's. Version 3 gives frames a
-        better and faster search. Maps always use it, by default in the configuration
-        ``ecpix5-map``.
+        better and faster search. Maps and trails always use it, by default in the configurations
+        ``ecpix5-map`` and ``ecpix5-trail``.
 
     Raises
     ------
@@ -66,41 +66,47 @@ def fuse(
         raise InvalidInput("evidence must have one entry for each agent, but is empty")
     _, faults = check_swarm(len(entries), (len(entries) - 1) // 3 if faults is None else faults)
     reports = round_evidence(entries)
-    is_map = {kind.name for kind, _ in reports.values()} == {MapKind.name}
+    names = {kind.name for kind, _ in reports.values()}
+    kind = names.pop() if len(names) == 1 else None
     with contextlib.ExitStack() as stack:
         if not isinstance(device, TensorCore):
             name = "model" if device is None else device
-            chosen = choose_config(is_map, config, arithmetic, name)
+            chosen = choose_config(kind, config, arithmetic, name)
             device = stack.enter_context(open_device(name, chosen))
         elif config is not None:
             raise InvalidInput("config: an open device has its own configuration")
-        wanted = _check_arithmetic(is_map, arithmetic)
+        wanted = _check_arithmetic(kind, arithmetic)
         if config is None and wanted not in (None, device.config.arithmetic):
             raise NotSupported(f"this {device.name} device lacks arithmetic {arithmetic}")
-        if is_map and device.name != "model":  # the collapse would bypass it in silence
-            check_device(MapKind.name, device)
+        if kind and KINDS[kind].config and device.name != "model":
+            check_device(kind, device)  # the collapse would bypass it in silence
         return collapse_decoded(reports, faults, device, trace)
 
 
 def choose_config(
-    is_map: bool, config: str | CoreConfig | None, arithmetic: int | None, device: str = "model"
+    kind: str | None, config: str | CoreConfig | None, arithmetic: int | None, device: str = "model"
 ) -> str | CoreConfig | None:
-    """Return the configuration that `fuse` opens `device` with; None for the device's own."""
+    """Return the configuration that `fuse` opens `device` with; None for the device's own.
+
+    `kind` names the kind of all evidence, and is None for a mixture.
+    """
     from tmesh.core.devices import is_board
 
-    arithmetic = _check_arithmetic(is_map, arithmetic)
+    arithmetic = _check_arithmetic(kind, arithmetic)
     if config is None and is_board(device):
         return None
-    if config is None and (is_map or arithmetic == 3):
+    if config is None and kind and KINDS[kind].config:
+        return KINDS[kind].config
+    if config is None and arithmetic == 3:
         return MapKind.config
     if arithmetic is None:
         return config
     return core_config("default" if config is None else config).with_arithmetic(arithmetic)
 
 
-def _check_arithmetic(is_map: bool, arithmetic: int | None) -> int | None:
+def _check_arithmetic(kind: str | None, arithmetic: int | None) -> int | None:
     if arithmetic is None:
         return None
-    if is_map and arithmetic != 3:
-        raise InvalidInput(f"arithmetic must be 3 for a map, not {arithmetic!r}")
+    if kind and KINDS[kind].config and arithmetic != 3:
+        raise InvalidInput(f"arithmetic must be 3 for a {kind}, not {arithmetic!r}")
     return checks.choice("arithmetic", arithmetic, ARITHMETICS)

@@ -53,9 +53,7 @@ def round_evidence(evidence: Sequence[Evidence | None]) -> Decoded:
     """
     rounded: Decoded = {}
     for kind in KINDS.values():
-        batch = {
-            i: entry for i, entry in enumerate(evidence) if isinstance(entry, kind.evidence_type)
-        }
+        batch = {i: entry for i, entry in enumerate(evidence) if kind.accepts(entry)}
         if batch and (reports := kind.round_batch([*batch.values()])):
             rounded |= {agent: (kind, report) for agent, report in zip(batch, reports, strict=True)}
     for agent, entry in enumerate(evidence):
@@ -107,7 +105,7 @@ def _read_favourite(encoded: bytes) -> str | None:
 
 def _find_kind(evidence: object) -> AnyKind:
     for kind in KINDS.values():
-        if isinstance(evidence, kind.evidence_type):
+        if kind.accepts(evidence):
             return kind
     types = ", ".join(kind.evidence_type.__name__ for kind in KINDS.values())
     shown = " ".join(reprlib.repr(evidence).split())

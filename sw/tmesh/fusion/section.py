@@ -17,6 +17,7 @@ from tmesh.fusion.kind import Diagnostics, Report, Testimony
 from tmesh.fusion.kinds import KINDS, Evidence, check_device, has_arithmetic
 from tmesh.fusion.maps.sightings import Sightings
 from tmesh.fusion.reports import Decoded, decode_report, encode_evidence
+from tmesh.fusion.trails.chart import Reason
 from tmesh.fusion.value import NO_WITNESSES, Value
 from tmesh.support import checks
 from tmesh.support.errors import InvalidInput, NotSupported
@@ -49,9 +50,15 @@ class Fused(Diagnostics):
         """The fused result, or None if the evidence is inconclusive.
 
         A choice gives a label, a point or direction an array, and an attitude a SciPy `Rotation`.
-        Frames give a dict with a `Rotation` for each agent, and sightings a `Map`.
+        Frames give a dict with a `Rotation` for each agent, sightings a `Map`, and trails a
+        `TrailMap`.
         """
         return self.verdict.result
+
+    @property
+    def reasons(self) -> Mapping[int, Reason]:
+        """For trails, why each witness without a pose has none. It is empty for other kinds."""
+        return self.verdict.reasons
 
     @property
     def kind(self) -> str:

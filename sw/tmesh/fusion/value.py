@@ -3,12 +3,14 @@
 import dataclasses
 import functools
 import hashlib
+from collections.abc import Mapping
 from typing import Any, Self
 
 from tmesh.core.numeric import IntArray
 from tmesh.fusion.encoding import Reader
 from tmesh.fusion.interference import check_frames
 from tmesh.fusion.kinds import KINDS, AnyKind, read_kind
+from tmesh.fusion.trails.chart import Chart, Reason
 from tmesh.support import checks
 from tmesh.support.errors import InvalidInput
 
@@ -61,6 +63,11 @@ class Value:
         """Whether a grossly different map or set of frames explains the evidence nearly as well."""
         return bool(self.kind) and KINDS[self.kind].is_ambiguous(self.answer)
 
+    @property
+    def reasons(self) -> Mapping[int, Reason]:
+        """For trails, why each witness without a pose has none. It is empty for other kinds."""
+        return dict(self.answer.reasons) if isinstance(self.answer, Chart) else {}
+
     @functools.cached_property
     def digest(self) -> bytes:
         """The 32 bytes by which votes name this value."""
@@ -71,7 +78,7 @@ class Value:
         """The fused result as a user's object, or None if the evidence was inconclusive.
 
         A choice gives a label, a point or direction an array, and an attitude a `Rotation`. Frames
-        give a dict from agent to `Rotation`, and sightings a `Map`.
+        give a dict from agent to `Rotation`, sightings a `Map`, and trails a `TrailMap`.
         """
         return KINDS[self.kind].to_result(self.answer) if self.kind else None
 

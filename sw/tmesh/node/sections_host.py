@@ -226,7 +226,7 @@ class SectionsHost(MeshHost):
     def _find_obstacle(self, device: Device, *, is_map: bool = False) -> str | None:
         """Say why `device` cannot fuse maps, or else the other kinds. Return None if it can."""
         try:
-            for kind in {"map"} if is_map else KINDS.keys() - {"map"}:
+            for kind in {"map"} if is_map else KINDS.keys() - {"map", "trail"}:
                 check_device(kind, device)
         except NotSupported:
             return "lacks the arithmetic of maps" if is_map else "lacks matrices or eigenvectors"

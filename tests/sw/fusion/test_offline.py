@@ -21,20 +21,22 @@ def test_all_agents_but_one_may_lie():
 
 
 @pytest.mark.parametrize(
-    ("is_map", "config", "arithmetic", "expected"),
+    ("kind", "config", "arithmetic", "expected"),
     [
-        (False, None, None, None),
-        (False, "narrow", None, "narrow"),
-        (True, None, None, "ecpix5-map"),
-        (True, "narrow", None, "narrow"),
-        (True, None, 3, "ecpix5-map"),
-        (False, None, 3, "ecpix5-map"),
-        (False, None, 2, core_config("default").with_arithmetic(2)),
-        (False, "narrow", 3, core_config("narrow").with_arithmetic(3)),
+        (None, None, None, None),
+        (None, "narrow", None, "narrow"),
+        ("map", None, None, "ecpix5-map"),
+        ("map", "narrow", None, "narrow"),
+        ("map", None, 3, "ecpix5-map"),
+        ("trail", None, None, "ecpix5-trail"),
+        ("trail", None, 3, "ecpix5-trail"),
+        (None, None, 3, "ecpix5-map"),
+        (None, None, 2, core_config("default").with_arithmetic(2)),
+        (None, "narrow", 3, core_config("narrow").with_arithmetic(3)),
     ],
 )
-def test_maps_and_version_3_default_to_the_core_for_maps(is_map, config, arithmetic, expected):
-    assert choose_config(is_map, config, arithmetic) == expected
+def test_maps_and_version_3_default_to_the_core_for_maps(kind, config, arithmetic, expected):
+    assert choose_config(kind, config, arithmetic) == expected
 
 
 def test_a_configuration_gives_the_bits_of_a_device_with_it():

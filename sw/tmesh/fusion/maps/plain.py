@@ -4,7 +4,6 @@ An agent and a landmark may share a name, so each table has the parts `agents` a
 point is [x, y, z], and a pose [x, y, z, qw, qx, qy, qz].
 """
 
-import dataclasses
 import math
 import reprlib
 from collections.abc import Callable, Collection, Mapping
@@ -46,7 +45,7 @@ def describe_sightings(evidence: Sightings) -> dict[str, Any]:
     vectors = {"up": evidence.up, "position": evidence.position}
     return {
         **_split_table(evidence.seen, _describe_place),
-        "sensor": dataclasses.asdict(evidence.sensor),
+        "sensor": {name: getattr(evidence.sensor, name) for name in SENSOR_LIMITS},
         **{name: vector.tolist() for name, vector in vectors.items() if vector is not None},
         "extra_metres": _split_table(evidence.extra_metres, float),
     }

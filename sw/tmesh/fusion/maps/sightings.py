@@ -27,7 +27,7 @@ MAX_METRES = 100_000
 #: The bound of a position's coordinates, in metres. It holds UTM and Earth-centred coordinates.
 MAX_POSITION_METRES = 50_000_000
 
-#: The least and the greatest value of each field of `Sensor`, in the order of a report.
+#: The least and the greatest value of each field of `Sensor` that maps use, in a report's order.
 SENSOR_LIMITS = {
     "metres": (0, MAX_METRES),
     "range_share": (0, 1),
@@ -39,6 +39,9 @@ SENSOR_LIMITS = {
     "position_metres": (0, MAX_METRES),
 }
 
+#: The same for all fields.
+ALL_SENSOR_LIMITS = SENSOR_LIMITS | dict.fromkeys(("bias_metres", "height_metres"), (0, MAX_METRES))
+
 
 @dataclasses.dataclass(frozen=True)
 class Sensor:
@@ -47,14 +50,17 @@ class Sensor:
     Parameters
     ----------
     metres, range_share
-        A point at the distance d errs by ``metres + range_share * d`` along the ray.
+        A point at the distance d errs by ``metres + range_share * d`` along the ray. So does a
+        trail's range.
     across_metres, bearing_degrees
         It errs by `across_metres`, plus the angle `bearing_degrees`, across the ray.
         `across_metres` defaults to `metres`.
     max_range
         The greatest distance at which the sensor sees, in metres; None for no limit.
     orientation_degrees, up_degrees, position_metres
-        The noise of a seen orientation, of `Sightings.up`, and of `Sightings.position`.
+        The noise of a seen orientation, of `Sightings.up`, and of a position.
+    bias_metres, height_metres
+        Only for trails: the unknown, constant offset of a pair's ranges, and the noise of a height.
 
     Raises
     ------
@@ -70,13 +76,15 @@ class Sensor:
     orientation_degrees: float = 2.0
     up_degrees: float = 1.0
     position_metres: float = 2.0
+    bias_metres: float = 0.0
+    height_metres: float = 0.1
 
     def __post_init__(self) -> None:
         if self.across_metres is None:
             object.__setattr__(self, "across_metres", self.metres)
-        for name, (least, most) in SENSOR_LIMITS.items():
+        for name, (least, most) in ALL_SENSOR_LIMITS.items():
             if name != "max_range" or self.max_range is not None:
-                object.__setattr__(self, name, _check_range(name, getattr(self, name), least, most))
+                object.__setattr__(self, name, check_range(name, getattr(self, name), least, most))
 
 
 @dataclasses.dataclass(frozen=True, init=False, eq=False)
@@ -129,7 +137,7 @@ class Sightings:
         for key, metres in extra.items():
             if key not in seen:
                 raise InvalidInput(f"extra_metres has {name_key(key)}, which is not seen")
-            extra[key] = _check_range(f"extra_metres of {name_key(key)}", metres, 0, MAX_METRES)
+            extra[key] = check_range(f"extra_metres of {name_key(key)}", metres, 0, MAX_METRES)
         if up is not None:
             up = _check_point("up", up, np.inf)
             if not up.any():
@@ -186,7 +194,8 @@ def _check_point(name: str, value: object, most: float) -> FloatArray:
     return point
 
 
-def _check_range(name: str, value: object, least: float, most: float) -> float:
+def check_range(name: str, value: object, least: float, most: float) -> float:
+    """Return a real number from `least` to `most` as a float, or raise `InvalidInput`."""
     number = checks.real(name, value)
     if not least <= number <= most:
         raise InvalidInput(f"{name} must be from {least:.3g} to {most:,}, not {number:g}")

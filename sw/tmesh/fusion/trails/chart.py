@@ -3,16 +3,30 @@
 import dataclasses
 import enum
 from collections.abc import Mapping
+from typing import TYPE_CHECKING
 
+import numpy as np
+
+from tmesh.core.numeric import FloatArray
+from tmesh.fusion.maps.atlas import Map
 from tmesh.fusion.maps.sightings import Key
 from tmesh.fusion.maps.view import Place
 from tmesh.fusion.rays import Ray
+from tmesh.fusion.trails.report import MILLI
+from tmesh.support import checks
+from tmesh.support.errors import InvalidInput
+
+if TYPE_CHECKING:
+    from scipy.spatial.transform import RigidTransform
 
 #: The steps of a heading in a whole turn.
 TURN = 1 << 16
 
 #: The bound of a coordinate in a chart, in millimetres.
 MAX_COORDINATE = (1 << 39) - 1
+
+#: Where each entry of a covariance lies in its upper triangle.
+TRIANGLE = ((0, 1, 2, 3), (1, 4, 5, 6), (2, 5, 7, 8), (3, 6, 8, 9))
 
 
 class Reason(enum.StrEnum):
@@ -24,6 +38,48 @@ class Reason(enum.StrEnum):
     TWO_PLACES_FIT = "two places fit"  #: a rival hypothesis has it elsewhere
     CONTRADICTED = "contradicted"  #: too many of its links fail
     TOO_FEW_LINKS = "too few links"  #: its pose rests on the word of at most f robots
+
+
+@dataclasses.dataclass(frozen=True, eq=False)
+class TrailMap(Map):
+    """A `Map` from trails, with each agent at its newest odometry. Its z points up.
+
+    Unless it is `anchored`, its frame means nothing beyond this result: use `in_odometry_of`.
+    `positions` also has the agents whose heading is unknown.
+    """
+
+    #: For each placed agent, the `RigidTransform` from its odometry frame into the map's.
+    #: ``corrections[agent] * odometry`` is its pose at any later time.
+    corrections: Mapping[int, "RigidTransform"]
+    #: For each placed agent, the covariance (4, 4) of x, y and z in metres and of the heading in
+    #: radians, against the swarm as a whole.
+    covariances: Mapping[int, FloatArray]
+
+    def in_odometry_of(self, agent: int) -> "TrailMap":
+        """Return the same map in `agent`'s odometry frame. Raise `InvalidInput` if it has no pose.
+
+        The covariances are turned with the map. They do not gain the error of `agent`'s own pose.
+        """
+        return self._move(self.corrections, agent)
+
+    def seen_from(self, agent: int) -> "TrailMap":
+        """Return the same map in `agent`'s body frame. Raise `InvalidInput` if it has no pose."""
+        return self._move(self.poses, agent)
+
+    def _move(self, frames: Mapping[int, "RigidTransform"], agent: int) -> "TrailMap":
+        if checks.integer("agent", agent) not in frames:
+            raise InvalidInput(f"agent {agent} has no pose in this map")
+        into, turn = frames[agent].inv(), np.eye(4)
+        turn[:3, :3] = into.as_matrix()[:3, :3]
+        return dataclasses.replace(
+            self,
+            poses={other: into * pose for other, pose in self.poses.items()},
+            positions={other: into.apply(point) for other, point in self.positions.items()},
+            landmarks={name: into.apply(point) for name, point in self.landmarks.items()},
+            anchored=False,
+            corrections={other: into * motion for other, motion in self.corrections.items()},
+            covariances={other: turn @ one @ turn.T for other, one in self.covariances.items()},
+        )
 
 
 @dataclasses.dataclass(frozen=True)
@@ -45,7 +101,8 @@ class Chart:
     #: Place in millimetres, and support, of each located agent in ascending order, and then of each
     #: landmark likewise.
     places: Mapping[Key, tuple[Place, int]] = dataclasses.field(default_factory=dict)
-    fixes: Mapping[int, Fix] = dataclasses.field(default_factory=dict)  #: ascending; all in `places`
+    #: In ascending order; all are in `places`.
+    fixes: Mapping[int, Fix] = dataclasses.field(default_factory=dict)
     #: For each witness without a fix, in ascending order.
     reasons: Mapping[int, Reason] = dataclasses.field(default_factory=dict)
     suspects: tuple[int, ...] = ()
@@ -53,3 +110,54 @@ class Chart:
     contested: bool = False
     ambiguous: bool = False
     backed: bool = dataclasses.field(default=False, compare=False)  #: encoded by `Value`
+
+    @property
+    def is_conclusive(self) -> bool:
+        """Whether any agent is located."""
+        return isinstance(next(iter(self.places), None), int)
+
+    def compute_poses(self) -> tuple[FloatArray, FloatArray]:
+        """Return the poses and the corrections of the fixes, as rows x, y, z, qw, qx, qy, qz."""
+        rows = [
+            (*self.places[agent][0], *fix.point, *fix.orientation, fix.heading)
+            for agent, fix in self.fixes.items()
+        ]
+        table = np.array(rows, np.float64).reshape(-1, 11).T
+        place, (x, y, z) = table[:3] / MILLI, table[3:6] / MILLI
+        w, i, j, k = table[6:10] / np.linalg.norm(table[6:10], axis=0)
+        half = table[10] * (np.pi / TURN)
+        c, s, cosine, sine = np.cos(half), np.sin(half), np.cos(2 * half), np.sin(2 * half)
+        shift = place - [cosine * x - sine * y, sine * x + cosine * y, z]
+        poses = np.array([*place, c * w - s * k, c * i - s * j, c * j + s * i, c * k + s * w])
+        corrections = np.array([*shift, c, 0 * c, 0 * c, s])
+        for motions in (poses, corrections):
+            motions[3:] *= np.where(motions[3] < 0, -1, 1)
+        return poses.T, corrections.T
+
+    def to_map(self) -> TrailMap | None:
+        """Convert to metres and SciPy's poses; None if no agent is located."""
+        if not self.is_conclusive:
+            return None
+        metres = np.array([place for place, _ in self.places.values()]) / MILLI
+        points = dict(zip(self.places, metres, strict=True))
+        motions = _to_transforms(np.concatenate(self.compute_poses()))
+        triangles = np.array([fix.covariance for fix in self.fixes.values()]).reshape(-1, 10)
+        return TrailMap(
+            poses=dict(zip(self.fixes, motions, strict=False)),
+            positions={key: point for key, point in points.items() if isinstance(key, int)},
+            landmarks={key: point for key, point in points.items() if isinstance(key, str)},
+            support={key: support for key, (_, support) in self.places.items()},
+            suspects=self.suspects,
+            anchored=self.anchored,
+            corrections=dict(zip(self.fixes, motions[len(self.fixes) :], strict=True)),
+            covariances=dict(zip(self.fixes, triangles[:, TRIANGLE], strict=True)),
+        )
+
+
+def _to_transforms(rows: FloatArray) -> list["RigidTransform"]:
+    from scipy.spatial.transform import RigidTransform, Rotation
+
+    matrices = np.tile(np.eye(4), (len(rows), 1, 1))
+    matrices[:, :3, :3] = Rotation.from_quat(rows[:, 3:], scalar_first=True).as_matrix()
+    matrices[:, :3, 3] = rows[:, :3]
+    return [RigidTransform(matrix, normalize=False, copy=False) for matrix in matrices]

@@ -2,6 +2,11 @@
 
 import dataclasses
 
+from tmesh.fusion.maps.sightings import check_range
+
+#: The greatest value of each field of `Drift`.
+_LIMITS = {"metres": 100, "degrees": 180, "idle_metres": 100}
+
 
 @dataclasses.dataclass(frozen=True)
 class Drift:
@@ -15,8 +20,18 @@ class Drift:
         The error of the heading after one radian of turn, or after ten metres of way.
     idle_metres
         The creep along each axis after one second, whether the robot moves or not.
+
+    Raises
+    ------
+    InvalidInput
+        For a number that is negative, not finite, or too large.
     """
 
     metres: float = 0.03
     degrees: float = 1.0
     idle_metres: float = 0.002
+
+    def __post_init__(self) -> None:
+        for name, most in _LIMITS.items():
+            number = check_range(f"the drift's {name}", getattr(self, name), 0, most)
+            object.__setattr__(self, name, number)

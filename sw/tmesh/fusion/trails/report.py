@@ -16,29 +16,45 @@ MAX_INSTANTS, MAX_TARGETS = 32, 16
 #: Stands for a range that was not measured.
 NO_RANGE = -1
 
+#: The bounds of a report's numbers, in thousandths. Each fits a float64 exactly.
+MAX_TIME = (1 << 47) - 1  # 4,000 years
+MAX_STEP = 60_000
+MAX_POINT = 1_000_000_000  # 1,000 km
+MAX_LENGTH = 100_000_000  # 100 km
+MAX_ANTENNA = 100_000
+MAX_WAY = 1_000_000_000
+MAX_POSITION = 50_000_000_000  # it holds UTM coordinates
+
 
 @dataclasses.dataclass(frozen=True, eq=False)
 class TrailReport:
     """One author's decoded trail of k instants. All vectors have the axes of its odometry frame.
 
     The last instant is the newest odometry, and all others lie on whole multiples of a step. An
-    instant has at most one measurement of each sort and target. Tables ascend by their first columns.
+    instant has at most one measurement of each sort and target. Tables ascend by their first
+    columns. In a flat trail, each z is zero and there are no heights.
+
+    The reader of a report enforces the bounds below, for each coordinate. It cannot know the step,
+    so a liar's times may lie off the grid.
     """
 
     sensor: Sensor  #: rounded to float32
     drift: Drift  #: likewise
     flat: bool
-    times: IntArray  #: (k,), ascending
-    points: IntArray  #: (k, 3): where the odometry puts the robot
-    antennas: IntArray  #: (k, 3): from the robot to its antenna
-    ways: IntArray  #: (k,): how far the robot has moved since the instant before; 0 for the first
-    turns: IntArray  #: (k,): how far it has turned, to either side, since the instant before
+    times: IntArray  #: (k,), strictly ascending, within ±`MAX_TIME`
+    #: (k, 3): where the odometry puts the robot; within ±`MAX_POINT`, and ±`MAX_LENGTH` of the last
+    points: IntArray
+    antennas: IntArray  #: (k, 3): from the robot to its antenna; within ±`MAX_ANTENNA`
+    #: (k,): how far the robot has moved since the instant before, up to `MAX_WAY`; 0 for the first
+    ways: IntArray
+    turns: IntArray  #: (k,): how far it has turned, to either side, likewise
     orientation: Ray  #: of the newest odometry
     targets: tuple[Key, ...]  #: agents in ascending order, and then landmarks likewise
     peers: frozenset[Key]  #: the targets whose radio the author has heard, with or without ranges
-    ranges: IntArray  #: (targets, k), or `NO_RANGE`
+    ranges: IntArray  #: (targets, k): from 0 to `MAX_LENGTH`, or `NO_RANGE`; only peers have any
     #: Rows of target's index, instant, delay, x, y, z. The vector leads from the instant's point to
-    #: the target, as seen `delay` after the instant. The delay is within half a step of zero.
+    #: the target, as seen `delay` after the instant. The delay is within half a step of zero,
+    #: at most half of `MAX_STEP`, and the vector within ±`MAX_LENGTH`.
     sightings: IntArray
-    heights: IntArray  #: rows of instant and height
-    positions: IntArray  #: rows of instant, x, y, z, in the shared frame
+    heights: IntArray  #: rows of instant and height, within ±`MAX_LENGTH`
+    positions: IntArray  #: rows of instant, x, y, z, in the shared frame, within ±`MAX_POSITION`

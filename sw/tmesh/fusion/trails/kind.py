@@ -1,0 +1,74 @@
+"""Plugs trails into the interface of all kinds."""
+
+from collections.abc import Sequence
+
+from tmesh.core.isa.opcodes import Opcode
+from tmesh.fusion.core import CountingCore
+from tmesh.fusion.encoding import Reader
+from tmesh.fusion.kind import Diagnostics, Kind, Report, Testimony
+from tmesh.fusion.trails.chart import Chart, TrailMap
+from tmesh.fusion.trails.chart_bytes import encode_chart, read_chart
+from tmesh.fusion.trails.report import TrailReport
+from tmesh.fusion.trails.report_bytes import encode_trail, read_trail
+from tmesh.fusion.trails.trail import Trail
+from tmesh.support import checks
+from tmesh.support.errors import InvalidInput
+
+
+class TrailKind(Kind[Trail | TrailReport, TrailReport, Chart]):
+    """Fuses the robots' odometry, ranges and sightings into one map of poses and landmarks."""
+
+    name = "trail"
+    code = 129
+    evidence_type = Trail
+    opcodes = (Opcode.EIGENVALUES_4,)
+    config = "ecpix5-trail"
+
+    def accepts(self, evidence: object) -> bool:
+        return isinstance(evidence, Trail | TrailReport)  # a report is a trail's snapshot
+
+    def encode_report(self, evidence: Trail | TrailReport, author: int) -> bytes:
+        return encode_trail(evidence.to_report() if isinstance(evidence, Trail) else evidence)
+
+    def round_batch(
+        self, evidence: Sequence[Trail | TrailReport]
+    ) -> list[Report[TrailReport]] | None:
+        try:
+            reports = [Report(one.to_report()) for one in evidence if isinstance(one, Trail)]
+        except InvalidInput:  # the way through the bytes names the agent
+            return None
+        return reports if len(reports) == len(evidence) else None
+
+    def read_report(self, reader: Reader) -> Report[TrailReport]:
+        return Report(read_trail(reader))
+
+    def check_reading(self, reading: TrailReport, author: int, agents: int) -> None:
+        if author in reading.targets:
+            raise InvalidInput(f"agent {author} cannot be its own target")
+        highest = max([key for key in reading.targets if isinstance(key, int)], default=0)
+        checks.integer("an agent among the targets", highest, 0, agents - 1)
+
+    def collapse(
+        self, testimony: Testimony[TrailReport], core: CountingCore
+    ) -> tuple[Chart, Diagnostics]:
+        from tmesh.fusion.trails.locating import locate_trails
+
+        return locate_trails(testimony, core)
+
+    def is_backed(self, answer: Chart, testimony: Testimony[TrailReport]) -> bool:
+        return answer.backed
+
+    def is_contested(self, answer: Chart) -> bool:
+        return answer.contested
+
+    def is_ambiguous(self, answer: Chart) -> bool:
+        return answer.ambiguous
+
+    def encode_answer(self, answer: Chart) -> bytes:
+        return encode_chart(answer)
+
+    def read_answer(self, reader: Reader) -> Chart:
+        return read_chart(reader)
+
+    def to_result(self, answer: Chart) -> TrailMap | None:
+        return answer.to_map()

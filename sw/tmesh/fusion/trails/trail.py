@@ -1,0 +1,177 @@
+"""The evidence of the kind *trail*, and its recorder."""
+
+import math
+from typing import TYPE_CHECKING
+
+import numpy.typing as npt
+
+from tmesh.fusion.maps.sightings import MAX_METRES, MAX_POSITION_METRES, Key, Sensor
+from tmesh.fusion.trails import cells, inputs, rounding
+from tmesh.fusion.trails.drift import Drift
+from tmesh.fusion.trails.odometry import KEPT_INSTANTS, Odometry
+from tmesh.fusion.trails.report import MAX_ANTENNA, MAX_STEP, MILLI, TrailReport
+from tmesh.support import checks
+from tmesh.support.errors import InvalidInput
+
+if TYPE_CHECKING:
+    from scipy.spatial.transform import RigidTransform
+
+#: How many steps a measurement may be ahead of the odometry, or behind it.
+HISTORY = 400
+
+_SPARE_CELLS, _MAX_PEERS = 100, 256
+
+
+class Trail:
+    """One robot's recent odometry, with the ranges and sightings that it measured on the way.
+
+    A trail takes measurements at any rate and in any order, in bounded memory. It reports 30
+    instants, its newest pose, and the 16 targets that were nearest most often. While the robot
+    rests, older instants stay. A jump of the odometry starts a new trail.
+
+    Times are in seconds, and the robots' clocks must agree within about 0.1 s. Lengths are in
+    metres. Fusing a trail, or handing it to a node, takes a snapshot. Only one thread may use it
+    at a time.
+
+    Parameters
+    ----------
+    sensor
+        The noise of the measurements; ``Sensor()`` by default.
+    drift
+        The error of the odometry; ``Drift()`` by default.
+    flat
+        Whether all robots and landmarks lie in one plane. Each z is then zero, and may be omitted.
+    antenna
+        Where the ranges start, in the body's frame.
+    step
+        The seconds between two instants, in whole milliseconds, and equal for all robots. Odometry
+        and ranges must come at least every second step.
+
+    Raises
+    ------
+    InvalidInput
+        For a bad argument, here or in a method. The trail then stays as it was.
+
+    Examples
+    --------
+    >>> trail = Trail(flat=True)
+    >>> for t in range(3):
+    ...     trail.add_odometry(t, (0.5 * t, 0, 0))
+    ...     trail.add_range(t, 3, 7.25)
+    >>> trail.to_report().ranges.tolist()
+    [[7250, 7250, 7250]]
+    """
+
+    def __init__(
+        self,
+        sensor: Sensor | None = None,
+        *,
+        drift: Drift | None = None,
+        flat: bool = False,
+        antenna: npt.ArrayLike = (0, 0, 0),
+        step: float = 1.0,
+    ) -> None:
+        sensor, drift = Sensor() if sensor is None else sensor, Drift() if drift is None else drift
+        for name, value, wanted in (("sensor", sensor, Sensor), ("drift", drift, Drift)):
+            if not isinstance(value, wanted):
+                raise InvalidInput(
+                    f"{name} must be a {wanted.__name__}, not {type(value).__name__}"
+                )
+        if not isinstance(flat, bool):
+            raise InvalidInput(f"flat must be true or false, not {type(flat).__name__}")
+        milliseconds = checks.real("step", step) * MILLI
+        if not 10 <= milliseconds <= MAX_STEP or abs(milliseconds - round(milliseconds)) > 1e-6:
+            raise InvalidInput(
+                f"step must be whole milliseconds, from 0.01 to {MAX_STEP // MILLI} s, not {step:g}"
+            )
+        x, y, z = inputs.check_vector("antenna", antenna, MAX_ANTENNA // MILLI // 2, flat)
+        self._setup = rounding.Setup(sensor, drift, flat, (x, y, z), round(milliseconds))
+        self._flat, self._step = flat, round(milliseconds) / MILLI
+        self._odometry = Odometry(self._step, HISTORY)
+        self._cells: dict[int, cells.Cell] = {}
+        self._peers: dict[Key, float] = {}  # when each was last named, in that order
+        self._columns: dict[float, cells.Column] = {}  # of the last report's instants
+        self._changed = math.inf  # the columns are valid before this time
+        self._report: TrailReport | None = None
+
+    def add_odometry(self, time: float, pose: "RigidTransform | npt.ArrayLike") -> None:
+        """Record the body's pose in the odometry's frame, whose z points up.
+
+        `pose` is a SciPy `RigidTransform`, (x, y, z, heading in radians), or (x, y, z, qw, qx, qy,
+        qz). A flat trail also takes (x, y, heading).
+        """
+        time = inputs.check_time(time) / self._step
+        changed = self._odometry.add(time, inputs.check_pose(pose, self._flat))
+        self._changed, self._report = min(self._changed, changed), None
+
+    def add_range(self, time: float, target: Key, metres: float) -> None:
+        """Record the distance to an agent, by its number, or to a fixed radio, by its name."""
+        metres = inputs.check_metres("the range", metres, 0, MAX_METRES)
+        self._add(cells.RANGES, time, inputs.check_target(target), metres)
+
+    def add_sighting(self, time: float, target: Key, point: npt.ArrayLike) -> None:
+        """Record where an agent or a landmark was seen, in the body's frame."""
+        x, y, z = inputs.check_vector("the sighting", point, MAX_METRES, self._flat)
+        self._add(cells.SIGHTINGS, time, inputs.check_target(target), x, y, z)
+
+    def add_height(self, time: float, metres: float) -> None:
+        """Record the body's height above a level that all robots share. `flat` ignores it."""
+        metres = inputs.check_metres("the height", metres, -MAX_METRES, MAX_METRES)
+        self._add(cells.HEIGHTS, time, 0, metres)
+
+    def add_position(self, time: float, point: npt.ArrayLike) -> None:
+        """Record the body's place in a frame that all robots share, such as east, north and up."""
+        x, y, z = inputs.check_vector("the position", point, MAX_POSITION_METRES, self._flat)
+        self._add(cells.POSITIONS, time, 0, x, y, z)
+
+    def add_peer(self, target: Key) -> None:
+        """Confirm that `target` ranges to this robot, where only that end gets the ranges.
+
+        One call lasts. Among more than 16 targets, a peer yields its place after 30 steps, unless
+        it is named again.
+        """
+        target = inputs.check_target(target)
+        self._peers.pop(target, None)
+        self._peers[target], self._report = self._odometry.newest, None
+        if len(self._peers) > _MAX_PEERS:
+            del self._peers[next(iter(self._peers))]
+
+    def to_report(self) -> TrailReport:
+        """Return a snapshot in integers. Raise `InvalidInput` if there is no odometry yet."""
+        if self._report is None:
+            if self._odometry.newest == -math.inf:
+                raise InvalidInput("the trail has no odometry yet; None stands for no evidence")
+            instants, start = self._odometry.list_instants()
+            valid, known = self._changed - cells.REACH - 1.5, self._columns
+            self._columns = {
+                instant.time: (instant.time < valid and known.get(instant.time))
+                or cells.build_column(self._cells, self._odometry, instant, start)
+                for instant in instants
+            }
+            recent = self._odometry.newest - KEPT_INSTANTS
+            peers = {peer: time >= recent for peer, time in reversed(self._peers.items())}
+            report = rounding.round_trail(self._setup, instants, [*self._columns.values()], peers)
+            self._changed, self._report = math.inf, report
+        return self._report
+
+    def _add(self, sort: int, seconds: float, target: Key, *numbers: float) -> None:
+        time = inputs.check_time(seconds) / self._step
+        middle = math.floor(time + 0.5)
+        cell = self._cells.get(middle)
+        if cell is None:
+            if len(self._cells) >= HISTORY + _SPARE_CELLS + KEPT_INSTANTS * (2 * cells.REACH + 1):
+                self._forget()
+            cell = self._cells[middle] = cells.Cell(middle)
+        cell.add(sort, target, (time, *numbers))
+        self._report = None
+        if time < self._changed:
+            self._changed = time
+
+    def _forget(self) -> None:
+        """Drop the oldest cells, except those that the kept instants need."""
+        has_odometry = self._odometry.newest > -math.inf
+        instants = self._odometry.list_instants()[0] if has_odometry else []
+        shifts = range(-cells.REACH, cells.REACH + 1)
+        needed = {math.floor(instant.time) + shift for instant in instants for shift in shifts}
+        for middle in sorted(self._cells.keys() - needed)[:-HISTORY]:
+            del self._cells[middle]
