@@ -68,7 +68,7 @@ def measure_distortion(positions, true_positions, agents):
 
 
 def test_five_robots_find_the_pad_without_the_lie(run_example):
-    example = run_example("01_fuse_a_map.py")
+    example = run_example("15_fuse_a_map.py")
     keys = list(example.places)
     fused = example.fused.value.positions | example.fused.value.landmarks
     distances = pdist([fused[key] for key in keys])
@@ -79,7 +79,7 @@ def test_five_robots_find_the_pad_without_the_lie(run_example):
 
 
 def test_the_simulated_drones_find_the_true_pad_and_the_liars(run_example):
-    example = run_example("02_simulate_a_swarm.py")
+    example = run_example("16_simulate_a_map.py")
     result, site = example.result, example.answer.truth
     for drone in result.honest[:3]:
         pad = read_numbers(example.printed, f"drone {drone} finds the pad at")
