@@ -174,6 +174,8 @@ def _check_keys(name: str, table: object) -> dict[Key, Any]:
 
 def _check_sighting(key: Key, value: Any) -> "FloatArray | RigidTransform":
     name = f"the sighting of {name_key(key)}"
+    if isinstance(value, int | float | np.number):
+        raise InvalidInput(f"{name} must be x, y and z; give ranges to a tmesh.Trail instead")
     if not hasattr(value, "as_components"):  # robots that see only points need not load SciPy
         return _check_point(name, value, MAX_METRES)
     if isinstance(key, str):
