@@ -12,12 +12,14 @@ SOURCES = {
     "freifunk-leipzig": "mwarning/meshnet-lab",
     "g2o-graphs": "MurpheyLab/DPGO",
     "grenoble-radio": "atiselsts/6tisch-simulator",
+    "mrclam-6": "ericguerrero/MUSI-lab-session-1, folder data/MRCLAM_Dataset6",
     "nickel-orientations": "cran/rotations",
     "noisy-images": "rgeirhos/generalisation-humans-DNNs",
     "pose-graphs": "mit-acl/dpgo",
     "quadrotor-imus": "ansfl/Quadrotor-Dead-Reckoning-with-Multiple-Inertial-Sensors",
     "room-scans": "andyzeng/3dmatch-toolbox",
     "turku-bags": "TIERS/uwb-relative-localization-dataset and uwb-cooperative-mrs-localization",
+    "turku-ranges": "TIERS/uwb-relative-localization-dataset and uwb-cooperative-mrs-localization",
     "turku-tracks": "adthoms/dcora",
 }
 

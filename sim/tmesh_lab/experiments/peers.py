@@ -45,7 +45,7 @@ class FloatGossip:
         # A row holds one component of an agent's three axes, and is padded to a vector of four.
         self._lanes = np.zeros((len(frames), 3, 4), np.float32)
         self._lanes[..., :3] = frames.as_matrix().mT
-        self._library = _compile_c()
+        self._library = compile_c(Path(__file__).with_name("gossip.c"))
 
     def run_in_c(self) -> npt.NDArray[np.float32]:
         """Run the sweeps in gossip.c."""
@@ -61,11 +61,11 @@ class FloatGossip:
         return lanes[..., :3].mT
 
 
-def _compile_c() -> ctypes.CDLL:
-    """Compile gossip.c with all instructions of this processor, such as AVX2 and FMA."""
+def compile_c(source: Path) -> ctypes.CDLL:
+    """Compile and load a C file with all instructions of this processor, such as AVX2 and FMA."""
     flags = ["-O3", "-march=native", "-ffp-contract=fast", "-shared", "-fPIC"]
     with tempfile.TemporaryDirectory() as folder:
-        source, library = Path(__file__).with_name("gossip.c"), Path(folder) / "gossip.so"
+        library = Path(folder) / f"{source.stem}.so"
         try:
             subprocess.run(["cc", *flags, source, "-o", library], check=True)
             return ctypes.CDLL(str(library))

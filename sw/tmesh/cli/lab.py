@@ -12,7 +12,7 @@ GROUPS = {
     "measure": (
         *("map", "fusion", "arena", "swarms", "exclusions", "ties", "scale", "radio", "votes"),
         *("traces", "live", "overload", "hops", "outage", "reality", "kernels", "bench", "speedup"),
-        *("streams", "tracks", "groups"),
+        *("trail", "streams", "tracks", "groups"),
         *("growth", "start", "accuracy", "convergence", "area", "timing", "boards", "asic"),
     ),
     "check": ("board", "sim", "exports", "link", "oracles", "claims", "vectors"),

@@ -1,0 +1,45 @@
+"""`tmesh measure trail`: accuracy and cost of the kind *trail*."""
+
+import pkgutil
+from pathlib import Path
+from typing import Annotated
+
+import typer
+
+from tmesh.cli.options import JsonPath, check_outputs, write_json
+from tmesh_lab.commands.fusion import print_tables
+
+#: The module of `tmesh_lab.experiments.trails` that measures each table.
+_TABLES = {
+    **dict.fromkeys(("real", "honest", "lies", "hard", "motions", "covariances"), "accuracy"),
+    **{name: name for name in ("ablations", "speed", "stream")},
+}
+
+
+def trail(
+    table: Annotated[str, typer.Argument(help=f"The table: {', '.join(_TABLES)}.")],
+    seeds: Annotated[
+        int, typer.Option(min=1, help="Runs for each simulated row. From 64 drones on, a third.")
+    ] = 30,
+    first_seed: Annotated[int, typer.Option(min=0, help="The seed of a row's first run.")] = 0,
+    only: Annotated[
+        str, typer.Option(help="Measure only the rows whose name matches this regular expression.")
+    ] = "",
+    data: Annotated[
+        Path | None,
+        typer.Option(help="The folder with turku-tracks and turku-ranges, for real and ablations."),
+    ] = None,
+    mrclam: Annotated[
+        Path | None, typer.Option(help="The folder of run 6 of MRCLAM, for the same tables.")
+    ] = None,
+    json_path: JsonPath = None,
+) -> None:
+    """Measure the accuracy and speed of trails, beside a smoother, GTSAM and C."""
+    from tmesh.support import checks
+    from tmesh_lab.experiments.trails.cases import Plan
+
+    module = _TABLES[checks.choice("table", table, list(_TABLES))]
+    check_outputs(json_path)
+    measure_rows = pkgutil.resolve_name(f"tmesh_lab.experiments.trails.{module}:measure_{table}")
+    plan = Plan(range(first_seed, first_seed + seeds), only, data, mrclam)
+    write_json(json_path, print_tables(measure_rows(plan)))

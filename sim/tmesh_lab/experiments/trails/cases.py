@@ -1,0 +1,217 @@
+"""The swarms of the tables, simulated or recorded, and the figures of their runs."""
+
+import dataclasses
+import functools
+import math
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from pathlib import Path
+from typing import Any, Self
+
+import numpy as np
+
+from tmesh.core.numeric import FloatArray
+from tmesh.fusion import Trail, fuse
+from tmesh.simulation.adversaries.false_ranges import falsify
+from tmesh.simulation.geometry import compute_distances
+from tmesh.simulation.swarm.flights import Flight, draw_flight
+from tmesh.simulation.swarm.scores import OFF_METRES, Score, score_map
+from tmesh.support import checks
+from tmesh_lab.experiments.trails import recordings
+from tmesh_lab.experiments.trails.smoother import Graph
+
+#: Swarms of so many drones or more get a third of the seeds.
+LARGE = 64
+
+#: The lie of one drone that climbs and sinks among level ones, and reports the opposite.
+CLIMBING = "climbing upside down"
+
+
+@dataclasses.dataclass(frozen=True)
+class Plan:
+    """The user's choices for a table."""
+
+    seeds: range = range(30)
+    only: str = ""  #: a regular expression that selects rows by their names
+    data: Path | None = None  #: holds `turku-tracks` and `turku-ranges`
+    mrclam: Path | None = None  #: holds run 6 of MRCLAM
+
+    def select(self, names: Iterable[str]) -> list[str]:
+        """Return the `names` that the user wants. Raises `InvalidInput` if there is none."""
+        return checks.matching("--only", self.only, names)
+
+    def list_recordings(self) -> dict[str, Callable[[], Iterator["Case"]]]:
+        """Return the recordings whose folders are known, by name."""
+        cuts: dict[str, Callable[[], Iterator[recordings.Window]]] = {}
+        if self.data:
+            cuts["Turku, 30 s"] = functools.partial(recordings.cut_tracks, self.data)
+            cuts["Turku, 5 s"] = functools.partial(recordings.cut_tracks, self.data, 5)
+            cuts["Turku, raw errors"] = functools.partial(recordings.cut_raw_tracks, self.data)
+            cuts["Turku, seven robots"] = functools.partial(recordings.cut_seven, self.data)
+        if self.mrclam:
+            cuts["MRCLAM, 60 s"] = functools.partial(recordings.cut_mrclam, self.mrclam)
+        return {name: functools.partial(_to_cases, cut) for name, cut in cuts.items()}
+
+
+@dataclasses.dataclass(frozen=True)
+class Case:
+    """One fusion's evidence, with the truth (n, 4) at each robot's newest odometry."""
+
+    trails: Sequence[Trail]
+    truth: FloatArray
+    faults: int
+    colluders: tuple[int, ...] = ()
+
+    @property
+    def honest(self) -> list[int]:
+        """The robots that count in the figures."""
+        return [robot for robot in range(len(self.trails)) if robot not in self.colluders]
+
+    def run(self) -> "Run":
+        """Fuse the trails as a user does."""
+        fused = fuse(self.trails, self.faults)
+        return Run.judge(self, fused.value, fused.reasons, fused.spoofed)
+
+
+@dataclasses.dataclass(frozen=True)
+class Swarm:
+    """A row of a table: flights with the `options` of `draw_flight`, in which some drones lie."""
+
+    drones: int
+    faults: int
+    options: Mapping[str, Any] = dataclasses.field(default_factory=dict)
+    liars: int = 0
+    lie: str = ""
+
+    def __str__(self) -> str:
+        return f"{self.drones} drones, f = {self.faults}"
+
+    def draw_flights(self, seeds: range) -> Iterator[tuple[Flight, Case]]:
+        """Yield each seed's flight as it is reported, and its case."""
+        for seed in seeds[: math.ceil(len(seeds) / 3)] if self.drones >= LARGE else seeds:
+            flight = draw_flight(self.drones, seed, **self.options)
+            has_gps = np.isfinite(flight.positions[:, 0, 0])
+            candidates = np.flatnonzero(has_gps | (self.lie != "spoof"))
+            liars = np.random.default_rng(seed).permutation(candidates)[: self.liars].tolist()
+            if self.lie == CLIMBING:
+                flight = falsify(_let_climb(flight, liars), liars, "upside-down", seed)
+            elif liars:
+                flight = falsify(flight, liars, self.lie, seed)
+            yield flight, Case(flight.to_trails(), flight.truth[:, -1], self.faults, tuple(liars))
+
+    def draw_cases(self, seeds: range) -> Iterator[Case]:
+        """Yield each seed's case."""
+        return (case for _, case in self.draw_flights(seeds))
+
+    def run(self, seeds: range) -> "Runs":
+        """Fuse each seed's case."""
+        return Runs(map(Case.run, self.draw_cases(seeds)))
+
+
+@dataclasses.dataclass(frozen=True)
+class Run:
+    """The result of one case, and its score."""
+
+    case: Case
+    value: Any  #: a `TrailMap`, or None
+    score: Score
+    reasons: Mapping[int, str]
+    spoofed: Sequence[int]
+
+    @classmethod
+    def judge(
+        cls, case: Case, value: Any, reasons: Mapping[int, str], spoofed: Sequence[int] = ()
+    ) -> Self:
+        """Compare the map `value` with the truth."""
+        return cls(case, value, score_map(value, case.truth, case.honest), reasons, spoofed)
+
+
+class Runs(list[Run]):
+    """The runs of one row. All figures count honest robots only."""
+
+    @property
+    def placed(self) -> float:
+        """The share of the robots with a pose."""
+        return sum(len(run.score.placed) for run in self) / self._count_honest()
+
+    @property
+    def located(self) -> float:
+        """The share of the robots with a position."""
+        return sum(len(run.score.located) for run in self) / self._count_honest()
+
+    @property
+    def error(self) -> float:
+        """The median error of the poses in metres, over the runs with any."""
+        return compute_median(run.score.error for run in self)
+
+    @property
+    def located_error(self) -> float:
+        """The median error of all positions, with or without a pose."""
+        return compute_median(run.score.located_error for run in self)
+
+    @property
+    def robots_off(self) -> int:
+        """The number of poses that are off."""
+        return sum(len(run.score.off) for run in self)
+
+    @property
+    def off(self) -> int:
+        """The number of runs in which a pose is off."""
+        return sum(bool(run.score.off) for run in self)
+
+    @property
+    def located_off(self) -> int:
+        """The number of runs in which a pose or a mere position is off."""
+        return sum(bool(run.score.off) or run.score.located_worst > OFF_METRES for run in self)
+
+    def compute_ratios(self) -> FloatArray:
+        """Return each pose's error in x, y, z and heading, in its stated deviations: (poses, 4)."""
+        ratios = [
+            abs(residual) / np.sqrt(np.diag(run.value.covariances[robot])).clip(1e-12)
+            for run in self
+            for robot, residual in run.score.residuals.items()
+        ]
+        return np.reshape(ratios, (-1, 4))
+
+    def _count_honest(self) -> int:
+        return sum(len(run.case.honest) for run in self)
+
+
+def compute_median(numbers: Iterable[float]) -> float:
+    """Return the median of the `numbers` that are not NaN; NaN if there is none."""
+    known = [number for number in numbers if not math.isnan(number)]
+    return float(np.median(known)) if known else math.nan
+
+
+def format_figure(number: float, digits: int = 3) -> str:
+    """Return a table's cell. A dash stands for NaN."""
+    return "–" if math.isnan(number) else f"{number:,.{digits}f}"
+
+
+def format_share(share: float) -> str:
+    """Return a table's cell in percent."""
+    return format_figure(100 * share, 1)
+
+
+def to_graph(flight: Flight) -> Graph:
+    """Return an honest flight's measurements, with the noise that the simulator gave them."""
+    steps, drift = np.diff(flight.truth, axis=1), flight.drift
+    ways = np.linalg.norm(steps[..., :3], axis=-1)
+    slips = np.sqrt(drift.metres**2 * ways + drift.idle_metres**2)
+    # The floor keeps the weight of a parked drone's heading finite.
+    swerves = np.radians(drift.degrees) * np.sqrt(abs(steps[..., 3]) + ways / 10 + 1e-4)
+    pairs = np.argwhere(np.triu(flight.links))
+    deviations, ranges = np.dstack([slips, slips, slips, swerves]), flight.ranges[tuple(pairs.T)]
+    return Graph(flight.odometry, deviations, pairs, ranges, flight.sensor.metres)
+
+
+def _to_cases(cut: Callable[[], Iterator[recordings.Window]]) -> Iterator[Case]:
+    return (Case(trails, truth, (len(trails) - 1) // 3) for trails, truth in cut())
+
+
+def _let_climb(flight: Flight, drones: list[int]) -> Flight:
+    """Let `drones` climb and sink by two metres, and keep the errors of all measurements."""
+    truth, odometry = flight.truth.copy(), flight.odometry.copy()
+    for poses in truth, odometry:
+        poses[drones, :, 2] += 2 * np.sin(0.3 * flight.times)
+    ranges = abs(flight.ranges + compute_distances(truth) - compute_distances(flight.truth))
+    return dataclasses.replace(flight, truth=truth, odometry=odometry, ranges=ranges)

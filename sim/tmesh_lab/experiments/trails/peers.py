@@ -1,0 +1,142 @@
+"""The peers of the kind *trail* for speed: RELAX's step in vectorised C, and GTSAM."""
+
+import ctypes
+import dataclasses
+from pathlib import Path
+from typing import Any, Self
+
+import numpy as np
+
+from tmesh.core.numeric import FloatArray
+from tmesh_lab.experiments.peers import compile_c
+from tmesh_lab.experiments.solvers import import_gtsam
+from tmesh_lab.experiments.trails.smoother import Graph
+
+HYPOTHESES = 32
+
+#: The spread of random starts, in metres.
+START_METRES = 3.0
+
+#: Huber's threshold in deviations, for 95 % efficiency.
+HUBER_WIDTH = 1.345
+
+#: The noise of roll and pitch in a move, in radians. Gravity gives both, so they hardly drift.
+_TILT_RADIANS = 1e-3
+
+
+class FloatRelaxation:
+    """Relaxes hypotheses of rigid trails from random starts in relax.c, on the product's schedule.
+
+    `steps` counts the rows of all sweeps and hypotheses. Raises `ToolError` without a C compiler.
+    """
+
+    def __init__(self, graph: Graph, rng: np.random.Generator) -> None:
+        self._library = compile_c(Path(__file__).with_name("relax.c"))
+        lanes = ctypes.c_int32.in_dll(self._library, "lanes_in_vector").value
+        robots, instants, _ = graph.odometry.shape
+        self._points = graph.odometry[..., :3] - graph.odometry[..., :3].mean(1, keepdims=True)
+        since = np.cumsum(np.pad(graph.move_deviations[..., 0], [(0, 0), (0, 1)])[:, ::-1] ** 2, 1)
+        weights = 1 / (graph.range_deviation**2 + since[:, ::-1][graph.pairs].sum(axis=1))
+        ends = self._points[graph.pairs.T]
+        self._rows = np.dstack([*ends, graph.ranges, weights]).astype(np.float32, "C")
+        begins = instants * np.arange(len(graph.pairs))
+        self._links = np.column_stack([graph.pairs, begins, begins + instants]).astype(
+            np.int32, "C"
+        )
+        levers = np.sum(ends[..., :2] ** 2, axis=-1)
+        masses, inertias = (
+            np.bincount(graph.pairs.T.ravel(), np.sum(weights * factor, axis=-1).ravel(), robots)
+            for factor in (np.ones_like(levers), levers)
+        )
+        # These worlds have no bias, so its mobility is zero. The kernel still does its work.
+        mobilities = [1 / masses] * 3 + [0 * masses, 1 / inertias]
+        self._mobilities = np.column_stack(mobilities).astype(np.float32, "C")
+        self._sweeps = _plan_sweeps(robots).astype(np.float32, "C")
+        shape = HYPOTHESES // lanes, robots, lanes
+        headings = rng.uniform(-np.pi, np.pi, shape)
+        start = *rng.normal(0, START_METRES, (3, *shape)), 0 * headings
+        self._start = np.stack([*start, np.cos(headings), np.sin(headings)], 2).astype(
+            np.float32, "C"
+        )
+        self.steps = HYPOTHESES * len(self._sweeps) * graph.ranges.size
+
+    def run(self) -> FloatArray:
+        """Return each robot's newest place, (robots, 3), in the hypothesis with the least loss."""
+        bodies, (vectors, robots, _, lanes) = self._start.copy(), self._start.shape
+        losses = np.zeros((vectors, len(self._links), lanes), np.float32)
+        self._library.run_relax(
+            *(vectors, robots, bodies.ctypes, self._mobilities.ctypes),
+            *(len(self._links), self._links.ctypes, self._rows.ctypes),
+            *(len(self._sweeps), self._sweeps.ctypes, losses.ctypes),
+        )
+        vector, lane = divmod(int(losses.sum(axis=1).argmin()), lanes)
+        x, y, z, _, cos, sin = bodies[vector, :, :, lane].T
+        ahead, left, up = self._points[:, -1].T
+        return np.column_stack([x + cos * ahead - sin * left, y + sin * ahead + cos * left, z + up])
+
+
+def _plan_sweeps(robots: int) -> FloatArray:
+    """Return the `Sweep`s of relax.c: a fast phase with wide losses, and one that narrows them."""
+    length = 50 * np.sqrt(robots) + 50
+    fast, slow = round(0.6 * length), round(0.5 * length)
+    phases = (
+        (1.3, 1 - 8 / length, np.geomspace(1000, 30, fast) ** -2, 0),
+        (0.8, min(0.93, 1 - 8 / length), *np.geomspace(30, (2.5, 2), slow).T ** -2),
+    )
+    return np.vstack([np.column_stack(np.broadcast_arrays(*phase)) for phase in phases])
+
+
+@dataclasses.dataclass(frozen=True)
+class FactorGraph:
+    """A flight in GTSAM: a pose each second, joined by odometry and by ranges with Huber's loss.
+
+    GTSAM has no pose of position and heading. A prior on each robot's first pose keeps it upright.
+    """
+
+    factors: Any
+    start: Any
+    newest: range  #: the keys of the newest poses
+
+    @classmethod
+    def from_graph(cls, graph: Graph, start: FloatArray) -> Self:
+        """State the measurements with their true noise, and start at the poses `start`."""
+        gtsam, instants = import_gtsam(), start.shape[1]
+        factors, values, noise = gtsam.NonlinearFactorGraph(), gtsam.Values(), gtsam.noiseModel
+
+        def to_pose(pose: FloatArray) -> Any:
+            return gtsam.Pose3(gtsam.Rot3.Yaw(pose[3]), pose[:3])
+
+        upright = noise.Diagonal.Sigmas([_TILT_RADIANS] * 2 + [1e3] * 4)
+        for key, pose in enumerate(start.reshape(-1, 4)):
+            values.insert(key, to_pose(pose))
+            if key % instants == 0:
+                factors.add(gtsam.PriorFactorPose3(key, to_pose(pose), upright))
+        moves = graph.moves
+        for robot, instant in np.ndindex(moves.shape[:2]):
+            *metres, radians = graph.move_deviations[robot, instant]
+            key, move = robot * instants + instant, to_pose(moves[robot, instant])
+            drift = noise.Diagonal.Sigmas([_TILT_RADIANS, _TILT_RADIANS, radians, *metres])
+            factors.add(gtsam.BetweenFactorPose3(key, key + 1, move, drift))
+        radio = noise.Robust.Create(
+            noise.mEstimator.Huber.Create(HUBER_WIDTH),
+            noise.Isotropic.Sigma(1, graph.range_deviation),
+        )
+        for (link, instant), distance in np.ndenumerate(graph.ranges):
+            first, second = (graph.pairs[link] * instants + instant).tolist()
+            factors.add(gtsam.RangeFactorPose3(first, second, distance, radio))
+        return cls(factors, values, range(instants - 1, values.size(), instants))
+
+    def solve(self) -> FloatArray:
+        """Run Levenberg–Marquardt with GTSAM's defaults, and return the newest places."""
+        result = import_gtsam().LevenbergMarquardtOptimizer(self.factors, self.start).optimize()
+        return np.array([result.atPose3(key).translation() for key in self.newest])
+
+
+def scatter_odometry(graph: Graph, rng: np.random.Generator) -> FloatArray:
+    """Return a random start (n, k, 4): each robot's odometry at a random place and heading."""
+    poses = graph.odometry - graph.odometry.mean(axis=1, keepdims=True) * [1, 1, 1, 0]
+    turns = rng.uniform(-np.pi, np.pi, (len(poses), 1))
+    level = (poses[..., 0] + 1j * poses[..., 1]) * np.exp(1j * turns)
+    turned = np.stack([level.real, level.imag, poses[..., 2], poses[..., 3] + turns], axis=-1)
+    turned[..., :3] += rng.normal(0, START_METRES, (len(poses), 1, 3))
+    return turned

@@ -1,0 +1,174 @@
+"""Public recordings of real robots, cut into windows that each start from nothing.
+
+The robots drive on a floor, so all trails are flat. docs/trails.md has the credits.
+"""
+
+import dataclasses
+import itertools
+from collections import defaultdict
+from collections.abc import Iterator, Mapping
+from pathlib import Path
+from typing import NamedTuple
+
+import numpy as np
+
+from tmesh.core.numeric import FloatArray
+from tmesh.formats.text import read_text
+from tmesh.formats.trails.files import read_trails
+from tmesh.formats.trails.log import Entry, TrailLog, build_log
+from tmesh.fusion import Drift, Sensor, Trail
+from tmesh.support.errors import InvalidInput
+
+CLEAN_RADIO = Sensor(0.06, range_share=0)
+RAW_RADIO = Sensor(0.15, range_share=0, bias_metres=0.5)
+TURKU_DRIFT = Drift(0.04, 3)
+
+MRCLAM_CAMERA = Sensor(0.05, range_share=0.03, bearing_degrees=1.1)
+MRCLAM_DRIFT = Drift(0.06, 6, idle_metres=0.01)
+MRCLAM_ROBOTS = 5
+
+#: Seconds between two samples of odometry that is simulated, or thinned out.
+SAMPLE_SECONDS = 0.1
+
+#: Each robot's rows of time, x, y and heading, by its name. The headings do not wrap.
+Tracks = Mapping[str, FloatArray]
+
+
+class Window(NamedTuple):
+    """Each robot's trail, and its true x, y, z and heading at its newest odometry, (robots, 4)."""
+
+    trails: list[Trail]
+    truth: FloatArray
+
+
+def cut_tracks(data: Path, seconds: float = 30) -> Iterator[Window]:
+    """Yield windows of `turku-tracks`: four robots and a fixed radio, with cleaned ranges."""
+    return _cut(*_read_tracks(data), seconds, stride=4)
+
+
+def cut_raw_tracks(data: Path) -> Iterator[Window]:
+    """Yield windows of `turku-tracks` whose ranges also have the errors of raw radios.
+
+    Each link gets the errors of one pair of radios in their order, and so keeps that pair's offset.
+    The four links to the fixed radio use four of the six pairs again, from their end.
+    """
+    log, truth = _read_tracks(data)
+    table = _read_table(data / "turku-ranges/errors.csv.gz", ",")
+    pairs = np.unique(table[:, 1:3], axis=0)
+    series = [table[(table[:, 1:3] == pair).all(axis=1), -1].tolist() for pair in pairs]
+    series += [errors[::-1] for errors in series]
+    links = [*itertools.combinations(log.names, 2), *((name, "LC0") for name in log.names)]
+    errors = dict(zip(map(frozenset, links), map(itertools.cycle, series), strict=False))
+
+    def roughen(entry: Entry) -> Entry:
+        error = next(errors[frozenset((entry.robot, entry.target))])
+        return entry._replace(numbers=(entry.numbers[0] + error,))
+
+    entries = [roughen(entry) if entry.sort == "range" else entry for entry in log.entries]
+    return _cut(dataclasses.replace(log, entries=entries, sensor=RAW_RADIO), truth, 30, stride=4)
+
+
+def cut_seven(data: Path) -> Iterator[Window]:
+    """Yield windows of `turku-ranges/seven`: raw ranges, with odometry simulated from the truth.
+
+    Robots 0 and 1 are parked. The recording has no headings, so each robot keeps a random one.
+    """
+    path, rng = data / "turku-ranges/seven.csv.gz", np.random.default_rng(0)
+    table = _read_table(path, ",")
+    times, truth = np.arange(0, table[-1, 0], SAMPLE_SECONDS), {}
+    entries = [
+        Entry(time, f"{first:.0f}", "range", f"{second:.0f}", (metres,), path, line)
+        for line, (time, first, second, metres) in enumerate(table[:, :4].tolist(), 2)
+    ]
+    for number in np.unique(table[:, 1:3]):
+        name, (rows, ends) = f"{number:.0f}", np.nonzero(table[:, 1:3] == number)
+        places = table[:, 4:].reshape(-1, 2, 3)[rows, ends, :2]
+        heading = np.full(len(rows), rng.uniform(-np.pi, np.pi))
+        truth[name] = _interpolate(np.column_stack([table[rows, 0], places, heading]), times)
+        entries += _list_odometry(path, name, _simulate_odometry(truth[name], Drift(), rng))
+    log = dataclasses.replace(build_log(path, entries, []), sensor=RAW_RADIO, drift=Drift())
+    return _cut(log, truth, 30, stride=3)
+
+
+def cut_mrclam(folder: Path) -> Iterator[Window]:
+    """Yield windows of a run of MRCLAM: five robots whose cameras see each other and landmarks."""
+    subjects = {code: f"{subject:.0f}" for subject, code in _read_table(folder / "Barcodes.dat")}
+    entries, truth = list[Entry](), {}
+    for name in map(str, range(1, MRCLAM_ROBOTS + 1)):
+        speeds, truth[name], seen = (
+            _read_table(folder / f"Robot{name}_{sort}.dat")
+            for sort in ("Odometry", "Groundtruth", "Measurement")
+        )
+        truth[name][:, 3] = np.unwrap(truth[name][:, 3])
+        moves = np.diff(speeds[:, :1], axis=0) * np.insert(speeds[:-1, 1:], 1, 0, axis=1)
+        times = np.arange(speeds[0, 0], speeds[-1, 0], SAMPLE_SECONDS)
+        odometry = _interpolate(_integrate(speeds[:, 0], moves), times)
+        entries += _list_odometry(folder, name, odometry)
+        for time, code, metres, bearing in seen.tolist():
+            if (target := subjects.get(code, name)) != name:  # a few codes are misread
+                point = metres * np.cos(bearing), metres * np.sin(bearing), 0.0
+                entries.append(Entry(time, name, "sighting", target, point, folder, 0))
+    log = build_log(folder, entries, [])
+    log = dataclasses.replace(log, sensor=MRCLAM_CAMERA, drift=MRCLAM_DRIFT, step=2)
+    return _cut(log, truth, 60, stride=16)
+
+
+def _cut(log: TrailLog, truth: Tracks, seconds: float, stride: float) -> Iterator[Window]:
+    """Yield a window of `seconds` every `stride` seconds, while all have odometry and truth."""
+    clocks = [times for times, _ in log.collect_odometry()]
+    spans = np.array([times[[0, -1]] for times in [*clocks, *(t[:, 0] for t in truth.values())]])
+    for end in np.arange(spans[:, 0].max() + seconds, spans[:, 1].min(), stride).tolist():
+        trails = next(log.replay([end], start=end - seconds))
+        newest = [
+            _interpolate(truth[name], times[times <= end][-1:])[0, 1:]
+            for name, times in zip(log.names, clocks, strict=True)
+        ]
+        yield Window([t for t in trails if t is not None], np.insert(newest, 2, 0, axis=1))
+
+
+def _read_tracks(data: Path) -> tuple[TrailLog, Tracks]:
+    """Read `turku-tracks`. Its vertices are the truth, and their first letter names the robot."""
+    path, rows = data / "turku-tracks/tiers.pyfg.gz", defaultdict[str, list[list[str]]](list)
+    log = dataclasses.replace(read_trails(path), sensor=CLEAN_RADIO, drift=TURKU_DRIFT)
+    for words in map(str.split, read_text(path).splitlines()):
+        if words[:1] == ["VERTEX_SE2"]:
+            rows[words[2][0]].append([words[1], *words[3:]])
+    truth = {name: np.array(track, float) for name, track in rows.items()}
+    for track in truth.values():
+        track[:, 3] = np.unwrap(track[:, 3])
+    return log, truth
+
+
+def _read_table(path: Path, delimiter: str | None = None) -> FloatArray:
+    """Read the numbers of a file whose first line is a header or a comment."""
+    lines = read_text(path).splitlines()[1:]
+    try:
+        return np.loadtxt(lines, delimiter=delimiter, ndmin=2)
+    except ValueError as error:
+        raise InvalidInput(f"{path}: no table of numbers: {error}") from None
+
+
+def _list_odometry(path: Path, robot: str, track: FloatArray) -> list[Entry]:
+    return [
+        Entry(time, robot, "odometry", "", (x, y, 0.0, heading), path, 0)
+        for time, x, y, heading in track.tolist()
+    ]
+
+
+def _interpolate(table: FloatArray, times: FloatArray) -> FloatArray:
+    return np.column_stack([np.interp(times, table[:, 0], column) for column in table.T])
+
+
+def _integrate(times: FloatArray, moves: FloatArray) -> FloatArray:
+    """Chain the moves between `times`, each x, y and turn in the body's frame, into odometry."""
+    headings = np.cumsum([0, *moves[:, 2]])
+    places = np.cumsum([0, *(moves[:, 0] + 1j * moves[:, 1]) * np.exp(1j * headings[:-1])])
+    return np.column_stack([times, places.real, places.imag, headings])
+
+
+def _simulate_odometry(track: FloatArray, drift: Drift, rng: np.random.Generator) -> FloatArray:
+    """Return the odometry of a robot that keeps its heading, with errors as `drift` states them."""
+    steps = np.diff(track[:, 1] + 1j * track[:, 2]) * np.exp(-1j * track[:-1, 3])
+    moves = np.column_stack([steps.real, steps.imag, np.zeros(len(steps))])
+    deviations = [drift.metres, drift.metres, np.radians(drift.degrees) / np.sqrt(10)]
+    return _integrate(track[:, 0], rng.normal(moves, np.sqrt(abs(steps))[:, None] * deviations))
