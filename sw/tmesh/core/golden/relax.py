@@ -90,27 +90,44 @@ def relax(
     framework: Framework, coordinates: IntArray, silenced: BoolArray, schedule: Table, noisy: bool
 ) -> RelaxReply:
     """Run a sweep for each entry of `schedule`; `tmesh.Device.run_relax` has the arguments."""
+    links = framework.links
+    errors = draw_errors(links, framework.rows, np.repeat(np.arange(len(links)), links["rows"]))
+    momenta, saturated = np.zeros_like(coordinates), np.zeros(HYPOTHESES, np.bool_)
+    for sweep in schedule:
+        coordinates, momenta, losses, clipped = run_sweep(
+            framework, coordinates, momenta, silenced, errors * noisy, sweep
+        )
+        saturated |= clipped
+    return RelaxReply(coordinates, losses, saturated)
+
+
+def run_sweep(
+    framework: Framework,
+    coordinates: IntArray,
+    momenta: IntArray,
+    silenced: BoolArray,
+    errors: IntArray,
+    sweep: np.void,
+) -> tuple[IntArray, IntArray, IntArray, BoolArray]:
+    """Return new coordinates and momenta, each link's loss, and which hypotheses overflowed."""
     bodies, links, rows = framework.bodies, framework.links, framework.rows
     owner = np.repeat(np.arange(len(links)), links["rows"])
     starts = np.cumsum(links["rows"]) - links["rows"]
     shifts = _read(bodies, "lever_shift")[links["ends"][owner]]
-    errors = draw_errors(links, rows, owner) * noisy
-    momenta, saturated = np.zeros_like(coordinates), np.zeros(HYPOTHESES, np.bool_)
 
-    for sweep in schedule:
-        motions = relate_bodies(coordinates, links).take(owner)
-        pulls = mac(motions, rows, links[owner], errors, int(sweep["row_width"]))
-        sums = np.add.reduceat(kronecker(pulls, _read(rows, "a"), shifts), starts)
-        pull, losses = np.add.reduceat(pulls.pull, starts), np.add.reduceat(pulls.loss, starts)
-        gains = weigh_links(links, losses, pull, sweep)
-        wrenches = partial_trace(sums, coordinates[links["ends"][:, 0], HEADING])
-        wrenches = scale(wrenches, gains[:, None])
-        stretches = scale(_limit(pull, SUM_BITS), gains)
-        for link, wrench, stretch in zip(links, wrenches, stretches, strict=True):
-            saturated |= push_bodies(momenta, link, wrench, stretch, silenced)
-        coordinates, momenta, clipped = move_bodies(coordinates, momenta, bodies, sweep)
-        saturated |= clipped
-    return RelaxReply(coordinates, losses, saturated)
+    motions = relate_bodies(coordinates, links).take(owner)
+    pulls = mac(motions, rows, links[owner], errors, int(sweep["row_width"]))
+    sums = np.add.reduceat(kronecker(pulls, _read(rows, "a"), shifts), starts)
+    wrenches = partial_trace(sums, coordinates[links["ends"][:, 0], HEADING])
+
+    pull, losses = np.add.reduceat(pulls.pull, starts), np.add.reduceat(pulls.loss, starts)
+    gains = weigh_links(links, losses, pull, sweep)
+    wrenches, stretches = scale(wrenches, gains[:, None]), scale(_limit(pull, SUM_BITS), gains)
+    momenta, saturated = momenta.copy(), np.zeros(HYPOTHESES, np.bool_)
+    for link, wrench, stretch in zip(links, wrenches, stretches, strict=True):
+        saturated |= push_bodies(momenta, link, wrench, stretch, silenced)
+    coordinates, momenta, clipped = move_bodies(coordinates, momenta, bodies, sweep)
+    return coordinates, momenta, losses, saturated | clipped
 
 
 def draw_errors(links: Table, rows: Table, owner: IntArray) -> IntArray:

@@ -1,0 +1,117 @@
+"""Collapse: brings hypotheses into one frame, and measures how far they disagree about each node."""
+
+import dataclasses
+
+import numpy as np
+
+from tmesh.core.isa.packets import MAX_PAIRS
+from tmesh.core.numeric import BoolArray, FloatArray, IntArray
+from tmesh.fusion import states
+from tmesh.fusion.core import CountingCore
+from tmesh.fusion.sheaf.motions import sum_all
+from tmesh.fusion.trails.bodies import Poses, to_headings
+from tmesh.fusion.trails.paths import find_median
+
+#: A place is the pure state (1, x, y, z), whose lengths count so many limits of its spread.
+LIMITS_PER_STATE = 4
+
+
+@dataclasses.dataclass(frozen=True)
+class Deviations:
+    """How each node differs from the first hypothesis, in that one's frame."""
+
+    shifts: FloatArray  #: (nodes, 3, h), in metres
+    cos: FloatArray  #: (nodes, h): of the turn about z
+    sin: FloatArray
+
+    @property
+    def squares(self) -> FloatArray:
+        """(nodes, h): the squared length of each shift."""
+        return sum_all(np.square(self.shifts).swapaxes(1, 2))
+
+    def select(self, index: IntArray | slice, hypotheses: slice) -> "Deviations":
+        """Return some `hypotheses` of the nodes at `index`."""
+        return Deviations(*(array[index][..., hypotheses] for array in vars(self).values()))
+
+
+def align_hypotheses(
+    poses: Poses, group: BoolArray, least: float, rounds: int, core: CountingCore
+) -> Deviations:
+    """Turn and shift each hypothesis, so that the nodes of `group` lie nearest to the first one's.
+
+    After each of the `rounds`, nodes that lie farther off than the median, or than `least` metres,
+    lose weight. A few misplaced nodes thus do not drag the others.
+    """
+    members = np.flatnonzero(group)[: MAX_PAIRS - 2]
+    places = poses.places.transpose(1, 2, 0)
+    points, weights = places[..., members], np.ones((places.shape[1], len(members)))
+
+    def move(moving: FloatArray) -> FloatArray:
+        x, y, z = moving - own
+        return np.array([cos * x - sin * y, sin * x + cos * y, z]) + first - moving[:, :1]
+
+    for _ in range(rounds):
+        weights = weights / sum_all(weights)[:, None]
+        first, own = (sum_all(side * weights)[..., None] for side in (points[:, :1], points))
+        cos, sin = _find_turns(points[:, :1] - first, points - own, weights, core)
+        x, y, z = np.square(move(points))
+        weights = 1 / np.maximum(
+            x + y + z, np.maximum(find_median((x + y + z).T), least**2)[:, None]
+        )
+    along, across = to_headings(poses.angles - poses.angles[:, :1])
+    cos, sin, shifts = cos.T, sin.T, move(places).transpose(2, 0, 1)
+    return Deviations(shifts, cos * along - sin * across, sin * along + cos * across)
+
+
+def mark_certain(
+    deviations: Deviations, metres: float, radians: float, core: CountingCore
+) -> tuple[BoolArray, BoolArray, float]:
+    """Tell for each node whether its place has a low entropy, and whether its heading has.
+
+    The limits are the entropies of a spread by `metres` along one axis, and by `radians`. Also
+    returns the nodes' mean entropy of place, in nat.
+    """
+    count, hypotheses = deviations.cos.shape
+    shifts = deviations.shifts / (LIMITS_PER_STATE * metres)
+    kets = np.concatenate([np.ones((count, 1, hypotheses)), shifts], axis=1)
+    kets /= np.sqrt(sum_all(np.square(kets).swapaxes(1, 2)))[:, None]
+    mixtures = np.zeros((2, count + 1, 4, 4))
+    mixtures[0, :-1] = sum_all(kets[:, :, None] * kets[:, None]) / hypotheses
+    # A heading is the qubit (cos θ/2, sin θ/2).
+    z, x = sum_all(np.array([deviations.cos, deviations.sin])) / (2 * hypotheses)
+    mixtures[1, :-1, :2, :2] = np.array([[0.5 + z, x], [x, 0.5 - z]]).transpose(2, 0, 1)
+    for side, outside in enumerate(
+        [1 / (1 + LIMITS_PER_STATE**2), min(radians * radians / 4, 0.5)]
+    ):
+        mixtures[side, -1] = np.diag([1 - outside, outside, 0, 0])
+    rounded = np.rint(mixtures * 2**core.f).astype(np.int64).reshape(-1, 4, 4)
+    entropies = core.measure_entropies(states.to_complex(rounded)).reshape(2, -1)
+    located, oriented = entropies[:, :-1] <= entropies[:, -1:]
+    return located, oriented, int(entropies[0, :-1].sum()) / 2**core.f / count
+
+
+def estimate_covariances(deviations: Deviations) -> FloatArray:
+    """Return the mean products (nodes, 4, 4) of the deviations in x, y, z and heading."""
+    chords = np.sqrt(np.square(1 - deviations.cos) + np.square(deviations.sin))
+    errors = np.concatenate([deviations.shifts, np.copysign(chords, deviations.sin)[:, None]], 1)
+    return sum_all(errors[:, :, None] * errors[:, None]) / errors.shape[2]
+
+
+def _find_turns(
+    a: FloatArray, b: FloatArray, weights: FloatArray, core: CountingCore
+) -> tuple[FloatArray, FloatArray]:
+    """Return the cosines and sines (h, 1) of the turns about z that take centred `b` to `a`.
+
+    Both are (3, h, m). ALIGN gets them level, with the vertical as two further pairs, so that it
+    does not turn a mirror image upside down.
+    """
+    sets, count = weights.shape
+    pairs = np.zeros((2, 3, sets, count + 2))
+    pairs[:, :2, :, :count] = a[:2], b[:2]
+    pairs /= np.maximum(1.5 * np.abs(pairs).max(axis=(0, 1, 3)), 1e-9)[:, None]
+    pairs[:, 2, :, count:] = [1, -1]
+    weights = np.hstack([weights, np.full((sets, 2), 0.5)])
+    fits = core.align(*pairs.reshape(2, 3, -1), weights.ravel(), np.arange(sets).repeat(count + 2))
+    w, _, _, z = fits.rotations[..., None]
+    norms = np.maximum(w * w + z * z, 1e-9)
+    return (w * w - z * z) / norms, 2 * w * z / norms
