@@ -36,8 +36,8 @@ def run(
     scenario: Annotated[
         Path | None,
         typer.Argument(
-            help="Scenario file, or a shipped one: map, stream, frames or thousand. If omitted, "
-            "the scenario default runs the older protocol rounds."
+            help="Scenario file, or a shipped one: trail, map, stream, frames or thousand. If "
+            "omitted, the scenario default runs the older protocol rounds."
         ),
     ] = None,
     device: Annotated[
@@ -56,7 +56,8 @@ def run(
     picture_path: Annotated[
         Path | None,
         typer.Option(
-            "--picture", help="Draw the mesh and the run over time to this file (.svg, .png)."
+            "--picture",
+            help="Draw the run to this file (.svg, .png). For trails, a .gif is an animation.",
         ),
     ] = None,
     report: Annotated[
@@ -96,7 +97,7 @@ def run(
     if chosen.hertz is not None and (picture_path or report):
         raise InvalidInput("--picture and --report cannot draw a stream; --json has its figures")
     view: RunReport = chosen.protocol.report or SectionReport()
-    _check_drawing(view, picture_path, report)
+    _check_drawing(chosen, view, picture_path, report)
     print_file_notes(chosen.list_file_notes())
     warn_of_unused_settings(chosen)
     if chosen.hertz is not None:
@@ -122,7 +123,7 @@ def run(
         raise interruption
     if scenario is None:
         notes.print(
-            "tmesh: this was the older protocol rounds. For the main job, try: tmesh run map"
+            "tmesh: this was the older protocol rounds. For the main job, try: tmesh run trail"
         )
 
 
@@ -201,7 +202,9 @@ def _choose_scenario(path: Path | None, device: str | None, config: str | None) 
     return scenario.varied(**{key: value for key, value in options.items() if value is not None})
 
 
-def _check_drawing(view: "RunReport", picture: Path | None, page: Path | None) -> None:
+def _check_drawing(
+    scenario: "Scenario", view: "RunReport", picture: Path | None, page: Path | None
+) -> None:
     """Check, before a long run starts, that its --picture and --report can be drawn.
 
     Raises if a plotting package is missing, or if the picture's file suffix is not supported.
@@ -210,9 +213,11 @@ def _check_drawing(view: "RunReport", picture: Path | None, page: Path | None) -
         require_package(view.page_package, "plot", "--report")
     if picture is not None:
         require_package("matplotlib", "plot", "--picture")
+        from tmesh.cli.report.run_report import is_animated
         from tmesh.support.figures import check_suffix  # Matplotlib writes to the home folder
 
-        check_suffix(picture)
+        if not is_animated(scenario.question, picture):
+            check_suffix(picture)
 
 
 def _is_folder(path: Path) -> bool:

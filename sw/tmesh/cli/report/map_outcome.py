@@ -46,21 +46,19 @@ def list_map_rows(result: SectionResult, answer: Answer) -> list[tuple[str, str,
     placed, honest = len(select_placed(certified, result.honest)), len(result.honest)
     rows = [("placed", f"{placed:,}", f"of {format_count(honest, 'honest agent')}")]
     if len(answer.errors):
-        rows.append(("error", *_describe_errors(answer.errors)))
+        rows.append(("error", *describe_errors(answer.errors)))
         if PAD in certified.landmarks:
             error = math.dist(locate_map(result, answer)[PAD], answer.truth.landmarks[PAD])
             support = format_count(certified.support[PAD], "agent")
             rows.append(("landing pad", f"{error:,.2f}", f"m from the truth, sighted by {support}"))
         if answer.least_squares:
             errors = measure_errors(answer.least_squares, result, answer)
-            rows.append(("plain least squares", *_describe_errors(errors)))
-    liars = int(result.byzantine[list(certified.suspects)].sum())
-    verdicts = f"{liars:,} Byzantine and {len(certified.suspects) - liars:,} honest"
+            rows.append(("plain least squares", *describe_errors(errors)))
     sightings = sum(len(report.seen) for report in answer.witnessed.values())
     contested = "; the map is contested" if fused.contested else ""
     return [
         *rows,
-        ("suspects", f"{len(certified.suspects):,}", f"named by the map: {verdicts}"),
+        ("suspects", *describe_suspects(result, certified)),
         (
             "pruned",
             f"{len(fused.pruned):,}",
@@ -73,7 +71,14 @@ def _list_places(certified: Map) -> Places:
     return dict([*certified.positions.items(), *certified.landmarks.items()])
 
 
-def _describe_errors(errors: FloatArray) -> tuple[str, str]:
+def describe_suspects(result: SectionResult, certified: Map) -> tuple[str, str]:
+    """Return the value and the unit of the summary's row of suspects."""
+    count, liars = len(certified.suspects), result.byzantine[list(certified.suspects)].sum()
+    return f"{count:,}", f"named by the map: {liars:,} Byzantine and {count - liars:,} honest"
+
+
+def describe_errors(errors: FloatArray) -> tuple[str, str]:
+    """Return the value and the unit of a summary's row of errors in metres."""
     rms = math.sqrt(np.mean(errors**2))
     return f"{rms:,.2f}", f"m from the truth (rms), at most {errors.max():,.2f}"
 

@@ -53,8 +53,8 @@ def _draw_views(result: SectionResult, answer: Answer, axes: Axes) -> None:
     rays = [(cells[a], cells[a] + _REACH * point / reach) for a in views for point in views[a]]
     draw_lines(axes, rays, "sighting")
     _draw_places(axes, result, cells)
-    _frame_square(axes, np.array([[0, 0], [columns - 1, 1 - columns]]), margin=_REACH)
-    _label_panel(axes, "Local views", "each in its agent's own frame")
+    frame_square(axes, np.array([[0, 0], [columns - 1, 1 - columns]]), margin=_REACH)
+    label_panel(axes, "Local views", "each in its agent's own frame")
 
 
 def _draw_map(result: SectionResult, answer: Answer, axes: Axes) -> None:
@@ -62,8 +62,8 @@ def _draw_map(result: SectionResult, answer: Answer, axes: Axes) -> None:
     links = answer.fused.links if answer.fused else ()
     draw_links(axes, places, [link for link in links if places.keys() >= set(link)], "link")
     _draw_estimate(axes, result, answer, places, compared=places)
-    _draw_scale(axes)
-    _label_panel(axes, "The certified map", _describe_error(places, result, answer))
+    draw_scale(axes)
+    label_panel(axes, "The certified map", _describe_error(places, result, answer))
 
 
 def _draw_suspects(result: SectionResult, answer: Answer, axes: Axes) -> None:
@@ -84,13 +84,13 @@ def _draw_suspects(result: SectionResult, answer: Answer, axes: Axes) -> None:
     draw_symbols(axes, [places[agent] for agent in suspects if agent in places], "suspect")
     draw_symbols(axes, [places[a] for a in result.excluded if a in places], "excluded by proof")
     sightings = format_count(len(pruned), "pruned sighting")
-    _label_panel(axes, format_count(len(suspects), "suspect"), f"and {sightings}")
+    label_panel(axes, format_count(len(suspects), "suspect"), f"and {sightings}")
 
 
 def _draw_baseline(result: SectionResult, answer: Answer, axes: Axes) -> None:
     places = locate_baseline(result, answer)
     _draw_estimate(axes, result, answer, places, compared=places)
-    _label_panel(axes, "Plain least squares", _describe_error(places, result, answer))
+    label_panel(axes, "Plain least squares", _describe_error(places, result, answer))
 
 
 def _draw_estimate(
@@ -102,7 +102,7 @@ def _draw_estimate(
         draw_lines(axes, [(truth[key], places[key]) for key in compared], "error")
     _draw_places(axes, result, places)
     points = np.array([*truth.values(), *locate_map(result, answer).values()])[:, :2]
-    _frame_square(axes, points, _MARGIN * (np.ptp(points, axis=0).max() or 1))
+    frame_square(axes, points, _MARGIN * (np.ptp(points, axis=0).max() or 1))
 
 
 def _list_true_places(answer: Answer) -> Places:
@@ -115,7 +115,8 @@ def _describe_error(places: Places, result: SectionResult, answer: Answer) -> st
     return f"honest agents err by {math.sqrt(np.mean(errors**2)):,.2f} m"
 
 
-def _label_panel(axes: Axes, title: str, caption: str) -> None:
+def label_panel(axes: Axes, title: str, caption: str) -> None:
+    """Write a bold title and a caption above a panel."""
     axes.set_title(title, fontsize=11, fontweight="bold", pad=20)
     axes.annotate(caption, (0, 1), (0, 5), "axes fraction", "offset points", fontsize=10)
 
@@ -130,14 +131,16 @@ def _draw_places(axes: Axes, result: SectionResult, places: Places) -> None:
         draw_symbols(axes, [places[key] for key in places if choose_symbol(key) == symbol], symbol)
 
 
-def _draw_scale(axes: Axes) -> None:
+def draw_scale(axes: Axes) -> None:
+    """Draw a bar of a round number of metres in the lower left corner."""
     (left, right), (bottom, _) = axes.get_xlim(), axes.get_ylim()
     metres = 10.0 ** math.floor(math.log10((right - left) / 2))
     axes.plot([left, left + metres], [bottom, bottom], color=GREY, linewidth=1.5, clip_on=False)
     axes.text(left + metres, bottom, f"  {metres:g} m", color=GREY, va="center", size="small")
 
 
-def _frame_square(axes: Axes, points: FloatArray, margin: float) -> None:
+def frame_square(axes: Axes, points: FloatArray, margin: float) -> None:
+    """Limit a panel to a square round `points` (m, 2), and hide its axes."""
     x, y = (points.min(axis=0) + points.max(axis=0)) / 2
     half = np.ptp(points, axis=0).max() / 2 + margin
     axes.set(xlim=(x - half, x + half), ylim=(y - half, y + half), aspect="equal", anchor="N")

@@ -21,7 +21,7 @@ from tmesh.support.settings import as_toml
 from tmesh.support.text import escape_controls
 
 _SYMBOL_CAPTIONS = {
-    "honest agent": "Blue dots are honest agents.",
+    "honest agent": "Dots are honest agents.",
     "Byzantine agent": "Orange squares are Byzantine agents.",
     "excluded by proof": "A cross marks an agent that a fraud proof excluded.",
     "pruned report": "The collapse pruned the reports with a red ring.",
@@ -33,6 +33,7 @@ _SYMBOL_CAPTIONS = {
     "sighting": "Each ray is a sighting, in the frame of the agent at its start.",
     "pruned sighting": "The collapse pruned the sightings in red.",
     "true place": "Grey rings are the true places.",
+    "hypothesis": "A small dot is one agent's place in one hypothesis, in that agent's colour.",
     "error": "A dark line leads from a true place to its estimate.",
     "landmark": "Green triangles are landmarks.",
     "landing pad": "The green star is the landing pad.",
@@ -81,8 +82,10 @@ def _render_pruned(answer: Answer) -> str:
     if answer.fused is None or not answer.fused.pruned:
         return ""
     names, pruned = answer.table.names, answer.fused.pruned
-    if answer.question.kind == "frames":
-        text = "Pruned links: " + ", ".join(f"{names[i]}–{names[j]}" for i, j in pruned)
+    if answer.question.kind in ("trail", "frames"):
+        text = "Pruned links: " + ", ".join(
+            f"{names[agent]}–{key if isinstance(key, str) else names[key]}" for agent, key in pruned
+        )
     elif answer.question.kind == "map":
         text = "Pruned sightings: " + ", ".join(
             f"{names[author]} → {key if isinstance(key, str) else names[key]}"

@@ -21,6 +21,7 @@ from tmesh.cli.options import print_warning
 from tmesh.cli.report.map_panels import list_map_panels
 from tmesh.cli.report.run_arrows import Arrows, aim_arrows
 from tmesh.cli.report.run_summary import state_outcome
+from tmesh.cli.report.run_trail_panels import list_trail_panels
 from tmesh.cli.report.symbols import (
     BLUE,
     GREY,
@@ -39,7 +40,7 @@ from tmesh.support.figures import write
 
 PANEL_INCHES = 3.7
 
-_LEGEND_COLUMNS = 7
+_MAX_COLUMNS, _LEGEND_COLUMNS = 4, 8
 
 _ARROW: dict[str, Any] = {"scale": 1, "scale_units": "xy", "width": 0.005, "headwidth": 4}
 
@@ -56,7 +57,10 @@ _STYLE: Any = {
 
 def save_picture(result: SectionResult, path: Path) -> None:
     """Write the picture of a run. The suffix chooses the format, such as .svg or .png."""
-    rows = [list_panels(result, answer) for answer in result.answers]
+    rows = list[list[Panel]]()
+    for answer in result.answers:
+        panels = list_panels(result, answer)
+        rows += [panels[:3], panels[3:]] if len(panels) > _MAX_COLUMNS else [panels]
     columns = max(3, *map(len, rows))
     size = 3 * PANEL_INCHES, len(rows) * 3 * PANEL_INCHES / columns + 1.3
     with apply_style():
@@ -70,10 +74,9 @@ def save_picture(result: SectionResult, path: Path) -> None:
         title = textwrap.fill(state_outcome(result), 85, max_lines=3)
         figure.suptitle(title, fontsize=13, fontweight="bold")
         legend = [Line2D([], [], label=name, **SYMBOLS[name]) for name in list_symbols(figure)]
-        lines = math.ceil(len(legend) / _LEGEND_COLUMNS)
-        figure.legend(
-            handles=legend, loc="outside lower center", ncols=math.ceil(len(legend) / lines)
-        )
+        if lines := math.ceil(len(legend) / _LEGEND_COLUMNS):
+            per_line = math.ceil(len(legend) / lines)
+            figure.legend(handles=legend, loc="outside lower center", ncols=per_line)
         save_figure(figure, path)
 
 
@@ -96,8 +99,10 @@ def list_panels(result: SectionResult, answer: Answer) -> list[Panel]:
     """Return one drawing function for each plot of a question.
 
     The plots are maps of the swarm before and after the decision and, where available, the entropy
-    during fusion. The kind *map* has the panels of `list_map_panels` instead.
+    during fusion. Trails and maps have their own panels instead.
     """
+    if answer.question.kind == "trail":
+        return list_trail_panels(result, answer)
     if answer.question.kind == "map":
         return list_map_panels(result, answer)
     before, after = aim_arrows(result, answer)

@@ -4,7 +4,13 @@ from collections.abc import Mapping
 from pathlib import Path
 
 from tmesh.cli.report.run_summary import format_run
-from tmesh.simulation.swarm import Scenario, SectionResult
+from tmesh.simulation.swarm import Question, Scenario, SectionResult
+
+
+def is_animated(question: Question | None, path: Path) -> bool:
+    """Tell whether a picture is an animation: a GIF, if the first question has a flight."""
+    has_flight = question is not None and question.kind == "trail" and not question.file
+    return has_flight and path.suffix.lower() == ".gif"
 
 
 class SectionReport:
@@ -21,7 +27,14 @@ class SectionReport:
     def save_picture(self, result: SectionResult, path: Path) -> None:
         from tmesh.cli.report.run_picture import save_picture
 
-        save_picture(result, path)
+        answer = result.answers[0]
+        if is_animated(answer.question, path):
+            from tmesh.cli.report.run_animation import save_animation
+            from tmesh.cli.report.run_trail_panels import TrailScene
+
+            save_animation(TrailScene.collect(result, answer), path)
+        else:
+            save_picture(result, path)
 
     def save_page(self, result: SectionResult, scenario: Scenario, path: Path) -> None:
         from tmesh.cli.report.run_page import save_page

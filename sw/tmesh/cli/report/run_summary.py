@@ -10,6 +10,7 @@ from tmesh.cli.report.fused_records import convert_value, name_components
 from tmesh.cli.report.fused_summary import describe_value
 from tmesh.cli.report.map_outcome import list_map_rows
 from tmesh.cli.report.plurals import format_count, inflect_noun
+from tmesh.cli.report.run_trail_summary import list_trail_rows
 from tmesh.fusion import Value
 from tmesh.simulation.swarm.result import Answer, SectionResult
 from tmesh.support.text import escape_controls
@@ -21,6 +22,9 @@ _COLUMNS = 80
 
 #: The terminal shows the rows of this many questions, and this many provisional values of each.
 _MAX_QUESTIONS, _MAX_ESTIMATES = 2, 4
+
+#: The kinds whose value is a map.
+_MAPS = ("trail", "map")
 
 _BLOCK_NAMES = {
     "kronecker": "Kronecker product",
@@ -82,9 +86,11 @@ def list_answer_rows(result: SectionResult, answer: Answer) -> list[Row]:
     - a direction or attitude: the pruned reports.
     - a choice or point: the witnesses.
 
-    A map has the rows of `list_map_rows` instead.
+    Trails and maps have the rows of `list_trail_rows` and `list_map_rows` instead.
     """
     kind, fused, rows = answer.question.kind, answer.fused, list[Row]()
+    if kind == "trail":
+        return list_trail_rows(result, answer)
     if kind == "map":
         return list_map_rows(result, answer)
     if answer.error is not None and kind == "choice":
@@ -187,6 +193,8 @@ def _explain_answer(answer: Answer, result: SectionResult) -> Iterator[str]:
             yield f"Agents with evidence for the {kind}: {stated}. The rules require {needed}."
     elif not answer.certificate.verdict.kind:
         yield f"No agent had evidence for the {kind}."
+    elif answer.value is None and kind == "trail":
+        yield "The trails fix no agent's place; the rows `no pose` say why."
     elif answer.value is None and kind == "map":
         yield "Too few sightings agree for a map."
     elif answer.value is None:
@@ -196,7 +204,7 @@ def _explain_answer(answer: Answer, result: SectionResult) -> Iterator[str]:
         yield f"The result for the {kind} is ambiguous: a very different one fits nearly as well."
     elif not answer.certificate.verdict.backed:
         faults = result.genesis.faults
-        witnesses = "placed agents that are no suspects" if kind == "map" else "witnesses"
+        witnesses = "placed agents that are no suspects" if kind in _MAPS else "witnesses"
         needs = f"{faults + 1} supporters" if kind == "choice" else f"{2 * faults + 1} {witnesses}"
         yield (
             f"The result for the {kind} is not backed: with fewer than {needs}, "
@@ -222,7 +230,12 @@ def _describe_estimates(answer: Answer) -> Iterator[str]:
 def _name_value(answer: Answer, value: Value) -> str:
     kind, table = answer.question.kind, answer.table
     if value.result is None:
-        return f"that the {kind} {'are' if kind == 'frames' else 'is'} inconclusive"
+        subject = {"frames": "frames are", "trail": "trails are"}.get(kind, f"{kind} is")
+        return f"that the {subject} inconclusive"
+    if kind == "trail":
+        return (
+            f"the poses of {len(value.result.poses):,} of {format_count(len(table.names), 'agent')}"
+        )
     if kind == "map":
         landmarks = format_count(len(value.result.landmarks), "landmark")
         return f"a map of {format_count(len(value.result.positions), 'agent')} and {landmarks}"

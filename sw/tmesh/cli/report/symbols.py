@@ -28,6 +28,7 @@ SYMBOLS: dict[str, dict[str, Any]] = {
     "sighting": {"color": "#7fb2d3", "linewidth": 0.5, "zorder": 1},
     "pruned sighting": {"color": RED, "linewidth": 0.5, "alpha": 0.55, "zorder": 1.5},
     "true place": {"color": "#8a8f94", "marker": "o", "ms": 7, "mew": 0.7, "mfc": "none", "ls": ""},
+    "hypothesis": {"color": BLUE, "marker": "o", "ms": 3, "mew": 0, "alpha": 0.6, "ls": ""},
     "error": {"color": GREY, "linewidth": 0.9, "zorder": 1.5},
     "landmark": {"color": GREEN, "marker": "^", "markersize": 4, "linestyle": ""},
     "landing pad": {"color": GREEN, "marker": "*", "markersize": 14, "mec": "white", "ls": ""},

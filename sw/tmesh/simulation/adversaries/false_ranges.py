@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING
 import numpy as np
 
 from tmesh.core.numeric import BoolArray, FloatArray
-from tmesh.fusion.trails.report import MAX_TARGETS
+from tmesh.fusion.trails.report import MAX_TARGETS, TrailReport
 from tmesh.simulation.geometry import compute_distances, turn_about_z
 from tmesh.support import checks
 
@@ -110,6 +110,11 @@ TRAIL_LIES: dict[str, TrailLie] = {
     "upside-down": turn_upside_down,
     "spoof": spoof_positions,
 }
+
+
+def halve_odometry(report: TrailReport) -> TrailReport:
+    """Return the lie of a lone drone. Its ranges stay true, so the other ends confirm them."""
+    return dataclasses.replace(report, points=report.points // 2, ways=report.ways // 2)
 
 
 def _fit_ranges(flight: "Flight", lying: BoolArray, distances: FloatArray) -> "Flight":

@@ -3,7 +3,6 @@
 import dataclasses
 import math
 from collections.abc import Callable
-from typing import TYPE_CHECKING
 
 import numpy as np
 
@@ -11,12 +10,10 @@ from tmesh.core.numeric import BoolArray, FloatArray
 from tmesh.fusion.maps.sightings import Sensor
 from tmesh.fusion.trails.drift import Drift
 from tmesh.fusion.trails.report import MAX_TARGETS
+from tmesh.fusion.trails.trail import Trail
 from tmesh.simulation.geometry import compute_distances, turn_about_z
 from tmesh.support import checks
 from tmesh.support.errors import InvalidInput
-
-if TYPE_CHECKING:
-    from tmesh.fusion.trails.trail import Trail
 
 #: The standard deviations of a range, a height and a position, in metres.
 RANGE_METRES, HEIGHT_METRES, POSITION_METRES = 0.1, 0.1, 1.0
@@ -73,10 +70,8 @@ class Flight:
             positions=self.positions[:, kept],
         )
 
-    def to_trail(self, agent: int) -> "Trail":
+    def to_trail(self, agent: int) -> Trail:
         """Record the measurements of one drone."""
-        from tmesh.fusion.trails.trail import Trail
-
         trail, peers = Trail(self.sensor, drift=self.drift), np.flatnonzero(self.links[agent])
         for instant, time in enumerate(self.times.tolist()):
             trail.add_odometry(time, self.odometry[agent, instant].tolist())
@@ -90,7 +85,7 @@ class Flight:
                 trail.add_position(time, position)
         return trail
 
-    def to_trails(self) -> list["Trail"]:
+    def to_trails(self) -> list[Trail]:
         """Record the measurements of all drones, as `tmesh.fuse` takes them."""
         return [self.to_trail(agent) for agent in range(len(self.truth))]
 

@@ -3,6 +3,7 @@
 import math
 from collections import defaultdict
 from collections.abc import Callable, Mapping
+from functools import partial
 from typing import Any, NamedTuple
 
 import numpy as np
@@ -45,25 +46,42 @@ def fit_least_squares(reports: Mapping[int, Sightings], site: Site) -> dict[int 
     each sighting by the sensor's noise at the true distance.
     """
     poses = np.concatenate([site.targets.as_matrix(), [np.eye(4)]])  # the last is the site's frame
-    groups, damping = _collect_terms(reports, site), 1e-4
+    groups = _collect_terms(reports, site)
     if not groups:
         return {}
-    residuals, jacobian = _linearise(groups, poses)
+    poses = minimise_squares(poses, partial(_linearise, groups), _move_poses)
+    places = (np.linalg.inv(poses[-1]) @ poses)[:, :3, 3]
+    known = {key for author, report in reports.items() for key in (author, *report.seen)}
+    return {key: places[index] for index, key in enumerate(site.keys) if key in known}
+
+
+def minimise_squares(
+    state: FloatArray,
+    linearise: Callable[[FloatArray], tuple[FloatArray, Any]],
+    move: Callable[[FloatArray, FloatArray], FloatArray],
+) -> FloatArray:
+    """Improve `state` by Levenberg–Marquardt, until its sum of squared residuals stops falling.
+
+    `linearise` returns a state's residuals and their sparse Jacobian, and `move` applies a step.
+    """
+    (residuals, jacobian), damping = linearise(state), 1e-4
     for _ in range(_MAX_STEPS):
         normal = jacobian.T @ jacobian
         normal += sparse.diags_array(damping * (normal.diagonal() + 1))
         step = spsolve(normal.tocsc(), -jacobian.T @ residuals, permc_spec="MMD_AT_PLUS_A")
-        moved = poses @ RigidTransform.from_exp_coords(step.reshape(-1, 6)).as_matrix()
-        moved_residuals, moved_jacobian = _linearise(groups, moved)
+        moved = move(state, step)
+        moved_residuals, moved_jacobian = linearise(moved)
         gain = residuals @ residuals - moved_residuals @ moved_residuals
         if gain > 0:
-            poses, residuals, jacobian = moved, moved_residuals, moved_jacobian
+            state, residuals, jacobian = moved, moved_residuals, moved_jacobian
         damping *= 1 / 3 if gain > 0 else 4
         if abs(gain) <= _CONVERGED * (residuals @ residuals):
             break
-    places = (np.linalg.inv(poses[-1]) @ poses)[:, :3, 3]
-    known = {key for author, report in reports.items() for key in (author, *report.seen)}
-    return {key: places[index] for index, key in enumerate(site.keys) if key in known}
+    return state
+
+
+def _move_poses(poses: FloatArray, step: FloatArray) -> FloatArray:
+    return np.asarray(poses @ RigidTransform.from_exp_coords(step.reshape(-1, 6)).as_matrix())
 
 
 def _collect_terms(reports: Mapping[int, Sightings], site: Site) -> list[_Terms]:

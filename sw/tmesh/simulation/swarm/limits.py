@@ -17,6 +17,9 @@ MAX_LINKS = 1 << 23
 
 MAX_KILLS, MAX_PARTITIONS, MAX_QUESTIONS = 100_000, 4096, 64
 
+#: The ranges of a simulated flight, for all pairs and seconds. Each takes about 50 bytes.
+MAX_RANGES = 1 << 24
+
 #: The shortest step of the simulated clock, in seconds. Agents check for losses at every beat.
 MIN_STEP = 1e-6
 

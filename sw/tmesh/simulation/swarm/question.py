@@ -1,12 +1,13 @@
 """The table `[question]` of a scenario file, which says what the simulated swarm fuses."""
 
 from functools import partial
-from typing import Annotated, Literal, Self
+from typing import Annotated, Literal, Self, get_args
 
 from pydantic import AfterValidator, Field, model_validator
 
 from tmesh.fusion import KINDS
 from tmesh.simulation.network.channel import Seconds
+from tmesh.simulation.swarm.flights import MOTIONS
 from tmesh.simulation.swarm.site import SENSORS, Extra
 from tmesh.support import checks
 from tmesh.support.errors import InvalidInput
@@ -14,6 +15,11 @@ from tmesh.support.settings import Settings
 
 Magnitude = Annotated[float, Field(ge=0, le=1e6, allow_inf_nan=False)]
 SensorName = Annotated[str, AfterValidator(partial(checks.choice, "it", options=list(SENSORS)))]
+MotionName = Annotated[str, AfterValidator(partial(checks.choice, "it", options=list(MOTIONS)))]
+Share = Annotated[float, Field(ge=0, le=1, allow_inf_nan=False)]
+
+#: The entries of `measures` that each kind accepts.
+_EXTRAS = {"trail": ("height", "position"), "map": get_args(Extra)}
 
 
 class Question(Settings):
@@ -28,13 +34,21 @@ class Question(Settings):
     """
 
     kind: Annotated[str, AfterValidator(partial(checks.choice, "it", options=list(KINDS)))]
-    """`map`, `frames`, `direction`, `attitude`, `point` or `choice`."""
+    """`trail`, `map`, `frames`, `direction`, `attitude`, `point` or `choice`."""
+    motion: MotionName = "wander"
+    """For `trail`: how the drones fly. It is `wander`, `parked`, `take-off`, `formation`, `lines`,
+    `level` or `two-groups`."""
+    bias: Annotated[float, Field(ge=0, le=10, allow_inf_nan=False)] = 0.0
+    """For `trail`: the standard deviation of the offset that a link's ranges share, in metres."""
+    blocked: Share = 0.0
+    """For `trail`: the share of the links whose ranges are 0.5 to 2 m too long throughout."""
     sensor: SensorName = "round"
     """For `map`: the sensor that sights agents and landmarks, `round`, `camera` or `radio`."""
-    measures: Annotated[tuple[Extra, ...], Field(strict=False)] = ()
-    """For `map`: any further measurements of each agent. They are `up` from an accelerometer,
-    `position` from a GPS receiver, and the `orientations` of the sighted agents."""
-    wrong_identities: Annotated[float, Field(ge=0, le=1, allow_inf_nan=False)] = 0.0
+    measures: Annotated[tuple[Literal[Extra, "height"], ...], Field(strict=False)] = ()
+    """Any further measurements of each agent. A `trail` takes `height`, and `position` from a GPS
+    receiver. A `map` takes `position`, `up` from an accelerometer, and the `orientations` of the
+    sighted agents."""
+    wrong_identities: Share = 0.0
     """For `map`: the share of honest sightings that name the wrong agent or landmark."""
     noise: Magnitude = 2.0
     """Root mean square error of a generated measurement, in degrees. For a point, it has the unit
@@ -70,6 +84,12 @@ class Question(Settings):
     then: "Question | None" = None
     """The table `[question.then]`: the next question. An agent opens it once it holds this one's
     certificate. After `frames`, each agent measures directions and attitudes in its own frame."""
+
+    @model_validator(mode="after")
+    def _check_measures(self) -> Self:
+        for extra in self.measures if self.kind in _EXTRAS else ():
+            checks.choice(f"measures: an entry for a {self.kind}", extra, _EXTRAS[self.kind])
+        return self
 
     @model_validator(mode="after")
     def _check_file(self) -> Self:

@@ -15,9 +15,12 @@ from tmesh.core.config import CoreConfig
 from tmesh.core.devices import open_device
 from tmesh.core.numeric import BoolArray, FloatArray
 from tmesh.formats import EvidenceTable
-from tmesh.fusion import Evidence, Fused, Value, collapse, states
+from tmesh.fusion import KINDS, Evidence, Fused, Value, collapse, states
 from tmesh.fusion.plain import to_plain
+from tmesh.fusion.trails.trail import Trail
+from tmesh.simulation.swarm.flights import Flight
 from tmesh.simulation.swarm.least_squares import fit_least_squares
+from tmesh.simulation.swarm.plain_ranges import fit_plainly
 from tmesh.simulation.swarm.question import Question
 from tmesh.simulation.swarm.site import Site
 
@@ -98,6 +101,8 @@ class Answer:
     #: Whether all honest agents can read the value within the tolerance; None without a truth.
     right: bool | None
     provisional: tuple[Estimate, ...]
+    #: For trails and maps, the share of the honest agents with a pose. None without a certificate.
+    placed: float | None = None
 
     @property
     def value(self) -> Any:
@@ -134,10 +139,16 @@ class Answer:
     def least_squares(self) -> dict[int | str, FloatArray]:
         """The positions that plain least squares finds from the reports behind a generated map.
 
-        The dict is empty for other questions, and for more than 256 reports.
+        The dict is empty for kinds other than trail and map, and for more than 256 reports.
         """
-        if not isinstance(self.truth, Site) or len(self.reports) > MAX_BASELINE_REPORTS:
+        if not isinstance(self.truth, Site | Flight) or len(self.reports) > MAX_BASELINE_REPORTS:
             return {}
+        if isinstance(self.truth, Flight):
+            reports = {
+                agent: trail.to_report() if isinstance(trail, Trail) else trail
+                for agent, trail in sorted(self.witnessed.items())
+            }
+            return dict(fit_plainly(reports, self.truth).items())
         return fit_least_squares(self.witnessed, self.truth)
 
     def __repr__(self) -> str:
@@ -146,6 +157,7 @@ class Answer:
     def to_dict(self) -> dict[str, Any]:
         """Return a dict for JSON: the value, its flags, distance from the truth and certificate."""
         certificate, fused = self.certificate, self.fused
+        reasons = certificate.verdict.reasons if certificate else {}
         return {
             "kind": self.question.kind,
             "names": list(self.table.names),
@@ -156,6 +168,8 @@ class Answer:
             "error": self.error,
             "worst_error": float(self.errors.max()) if len(self.errors) else None,
             "right": self.right,
+            "placed": self.placed,
+            "reasons": {str(agent): str(reason) for agent, reason in reasons.items()},
             "witnesses": fused and fused.witnesses,
             "pruned": list(fused.pruned) if fused else [],
             "entropy": fused and fused.entropy,
@@ -302,6 +316,12 @@ class SectionResult:
             "model", CoreConfig(f=self.rules.f, arithmetic=self.rules.arithmetic)
         ) as model:
             return collapse(answer.reports, agents, faults, model, trace=True).trace
+
+    def trace_hypotheses(self, answer: Answer) -> tuple[tuple[str, FloatArray], ...]:
+        """Repeat a fusion of trails in software, and return its `Fused.hypotheses`."""
+        with open_device("model", KINDS[answer.question.kind].config) as model:
+            swarm = len(self.byzantine), self.genesis.faults
+            return collapse(answer.reports, *swarm, model, trace=True).hypotheses
 
     def compute_entropy_limit(self, answer: Answer) -> float:
         """Return the entropy in nats below which the reports behind `answer` count as agreeing.

@@ -23,7 +23,7 @@ from tmesh.simulation.swarm import tables
 from tmesh.simulation.swarm.limits import check_limits, check_question_count
 from tmesh.simulation.swarm.paths import resolve_paths
 from tmesh.simulation.swarm.protocols import SimulatedProtocol, choose_protocol
-from tmesh.simulation.swarm.question import Question
+from tmesh.simulation.swarm.question import Question, Share
 from tmesh.simulation.swarm.released import OLD_KEYS, ReleasedMembers, translate_old_keys
 from tmesh.simulation.swarm.subsets import MOST_DECISIONS, Subset
 from tmesh.support import checks
@@ -33,8 +33,6 @@ from tmesh.support.settings import Settings, read_toml, within
 #: A number of rounds, messages or kills.
 Count = Annotated[int, Field(ge=0, le=1 << 31)]
 
-Share = Annotated[float, Field(ge=0, le=1, allow_inf_nan=False)]
-
 #: The default beat, in mean delays of the channel.
 BEAT = 4
 
@@ -42,7 +40,7 @@ BEAT = 4
 BEATS_PER_HOP = 2
 
 #: Names of the scenarios that come with the package.
-SHIPPED = ("default", "frames", "map", "stream", "thousand")
+SHIPPED = ("default", "frames", "map", "stream", "thousand", "trail")
 
 
 def is_shipped(name: str | Path, folder: Path = Path()) -> bool:
@@ -70,7 +68,7 @@ class Scenario(Settings, ReleasedMembers):
     rules: Annotated[dict[str, Any], Field(strict=False)] = Field(default={})
     """Rules of the swarm's protocol, without `f`, which the device sets. `beat` is four mean delays
     of the channel by default; on a shared radio, it grows with the number of neighbours. With a
-    map, `arithmetic` is 3 by default."""
+    trail or a map, `arithmetic` is 3 by default."""
     outcomes: Annotated[int, Field(ge=2, le=1024)] = 2
     """Number of possible outcomes of each decision."""
     majority: Share = 0.6
@@ -273,7 +271,7 @@ class Scenario(Settings, ReleasedMembers):
 
     @classmethod
     def shipped(cls, name: str) -> Self:
-        """Load a scenario of the package: `map`, `stream`, `frames`, `thousand` or `default`."""
+        """Load one of the package's scenarios, such as `trail`. `SHIPPED` has their names."""
         known = checks.choice("scenario", name, SHIPPED)
         return cls.load(str(files("tmesh.simulation.scenarios") / f"{known}.toml"))
 

@@ -52,9 +52,14 @@ def score_places(places: Mapping[int, FloatArray], truth: FloatArray) -> tuple[f
     """Return the root mean square and the greatest error of `places`, after `fit_places`."""
     if not places:
         return math.nan, math.nan
-    fitted = fit_places(places, truth).apply(np.array([*places.values()]))
-    errors = np.linalg.norm(fitted - truth[list(places), :3], axis=1)
+    errors = measure_misses(places, truth)
     return math.sqrt(np.mean(errors**2)), float(errors.max())
+
+
+def measure_misses(places: Mapping[int, FloatArray], truth: FloatArray) -> FloatArray:
+    """Return the distance of each of `places` from the truth, after `fit_places`."""
+    fitted = fit_places(places, truth).apply(np.reshape([*places.values()], (-1, 3)))
+    return np.asarray(np.linalg.norm(fitted - truth[list(places), :3], axis=1))
 
 
 def fit_places(places: Mapping[int, FloatArray], truth: FloatArray) -> RigidTransform:

@@ -18,10 +18,11 @@ if TYPE_CHECKING:
 QUESTION_METRICS = {
     "error": "distance from the truth, as the root mean square over the honest agents",
     "worst_error": "largest distance from the truth of any honest agent",
-    "pruned": "pruned sightings of a map, links of frames, or reports",
+    "pruned": "pruned links of trails or frames, sightings of a map, or reports",
     "backed": "the value has enough witnesses for the promise of its kind",
     "contested": "a link was pruned, or an author of a map is a suspect",
     "ambiguous": "a very different value explains the reports nearly as well",
+    "placed": "share of the honest agents with a pose, for trails and maps",
 }
 
 
@@ -90,10 +91,15 @@ class SimulatedSections:
     def _list_unused_in(self, question: Question, table: str) -> Iterator[tuple[str, str]]:
         kind, seconds = question.kind, self.scenario.seconds
         if question.file or kind != "map":
-            keys = f"{table}.sensor {table}.measures {table}.wrong_identities"
+            keys = f"{table}.sensor {table}.wrong_identities"
             yield keys, "it belongs to maps with generated evidence"
-        if kind == "map":
-            yield f"{table}.noise {table}.tolerance_degrees", "the sensor sets it for a map"
+        if question.file or kind != "trail":
+            keys = f"{table}.motion {table}.bias {table}.blocked"
+            yield keys, "it belongs to trails with generated evidence"
+        if question.file or kind not in ("trail", "map"):
+            yield f"{table}.measures", "it belongs to trails and maps with generated evidence"
+        if kind in ("trail", "map"):
+            yield f"{table}.noise {table}.tolerance_degrees", f"the sensor sets it for a {kind}"
         elif question.file:
             yield f"{table}.noise", "the question's file replaces it"
         elif kind == "choice":
@@ -104,8 +110,8 @@ class SimulatedSections:
             yield f"{table}.one_sided", "only frames have links"
         if kind == "choice":
             yield f"{table}.lie", "the lie in a choice is another label"
-        elif kind == "map":
-            yield f"{table}.lie", "the lies about a map have fixed sizes"
+        elif kind in ("trail", "map"):
+            yield f"{table}.lie", f"the lies about a {kind} have fixed sizes"
         elif not self.scenario.faulty:
             yield f"{table}.lie", "no agent is Byzantine"
         if min(question.provisional, default=0) > seconds:

@@ -129,7 +129,7 @@ class StreamWorld:
             mesh.move(self._stream.period)
         else:
             mesh.advance(self._simulation.now)
-        self._trial.measure_again()
+        self._trial.measure_again(self._simulation.now)
         self._near = [bitmap(near.tolist()) for near in mesh.neighbours]
 
     def _state_evidence(self) -> None:

@@ -13,12 +13,18 @@ from scipy.spatial.transform import RigidTransform, Rotation
 
 from tmesh.core.numeric import FloatArray
 from tmesh.formats import EvidenceTable, ReadOptions, read_questions
+from tmesh.formats.trails.files import read_trails
 from tmesh.fusion import Attitude, Choice, Direction, Evidence, Frames, Point, Sightings, Value
+from tmesh.fusion.trails.trail import Trail
 from tmesh.simulation.adversaries.colluders import Colluder
 from tmesh.simulation.adversaries.false_links import LINK_LIES
+from tmesh.simulation.adversaries.false_ranges import TRAIL_LIES, falsify, halve_odometry
 from tmesh.simulation.adversaries.false_worlds import MAP_LIES
 from tmesh.simulation.network import Mesh
+from tmesh.simulation.swarm.flights import Flight, draw_flight
+from tmesh.simulation.swarm.limits import MAX_RANGES, check_size
 from tmesh.simulation.swarm.question import Question
+from tmesh.simulation.swarm.scores import OFF_METRES, measure_misses
 from tmesh.simulation.swarm.sensors import draw_noise, frame_errors, measure_links
 from tmesh.simulation.swarm.site import SENSORS, Site, Surveyor, get_point, select_placed
 from tmesh.support.errors import InvalidInput
@@ -71,8 +77,8 @@ class Trial(abc.ABC):
         evidence = self.measured[agent]
         return self._falsify(evidence, agent) if false and evidence is not None else evidence
 
-    def measure_again(self) -> None:  # noqa: B027
-        """Renew the truth and the evidence, if they depend on the agents' places in the mesh."""
+    def measure_again(self, now: float) -> None:  # noqa: B027
+        """Renew the truth and the evidence for the simulated time `now`, if the agents move."""
 
     @abc.abstractmethod
     def measure_errors(self, value: Value, frames: Value | None) -> FloatArray:
@@ -123,9 +129,13 @@ class Trial(abc.ABC):
             ignore=question.ignore,
             titles=question.titles,
         )
-        [table] = read_questions(Path(file), options)
+        table = self._parse_file(Path(file), options)
         if (count := len(table.evidence)) != agents:
             raise InvalidInput(f"{file}: it has {count} agents, not {agents}: set agents = {count}")
+        return table
+
+    def _parse_file(self, path: Path, options: ReadOptions) -> EvidenceTable:
+        [table] = read_questions(path, options)
         return table
 
 
@@ -317,7 +327,7 @@ class MapTrial(Trial):
         places_most = 2 * len(errors) > len(self._scene.honest)
         return places_most and bool(errors.max() <= self.TOLERANCE_METRES)
 
-    def measure_again(self) -> None:
+    def measure_again(self, now: float) -> None:
         if self.truth is not None:
             if (places := self._scene.mesh.positions) is not None:
                 self.truth = self.truth.move(places)
@@ -330,9 +340,8 @@ class MapTrial(Trial):
     def _sight(self) -> list[Any]:
         scene, question, rng = self._scene, self.question, self._rng
         sensor, confusion = SENSORS[question.sensor], question.wrong_identities
-        surveyor = Surveyor(
-            self.truth, sensor, wrong_identities=confusion, measures=question.measures
-        )
+        extras = [extra for extra in question.measures if extra != "height"]
+        surveyor = Surveyor(self.truth, sensor, wrong_identities=confusion, measures=extras)
         reports = [surveyor.sight(agent, rng) for agent in range(scene.scenario.agents)]
         for name, lie in MAP_LIES.items():
             liars = [agent for agent, kind in scene.colluders.items() if kind.map_lie == name]
@@ -351,6 +360,68 @@ class MapTrial(Trial):
         return dataclasses.replace(evidence, seen=seen)
 
 
+class TrailTrial(Trial):
+    """Simulated evidence for trails: drones fly, and range to each other once a second.
+
+    The ground truth is a `Flight` of the last 30 seconds.
+    """
+
+    unit = "m"
+
+    WINDOW_SECONDS = 30
+
+    def measure_errors(self, value: Value, frames: Value | None) -> FloatArray:
+        """Compare each drone's present odometry, after its correction, with its present place."""
+        flight: Flight = self.truth
+        corrections, odometry = value.result.corrections, flight.odometry[:, -1, :3].copy()
+        placed = [agent for agent in self._scene.honest if agent in corrections]
+        places = {agent: corrections[agent].apply(odometry[agent]) for agent in placed}
+        return measure_misses(places, flight.truth[:, -1])
+
+    def accepts(self, errors: FloatArray) -> bool:
+        return 2 * len(errors) > len(self._scene.honest) and bool(errors.max() <= OFF_METRES)
+
+    def measure_again(self, now: float) -> None:
+        if self.truth is not None and int(now) != self.truth.times[0]:
+            self.measured = self._record(int(now))
+
+    def _generate(self) -> list[Any]:
+        scene, scenario, question = self._scene, self._scene.scenario, self.question
+        seconds = self.WINDOW_SECONDS + (math.ceil(scenario.seconds) if scenario.hertz else 0)
+        check_size("trail: agents² × seconds of flight", scenario.agents**2 * seconds, MAX_RANGES)
+        seed = int(self._rng.integers(1 << 63))
+        self._flight = draw_flight(
+            scenario.agents,
+            seed,
+            motion=question.motion,
+            seconds=seconds,
+            blocked=question.blocked,
+            bias=question.bias,
+            heights="height" in question.measures,
+            gps=float("position" in question.measures),
+            places=scene.mesh.positions,
+        )
+        for lie in TRAIL_LIES:
+            if liars := [agent for agent, kind in scene.colluders.items() if kind.trail_lie == lie]:
+                self._flight = falsify(self._flight, liars, lie, seed)
+        return self._record(0)
+
+    def _parse_file(self, path: Path, options: ReadOptions) -> EvidenceTable:
+        """Return the trails as they are at the end of a log."""
+        log = read_trails(path, options)
+        [trails] = log.replay(log.list_ticks())
+        return EvidenceTable("trail", log.names, trails, (), group={}, line=0, notes=log.notes)
+
+    def _record(self, start: int) -> list[Any]:
+        self.truth = flight = self._flight.cut(start, start + self.WINDOW_SECONDS)
+        return flight.to_trails()
+
+    def _falsify(self, evidence: Trail, agent: int) -> Evidence:
+        if self.truth is not None and self._scene.colluders[agent].trail_lie:
+            return evidence  # it holds the colluders' joint lie already
+        return halve_odometry(evidence.to_report())
+
+
 _TRIALS: dict[str, type[Trial]] = {
     "choice": ChoiceTrial,
     "point": PointTrial,
@@ -358,6 +429,7 @@ _TRIALS: dict[str, type[Trial]] = {
     "attitude": AttitudeTrial,
     "frames": FramesTrial,
     "map": MapTrial,
+    "trail": TrailTrial,
 }
 
 

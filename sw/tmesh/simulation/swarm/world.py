@@ -24,6 +24,7 @@ from tmesh.simulation.swarm.event_loop import KILLING
 from tmesh.simulation.swarm.result import Air, Answer, Estimate, SectionResult, Suspect
 from tmesh.simulation.swarm.signatures import CountingKeys
 from tmesh.simulation.swarm.simulation import SectionSimulation
+from tmesh.simulation.swarm.site import select_placed
 from tmesh.simulation.swarm.stand_in import StandIn
 from tmesh.simulation.swarm.trials import Scene, draw_trial
 from tmesh.support.errors import NotSupported
@@ -204,6 +205,9 @@ class SectionWorld:
         frames, errors = next(filter(None, known_frames), None), np.zeros(0)
         if trial.truth is not None and value is not None and value.result is not None:
             errors = trial.measure_errors(value, frames)
+        placed = None
+        if value is not None and trial.question.kind in ("trail", "map"):
+            placed = len(select_placed(value.result, self.scene.honest)) / len(self.scene.honest)
         return Answer(
             question=trial.question,
             certificate=certificates[0] if certificates else None,
@@ -219,6 +223,7 @@ class SectionWorld:
             unit=trial.unit,
             right=None if trial.truth is None else trial.accepts(errors),
             provisional=self._group_estimates(slot, value),
+            placed=placed,
         )
 
     def _group_estimates(self, slot: Slot, final: Value | None) -> tuple[Estimate, ...]:

@@ -1,0 +1,73 @@
+"""Animates a simulated swarm's trails: the flight, the hypotheses as they relax, and the map."""
+
+import io
+import itertools
+from collections.abc import Iterator
+from functools import partial
+from pathlib import Path
+
+import numpy as np
+from matplotlib.figure import Figure
+from matplotlib.lines import Line2D
+from PIL import Image
+
+from tmesh.cli.report.run_picture import apply_style
+from tmesh.cli.report.run_trail_panels import TrailScene
+from tmesh.cli.report.symbols import SYMBOLS, Panel
+from tmesh.support.files import replacing
+
+_INCHES, _DPI, _COLOURS = (9.6, 4.1), 100, 64
+
+#: A frame lasts this many milliseconds, and this many frames lead from one stage to the next.
+_FRAME_MS, _STEPS = 80, 4
+
+_LEGEND = ("honest agent", "Byzantine agent", "true place", "pruned link", "suspect", "error")
+
+
+def save_animation(scene: TrailScene, path: Path) -> None:
+    """Write a GIF of a generated flight. It starts with its last frame, for viewers of stills."""
+    frames, durations = list[Image.Image](), list[int]()
+    with apply_style():
+        figure = Figure(_INCHES, _DPI)
+        panels = figure.subplots(1, 3)
+        figure.subplots_adjust(0.02, 0.1, 0.98, 0.86, 0.06)
+        legend = [Line2D([], [], label=name, **SYMBOLS[name]) for name in _LEGEND]
+        figure.legend(handles=legend, loc="lower center", ncols=len(legend))
+        for drawings, milliseconds in _list_frames(scene):
+            for axes, draw in zip(panels, drawings, strict=True):
+                if draw is not None:
+                    axes.clear()
+                    draw(axes)
+                axes.set_axis_off()
+            figure.savefig(pixels := io.BytesIO(), format="rgba", dpi=_DPI)
+            size = figure.canvas.get_width_height()
+            frames.append(Image.frombytes("RGBA", size, pixels.getvalue()).convert("RGB"))
+            durations.append(milliseconds)
+    # One palette lets each frame store only the pixels that change.
+    palette = frames[-1].quantize(_COLOURS, Image.Quantize.FASTOCTREE)
+    *others, last = (frame.quantize(palette=palette, dither=Image.Dither.NONE) for frame in frames)
+    with replacing(path) as new:
+        timing = [durations[-1] // 2, *durations[:-1], durations[-1] // 2]
+        last.save(new, "GIF", save_all=True, append_images=[*others, last], duration=timing, loop=0)
+
+
+def _list_frames(scene: TrailScene) -> Iterator[tuple[list[Panel | None], int]]:
+    """Yield each frame's drawing for each panel, or None to keep one, and its milliseconds."""
+
+    def show(points: np.ndarray, step: str, caption: str) -> list[Panel | None]:
+        draw = partial(scene.draw_hypotheses, points=points, title=step, caption=caption)
+        return [None, draw, None]
+
+    instants = scene.paths.shape[1]
+    for flown in range(2 - instants % 2, instants + 1, 2):
+        yield [partial(scene.draw_flight, instants=flown), None, None], _FRAME_MS
+    if stages := [points for _, points in scene.stages]:
+        yield show(stages[0], "T-MESH: scattered", f"{len(stages[0])} random maps"), 1200
+        relaxing = "T-MESH: relaxing", "the ranges pull each map into shape"
+        for before, after in itertools.pairwise(stages[:-1]):
+            for points in np.linspace(before, after, _STEPS, endpoint=False):
+                yield show(points, *relaxing), _FRAME_MS
+        yield show(stages[-2], "T-MESH: relaxed", "the map that fits most links wins"), 1200
+        for points in np.linspace(stages[-2], stages[-1], 2 * _STEPS):
+            yield show(points, "T-MESH: collapsing", "the map that fits most links wins"), _FRAME_MS
+    yield [None, partial(scene.draw_map, title="T-MESH: certified"), scene.draw_baseline], 5000
