@@ -1,6 +1,6 @@
 """`tmesh fuse`: the result that a swarm would certify, from measurements in files."""
 
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import replace
 from functools import partial
 from pathlib import Path
@@ -10,14 +10,14 @@ import typer
 
 from tmesh.cli.options import JsonPath, console, print_file_notes, write_json
 from tmesh.cli.outputs import check_files
-from tmesh.cli.sighting_options import SensorFields, Up, parse_sensor, parse_vector
+from tmesh.cli.sighting_options import SensorFields, Up, parse_drift, parse_sensor, parse_vector
 from tmesh.support.errors import InvalidInput
 from tmesh.support.extras import require_package
 from tmesh.support.files import write_text
 
 if TYPE_CHECKING:
     from tmesh.core.devices import TensorCore
-    from tmesh.formats import EvidenceTable, ReadOptions
+    from tmesh.formats import EvidenceTable, ReadOptions, TrailLog
     from tmesh.fusion import Fused
 
 #: The values of an option that may be given several times.
@@ -31,15 +31,15 @@ def fuse(
     files: Annotated[
         list[Path],
         typer.Argument(
-            help="A table (CSV, xlsx or JSON), a g2o pose graph or a ROS bag; may be gzipped. A "
-            "map or a log may have several."
+            help="A table (CSV, xlsx or JSON), a PyFG file, a g2o pose graph or a ROS bag; may be "
+            "gzipped. Trails, a map or a log may have several tables."
         ),
     ],
     kind: Annotated[
         str | None,
         typer.Option(
-            help="map, frames, attitude, direction, point or choice; default: inferred from the "
-            "header."
+            help="trail, map, frames, attitude, direction, point or choice; default: inferred from "
+            "the header."
         ),
     ] = None,
     by: Annotated[
@@ -53,8 +53,8 @@ def fuse(
         float | None,
         typer.Option(
             metavar="SECONDS",
-            help="Replay a bag or a table with times: fuse instants that lie so far apart. "
-            "Default for a bag: 1.",
+            help="Replay a log: fuse instants that lie so far apart. By default, that is 1 for a "
+            "bag, and trails are fused once, at their end.",
         ),
     ] = None,
     topics: Annotated[
@@ -109,6 +109,39 @@ def fuse(
     ] = False,
     sensor: SensorFields = None,
     up: Up = None,
+    drift: Annotated[
+        Repeated,
+        typer.Option(
+            metavar="NAME=NUMBER",
+            help="For trails: the odometry's error, by the fields of tmesh.Drift, such as "
+            "metres=0.05,degrees=3.",
+        ),
+    ] = None,
+    flat: Annotated[
+        bool | None,
+        typer.Option(
+            help="For trails: whether all lies in one plane. Default: if nothing has a height.",
+            show_default=False,
+        ),
+    ] = None,
+    antenna: Annotated[
+        str | None,
+        typer.Option(metavar="X,Y,Z", help="For trails: where ranges start, in the body's frame."),
+    ] = None,
+    step: Annotated[
+        float | None,
+        typer.Option(
+            metavar="SECONDS", help="For trails: the time between two of 30 instants. Default: 1."
+        ),
+    ] = None,
+    frame: Annotated[
+        str | None,
+        typer.Option(
+            metavar="ROBOT",
+            help="For trails: state results in this robot's odometry frame. Default: the shared "
+            "frame, or that of the robot which has a pose most often.",
+        ),
+    ] = None,
     device: Annotated[
         str,
         typer.Option(
@@ -135,20 +168,20 @@ def fuse(
     tum: Annotated[
         Path | None,
         typer.Option(
-            help="Write the fused poses to this file, as a TUM trajectory. For a replayed map it "
-            "is a folder, with a file for each agent."
+            help="Write the fused poses to this file, as a TUM trajectory. For trails or a "
+            "replayed map it is a folder, with a file for each agent."
         ),
     ] = None,
     picture: Annotated[
-        Path | None, typer.Option(help="Draw the map to this file (.svg, .png).")
+        Path | None, typer.Option(help="Draw the map or the trails to this file (.svg, .png).")
     ] = None,
 ) -> None:
-    """Fuse the sightings, links, attitudes, directions, points or labels in a file, offline."""
+    """Fuse the trails, sightings, links, attitudes, directions, points or labels in files."""
     from tmesh.cli.report.fused_records import build_record, format_csv, name_components
     from tmesh.cli.report.fused_summary import format_summary, state_result
     from tmesh.cli.report.trajectories import format_trajectories, locate_axes, plan_trajectories
     from tmesh.core.devices import open_device
-    from tmesh.formats import ReadOptions, read_questions
+    from tmesh.formats import ReadOptions, TrailLog, read_questions
     from tmesh.formats.bags.files import is_bag, list_files
     from tmesh.formats.logs import read_log
     from tmesh.fusion.offline import choose_config
@@ -167,17 +200,26 @@ def fuse(
         ignore=_split_commas(ignore),
         sensor=parse_sensor(sensor),
         up=parse_vector("--up", up),
+        drift=parse_drift(drift),
+        flat=flat,
+        antenna=parse_vector("--antenna", antenna),
+        step=step,
     )
     is_log = every is not None or bool(topics) or any(map(is_bag, files))
     read = partial(read_log, topics=_split_commas(topics)) if is_log else read_questions
-    questions = read(files, options)
+    questions = _read_files(read, files, options, topics)
+    outputs = {"--json": json_path, "--output": output, "--picture": picture}
+    if isinstance(questions, TrailLog):
+        from tmesh.cli.fuse_trails import Job, fuse_trails
+
+        _check_picture(picture, [])
+        job = Job(files, every, faults, frame, device, config, arithmetic, outputs | {"--tum": tum})
+        return fuse_trails(questions, job, _note_idle_options("trail", tolerance, frame, options))
     kind, components = questions[0].kind, name_components(questions[0])
     trajectories = plan_trajectories(tum, questions, is_log) if tum else {}
-    outputs = {"--json": json_path, "--output": output, "--picture": picture}
     outputs |= {f"--tum {name}".strip(): path for name, path in trajectories.items()}
     check_files(outputs, [file for path in files for file in list_files(path)])
-    if picture is not None:
-        _check_picture(picture, questions)
+    _check_picture(picture, questions)
     parts = [questions]
     if tum and kind != "map":  # a swarm decides a pose as two questions
         if pipes := [file for file in files if file.is_fifo()]:
@@ -185,7 +227,7 @@ def fuse(
         parts.append(read(files, replace(options, kind="attitude" if kind == "point" else "point")))
         locate_axes(parts)  # refuses before the fusion
     remarks: list[str] = []
-    _remark(remarks, [*_merge_notes(parts), *_note_idle_options(kind, tolerance, options)])
+    _remark(remarks, [*_merge_notes(parts), *_note_idle_options(kind, tolerance, frame, options)])
 
     core = choose_config(kind, config, arithmetic, device)
     with open_device(device, core) as opened:
@@ -210,6 +252,33 @@ def fuse(
     console.out(format_summary(kind, components, records))
 
 
+def _read_files(
+    read: Callable[[list[Path], "ReadOptions"], list["EvidenceTable"]],
+    files: list[Path],
+    options: "ReadOptions",
+    topics: Repeated,
+) -> "list[EvidenceTable] | TrailLog":
+    """Read files with `read`, or as trails.
+
+    Without `--kind`, trails come last, so that a file which fits another kind keeps that kind.
+    """
+    from tmesh.formats.bags.files import is_bag
+    from tmesh.formats.trails.files import find_trails, read_trails
+
+    has_bags = bool(topics) or any(map(is_bag, files))
+    if options.kind == "trail":
+        if has_bags:
+            raise InvalidInput("trails come from tables or PyFG; export the bag's topics as CSV")
+        return read_trails(files, options)
+    try:
+        return read(files, options)
+    except InvalidInput:
+        can_reread = all(file.is_file() for file in files)  # a pipe is empty now
+        if options.kind or has_bags or not can_reread or not (log := find_trails(files, options)):
+            raise
+        return log
+
+
 def _merge_notes(parts: Sequence[Sequence["EvidenceTable"]]) -> list[str]:
     """Return the readers' notes. Each half of a pose would call the other's columns unused."""
     notes = dict.fromkeys(note for questions in parts for note in questions[0].notes)
@@ -223,8 +292,10 @@ def _remark(remarks: list[str], new: Iterable[str]) -> None:
     remarks += new
 
 
-def _check_picture(path: Path, questions: Sequence["EvidenceTable"]) -> None:
-    if questions[0].kind != "map":
+def _check_picture(path: Path | None, questions: Sequence["EvidenceTable"]) -> None:
+    if path is None:
+        return
+    if questions and questions[0].kind != "map":
         raise InvalidInput(f"--picture draws a map, not the kind {questions[0].kind}")
     if len(questions) > 1:
         raise InvalidInput(
@@ -294,11 +365,19 @@ def _parse_pairs(option: str, values: Sequence[str]) -> dict[str, str]:
     return pairs
 
 
-def _note_idle_options(kind: str, tolerance: float | None, options: "ReadOptions") -> list[str]:
+def _note_idle_options(
+    kind: str, tolerance: float | None, frame: str | None, options: "ReadOptions"
+) -> list[str]:
+    of_trails = options.drift, options.flat, options.antenna, options.step, frame
+    names = "--drift", "--flat", "--antenna", "--step", "--frame"
     is_idle = {
-        "--tolerance": tolerance is not None and kind in ("choice", "point", "map"),
+        "--tolerance": tolerance is not None and kind in ("choice", "point", "map", "trail"),
         "--one-sided": options.one_sided and kind != "frames",
-        "--sensor": options.sensor is not None and kind != "map",
+        "--sensor": options.sensor is not None and kind not in ("map", "trail"),
         "--up": options.up is not None and kind != "map",
+        **{
+            name: v is not None and kind != "trail"
+            for name, v in zip(names, of_trails, strict=True)
+        },
     }
     return [f"{option} has no effect on the kind {kind}" for option in is_idle if is_idle[option]]

@@ -1,19 +1,22 @@
 """The options that accompany sightings, in `tmesh fuse` and `tmesh node`."""
 
-from typing import TYPE_CHECKING, Annotated, Any
+import dataclasses
+from typing import TYPE_CHECKING, Annotated, Any, TypeVar
 
 import typer
 
 from tmesh.support.errors import InvalidInput
 
 if TYPE_CHECKING:
-    from tmesh.fusion import Sensor
+    from tmesh.fusion import Drift, Sensor
+
+_Noise = TypeVar("_Noise", "Sensor", "Drift")
 
 SensorFields = Annotated[
     list[str] | None,
     typer.Option(
         metavar="NAME=NUMBER",
-        help="For a map: the noise, by the fields of tmesh.Sensor, such as "
+        help="For a map or trails: the noise, by the fields of tmesh.Sensor, such as "
         "metres=0.1,bearing_degrees=2.",
     ),
 ]
@@ -40,19 +43,31 @@ def parse_view_options(
 
 def parse_sensor(values: list[str] | None) -> "Sensor | None":
     """Build the sensor that the options `--sensor` describe, or None without any."""
-    from tmesh.fusion.maps.sightings import SENSOR_LIMITS, Sensor
+    from tmesh.fusion import Sensor
 
+    return _parse_fields("--sensor", values, Sensor)
+
+
+def parse_drift(values: list[str] | None) -> "Drift | None":
+    """Build the drift that the options `--drift` describe, or None without any."""
+    from tmesh.fusion import Drift
+
+    return _parse_fields("--drift", values, Drift)
+
+
+def _parse_fields(option: str, values: list[str] | None, record: type[_Noise]) -> _Noise | None:
+    names = [field.name for field in dataclasses.fields(record)]
     fields: dict[str, float] = {}
     for pair in (pair for value in values or [] for pair in value.split(",")):
         name, _, number = map(str.strip, pair.partition("="))
-        if name not in SENSOR_LIMITS.keys() - fields.keys():
-            names = ", ".join(SENSOR_LIMITS)
-            raise InvalidInput(f"--sensor takes each of {names} at most once, not {pair!r}")
+        if name not in names or name in fields:
+            listed = ", ".join(names)
+            raise InvalidInput(f"{option} takes each of {listed} at most once, not {pair!r}")
         try:
             fields[name] = float(number)
         except ValueError:
-            raise InvalidInput(f"--sensor takes NAME=NUMBER, not {pair!r}") from None
-    return Sensor(**fields) if fields else None
+            raise InvalidInput(f"{option} takes NAME=NUMBER, not {pair!r}") from None
+    return record(**fields) if fields else None
 
 
 def parse_vector(option: str, text: str | None) -> list[float] | None:

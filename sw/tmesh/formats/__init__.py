@@ -13,7 +13,8 @@ Three modules interpret a parsed table:
 - `beliefs` reads each agent's probabilities for a scenario.
 
 `npz` reads meshes and probabilities from NumPy archives instead. `logs` replays stamped tables
-and the recordings in `bags`, which `instants` cuts by time.
+and the recordings in `bags`, which `instants` cuts by time. `trails` reads logs of odometry and
+ranges.
 
 A bad or ambiguous file raises `InvalidInput` with its line, the cause and the fix. Whenever a
 reader has to guess, it records a note for the user.
@@ -22,14 +23,18 @@ reader has to guess, it records a note for the user.
 from tmesh.formats.edges import EdgeList, EdgeOptions, read_edges
 from tmesh.formats.evidence import EvidenceTable, ReadOptions, read_evidence, read_questions
 from tmesh.formats.logs import read_log
+from tmesh.formats.trails.files import read_trails
+from tmesh.formats.trails.log import TrailLog
 
 __all__ = [
     "EdgeList",
     "EdgeOptions",
     "EvidenceTable",
     "ReadOptions",
+    "TrailLog",
     "read_edges",
     "read_evidence",
     "read_log",
     "read_questions",
+    "read_trails",
 ]

@@ -52,7 +52,7 @@ def convert_value(question: EvidenceTable, value: Any) -> object:
     if value is None or question.kind == "choice":
         return value
     if question.kind == "map":
-        return _convert_map(question.names, value)
+        return convert_map(question.names, value)
     if question.kind == "attitude":
         return to_plain(value)
     if question.kind == "frames":
@@ -63,11 +63,14 @@ def convert_value(question: EvidenceTable, value: Any) -> object:
     return value.tolist()
 
 
-def _convert_map(names: Sequence[str], value: Map) -> dict[str, Any]:
+def convert_map(names: Sequence[str], value: Map) -> dict[str, Any]:
+    """Convert a map to JSON types, with each agent under its id."""
     fields = to_plain(value)
     for table, default in ((fields, None), (fields["support"], 0)):
         by_number = table["agents"]
         table["agents"] = {name: by_number.get(str(n), default) for n, name in enumerate(names)}
+    for key in fields.keys() & {"corrections", "covariances"}:  # of trails
+        fields[key] = {names[int(agent)]: entry for agent, entry in fields[key].items()}
     return fields | {"suspects": [names[agent] for agent in value.suspects]}
 
 
@@ -101,6 +104,11 @@ def format_csv(kind: str, components: Sequence[str], records: Sequence[Record]) 
         for cells in _flatten_value(kind, record["value"]):
             padding = [""] * (len(value_titles) - len(cells))
             rows.append([*record["group"].values(), *cells, *padding, *facts])
+    return format_rows(rows)
+
+
+def format_rows(rows: Iterable[Sequence[object]]) -> str:
+    """Format `rows` as CSV text that is safe to open in a spreadsheet."""
     text = io.StringIO()
     csv.writer(text, lineterminator="\n").writerows(map(protect_cell, row) for row in rows)
     return text.getvalue()

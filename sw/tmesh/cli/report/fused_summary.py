@@ -15,7 +15,7 @@ from tmesh.cli.report.plurals import format_count
 from tmesh.support.text import escape_controls
 
 #: The rows of a table, and the pruned agents or links, that the terminal shows.
-_MAX_ROWS, _MAX_LISTED = 10, 6
+MAX_ROWS, _MAX_LISTED = 10, 6
 
 _NO_MAP = "No two observers agree on enough common targets. --sensor states a greater noise."
 
@@ -41,7 +41,7 @@ def state_result(kind: str, components: Sequence[str], value: Any) -> str:
 
 def _summarise_question(kind: str, components: Sequence[str], record: Record) -> list[str]:
     value = record["value"]
-    lines = [state_result(kind, components, value), "", *_align_rows(_list_facts(kind, record))]
+    lines = [state_result(kind, components, value), "", *align_rows(_list_facts(kind, record))]
     if kind == "map":
         lines += _list_places(value) if value else ["", _NO_MAP]
     elif value is None and record["witnesses"]:
@@ -50,10 +50,10 @@ def _summarise_question(kind: str, components: Sequence[str], record: Record) ->
     if kind == "frames" and value is not None:
         rows = [
             [name, _describe_rotation(quaternion) if quaternion else "no frame"]
-            for name, quaternion in list(value.items())[:_MAX_ROWS]
+            for name, quaternion in list(value.items())[:MAX_ROWS]
         ]
         header = ["agent", "rotation from the common frame into the agent's"]
-        lines += _format_excerpt(header, rows, len(value))
+        lines += format_excerpt(header, rows, len(value))
     return lines
 
 
@@ -63,13 +63,13 @@ def _list_places(value: Any) -> list[str]:
     for role in ("agent", "landmark"):
         places, rows = value[f"{role}s"], []
         header = [role, "support", "x, m", "y, m", "z, m", "rotation into the map's frame"]
-        for name, place in list(places.items())[:_MAX_ROWS]:
+        for name, place in list(places.items())[:MAX_ROWS]:
             point = [f"{metres:z.2f}" for metres in place[:3]] if place else ["–"] * 3
             rotation = _describe_rotation(place[3:]) if place and place[3:] else "not placed"
             rows.append([name, str(value["support"][f"{role}s"][name]), *point, rotation])
         if rows:
             width = len(header) - (role == "landmark")
-            lines += _format_excerpt(header[:width], [row[:width] for row in rows], len(places))
+            lines += format_excerpt(header[:width], [row[:width] for row in rows], len(places))
     return lines
 
 
@@ -86,9 +86,9 @@ def _summarise_groups(kind: str, components: Sequence[str], records: Sequence[Re
             f"{len(record['pruned']):,}",
             "yes" if record["backed"] else "no",
         ]
-        for record in records[:_MAX_ROWS]
+        for record in records[:MAX_ROWS]
     ]
-    return [sentence, *_format_excerpt(header, rows, len(records))]
+    return [sentence, *format_excerpt(header, rows, len(records))]
 
 
 def _list_facts(kind: str, record: Record) -> list[tuple[str, str]]:
@@ -102,19 +102,19 @@ def _list_facts(kind: str, record: Record) -> list[tuple[str, str]]:
             facts.append(("ambiguous", "yes: a very different result fits nearly as well"))
         facts.append(("kept links", f"{len(record['links']):,}"))
     if kind == "map":
-        facts.append(("pruned sightings", _list_briefly([*map("→".join, record["pruned"])])))
+        facts.append(("pruned sightings", list_briefly([*map("→".join, record["pruned"])])))
         if value := record["value"]:
-            facts.append(("suspects", _list_briefly(value["suspects"])))
+            facts.append(("suspects", list_briefly(value["suspects"])))
             facts.append(("anchored", "yes" if value["anchored"] else "no"))
             if value["anchored"]:
-                facts.append(("spoofed positions", _list_briefly(record["spoofed"])))
+                facts.append(("spoofed positions", list_briefly(record["spoofed"])))
     if kind == "frames":
         facts += [
-            ("pruned links", _list_briefly(["–".join(link) for link in record["pruned"]])),
-            ("unmatched links", _list_briefly(["–".join(link) for link in record["unmatched"]])),
+            ("pruned links", list_briefly(["–".join(link) for link in record["pruned"]])),
+            ("unmatched links", list_briefly(["–".join(link) for link in record["unmatched"]])),
         ]
     if kind in ("direction", "attitude"):
-        facts.append(("pruned agents", _list_briefly(record["pruned"])))
+        facts.append(("pruned agents", list_briefly(record["pruned"])))
     if kind not in ("choice", "point"):
         facts.append(("entropy", f"{record['entropy']:.4f} nat"))
     return [*facts, ("digest", record["digest"])]
@@ -147,21 +147,24 @@ def _describe_rotation(quaternion: Sequence[float]) -> str:
     return f"roll {roll:z.2f}°, pitch {pitch:z.2f}°, yaw {yaw:z.2f}°"
 
 
-def _list_briefly(names: Sequence[str]) -> str:
+def list_briefly(names: Sequence[str]) -> str:
+    """Count `names`, and list the first few."""
     if not names:
         return "0"
     ellipsis = ", …" if len(names) > _MAX_LISTED else ""
     return f"{len(names):,} ({', '.join(names[:_MAX_LISTED])}{ellipsis})"
 
 
-def _format_excerpt(header: Sequence[str], rows: Sequence[Sequence[str]], total: int) -> list[str]:
-    lines = ["", *_align_rows([header, *rows])]
+def format_excerpt(header: Sequence[str], rows: Sequence[Sequence[str]], total: int) -> list[str]:
+    """Format the first `rows` of a table that has `total` rows."""
+    lines = ["", *align_rows([header, *rows])]
     if total > len(rows):
         lines.append(f"… and {total - len(rows):,} more; --output and --json write them all")
     return lines
 
 
-def _align_rows(rows: Sequence[Sequence[str]]) -> list[str]:
+def align_rows(rows: Sequence[Sequence[str]]) -> list[str]:
+    """Pad the cells, so that the columns line up in a terminal."""
     escaped = [[escape_controls(cell) for cell in row] for row in rows]
     widths = [max(map(cell_len, column)) for column in zip(*escaped, strict=True)]
     return ["  ".join(map(set_cell_size, row, widths)).rstrip() for row in escaped]

@@ -31,12 +31,17 @@ def plan_trajectories(
     if len(first.group) > is_log:
         raise InvalidInput("--tum writes one run; use --every for times, and --where for --by")
     if first.kind == "map" and is_log:
-        if path.is_file():
-            raise InvalidInput(f"--tum '{path}' is a file; a replayed map needs a folder")
-        return {name: path / f"{_escape_name(name)}.txt" for name in first.names}
+        return plan_folder(path, first.names)
     if not is_log and not (first.kind == "map" and all(map(str.isdecimal, first.names))):
         raise InvalidInput("--tum needs --every, or a map whose agents are numbered")
     return {"": path}
+
+
+def plan_folder(path: Path, names: Sequence[str]) -> dict[str, Path]:
+    """Return the file of each agent's trajectory in the folder `path`."""
+    if path.is_file():
+        raise InvalidInput(f"--tum '{path}' is a file; a replayed map needs a folder")
+    return {name: path / f"{_escape_name(name)}.txt" for name in names}
 
 
 def _escape_name(name: str) -> str:

@@ -118,11 +118,10 @@ def to_quaternion(turn: Sequence[float]) -> Sequence[float]:
 def _record(entry: Entry, trails: Sequence[Trail], agents: Mapping[str, int]) -> None:
     time, robot, sort, name, numbers, _, _ = entry
     trail, target = trails[agents[robot]], agents.get(name, name)
-    if sort == "odometry" and len(numbers) == 4:
-        trail.add_odometry(time, numbers)
-    elif sort == "odometry":
-        rotation = Rotation.from_quat(numbers[3:])
-        trail.add_odometry(time, RigidTransform.from_components(numbers[:3], rotation))
+    if sort == "odometry":
+        trail.add_odometry(
+            time, numbers if len(numbers) == 4 else (*numbers[:3], numbers[6], *numbers[3:6])
+        )
     elif sort == "range":
         trail.add_range(time, target, numbers[0])
         if isinstance(target, int):

@@ -1,0 +1,87 @@
+"""The work of `tmesh fuse` for the kind *trail*: replay a log, and fuse its ticks."""
+
+import statistics
+from collections.abc import Iterator, Mapping, Sequence
+from pathlib import Path
+from typing import NamedTuple
+
+from tmesh.cli.options import console, print_file_notes, write_json
+from tmesh.cli.outputs import check_files
+from tmesh.cli.report.corrected_odometry import format_odometry
+from tmesh.cli.report.fused_trails import COMPONENTS, Tick, build_record, format_csv
+from tmesh.cli.report.fused_trails_summary import format_summary, state_result
+from tmesh.cli.report.trajectories import plan_folder
+from tmesh.cli.report.watch import watched
+from tmesh.core.devices import open_device
+from tmesh.formats import TrailLog
+from tmesh.formats.messages import list_names, quote_cell
+from tmesh.fusion.offline import choose_config, fuse
+from tmesh.support.errors import InvalidInput
+from tmesh.support.files import write_text
+
+
+class Job(NamedTuple):
+    """The options of `tmesh fuse` that apply to trails once they are read."""
+
+    files: Sequence[Path]
+    every: float | None
+    faults: int | None
+    frame: str | None
+    device: str
+    config: str | None
+    arithmetic: int | None
+    outputs: Mapping[str, Path | None]  #: by their options
+
+
+def fuse_trails(log: TrailLog, job: Job, notes: Sequence[str]) -> None:
+    """Fuse the end of a log, or all its ticks, and print and write the results."""
+    names, outputs, notes = log.names, job.outputs, [*log.notes, *notes]
+    if job.frame is not None and job.frame not in names:
+        cause = f"--frame {quote_cell(job.frame)} names no robot"
+        raise InvalidInput(f"{cause}; choose among {list_names(names)}")
+    tum, picture, every = outputs["--tum"], outputs["--picture"], job.every
+    if tum and every is None:
+        every = log.step
+        notes.append(f"--tum replays the log with a tick each {every:g} s; --every changes that")
+    trajectories = plan_folder(tum, names) if tum else {}
+    wanted = {f"--tum {name}": path for name, path in trajectories.items()}
+    check_files({**outputs, "--tum": None, **wanted}, job.files)
+    print_file_notes(notes)
+
+    ticks = list(_fuse_ticks(log, log.list_ticks(every), job))
+    frame = names.index(job.frame) if job.frame else _choose_frame(ticks)
+    records = [build_record(names, tick, frame) for tick in ticks]
+    texts, remarks = format_odometry(log, ticks, frame) if tum else ({}, [])
+    if strays := sum(tick.fused.value is not None and not tick.has_frame(frame) for tick in ticks):
+        remarks.append(f"results in another frame, as their key 'frame' tells: {strays:,}")
+    print_file_notes(remarks)
+    document = {"kind": "trail", "components": COMPONENTS, "notes": notes + remarks}
+    write_json(outputs["--json"], document | {"results": records})
+    if table := outputs["--output"]:
+        write_text(table, format_csv(records))
+    for name, path in trajectories.items():
+        write_text(path, texts[name])
+    if picture:
+        from tmesh.cli.report.fused_trails_picture import save_trails
+
+        save_trails(log, ticks[-1], frame, state_result(records[-1]), picture)
+    console.out(format_summary(records, log))
+
+
+def _fuse_ticks(log: TrailLog, times: Sequence[float], job: Job) -> Iterator[Tick]:
+    faults = (len(log.names) - 1) // 3 if job.faults is None else job.faults
+    core = choose_config("trail", job.config, job.arithmetic, job.device)
+    with open_device(job.device, core) as device, watched("ticks", len(times)) as show:
+        for done, (time, trails) in enumerate(zip(times, log.replay(times), strict=True), 1):
+            fused = fuse(trails, faults, device)
+            starts = {n: one.to_report().times[0] / 1000 for n, one in enumerate(trails) if one}
+            yield Tick(time, fused, faults, starts)
+            show(done, f"{done:,} of {len(times):,}")
+
+
+def _choose_frame(ticks: Sequence[Tick]) -> int | None:
+    """Return None if most maps are anchored, and else the agent that has a pose most often."""
+    maps = [tick.fused.value for tick in ticks if tick.fused.value and tick.fused.value.poses]
+    if maps and 2 * sum(value.anchored for value in maps) > len(maps):
+        return None
+    return min(statistics.multimode(agent for value in maps for agent in value.poses), default=0)
