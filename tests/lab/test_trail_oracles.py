@@ -85,6 +85,11 @@ def test_the_geometry_gives_each_motion_its_known_reason(motion, expected):
     assert derive_reasons(flight.truth[..., :3], flight.links, 0.1, 2) == expected
 
 
+def test_heights_leave_level_flight_no_reason():
+    flight = draw_flight(7, 0, motion="level")
+    assert derive_reasons(flight.truth[..., :3], flight.links, 0.1, 2, heights=True) == [set()] * 7
+
+
 def test_robots_without_links_or_with_few_have_those_reasons():
     flight = draw_flight(7, 0)
     links = flight.links

@@ -100,7 +100,8 @@ def measure_honest(plan: Plan) -> Iterator[Row]:
             runs.append(case.run())
             places = smooth(to_graph(flight), flight.truth)[:, -1, :3]
             placed = {drone: places[drone] for drone in runs[-1].score.placed}
-            errors.append(score_places(placed, case.truth)[0])
+            if len(placed) > 1:
+                errors.append(score_places(placed, case.truth)[0])
         best = compute_median(errors)
         yield {
             "swarm": name,
@@ -162,7 +163,8 @@ def measure_motions(plan: Plan) -> Iterator[Row]:
         for flight, case in MOTIONS[name].draw_flights(plan.seeds):
             runs.append(case.run())
             paths, given = flight.truth[..., :3], runs[-1].reasons
-            true = derive_reasons(paths, flight.links, flight.sensor.metres, case.faults)
+            heights = bool(np.isfinite(flight.heights).all())
+            true = derive_reasons(paths, flight.links, flight.sensor.metres, case.faults, heights)
             withheld += len(given)
             wrong.update(reason for drone, reason in given.items() if reason not in true[drone])
         yield {

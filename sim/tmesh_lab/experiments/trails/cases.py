@@ -140,13 +140,16 @@ class Runs(list[Run]):
 
     @property
     def error(self) -> float:
-        """The median error of the poses in metres, over the runs with any."""
-        return compute_median(run.score.error for run in self)
+        """The median error of the poses in metres, over the runs with several.
+
+        A single pose has no error, since the fit lays it onto its truth.
+        """
+        return compute_median(run.score.error for run in self if run.score.placed[1:])
 
     @property
     def located_error(self) -> float:
         """The median error of all positions, with or without a pose."""
-        return compute_median(run.score.located_error for run in self)
+        return compute_median(run.score.located_error for run in self if run.score.located[1:])
 
     @property
     def robots_off(self) -> int:
@@ -168,6 +171,7 @@ class Runs(list[Run]):
         ratios = [
             abs(residual) / np.sqrt(np.diag(run.value.covariances[robot])).clip(1e-12)
             for run in self
+            if run.score.placed[1:]
             for robot, residual in run.score.residuals.items()
         ]
         return np.reshape(ratios, (-1, 4))

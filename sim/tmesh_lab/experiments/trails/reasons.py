@@ -15,11 +15,12 @@ FREE = 100
 
 
 def derive_reasons(
-    paths: FloatArray, links: BoolArray, range_metres: float, faults: int
+    paths: FloatArray, links: BoolArray, range_metres: float, faults: int, heights: bool = False
 ) -> list[set[Reason]]:
     """Return for each robot the reasons that are true of it; none if it deserves a pose.
 
     `paths` (n, k, 3) are the true places, and `range_metres` is the noise of the `links` (n, n).
+    With `heights`, each robot measures its z.
     """
     degrees, groups = links.sum(axis=1), connected_components(links, directed=False)[1]
     reasons = [{Reason.APART} if degree else {Reason.NO_LINK} for degree in degrees]
@@ -27,7 +28,9 @@ def derive_reasons(
     if not len(members):
         return reasons
     deviations = range_metres * _compute_dilutions(paths[members], links[np.ix_(members, members)])
-    is_mirrored = any(_fits_mirror(paths[members], axis, range_metres) for axis in (0, 2))
+    deviations[:, 2] *= not heights
+    axes = (0,) if heights else (0, 2)
+    is_mirrored = any(_fits_mirror(paths[members], axis, range_metres) for axis in axes)
     for robot, vagueness in zip(members, np.max(deviations / VAGUE, axis=1), strict=True):
         holds = {
             Reason.TOO_LITTLE_MOTION: vagueness > 1,

@@ -12,7 +12,15 @@ from tmesh.fusion.plain import describe_evidence
 from tmesh.simulation.swarm.flights import draw_flight
 from tmesh_lab.experiments import live, streams
 from tmesh_lab.experiments.fusion import Row
-from tmesh_lab.experiments.trails.cases import Case, Plan, Run, Runs, format_figure, format_share
+from tmesh_lab.experiments.trails.cases import (
+    Case,
+    Plan,
+    Run,
+    Runs,
+    Swarm,
+    format_figure,
+    format_share,
+)
 
 HERTZ = 2
 
@@ -27,13 +35,15 @@ SWARMS = {
 
 def measure_stream(plan: Plan) -> Iterator[Row]:
     """Run one flight through each swarm, and score the maps that its first node gets certified."""
-    for name, port in zip(plan.select(SWARMS), live.PORTS, strict=False):
+    names = plan.select(SWARMS)
+    Swarm(7, 2).run(range(1))  # compiles into the cache, so that the nodes need not
+    for name, port in zip(names, live.PORTS, strict=False):
         with live.run_case(SWARMS[name], port) as (folders, _):
             seconds, setup = (
                 SECONDS_PER_SEED * len(plan.seeds),
                 streams.Setup(SWARMS[name], "trail"),
             )
-            # A node may compile at its first trail, so a short stream goes first.
+            # A node loads the kernels at its first trail, so a short stream goes first.
             streams.measure_stream(folders, setup, HERTZ, 2, Replay(len(folders), plan.seeds[0], 2))
             source = Replay(len(folders), plan.seeds[0], seconds)
             row = streams.measure_stream(folders, setup, HERTZ, seconds, source)

@@ -1,0 +1,55 @@
+"""Real robots find each other from nothing, in each window of public recordings."""
+
+import functools
+
+import numpy as np
+import pytest
+
+from tests.public_data import find_data
+from tmesh_lab.experiments.trails.cases import Case, Plan, Runs
+
+pytestmark = pytest.mark.slow
+
+
+@functools.cache
+def fuse_windows(recording: str) -> Runs:
+    if recording.startswith("MRCLAM"):
+        plan = Plan(mrclam=find_data("mrclam-6"))
+    else:
+        find_data("turku-ranges")
+        plan = Plan(data=find_data("turku-tracks").parent)
+    return Runs(map(Case.run, plan.list_recordings()[recording]()))
+
+
+def test_calibrated_ranges_place_all_robots_within_three_centimetres():
+    runs = fuse_windows("Turku, 30 s")
+    assert (len(runs), runs.placed, runs.off) == (24, 1, 0)
+    assert runs.error <= 0.03
+
+
+def test_raw_errors_of_the_ranges_misplace_no_robot():
+    runs = fuse_windows("Turku, raw errors")
+    assert runs.located_off == 0
+    assert runs.error <= 0.15
+
+
+def test_seven_robots_are_located_and_the_parked_two_get_no_heading():
+    runs = fuse_windows("Turku, seven robots")
+    assert runs.located == 1
+    assert runs.located_error <= 0.12
+    assert not any({0, 1} & {*run.score.placed} for run in runs)
+
+
+def test_narrow_cameras_place_most_robots():
+    runs = fuse_windows("MRCLAM, 60 s")
+    assert runs.placed >= 0.8
+    assert runs.error <= 0.13
+
+
+@pytest.mark.parametrize(
+    "recording", ["Turku, 30 s", "Turku, raw errors", "Turku, seven robots", "MRCLAM, 60 s"]
+)
+def test_the_covariances_cover_the_errors_without_being_vague(recording):
+    ratios = fuse_windows(recording).compute_ratios()[:, [0, 1, 3]]  # all z are zero
+    assert np.mean(ratios <= 3) >= 0.9
+    assert np.median(ratios) > 0.4
