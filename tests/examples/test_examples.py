@@ -67,6 +67,26 @@ def measure_distortion(positions, true_positions, agents):
     return np.abs(pdist([positions[i] for i in placed]) - pdist(true_positions[placed])).max()
 
 
+def test_the_ground_robots_find_each_other_and_the_false_odometry(run_example):
+    example = run_example("01_fuse_trails.py")
+    places, heading = example.places[:, -1], example.headings[0, -1]
+    for robot in range(5):
+        x, y, deviation = read_numbers(example.printed, f"robot {robot} is at")
+        assert abs(places[0] + complex(x, y) * np.exp(1j * heading) - places[robot]) < 0.25
+        assert 0 < deviation < 0.25
+    assert "robot 5 has no pose: contradicted" in example.printed
+
+
+def test_the_simulated_drones_find_each_other_and_the_liars(run_example):
+    example = run_example("02_simulate_a_swarm.py")
+    result, truth, me = example.result, example.answer.truth.truth[:, -1], example.me
+    body = RigidTransform.from_components(truth[me, :3], Rotation.from_euler("z", truth[me, 3]))
+    for drone in example.others[:3]:
+        place = read_numbers(example.printed, f"finds drone {drone} at")
+        assert math.dist(body.apply(place), truth[drone, :3]) < 1
+    assert read_numbers(example.printed, "suspects:") == np.flatnonzero(result.byzantine).tolist()
+
+
 def test_five_robots_find_the_pad_without_the_lie(run_example):
     example = run_example("15_fuse_a_map.py")
     keys = list(example.places)
@@ -214,19 +234,20 @@ def test_rounds_follows_the_majority_and_convicts_both_turncoats():
 
 
 @pytest.mark.slow
-def test_the_notebook_maps_the_site_where_least_squares_fails(monkeypatch):
+def test_the_notebook_places_the_drones_where_least_squares_fails(monkeypatch):
     monkeypatch.setenv("MPLBACKEND", "agg")
     names = {}
     for cell in CELLS:
         assert cell["outputs"] == []  # a user makes them
         exec("".join(cell["source"]), names)
     names["plt"].close(names["figure"])
-    result, answer, site = names["result"], names["answer"], names["site"]
-    truth = site.poses.translation
+    result, answer, truth = names["result"], names["answer"], names["truth"][:, :3]
     assert measure_distortion(answer.value.positions, truth, result.honest) < 0.5
-    assert measure_distortion(answer.least_squares, truth, result.honest) > 10
+    assert measure_distortion(answer.least_squares, truth, result.honest) > 2
     assert list(answer.value.suspects) == np.flatnonzero(result.byzantine).tolist()
-    assert math.dist(site.poses[names["drone"]].apply(names["pad"]), site.landmarks["pad"]) < 0.5
+    me, other = names["me"], names["other"]
+    distance = math.dist(names["view"].positions[other], answer.truth.odometry[me, -1, :3])
+    assert distance == pytest.approx(math.dist(truth[me], truth[other]), abs=0.5)
 
 
 def list_imports(source):

@@ -7,6 +7,7 @@ from functools import partial
 from pathlib import Path
 
 import numpy as np
+from matplotlib.axes import Axes
 from matplotlib.figure import Figure
 from matplotlib.lines import Line2D
 from PIL import Image
@@ -16,10 +17,10 @@ from tmesh.cli.report.run_trail_panels import TrailScene
 from tmesh.cli.report.symbols import SYMBOLS, Panel
 from tmesh.support.files import replacing
 
-_INCHES, _DPI, _COLOURS = (9.6, 4.1), 100, 64
+_INCHES, _DPI, _COLOURS = (9.6, 4.1), 100, 48
 
 #: A frame lasts this many milliseconds, and this many frames lead from one stage to the next.
-_FRAME_MS, _STEPS = 80, 4
+_FRAME_MS, _STEPS = 110, 3
 
 _LEGEND = ("honest agent", "Byzantine agent", "true place", "pruned link", "suspect", "error")
 
@@ -51,6 +52,16 @@ def save_animation(scene: TrailScene, path: Path) -> None:
         last.save(new, "GIF", save_all=True, append_images=[*others, last], duration=timing, loop=0)
 
 
+def _explain_task(scene: TrailScene, axes: Axes) -> None:
+    lines = ["Each agent records its drifting odometry,", "and its ranges to the others."]
+    if liars := len(scene.result.suspects):
+        lines += [
+            "",
+            f"{liars:,} of the {len(scene.paths):,} agents {'lies' if liars == 1 else 'lie'}.",
+        ]
+    axes.text(0.1, 0.5, "\n".join([*lines, "", "Who is where?"]), size=14, va="center")
+
+
 def _list_frames(scene: TrailScene) -> Iterator[tuple[list[Panel | None], int]]:
     """Yield each frame's drawing for each panel, or None to keep one, and its milliseconds."""
 
@@ -58,11 +69,18 @@ def _list_frames(scene: TrailScene) -> Iterator[tuple[list[Panel | None], int]]:
         draw = partial(scene.draw_hypotheses, points=points, title=step, caption=caption)
         return [None, draw, None]
 
-    instants = scene.paths.shape[1]
-    for flown in range(2 - instants % 2, instants + 1, 2):
-        yield [partial(scene.draw_flight, instants=flown), None, None], _FRAME_MS
+    instants, explain = scene.paths.shape[1], partial(_explain_task, scene)
+    for flown in range(1, instants + 1):
+        yield [partial(scene.draw_flight, instants=flown), explain, None], _FRAME_MS + 40
     if stages := [points for _, points in scene.stages]:
-        yield show(stages[0], "T-MESH: scattered", f"{len(stages[0])} random maps"), 1200
+        yield (
+            show(
+                stages[0],
+                "T-MESH: scattered",
+                f"{len(stages[0])} random maps: each is a grey outline",
+            ),
+            1200,
+        )
         relaxing = "T-MESH: relaxing", "the ranges pull each map into shape"
         for before, after in itertools.pairwise(stages[:-1]):
             for points in np.linspace(before, after, _STEPS, endpoint=False):

@@ -33,7 +33,7 @@ _SYMBOL_CAPTIONS = {
     "sighting": "Each ray is a sighting, in the frame of the agent at its start.",
     "pruned sighting": "The collapse pruned the sightings in red.",
     "true place": "Grey rings are the true places.",
-    "hypothesis": "A small dot is one agent's place in one hypothesis, in that agent's colour.",
+    "hypothesis": "A grey outline is one hypothesis, and its small dots are the agents.",
     "error": "A dark line leads from a true place to its estimate.",
     "landmark": "Green triangles are landmarks.",
     "landing pad": "The green star is the landing pad.",

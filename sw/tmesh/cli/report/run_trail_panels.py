@@ -8,12 +8,21 @@ from typing import Any, Self
 
 import numpy as np
 from matplotlib.axes import Axes
+from matplotlib.patheffects import withStroke
 
 from tmesh.cli.report.map_panels import draw_scale, frame_square, label_panel
 from tmesh.cli.report.plurals import format_count
 from tmesh.cli.report.run_trail_summary import select_baseline
-from tmesh.cli.report.symbols import SYMBOLS, Panel, draw_lines, draw_links, draw_symbols
-from tmesh.core.numeric import FloatArray
+from tmesh.cli.report.symbols import (
+    BLUE,
+    GREY,
+    SYMBOLS,
+    Panel,
+    draw_lines,
+    draw_links,
+    draw_symbols,
+)
+from tmesh.core.numeric import FloatArray, IntArray
 from tmesh.simulation.swarm.result import Answer, SectionResult
 from tmesh.simulation.swarm.scores import fit_places, score_places
 from tmesh.simulation.swarm.site import select_placed
@@ -71,7 +80,11 @@ class TrailScene:
         self._finish(axes, "The truth", f"{paths.shape[1]} s of flight, seen from above")
 
     def draw_hypotheses(self, axes: Axes, points: FloatArray, title: str, caption: str) -> None:
-        """Draw a dot for each agent in each hypothesis."""
+        """Draw a dot for each agent in each hypothesis, and the outline of each hypothesis."""
+        if len(self.places) > 2:
+            corners = np.array([*self.places])[self._find_outline()]
+            ring = points[:, [*corners, corners[0]], :2]
+            axes.plot(*ring.transpose(2, 1, 0), color=GREY, linewidth=0.5, alpha=0.16, zorder=1)
         for agent in range(points.shape[1]):
             style = SYMBOLS["hypothesis"] | {"color": self._choose_colour(agent)}
             axes.plot(*points[:, agent, :2].T, label="hypothesis", **style)
@@ -92,13 +105,34 @@ class TrailScene:
         draw_symbols(axes, [places[agent] for agent in suspects if agent in places], "suspect")
         for agent, reason in fused.reasons.items() if fused else ():
             if agent in places and len(places) <= _MAX_NUMBERS:
-                _annotate(axes, places[agent], str(reason), (0, -16), ha="center", style="italic")
+                text = str(reason) if agent in self.places else f"{agent}: {reason}"
+                _annotate(axes, places[agent], text, (-9, -3), ha="right", size=8)
         self._finish(axes, title, self._describe_error(self.places))
 
     def draw_baseline(self, axes: Axes) -> None:
         """Draw the positions that plain least squares finds."""
         self._draw_estimate(axes, self.baseline)
         self._finish(axes, "Plain least squares", self._describe_error(self.baseline))
+
+    def draw_errors(self, axes: Axes) -> None:
+        """Draw each placed honest agent's error, with the height that other panels hide."""
+        placed, truth = select_baseline(self.result, self.answer), self.paths[:, -1]
+        slots = np.arange(len(placed))
+        bars = (("certified map", self.places, BLUE), ("plain least squares", self.baseline, "0.7"))
+        for side, (label, places, colour) in zip((-0.2, 0.2), bars, strict=True):
+            errors = [math.dist(places[agent], truth[agent]) for agent in placed]
+            axes.bar(slots + side, errors, 0.4, label=label, color=colour)
+        numbered = len(placed) <= _MAX_NUMBERS
+        axes.set_xticks(slots if numbered else [], map(str, placed) if numbered else [])
+        axes.set(xlabel="honest agent", ylabel="error, m")
+        axes.margins(y=0.25)
+        axes.legend(loc="upper left")
+        label_panel(axes, "Distance from the truth", "in three dimensions")
+
+    def _find_outline(self) -> IntArray:
+        """Return the order of the located agents round their centre."""
+        flat = np.array([*self.places.values()]) @ [1, 1j, 0]
+        return np.argsort(np.angle(flat - flat.mean()))
 
     def _draw_estimate(self, axes: Axes, places: Mapping[int, FloatArray]) -> None:
         if len(truth := self.paths[:, -1]):
@@ -125,7 +159,7 @@ class TrailScene:
         if not len(self.paths):
             return "the error is unknown"
         error, _ = score_places({agent: places[agent] for agent in placed}, self.paths[:, -1])
-        return f"honest agents err by {error:,.2f} m"
+        return f"honest agents err by {error:,.2f} m in 3D"
 
     def _finish(self, axes: Axes, title: str, caption: str) -> None:
         """Give all panels the same limits."""
@@ -142,7 +176,7 @@ def list_trail_panels(result: SectionResult, answer: Answer) -> list[Panel]:
     if stages := dict(scene.stages):
         count = format_count(len(stages["scattered"]), "random map")
         texts = {
-            "scattered": ("1  Scattered", f"{count}, with a dot for each agent"),
+            "scattered": ("1  Scattered", f"{count}: each is a grey outline"),
             "relaxed": ("2  Relaxed", "the ranges pull each map into shape"),
         }
         for stage, (title, caption) in texts.items():
@@ -151,6 +185,7 @@ def list_trail_panels(result: SectionResult, answer: Answer) -> list[Panel]:
         panels.append(scene.draw_map)
     if answer.truth is not None:
         panels += [scene.draw_flight] + [scene.draw_baseline] * bool(scene.baseline)
+        panels += [scene.draw_errors] * bool(select_baseline(result, answer))
     return panels
 
 
@@ -162,4 +197,6 @@ def _annotate(
     axes: Axes, place: FloatArray, text: str, offset: tuple[int, int], **style: Any
 ) -> None:
     label = axes.annotate(text, tuple(place[:2]), offset, textcoords="offset points", **style)
-    label.set_in_layout(False)
+    label.set(
+        in_layout=False, zorder=1.8, path_effects=[withStroke(linewidth=2, foreground="white")]
+    )

@@ -18,6 +18,9 @@ from tmesh.simulation.swarm.site import Site, compute_noise, get_point
 #: The solver stops once a step changes the cost by less than this share.
 _CONVERGED, _MAX_STEPS = 1e-7, 500
 
+#: Nothing but the damping fixes the frame, so the equations would be singular without it.
+_MIN_DAMPING = 1e-12
+
 #: The step of the finite differences, in metres and radians.
 _NUDGE = 1e-6
 
@@ -74,7 +77,7 @@ def minimise_squares(
         gain = residuals @ residuals - moved_residuals @ moved_residuals
         if gain > 0:
             state, residuals, jacobian = moved, moved_residuals, moved_jacobian
-        damping *= 1 / 3 if gain > 0 else 4
+        damping = max(damping / 3, _MIN_DAMPING) if gain > 0 else 4 * damping
         if abs(gain) <= _CONVERGED * (residuals @ residuals):
             break
     return state

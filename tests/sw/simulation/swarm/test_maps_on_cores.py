@@ -1,4 +1,4 @@
-"""The map of `make run` is the same on every device, and depends on every block of the core."""
+"""The map of `tmesh run map` is the same on every device, and depends on every block of the core."""
 
 from collections.abc import Callable
 from functools import partial
