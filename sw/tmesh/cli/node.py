@@ -23,7 +23,8 @@ Words = Annotated[
     typer.Argument(
         help="A choice: east=0.7 west=0.3, or one label. A point or direction: its numbers. "
         "An attitude: w x y z. Frames: NEIGHBOUR=w,x,y,z for each neighbour. A map: "
-        "TARGET=x,y,z for each agent's number or landmark's name; an agent may add ,w,x,y,z."
+        "TARGET=x,y,z for each agent's number or landmark's name; an agent may add ,w,x,y,z. "
+        "A trail: a JSON file with its odometry and measurements."
     ),
 ]
 Number = Annotated[
@@ -32,7 +33,9 @@ Number = Annotated[
         min=0, help="Number of the decision on this resource. Each number is decided only once."
     ),
 ]
-Kind = Annotated[str, typer.Option(help="choice, point, direction, attitude, frames or map.")]
+Kind = Annotated[
+    str, typer.Option(help="choice, point, direction, attitude, frames, map or trail.")
+]
 Tolerance = Annotated[
     float,
     typer.Option(
@@ -241,6 +244,8 @@ def track(
 
     Without evidence or --abstain, each line of standard input is new evidence.
 
+    For a trail, a line is a JSON object, which may append rows to the line before.
+
     An empty line abstains. The stream goes on after the input has ended.
     """
     from tmesh.cli.node_text import parse_words, read_certificate
@@ -259,7 +264,7 @@ def track(
     ) as stream:
         tracking = Tracking(stream, client.status()["agent"], common)
         if not (evidence or abstain):
-            tracking.feed_from_input(parse)
+            tracking.feed_from_input(parse, is_trail=kind == "trail")
         try:
             tracking.print_ticks(ticks, as_json, stated)
         except KeyboardInterrupt:

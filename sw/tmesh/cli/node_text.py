@@ -15,6 +15,8 @@ from tmesh.consensus.sections import Provisional
 from tmesh.consensus.wire.bitmasks import BYTES
 from tmesh.fusion import Evidence, Sightings
 from tmesh.fusion.plain import parse_evidence
+from tmesh.fusion.trails.plain import parse_trail
+from tmesh.fusion.trails.trail import take_snapshot
 from tmesh.node.client import Client
 from tmesh.node.members import Swarm
 from tmesh.node.own_frame import get_frames_digest
@@ -25,6 +27,8 @@ from tmesh.support.errors import InvalidInput
 from tmesh.support.files import named, read_at_most
 from tmesh.support.settings import within
 from tmesh.support.text import escape_controls
+
+_MAX_TRAIL_BYTES = 1 << 26
 
 #: The form of a word of evidence, for the kinds that name their numbers.
 _PAIR_FORMS = {
@@ -84,6 +88,8 @@ def parse_words(
     fields: dict[str, Any] = {"kind": kind, "tolerance_degrees": tolerance, "one_sided": one_sided}
     if frames is not None:
         fields["frames"] = describe_result(read_certificate(frames)).get("verdict", "")
+    if kind == "trail":
+        return _read_trail(words)
     if kind == "choice" and len(words) == 1 and _is_label(words[0]):
         fields["evidence"] = words[0]
     elif kind in _PAIR_FORMS:
@@ -98,6 +104,22 @@ def parse_words(
         fields["evidence"] = {"agents": agents, "landmarks": seen}
     evidence = parse_evidence(fields)
     return dataclasses.replace(evidence, **view) if isinstance(evidence, Sightings) else evidence
+
+
+def parse_json(text: bytes) -> Any:
+    """Parse JSON. Raises `InvalidInput` for other text."""
+    try:
+        return json.loads(text)
+    except (ValueError, RecursionError) as error:
+        raise InvalidInput(f"it is not JSON: {error}") from None
+
+
+def _read_trail(words: list[str]) -> Evidence:
+    if len(words) != 1:
+        raise InvalidInput("evidence: a trail is one JSON file, with `odometry` and `ranges`")
+    text = read_at_most(Path(words[0]), _MAX_TRAIL_BYTES)
+    with within(Path(words[0])):
+        return take_snapshot(parse_trail(parse_json(text)))
 
 
 def parse_slot_number(text: str) -> int | Literal["next"]:
@@ -193,6 +215,14 @@ def format_value(value: Any) -> str:
     return "inconclusive" if value is None else value
 
 
+def list_reasons(reasons: Mapping[Any, str]) -> list[str]:
+    """Say which agents have no pose, in one phrase for each reason."""
+    agents: dict[str, list[str]] = {}
+    for agent, reason in reasons.items():
+        agents.setdefault(reason, []).append(str(agent))
+    return [f"no pose for {', '.join(names)}: {reason}" for reason, names in agents.items()]
+
+
 def print_notes(certificate: Certificate, *, own_frame: bool = False) -> None:
     """Print a certificate's caveats on standard error, such as late evidence or few witnesses.
 
@@ -201,7 +231,7 @@ def print_notes(certificate: Certificate, *, own_frame: bool = False) -> None:
     if not isinstance(certificate, ValueCertificate):
         return
     verdict = certificate.verdict
-    is_map = verdict.kind == "map"
+    is_map = verdict.kind in ("map", "trail")
     suspects = ", ".join(map(str, verdict.answer.suspects)) if is_map else ""
     notes = {
         "this evidence came too late, and did not count": certificate.late,
@@ -220,7 +250,7 @@ def print_notes(certificate: Certificate, *, own_frame: bool = False) -> None:
             _is_in_frames(certificate) and not own_frame
         ),
     }
-    for note in [*certificate.warnings, *filter(notes.get, notes)]:
+    for note in [*certificate.warnings, *filter(notes.get, notes), *list_reasons(verdict.reasons)]:
         print(f"note: {escape_controls(note)}", file=sys.stderr)
 
 

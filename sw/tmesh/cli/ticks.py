@@ -10,10 +10,11 @@ from pathlib import Path
 from typing import Any
 
 from tmesh.cli.entry import is_output_lost
-from tmesh.cli.node_text import format_value, read_swarm
+from tmesh.cli.node_text import format_value, list_reasons, parse_json, read_swarm
 from tmesh.consensus.streams import TickCertificate
 from tmesh.fusion import Evidence, Value
 from tmesh.fusion.plain import describe_evidence, to_plain
+from tmesh.fusion.trails.plain import TrailLines
 from tmesh.node.own_frame import find_mismatch
 from tmesh.node.storage.beliefs import uses_agent_numbers
 from tmesh.node.streams.client import ClientStream, ClientTick
@@ -56,20 +57,27 @@ class Tracking:
             if is_output_lost():
                 return
 
-    def feed_from_input(self, parse: Callable[[list[str]], Evidence | None]) -> None:
-        """Start a thread that states each line of standard input.
+    def feed_from_input(
+        self, parse: Callable[[list[str]], Evidence | None], is_trail: bool
+    ) -> None:
+        """Start a thread that states each line of standard input: words, or a trail's JSON.
 
         An empty line abstains, and a bad one ends the stream with `InvalidInput`.
         """
-        descriptor = sys.stdin.fileno()
+        descriptor, trail = sys.stdin.fileno(), TrailLines()
+
+        def read(line: bytes) -> Evidence | None:
+            if is_trail and line.strip():
+                return trail.parse(parse_json(line))
+            words = shlex.split(line.decode())
+            return parse(words) if words else None
 
         def feed() -> None:
             # A daemon thread that holds the lock of a buffer would abort the interpreter's exit.
             with open(descriptor, "rb", buffering=0, closefd=False) as lines:
                 for number, line in enumerate(lines, 1):
                     try:
-                        words = shlex.split(line.decode())
-                        self._state(parse(words) if words else None)
+                        self._state(read(line))
                     except (ValueError, OSError) as error:
                         self._stream.fail(InvalidInput(f"standard input: line {number}: {error}"))
                         return
@@ -133,4 +141,5 @@ def _print_tick(fields: Mapping[str, Any], as_json: bool) -> None:
     state += "" if fields["backed"] else ", not backed"
     name = f"{fields['resource']}, tick {fields['number']}{generation}"
     value = format_value(fields.get("own_value", fields["value"]))
+    value += "".join(f"; {reason}" for reason in list_reasons(fields.get("reasons", {})))
     print(escape_controls(f"{name}, {state}: {value}"), flush=True)

@@ -20,6 +20,16 @@ from tmesh.fusion.maps.plain import (
 from tmesh.fusion.maps.sightings import Sightings
 from tmesh.fusion.point import Point
 from tmesh.fusion.rays import DEFAULT_TOLERANCE_DEGREES, describe_rotation, parse_rotation
+from tmesh.fusion.trails.chart import TrailMap
+from tmesh.fusion.trails.plain import (
+    TrailLines,
+    describe_chart,
+    describe_trail,
+    describe_trail_map,
+    parse_trail,
+)
+from tmesh.fusion.trails.report import TrailReport
+from tmesh.fusion.trails.trail import Trail
 from tmesh.fusion.value import Value
 from tmesh.support import checks
 from tmesh.support.errors import InvalidInput
@@ -27,6 +37,8 @@ from tmesh.support.errors import InvalidInput
 
 def to_plain(result: Any) -> Any:
     """Convert a result (map, label, array, rotation, or rotations by agent) to JSON types."""
+    if isinstance(result, TrailMap):
+        return describe_trail_map(result)
     if isinstance(result, Map):
         return describe_map(result)
     if isinstance(result, Mapping):
@@ -37,8 +49,14 @@ def to_plain(result: Any) -> Any:
 
 
 def describe_value(value: Value) -> dict[str, Any]:
-    """Describe a value as a JSON object with `kind`, `value`, and its three flags."""
+    """Describe a value as a JSON object with `kind`, `value`, and its three flags.
+
+    A value of trails also has `reasons`, by agent.
+    """
     flags = {"backed": value.backed, "contested": value.contested, "ambiguous": value.ambiguous}
+    if value.kind == "trail":
+        reasons = {str(agent): reason.value for agent, reason in value.reasons.items()}
+        return {"kind": "trail", "value": describe_chart(value.answer), **flags, "reasons": reasons}
     plain = describe_atlas(value.answer) if value.kind == "map" else to_plain(value.result)
     return {"kind": value.kind, "value": plain, **flags}
 
@@ -52,6 +70,8 @@ def describe_evidence(evidence: Evidence | None) -> dict[str, Any]:
     match evidence:
         case None:
             return {"evidence": None}
+        case Trail() | TrailReport():
+            return {"kind": "trail", "evidence": describe_trail(evidence)}
         case Sightings():
             return {"kind": "map", "evidence": describe_sightings(evidence)}
         case Point():
@@ -81,7 +101,7 @@ def read_weights(choice: Choice | Mapping[str, float] | str) -> dict[str, float]
     return dict(zip(labels, weights.values(), strict=True))
 
 
-def parse_evidence(fields: Mapping[str, Any]) -> Evidence | None:
+def parse_evidence(fields: Mapping[str, Any], lines: TrailLines | None = None) -> Evidence | None:
     """Build evidence from the JSON object `fields`, in which only the key `evidence` is required.
 
     - evidence: the measurement. If it is null, the agent abstains, and the result is None.
@@ -90,6 +110,8 @@ def parse_evidence(fields: Mapping[str, Any]) -> Evidence | None:
     - frames: for a direction or an attitude, the verdict of a decision of frames, in hexadecimal.
       It turns the measurement into the common frame.
     - one_sided: for the kind "frames", whether a link counts if only one end reports it.
+
+    `lines` holds the trail of a stream's earlier lines, to which `fields` may append.
 
     Raises `InvalidInput` if the kind is unknown, or if the keys do not give valid evidence of it.
     """
@@ -104,6 +126,8 @@ def parse_evidence(fields: Mapping[str, Any]) -> Evidence | None:
         return None
     if kind == "choice":
         return read_weights(data)
+    if kind == "trail":
+        return parse_trail(data) if lines is None else lines.parse(data)
     if kind == "map":
         return parse_sightings(data)
     if kind == "point":

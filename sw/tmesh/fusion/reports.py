@@ -23,6 +23,9 @@ MAX_REPORT_BYTES = 60_000
 # so that a Byzantine author cannot fill the memory.
 _CACHED_REPORTS, _MAX_CACHED_BYTES = 4096, 384
 
+# Trails are longer and slow to read. This cache holds three ticks of 160 robots, in at most 20 MB.
+_CACHED_TRAILS, _TRAIL_CODE = 512, bytes([KINDS["trail"].code])
+
 
 def encode_evidence(evidence: Evidence | None, author: int) -> bytes:
     """Encode the `evidence` of agent `author` as a report: the bytes that the agent signs.
@@ -83,9 +86,22 @@ def decode_report(encoded: bytes, author: int, agents: int) -> tuple[AnyKind, Re
         raise InvalidInput(f"a report must be bytes, not {type(encoded).__name__}")
     checks.integer("author", author, 0, agents - 1)
     parse = _parse_cached_report if len(encoded) <= _MAX_CACHED_BYTES else _parse_report
-    kind, report = parse(encoded)
+    kind, report = (_parse_cached_trail if is_trail(encoded) else parse)(encoded)
     kind.check_reading(report.reading, author, agents)
     return kind, report
+
+
+def is_trail(report: bytes) -> bool:
+    """Tell whether a report is of the kind trail."""
+    return report.startswith(_TRAIL_CODE)
+
+
+def find_leading_kind(reports: Collection[bytes]) -> str | None:
+    """Name the kind with more well-formed `reports` than any other, without decoding them."""
+    counts = Counter(report[0] for report in reports if report).most_common(2)
+    if not counts or (len(counts) == 2 and counts[0][1] == counts[1][1]):
+        return None
+    return read_kind(Reader(bytes([counts[0][0]]))).name
 
 
 def count_supporters(reports: Collection[bytes]) -> int:
@@ -99,6 +115,8 @@ def count_supporters(reports: Collection[bytes]) -> int:
 
 
 def _read_favourite(encoded: bytes) -> str | None:
+    if is_trail(encoded):  # slow to read
+        return None
     kind, report = _parse_report(encoded)
     return report.reading.favourite if kind.name == "choice" else None
 
@@ -123,4 +141,5 @@ def _parse_report(encoded: bytes) -> tuple[AnyKind, Report[Any]]:
 
 
 _parse_cached_report = functools.lru_cache(maxsize=_CACHED_REPORTS)(_parse_report)
+_parse_cached_trail = functools.lru_cache(maxsize=_CACHED_TRAILS)(_parse_report)
 _read_cached_favourite = functools.lru_cache(maxsize=_CACHED_REPORTS)(_read_favourite)

@@ -152,7 +152,7 @@ def collapse_decoded(reports: Decoded, faults: int, device: "TensorCore", trace:
 
 
 def warm_up(device: "TensorCore") -> None:
-    """Compile what a collapse of any kind needs on `device`, by fusing a tiny swarm for each.
+    """Compile what a collapse of any kind but trails needs on `device`, by fusing tiny swarms.
 
     This takes some seconds on a machine's first run, and a fraction of one later. It skips the
     kinds that `device` cannot compute.

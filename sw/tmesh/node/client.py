@@ -59,9 +59,9 @@ class Client:
         certificate = tmesh.Client("robot").decide("landing pad 3", {"east": 0.7, "west": 0.3})
 
     The methods mirror those of `tmesh.Node`. If the node restarts for a change of members, a
-    pending call is sent again, unless its evidence is sightings or refers to frames. A call raises
-    `LinkError` if no node runs in the folder or the node stops, and `InvalidInput` if the node
-    rejects the call.
+    pending call is sent again, unless its evidence is a trail or sightings, or refers to frames. A
+    call raises `LinkError` if no node runs in the folder or the node stops, and `InvalidInput` if
+    the node rejects the call.
 
     `timeout` is the most seconds that a call waits for a reply, by default for ever. After a
     ``TimeoutError``, the node continues the decision. A stream waits two periods longer for a tick.

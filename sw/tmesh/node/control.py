@@ -100,9 +100,7 @@ class Control:
                 if fields := command.get("track"):
                     name, max_age = (fields["resource"], fields["hertz"]), fields.get("max_age")
                     with self._node.stream(*name, max_age=max_age) as stream:
-                        if "evidence" in fields:
-                            stream.update(parse_evidence(fields), fields.get("time"))
-                        await serve_stream(stream, _parse_update, reader, writer)
+                        await serve_stream(stream, fields, _parse_update, reader, writer)
                     return
                 watchdog = _cancel_on_hang_up(asyncio.current_task(), reader, writer)
                 stack.callback(asyncio.create_task(watchdog).cancel)

@@ -18,7 +18,7 @@ from tmesh.consensus.finality.slot import Slot
 from tmesh.consensus.seam import Machine, Persist, Send, SetTimer
 from tmesh.consensus.sections import Provisional
 from tmesh.fusion import Choice, Evidence
-from tmesh.fusion.plain import read_weights, to_plain
+from tmesh.fusion.plain import describe_value, read_weights
 from tmesh.node.accelerator import Accelerator
 from tmesh.node.catch_up import CatchUp
 from tmesh.node.feeds import Feed
@@ -361,7 +361,7 @@ class Host(abc.ABC):
 def _summarise(certificate: Certificate) -> str:
     """Describe a certified value for the log: the winner of a choice, or else its first numbers."""
     if isinstance(certificate, ValueCertificate) and not certificate.labels:
-        value = to_plain(certificate.value)
+        value = describe_value(certificate.verdict)["value"]
         return "inconclusive" if value is None else reprlib.repr(value)
     return certificate.label
 

@@ -15,6 +15,7 @@ from tmesh.consensus.finality.slot import SUCCESSION, Slot
 from tmesh.consensus.sections import Provisional
 from tmesh.consensus.streams import StreamName
 from tmesh.fusion import Evidence
+from tmesh.fusion.trails.trail import take_snapshot
 from tmesh.node.cards import link_key
 from tmesh.node.handover.heritage import check_not_sealed
 from tmesh.node.home import Home
@@ -57,7 +58,8 @@ class Node:
 
     The node saves its state to disk before it sends a message that depends on that state. It may
     therefore be killed at any moment, and resumes from its folder. It compiles the fusion while it
-    starts, which takes longer on a machine's first start.
+    starts, which takes longer on a machine's first start. It compiles the fusion of trails when it
+    first meets one, and signs nothing in that slot or stream meanwhile.
 
     While its board is absent or faulty, the node computes the same bits on `model`.
 
@@ -116,7 +118,7 @@ class Node:
     def agent(self) -> int | None:
         """This node's agent number, or None if it has left the swarm.
 
-        Other robots use this number to name this one in their `tmesh.Sightings` and `Frames`.
+        Other robots use this number to name this one in a `tmesh.Trail`, `Sightings` and `Frames`.
         """
         return self._home.directory.agents.get(self._home.directory.me)
 
@@ -144,6 +146,7 @@ class Node:
         Any member can spend the resource's numbers on this evidence. The belief therefore can end
         after `max_age` seconds, and cover only `numbers`. Raises `InvalidInput` for a bad argument.
         """
+        evidence = take_snapshot(evidence)
         list_labels(evidence)  # bad labels fail now, and not at the start
         self._name_slot(resource)
         limits = describe_limits(max_age, numbers)
@@ -173,7 +176,7 @@ class Node:
             "next" takes the lowest unspent number, and further ones until this evidence counts.
         evidence
             For a choice, a dict from each option's label to its weight. For the other kinds, a
-            `tmesh.Sightings`, `Point`, `Direction`, `Attitude` or `Frames`. None abstains.
+            `tmesh.Trail`, `Sightings`, `Point`, `Direction`, `Attitude` or `Frames`. None abstains.
 
         Returns
         -------
@@ -186,7 +189,7 @@ class Node:
         InvalidInput
             For bad evidence, or a resource of a team without this node.
         """
-        begin = time.monotonic()
+        begin, evidence = time.monotonic(), take_snapshot(evidence)
         if number == "next":
             certificate = await self._host.decide_next(self._name_slot(resource).resource, evidence)
         else:

@@ -52,7 +52,7 @@ class OwnFrame:
     def find_renumbering(self, certificate: ValueCertificate) -> tuple[str, ...]:
         """Return a warning if a map names agents by numbers that other robots now have."""
         swarm = self._swarm
-        if certificate.verdict.kind != "map" or not swarm.earlier:
+        if certificate.verdict.kind not in ("map", "trail") or not swarm.earlier:
             return ()
         old, new = swarm.geneses[swarm.find_generation(certificate)].keys, swarm.genesis.keys
         moved = ", ".join(str(n) for n in range(min(len(old), len(new))) if old[n] != new[n])

@@ -5,13 +5,13 @@ import contextlib
 import dataclasses
 import itertools
 import logging
-from collections.abc import AsyncGenerator, Iterable, Iterator, Mapping, Sequence
+from collections.abc import AsyncGenerator, Callable, Iterable, Iterator, Mapping, Sequence
 from functools import partial
 from typing import Any
 
 from tmesh.consensus.finality import Certificate, ValueCertificate
 from tmesh.consensus.finality.slot import Slot
-from tmesh.consensus.seam import Broadcast, Persist, Send, SetTimer
+from tmesh.consensus.seam import Broadcast, Persist, Send, SetTimer, Timer
 from tmesh.consensus.sections import (
     Asked,
     Collapse,
@@ -20,6 +20,7 @@ from tmesh.consensus.sections import (
     Late,
     Provisional,
     SectionAgent,
+    SectionEffect,
     SlotCertificate,
 )
 from tmesh.consensus.sections.items import DIGEST_BYTES
@@ -35,6 +36,8 @@ from tmesh.fusion import (
     collapse,
     encode_evidence,
 )
+from tmesh.fusion.reports import find_leading_kind, is_trail
+from tmesh.fusion.trails.trail import take_snapshot
 from tmesh.node.faults import build_sections_adversary
 from tmesh.node.feeds import Feed
 from tmesh.node.home import Home
@@ -47,8 +50,8 @@ from tmesh.node.network.envelope import Subject
 from tmesh.node.network.multicast import Multicast
 from tmesh.node.own_frame import OwnFrame, find_mismatch
 from tmesh.node.storage.archive import Archive
-from tmesh.node.streams.host import LIGHT_CODES, StreamHost
-from tmesh.node.warm_up import open_model
+from tmesh.node.streams.host import LIGHT_CODES, StreamHost, has_trails
+from tmesh.node.warm_up import TrailKernels, open_model
 from tmesh.support.errors import InvalidInput, NotSupported
 
 log = logging.getLogger("tmesh.node")
@@ -64,6 +67,11 @@ _EVERYONE = -1
 
 #: The sponsor of a slot that no member's quota holds.
 _NOBODY = -1
+
+#: The kinds that bring their own arithmetic, whatever the genesis says.
+_OWN_ARITHMETIC = ("map", "trail")
+
+_Statement = Callable[[Slot, Evidence | None], list[SectionEffect]]
 
 
 class SectionsHost(MeshHost):
@@ -95,15 +103,19 @@ class SectionsHost(MeshHost):
         if interface := home.settings.multicast:
             group = Multicast(interface, self.directory.network_id, self.directory.me)
             self._group = stack.enter_context(contextlib.closing(group))
+        self._kernels = TrailKernels(self._run)
+        #: The slots whose evidence waits for those kernels.
+        self._delayed: set[Slot] = set()
         self.agent = self._make_agent()
         self._own_frame = OwnFrame(self.swarm, self.archive, self.agent.me)
         services = self._run, self._send_tick, self._run_on_device, self._own_frame.check_evidence
-        self.streams = StreamHost(home, stack, *services)
+        self.streams = StreamHost(home, stack, self._kernels, *services)
 
     # Calls
 
     def believe(self, resource: str, evidence: Evidence | None, limits: Mapping[str, Any]) -> None:
-        self._encode_evidence(evidence)
+        if is_trail(self._encode_evidence(evidence)):
+            self._kernels.start()
         self.beliefs.store(resource, evidence, limits)
         for asked in self.agent.list_unanswered():
             if asked.slot in self.beliefs:
@@ -113,7 +125,7 @@ class SectionsHost(MeshHost):
         self._encode_evidence(evidence)
         if self.archive.is_final(slot):
             return False
-        effects = self.agent.believe(slot, evidence)
+        effects = self._state(self.agent.believe, slot, evidence)
         self.act(effects)
         return Late(slot) not in effects
 
@@ -124,7 +136,7 @@ class SectionsHost(MeshHost):
             while (certificate := self._find_final(slot, labels)) is None:
                 if not has_opened and self._membership.admits_slot(slot):
                     has_opened = True
-                    self.act(self.agent.open(slot, evidence))
+                    self.act(self._state(self.agent.open, slot, evidence))
                 await news.get()
         if not isinstance(certificate, ValueCertificate):
             return certificate
@@ -152,6 +164,8 @@ class SectionsHost(MeshHost):
 
     async def find_provisional(self, slot: Slot) -> Provisional | Certificate:
         with self._news.subscribe(slot) as news:
+            while slot in self._delayed:
+                await news.get()
             self.act(self.agent.request_provisional(slot))
             while (certificate := self._find_final(slot)) is None:
                 if slot.id not in self.agent.instances:
@@ -180,7 +194,7 @@ class SectionsHost(MeshHost):
     def describe_agent(self) -> dict[str, Any]:
         audience = () if self._broadcaster is None else self._broadcaster.audience
         device = self.accelerator.device
-        if device and self._find_obstacle(device) and self._find_obstacle(device, is_map=True):
+        if device and all(self._find_obstacle(device, kind) for kind in (None, *_OWN_ARITHMETIC)):
             device = None
         return super().describe_agent() | {
             "open": [
@@ -221,18 +235,62 @@ class SectionsHost(MeshHost):
                 labels.update(named)
         return labels
 
+    # The kernels for trails
+
+    def _state(
+        self, state: _Statement, slot: Slot, evidence: Evidence | None
+    ) -> list[SectionEffect]:
+        """Hand checked evidence to the agent, but only once the node can fuse the slot.
+
+        A node that signed first would miss the slot's deadlines while it compiles.
+        """
+        is_decider = self.swarm.genesis.find_deciders(slot.resource).members >> self.agent.me & 1
+        needs_kernels = KINDS["trail"].accepts(evidence) or self._awaits_kernels(slot)
+        has_stated = slot not in self._delayed and self.agent.find_report(slot) is not None
+        if self._kernels.is_ready or not is_decider or not needs_kernels or has_stated:
+            return state(slot, evidence)
+        snapshot = take_snapshot(evidence)
+
+        def resume() -> None:
+            self._delayed.discard(slot)
+            self._news.publish(slot, slot)
+            if self._membership.admits_slot(slot):
+                self.act(state(slot, snapshot))
+
+        self._delayed.add(slot)
+        self._kernels.call_when_ready(resume)
+        return []
+
+    def _awaits_kernels(self, slot: Slot) -> bool:
+        """Tell whether the kernels are missing, and this node or f + 1 others state trails."""
+        if self._kernels.is_ready:
+            return False
+        instance = self.agent.instances.get(slot.id)
+        if slot in self._delayed or instance is None:
+            return slot in self._delayed
+        reports, faults = instance.section.reports, instance.scope.deciders.faults
+        is_own = is_trail(reports.get(self.agent.me, b""))
+        return is_own or sum(map(is_trail, reports.values())) > faults
+
+    def _expire(self, seconds: float, timer: Timer) -> list[SectionEffect]:
+        """Pass a timer to the agent. A slot that awaits the kernels starts it again after them."""
+        instance = self.agent.instances.get(timer[0])
+        if instance is None or not self._awaits_kernels(instance.scope.slot):
+            return self.agent.expire(timer)
+        self._kernels.call_when_ready(partial(self.act, [SetTimer(seconds, timer)]))
+        return []
+
     # The agent
 
-    def _find_obstacle(self, device: Device, *, is_map: bool = False) -> str | None:
-        """Say why `device` cannot fuse maps, or else the other kinds. Return None if it can."""
+    def _find_obstacle(self, device: Device, kind: str | None) -> str | None:
+        """Say why `device` cannot fuse maps or trails, or for None the other kinds; else None."""
         try:
-            for kind in {"map"} if is_map else KINDS.keys() - {"map", "trail"}:
-                check_device(kind, device)
+            for name in {kind} if kind else KINDS.keys() - _OWN_ARITHMETIC:
+                check_device(name, device)
         except NotSupported:
-            return "lacks the arithmetic of maps" if is_map else "lacks matrices or eigenvectors"
+            return f"lacks the arithmetic of {kind}s" if kind else "lacks matrices or eigenvectors"
         own, wanted = device.config.arithmetic, self.swarm.protocol.arithmetic
-        # The arithmetic of maps does not depend on the genesis.
-        return None if is_map or own == wanted else f"has arithmetic {own}, the genesis {wanted}"
+        return None if kind or own == wanted else f"has arithmetic {own}, the genesis {wanted}"
 
     def _make_agent(self) -> SectionAgent:
         genesis, signer, kind = self.swarm.genesis, self.home.signer, self.home.settings.byzantine
@@ -249,6 +307,8 @@ class SectionsHost(MeshHost):
             swarm = self.directory, self.swarm.generation
             self._broadcaster = Broadcaster(self._group, self.messenger, *swarm)
         super()._resume()
+        if self.beliefs.has_kind("trail"):
+            self._kernels.start()
         self.act(self.agent.start())
 
     def _meet_neighbours(self) -> None:
@@ -303,7 +363,7 @@ class SectionsHost(MeshHost):
             case Send():  # most effects, so it comes first
                 super()._carry_out(effect)
             case SetTimer(seconds, timer):
-                expire = partial(self._run, partial(self.agent.expire, timer))
+                expire = partial(self._run, partial(self._expire, seconds, timer))
                 faults = self.swarm.faults
                 self._loop.call_later(seconds, self.messenger.call_in_turn, faults, expire)
             case Broadcast(frame):
@@ -312,6 +372,8 @@ class SectionsHost(MeshHost):
                 pass  # the archive takes it; after a kill, the journalled commits give it again
             case Collapse(token, reports) if all(r[0] in LIGHT_CODES for r in reports.values()):
                 self._effects.extend(self.agent.computed(token, _fuse(effect, self._model)))
+            case Collapse(_, reports) if not self._kernels.is_ready and has_trails(reports):
+                self._kernels.call_when_ready(partial(self._queue_for_device, effect))
             case Collapse():
                 self._queue_for_device(effect)
             case Finalised(certificate, _, reports, counted):
@@ -321,7 +383,7 @@ class SectionsHost(MeshHost):
                 self._note_own_report(certificate.slot, reports, counted)
                 self._settle(labelled)
             case Asked(slot) if slot in self.beliefs:
-                self._effects.extend(self.agent.believe(slot, self.beliefs.find(slot)))
+                self._effects.extend(self._state(self.agent.believe, slot, self.beliefs.find(slot)))
             case Asked(slot, reports) if not slot.is_reserved:
                 self._inquiries.publish(Inquiry.of_reports(slot, reports))
             case Provisional(slot, verdict):
@@ -351,8 +413,9 @@ class SectionsHost(MeshHost):
         return [self._run_on_device(job, self._model) for job in effects]
 
     def _run_on_device(self, job: Collapse, model: Device) -> Value:
-        is_map = all(report[0] == KINDS["map"].code for report in job.reports.values())
-        fuse, obstacle = partial(_fuse, job), partial(self._find_obstacle, is_map=is_map)
+        kind = find_leading_kind(job.reports.values())
+        obstacle = partial(self._find_obstacle, kind=kind if kind in _OWN_ARITHMETIC else None)
+        fuse = partial(_fuse, job)
         return self.accelerator.run(fuse, partial(fuse, model), obstacle)
 
     def _settle(self, certificate: Certificate) -> None:

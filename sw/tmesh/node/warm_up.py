@@ -1,4 +1,7 @@
-"""Compiles the fusion before a node starts, so that its first decision is as quick as the rest."""
+"""Compiles the fusion before a node starts, so that its first decision is as quick as the rest.
+
+The kernels for trails take long, so a node compiles them only once it meets a trail.
+"""
 
 import asyncio
 import contextlib
@@ -6,12 +9,14 @@ import fcntl
 import functools
 import logging
 import time
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 
 from tmesh.consensus.genesis import SectionRules
 from tmesh.core.config import CoreConfig
 from tmesh.core.devices import Device, open_device
+from tmesh.fusion import fuse
 from tmesh.fusion.section import warm_up
+from tmesh.fusion.trails.sample import record_sample
 from tmesh.support.errors import FileError
 from tmesh.support.files import cache_folder
 
@@ -27,12 +32,49 @@ def open_model(rules: SectionRules) -> Device:
 
 
 async def compile_fusion(rules: SectionRules) -> None:
-    """Compile each kind's fusion in a worker thread, or load it from the cache on disk.
+    """Compile the fusion of all kinds but trails in a worker thread, or load it from the disk.
 
     That happens once in a process.
     """
     config = open_model(rules).config
     await asyncio.get_running_loop().run_in_executor(None, _compile, config)
+
+
+class TrailKernels:
+    """Compiles the fusion of trails in a thread on demand, and delays the calls that need it.
+
+    `run` calls a function unless the node has stopped, and stops the node if the function raises.
+    """
+
+    def __init__(self, run: Callable[[Callable[[], None]], None]) -> None:
+        self._run = run
+        #: Whether a collapse of trails would start at once.
+        self.is_ready = False
+        self._waiting: list[Callable[[], None]] = []
+        self._job: asyncio.Future[None] | None = None
+
+    def start(self) -> None:
+        """Start to compile, unless that has begun."""
+        if self._job is None:
+            self._job = asyncio.get_running_loop().run_in_executor(None, _compile_trails)
+            self._job.add_done_callback(self._finish)
+
+    def call_when_ready(self, call: Callable[[], None]) -> None:
+        """Start to compile, and queue `call` for the end. Use it only while not `is_ready`."""
+        self._waiting.append(call)
+        self.start()
+
+    def _finish(self, job: asyncio.Future[None]) -> None:
+        self.is_ready, waiting, self._waiting = True, self._waiting, []
+        for call in (job.result, *waiting):
+            self._run(call)
+
+
+@functools.cache
+def _compile_trails() -> None:
+    log.info("loading the compiled fusion of trails; a machine's first use compiles it")
+    with _let_one_lead():
+        _ = fuse(record_sample(), faults=1).value
 
 
 @functools.cache

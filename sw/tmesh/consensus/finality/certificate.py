@@ -260,7 +260,7 @@ class ValueCertificate(Certificate):
         """The decided result as a user's object, or None if the evidence was inconclusive.
 
         A choice gives a label, a point or direction an array, and an attitude a `Rotation`. Frames
-        give a dict from agent to `Rotation`, and sightings a `Map`.
+        give a dict from agent to `Rotation`, sightings a `Map`, and trails a `TrailMap`.
         """
         return self.verdict.result
 

@@ -39,6 +39,8 @@ class StreamAgent:
     ----------
     relays, trackers
         By stream id, the streams that the agent holds, and those that its user started.
+    paused
+        The ids of the streams that the agent only relays until `resume`. The host adds them.
     refused
         The number of received messages that were invalid.
     """
@@ -53,6 +55,7 @@ class StreamAgent:
         self.genesis, self.me, self.refused = genesis, signer.author, 0
         self.relays: dict[bytes, Relay] = {}
         self.trackers: dict[bytes, Tracker] = {}
+        self.paused: set[bytes] = set()
         self._scope = StreamScope(genesis, generation, signer, genesis.neighbours[self.me])
         self._bounds = dict(bounds or {})
         #: The highest tick that the agent may have signed in each stream that is not running.
@@ -90,6 +93,13 @@ class StreamAgent:
             self._last_ticks[stream.id] = tracker.tick
             self.relays[stream.id].is_started = False
             self._drop_if_unclaimed(stream)
+
+    def resume(self, stream_id: bytes, now: float) -> list[StreamEffect]:
+        """Sign again in a stream among `paused`."""
+        self._scope.now = now
+        self.paused.discard(stream_id)
+        self._advance(stream_id)
+        return self._take_effects()
 
     def update(
         self, stream: StreamName, evidence: Evidence | None, time: float, max_age: float, now: float
@@ -168,7 +178,8 @@ class StreamAgent:
             self._scope.effects.append(StoreBound(stream, bound))
 
     def _advance(self, stream_id: bytes) -> None:
-        relay, tracker = self.relays.get(stream_id), self.trackers.get(stream_id)
+        relay = self.relays.get(stream_id)
+        tracker = None if stream_id in self.paused else self.trackers.get(stream_id)
         if relay is not None:
             if tracker is not None:
                 tracker.advance()

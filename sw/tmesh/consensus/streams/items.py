@@ -25,7 +25,7 @@ MIN_HERTZ, MAX_HERTZ = 0.1, 200
 #: Numbers of ticks, counts and times are below this.
 LIMIT = 1 << 63
 
-#: The longest report in a stream. Each map fits, but a choice among hundreds of labels does not.
+#: The longest report in a stream. Maps and trails fit, but a choice among hundreds of labels not.
 REPORT_BYTES = 8192
 
 #: The most members that decide a stream. A proposal can name an opening of each.

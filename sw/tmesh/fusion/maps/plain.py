@@ -24,7 +24,8 @@ _PARTS = ("agents", "landmarks")
 def describe_map(fused: Map) -> dict[str, Any]:
     """Convert a map to a JSON object."""
     places: dict[Key, Any] = {**fused.positions, **fused.poses, **fused.landmarks}  # type: ignore[dict-item]
-    return _split_table(places, _describe_place) | _describe_verdicts(fused, fused.support)
+    verdicts = describe_verdicts(fused.suspects, fused.anchored, fused.support)
+    return split_table(places, describe_place) | verdicts
 
 
 def describe_atlas(atlas: Atlas) -> dict[str, Any] | None:
@@ -37,38 +38,38 @@ def describe_atlas(atlas: Atlas) -> dict[str, Any] | None:
     for agent, ray in atlas.rotations.items():
         length = math.hypot(*ray)
         places[agent] += [part / length for part in max(ray, tuple(-part for part in ray))]
-    return _split_table(places, list) | _describe_verdicts(atlas, support)
+    return split_table(places, list) | describe_verdicts(atlas.suspects, atlas.anchored, support)
 
 
 def describe_sightings(evidence: Sightings) -> dict[str, Any]:
     """Convert sightings to a JSON object, from which `parse_sightings` can rebuild them."""
     vectors = {"up": evidence.up, "position": evidence.position}
     return {
-        **_split_table(evidence.seen, _describe_place),
+        **split_table(evidence.seen, describe_place),
         "sensor": {name: getattr(evidence.sensor, name) for name in SENSOR_LIMITS},
         **{name: vector.tolist() for name, vector in vectors.items() if vector is not None},
-        "extra_metres": _split_table(evidence.extra_metres, float),
+        "extra_metres": split_table(evidence.extra_metres, float),
     }
 
 
 def parse_sightings(data: object) -> Sightings:
     """Build sightings from a JSON object, in which each key is optional."""
-    fields = _check_object("evidence", data, (*_PARTS, "sensor", "up", "position", "extra_metres"))
-    sensor = Sensor(**_check_object("sensor", fields.get("sensor", {}), SENSOR_LIMITS))
-    extra = _join_table(_check_object("extra_metres", fields.get("extra_metres", {}), _PARTS))
+    fields = check_object("evidence", data, (*_PARTS, "sensor", "up", "position", "extra_metres"))
+    sensor = Sensor(**check_object("sensor", fields.get("sensor", {}), SENSOR_LIMITS))
+    extra = _join_table(check_object("extra_metres", fields.get("extra_metres", {}), _PARTS))
     seen = {key: _parse_place(key, place) for key, place in _join_table(fields).items()}
     return Sightings(seen, sensor, fields.get("up"), fields.get("position"), extra)
 
 
-def _describe_verdicts(fused: Map | Atlas, support: Mapping[Key, int]) -> dict[str, Any]:
-    return {
-        "support": _split_table(support, int),
-        "suspects": list(fused.suspects),
-        "anchored": fused.anchored,
-    }
+def describe_verdicts(
+    suspects: tuple[int, ...], anchored: bool, support: Mapping[Key, int]
+) -> dict[str, Any]:
+    """Return the keys of a map's JSON object that hold no places."""
+    return {"support": split_table(support, int), "suspects": list(suspects), "anchored": anchored}
 
 
-def _split_table(table: Mapping[Key, Any], describe: Callable[[Any], Any]) -> dict[str, Any]:
+def split_table(table: Mapping[Key, Any], describe: Callable[[Any], Any]) -> dict[str, Any]:
+    """Split a table into `agents` and `landmarks`, and `describe` each entry."""
     return {
         part: {str(key): describe(entry) for key, entry in table.items() if isinstance(key, type_)}
         for part, type_ in zip(_PARTS, (int, str), strict=True)
@@ -76,7 +77,7 @@ def _split_table(table: Mapping[Key, Any], describe: Callable[[Any], Any]) -> di
 
 
 def _join_table(fields: dict[str, Any]) -> dict[Key, Any]:
-    agents, landmarks = (_check_object(part, fields.get(part, {})) for part in _PARTS)
+    agents, landmarks = (check_object(part, fields.get(part, {})) for part in _PARTS)
     table: dict[Key, Any] = {}
     for key, entry in agents.items():
         if not (isinstance(key, str) and key.isdecimal() and len(key) < 9) or int(key) in table:
@@ -85,7 +86,8 @@ def _join_table(fields: dict[str, Any]) -> dict[Key, Any]:
     return table | landmarks
 
 
-def _describe_place(place: Any) -> list[float]:
+def describe_place(place: Any) -> list[float]:
+    """Convert a point or a pose to its numbers."""
     if isinstance(place, np.ndarray):
         return place.tolist()
     return place.translation.tolist() + rays.describe_rotation(place.rotation)
@@ -103,7 +105,8 @@ def _parse_place(key: Key, data: object) -> Any:
     return RigidTransform.from_components(numbers[:3], rays.parse_rotation(numbers[3:], name))
 
 
-def _check_object(name: str, data: object, keys: Collection[str] | None = None) -> dict[str, Any]:
+def check_object(name: str, data: object, keys: Collection[str] | None = None) -> dict[str, Any]:
+    """Return `data` if it is a JSON object with no other keys than `keys`, if those are given."""
     if not isinstance(data, dict):
         raise InvalidInput(f"{name} must be a JSON object, not {reprlib.repr(data)}")
     for key in data:

@@ -4,10 +4,9 @@ Times count in steps. A sample is its time, followed by its numbers in metres.
 """
 
 import math
-import statistics
 from typing import NamedTuple, TypeAlias
 
-from tmesh.fusion.maps.sightings import Key
+from tmesh.fusion.maps.sightings import MAX_METRES, Key
 from tmesh.fusion.trails.odometry import MAX_GAP, MAX_OFFSET, Instant, Odometry, rotate
 
 Sample: TypeAlias = tuple[float, ...]
@@ -28,7 +27,7 @@ _MAX_EXTRAPOLATION = 0.26
 REACH = 2
 
 
-class Column(NamedTuple):
+class Measured(NamedTuple):
     """What a robot measured at one instant. Vectors have the axes of the odometry."""
 
     ranges: dict[Key, float]
@@ -74,23 +73,25 @@ class Cell:
         return self._medians
 
 
-def build_column(
+def reduce_cells(
     cells: dict[int, Cell], odometry: Odometry, instant: Instant, start: float
-) -> Column:
+) -> Measured:
     """Reduce the measurements around `instant`, of a trail that began at the time `start`.
 
     The newest pose, which lies off the grid, takes the cell of the next instant.
     """
-    time, (x, y, z, *_), _, _ = instant
+    time, (x, y, z) = instant.time, instant.pose[:3]
     cell = cells.get(math.ceil(time))
     if cell is None:
-        return Column({}, {}, None, None)
-    ranges = {}
+        return Measured({}, {}, None, None)
+    ranges: dict[Key, float] = {}
     for target, (moment, metres) in cell.medians.items():
         if abs(moment - time) < 1e-3:
             ranges[target] = metres
         elif (moved := _move_range(cells, cell, target, time)) is not None:
             ranges[target] = moved
+    if not any(cell.samples[SIGHTINGS:]):
+        return Measured(ranges, {}, None, None)
     carried: dict[int, dict[Key, Sample]] = {SIGHTINGS: {}, HEIGHTS: {}, POSITIONS: {}}
     for sort, medians in carried.items():
         for target, samples in cell.samples[sort].items():
@@ -109,7 +110,7 @@ def build_column(
             if rows:
                 medians[target] = _reduce(rows, 0)
     height, position = carried[HEIGHTS].get(0), carried[POSITIONS].get(0)
-    return Column(
+    return Measured(
         ranges,
         carried[SIGHTINGS],
         height[1] if height else None,
@@ -119,9 +120,13 @@ def build_column(
 
 def _reduce(samples: list[Sample], time: float) -> Sample:
     """Return the median of each number, over the samples near `time`."""
-    limit = min([abs(sample[0] - time) for sample in samples]) + _WINDOW
-    near = [sample for sample in samples if abs(sample[0] - time) <= limit]
-    return near[0] if len(near) == 1 else tuple(map(statistics.median, zip(*near, strict=True)))
+    offsets = [abs(sample[0] - time) for sample in samples]
+    limit = min(offsets) + _WINDOW
+    if max(offsets) > limit:
+        samples = [sample for sample in samples if abs(sample[0] - time) <= limit]
+    half = len(samples) // 2
+    columns = map(sorted, zip(*samples, strict=True))
+    return tuple([(numbers[half] + numbers[~half]) / 2 for numbers in columns])
 
 
 def _move_range(cells: dict[int, Cell], cell: Cell, target: Key, time: float) -> float | None:
@@ -135,5 +140,5 @@ def _move_range(cells: dict[int, Cell], cell: Cell, target: Key, time: float) ->
             gap = median[0] - moment
             is_between = 0 < offset / gap <= 1 and abs(gap) <= MAX_GAP if gap else False
             if is_between or (abs(offset) <= _MAX_EXTRAPOLATION and 0.5 <= abs(gap) <= MAX_GAP):
-                return max(metres + (median[1] - metres) * offset / gap, 0.0)
+                return min(max(metres + (median[1] - metres) * offset / gap, 0.0), MAX_METRES)
     return metres if abs(offset) <= MAX_OFFSET else None

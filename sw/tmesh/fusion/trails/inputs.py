@@ -14,13 +14,13 @@ from tmesh.fusion.trails.report import MAX_POINT, MAX_TIME, MILLI
 from tmesh.support import checks
 from tmesh.support.errors import InvalidInput
 
-_FLOATS = frozenset({float, np.float64})
+_NUMBERS = frozenset({float, int, np.float64, np.float32, np.int64})
 _MAX_SECONDS, _MAX_POINT_METRES = MAX_TIME // MILLI - 1, MAX_POINT // MILLI
 
 
 def check_time(seconds: Any) -> float:
     """Return a time in seconds as a float."""
-    time = float(seconds) if type(seconds) in _FLOATS else checks.real("the time", seconds)
+    time = seconds if type(seconds) is float else _to_float("the time", seconds)
     if not abs(time) <= _MAX_SECONDS:
         raise InvalidInput(f"the time must be in seconds, within ±{_MAX_SECONDS:.2g}, not {time:g}")
     return time
@@ -28,7 +28,7 @@ def check_time(seconds: Any) -> float:
 
 def check_metres(name: str, metres: Any, least: int, most: int) -> float:
     """Return a length from `least` to `most` as a float."""
-    length = float(metres) if type(metres) in _FLOATS else checks.real(name, metres)
+    length = metres if type(metres) is float else _to_float(name, metres)
     if not least <= length <= most:
         raise InvalidInput(f"{name} must be from {least:,} to {most:,} metres, not {length:g}")
     return length
@@ -78,13 +78,16 @@ def check_pose(pose: Any, flat: bool) -> Pose:
     return x, y, 0.0 if flat else z, w / length, i / length, j / length, k / length
 
 
+def _to_float(name: str, number: Any) -> float:
+    is_plain = type(number) in _NUMBERS and -1e30 < number < 1e30
+    return float(number) if is_plain else checks.real(name, number)
+
+
 def _list_numbers(name: str, vector: Any) -> list[float]:
     if type(vector) is np.ndarray and vector.ndim == 1 and vector.dtype.kind == "f":
         return vector.tolist()
-    if type(vector) in (list, tuple) and _FLOATS.issuperset(map(type, vector)):
-        return [*map(float, vector)]
-    if type(vector) in (list, tuple) and all(type(one) in (int, float) for one in vector):
-        return [checks.real(name, number) for number in vector]
+    if type(vector) in (list, tuple) and _NUMBERS.issuperset(map(type, vector)):
+        return [one if type(one) is float else _to_float(name, one) for one in vector]
     numbers = checks.reals(name, vector)
     if numbers.ndim != 1:
         raise InvalidInput(f"{name} must be one row of numbers, not of shape {numbers.shape}")

@@ -10,7 +10,7 @@ from tmesh.fusion.trails.chart import Chart, TrailMap
 from tmesh.fusion.trails.chart_bytes import encode_chart, read_chart
 from tmesh.fusion.trails.report import TrailReport
 from tmesh.fusion.trails.report_bytes import encode_trail, read_trail
-from tmesh.fusion.trails.trail import Trail
+from tmesh.fusion.trails.trail import Trail, take_snapshot
 from tmesh.support import checks
 from tmesh.support.errors import InvalidInput
 
@@ -28,7 +28,7 @@ class TrailKind(Kind[Trail | TrailReport, TrailReport, Chart]):
         return isinstance(evidence, Trail | TrailReport)  # a report is a trail's snapshot
 
     def encode_report(self, evidence: Trail | TrailReport, author: int) -> bytes:
-        return encode_trail(evidence.to_report() if isinstance(evidence, Trail) else evidence)
+        return encode_trail(take_snapshot(evidence))
 
     def round_batch(
         self, evidence: Sequence[Trail | TrailReport]

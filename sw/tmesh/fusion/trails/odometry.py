@@ -86,13 +86,15 @@ class Odometry:
             index = bisect.bisect_left(samples, (time,))
             if samples[index].time == time:
                 del samples[index]
-        # Whether a segment is a jump depends on the next one, and thinning may drop a sample.
-        changed = samples[index - 3].time if index >= 3 else -math.inf
         samples.insert(index, sample)
+        count = len(samples)
         for later in (index + 1, index, index - 1):
             if 0 < later < len(samples) - 1:  # the newest sample always stays
                 self._thin(later)
-        while len(self._courses) > 1 and self._courses[-1].time > changed:
+        index -= 2 * (len(samples) < count)
+        changed = samples[index - 1].time if index >= 1 else -math.inf
+        # Whether a segment is a jump depends on the next one too.
+        while len(self._courses) > 1 and self._courses[-1].time >= changed:
             self._courses.pop()
         if len(samples) > self._limit:
             self._forget()
@@ -110,7 +112,7 @@ class Odometry:
         """Interpolate the pose at `time`; None in a gap, and outside the trail from `start` on."""
         index = bisect.bisect_left(self._samples, (time,))
         around = [one for one in self._samples[max(index - 1, 0) : index + 1] if one.time >= start]
-        return _interpolate(around[0], around[-1], time) if around else None
+        return _interpolate(around[0], around[-1], time) if around and time > start - 1e-6 else None
 
     def _thin(self, index: int) -> None:
         """Drop the sample at `index` or the one before, if they share a tick of the fine grid."""

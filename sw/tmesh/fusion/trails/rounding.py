@@ -1,10 +1,13 @@
 """Chooses a trail's targets, and rounds its instants to the integers of a report."""
 
 import dataclasses
+import functools
 import itertools
 import math
 import statistics
+from array import array
 from collections.abc import Mapping, Sequence
+from typing import NamedTuple
 
 import numpy as np
 
@@ -12,16 +15,15 @@ from tmesh.core.numeric import IntArray
 from tmesh.fusion import rays
 from tmesh.fusion.maps.sightings import Key, Sensor
 from tmesh.fusion.trails import report
-from tmesh.fusion.trails.cells import Column
+from tmesh.fusion.trails.cells import Measured
 from tmesh.fusion.trails.drift import Drift
 from tmesh.fusion.trails.odometry import Instant, rotate
 from tmesh.fusion.trails.report import MAX_LENGTH, MAX_TARGETS, MILLI, NO_RANGE, TrailReport
-from tmesh.fusion.trails.report_bytes import round_noise
 
 
 @dataclasses.dataclass(frozen=True)
 class Setup:
-    """The checked arguments of a `Trail`."""
+    """The arguments of a `Trail`, checked and rounded."""
 
     sensor: Sensor
     drift: Drift
@@ -30,60 +32,85 @@ class Setup:
     step: int  #: in milliseconds
 
 
-def round_trail(
-    setup: Setup, instants: list[Instant], columns: list[Column], peers: Mapping[Key, bool]
-) -> TrailReport:
-    """Build the report of `instants`, with a column of measurements for each.
+class Column(NamedTuple):
+    """An instant with its measurements. Joining the packed integers of all instants is quick."""
+
+    instant: Instant
+    measured: Measured
+    motion: bytes  #: time, point, way, turn and antenna
+    ranged: tuple[Key, ...]  #: in the order of a report's targets
+    ranges: bytes  #: of those
+
+
+def round_instant(setup: Setup, instant: Instant, measured: Measured) -> Column:
+    """Round an instant's odometry and ranges."""
+    time, pose, way, turn = instant
+    x, y, z = rotate(pose, *setup.antenna) if any(setup.antenna) else setup.antenna
+    lengths = *pose[:3], way, turn, x, y, 0 if setup.flat else z
+    motion = array("q", [round(time * setup.step), *[round(one * MILLI) for one in lengths]])
+    ranged = _sort_targets(frozenset(measured.ranges))
+    return Column(instant, measured, motion.tobytes(), ranged, _pack_ranges(measured, ranged))
+
+
+def round_trail(setup: Setup, columns: list[Column], peers: Mapping[Key, bool]) -> TrailReport:
+    """Join the `columns` of a trail's instants into its report.
 
     `peers` has the named peers, the last one first, and whether each was named recently.
     """
-    table = _to_integers([(*one.pose[:3], one.way, one.turn) for one in instants], 5)
-    times = [round(instant.time * setup.step) for instant in instants]
-    is_far = np.abs(table[:, :3] - table[-1, :3]) > MAX_LENGTH
-    if is_far.any():
-        first = int(np.nonzero(is_far)[0][-1]) + 1
-        return round_trail(setup, instants[first:], columns[first:], peers)
-    covered = np.zeros((2, len(instants)), np.int64)
-    covered[:, 1:] = np.minimum(table[1:, 3:] - table[:-1, 3:], report.MAX_WAY).T
-    antennas = np.zeros((len(instants), 3), np.int64)
-    if any(setup.antenna):
-        antennas = _to_integers([rotate(one.pose, *setup.antenna) for one in instants], 3)
+    instants, measured, motions, ranged_lists, packed = zip(*columns, strict=True)
+    table = np.frombuffer(b"".join(motions), np.int64).reshape(len(columns), -1)
+    covered = np.zeros((2, len(columns)), np.int64)
+    np.subtract(table[1:, 4:6], table[:-1, 4:6], out=covered[:, 1:].T)
+    if instants[-1].way - instants[0].way > MAX_LENGTH / MILLI - 1:
+        covered = np.minimum(covered, report.MAX_WAY)
+        if np.abs(table[:, 1:4] - table[-1, 1:4]).max() > MAX_LENGTH:
+            return round_trail(setup, columns[1:], peers)
 
-    ranged = set[Key]().union(*[column.ranges for column in columns])
-    targets = _choose_targets(ranged, columns, peers)
-    missing = NO_RANGE / MILLI
-    ranges = [[column.ranges.get(target, missing) for column in columns] for target in targets]
-    sightings = _round_sightings(setup, targets, columns)
-    heights = [(i, one.height) for i, one in enumerate(columns) if one.height is not None]
-    positions = _round_rows(_carry_positions(instants, columns), 4, report.MAX_POSITION)
+    ranged = frozenset[Key]().union(*set(ranged_lists))
+    targets = _choose_targets(ranged, measured, peers)
+    ranges = b"".join(
+        [
+            row if keys == targets else _pack_ranges(one, targets)
+            for one, keys, row in zip(measured, ranged_lists, packed, strict=True)
+        ]
+    )
+    sightings = _round_sightings(setup, targets, measured)
+    heights = [(i, one.height) for i, one in enumerate(measured) if one.height is not None]
+    positions = _round_rows(_carry_positions(instants, measured), 4, report.MAX_POSITION)
     if setup.flat:
-        antennas[:, 2], sightings[:, 5], positions[:, 3], heights = 0, 0, 0, []
+        sightings[:, 5], positions[:, 3], heights = 0, 0, []
     return TrailReport(
-        *round_noise(setup.sensor, setup.drift),
+        setup.sensor,
+        setup.drift,
         flat=setup.flat,
-        times=np.array(times, np.int64),
-        points=table[:, :3].copy(),
-        antennas=antennas,
+        times=table[:, 0].copy(),
+        points=table[:, 1:4].copy(),
+        antennas=table[:, 6:].copy(),
         ways=covered[0],
-        turns=covered[1],
+        turns=np.minimum(covered[1], report.MAX_WAY),
         orientation=rays.quantise_vector(instants[-1].pose[3:]),
         targets=targets,
-        peers=frozenset(ranged.union(peers).intersection(targets)),
-        ranges=np.minimum(_to_integers(ranges, len(columns)), MAX_LENGTH),
+        peers=ranged.union(peers).intersection(targets),
+        ranges=np.frombuffer(ranges, np.int64).reshape(len(columns), len(targets)).T.copy(),
         sightings=sightings,
         heights=_round_rows(heights, 2, MAX_LENGTH),
         positions=positions,
     )
 
 
+def _pack_ranges(measured: Measured, targets: tuple[Key, ...]) -> bytes:
+    find, missing = measured.ranges.get, NO_RANGE / MILLI
+    return array("q", [round(find(target, missing) * MILLI) for target in targets]).tobytes()
+
+
 def _choose_targets(
-    ranged: set[Key], columns: list[Column], peers: Mapping[Key, bool]
+    ranged: frozenset[Key], columns: Sequence[Measured], peers: Mapping[Key, bool]
 ) -> tuple[Key, ...]:
     """Choose the targets that were nearest most often, since both ends of a link agree on that.
 
     Later instants count more, so that a robot that has left soon yields its place.
     """
-    chosen = ranged.union(peers, *[column.sightings for column in columns])
+    chosen = ranged.union(peers, *[column.sightings for column in columns if column.sightings])
     if len(chosen) > MAX_TARGETS:
         scores: dict[Key, float] = {}
         for weight, column in enumerate(columns, 1):
@@ -93,17 +120,22 @@ def _choose_targets(
         best = sorted(scores.values())[-MAX_TARGETS:]
         typical = statistics.median(best) if best else 1.0  # a named peer has no known distance
         named = {peer: typical * recent for peer, recent in peers.items() if peer not in scores}
-        scores = {key: scores[key] for key in sorted(scores, key=_order)} | named
-        chosen = set(sorted(scores, key=lambda target: -scores[target])[:MAX_TARGETS])
-    return tuple(sorted(chosen, key=_order))
+        scores = {key: scores[key] for key in _sort_targets(frozenset(scores))} | named
+        chosen = frozenset(sorted(scores, key=lambda target: -scores[target])[:MAX_TARGETS])
+    return _sort_targets(chosen)
 
 
-def _order(target: Key) -> tuple[bool, Key]:
-    return isinstance(target, str), target
+@functools.lru_cache(maxsize=256)  # most instants have the same targets
+def _sort_targets(targets: frozenset[Key]) -> tuple[Key, ...]:
+    return tuple(sorted(targets, key=lambda target: (isinstance(target, str), target)))
 
 
-def _round_sightings(setup: Setup, targets: tuple[Key, ...], columns: list[Column]) -> IntArray:
+def _round_sightings(
+    setup: Setup, targets: tuple[Key, ...], columns: Sequence[Measured]
+) -> IntArray:
     seeing = [(i, column.sightings) for i, column in enumerate(columns) if column.sightings]
+    if not seeing:
+        return np.zeros((0, 6), np.int64)
     rows = [
         (index, i, math.trunc(round(row[0] * setup.step, 1)) / MILLI, *row[1:])
         for index, target in enumerate(targets)
@@ -115,7 +147,9 @@ def _round_sightings(setup: Setup, targets: tuple[Key, ...], columns: list[Colum
     return table
 
 
-def _carry_positions(instants: list[Instant], columns: list[Column]) -> list[tuple[float, ...]]:
+def _carry_positions(
+    instants: Sequence[Instant], columns: Sequence[Measured]
+) -> list[tuple[float, ...]]:
     """Move each position to its instant, with the heading that fits the odometry to all of them."""
     fixes = {i: column.position for i, column in enumerate(columns) if column.position}
     if not fixes:
@@ -135,11 +169,7 @@ def _round_rows(rows: Sequence[Sequence[float]], width: int, most: int) -> IntAr
     """Round rows of an index and lengths, which carrying may have pushed beyond ±`most`."""
     if not rows:
         return np.zeros((0, width), np.int64)
-    table = _to_integers(rows, width).clip(-most, most)
+    numbers = np.fromiter(itertools.chain.from_iterable(rows), np.float64, len(rows) * width)
+    table = np.rint(numbers * MILLI).astype(np.int64).reshape(-1, width).clip(-most, most)
     table[:, 0] //= MILLI
     return table
-
-
-def _to_integers(rows: Sequence[Sequence[float]], width: int) -> IntArray:
-    numbers = np.fromiter(itertools.chain.from_iterable(rows), np.float64, len(rows) * width)
-    return np.rint(numbers * MILLI).astype(np.int64).reshape(len(rows), width)

@@ -1,7 +1,7 @@
 """The evidence of the kind *trail*, and its recorder."""
 
 import math
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, TypeVar
 
 import numpy.typing as npt
 
@@ -10,6 +10,7 @@ from tmesh.fusion.trails import cells, inputs, rounding
 from tmesh.fusion.trails.drift import Drift
 from tmesh.fusion.trails.odometry import KEPT_INSTANTS, Odometry
 from tmesh.fusion.trails.report import MAX_ANTENNA, MAX_STEP, MILLI, TrailReport
+from tmesh.fusion.trails.report_bytes import round_noise
 from tmesh.support import checks
 from tmesh.support.errors import InvalidInput
 
@@ -20,6 +21,8 @@ if TYPE_CHECKING:
 HISTORY = 400
 
 _SPARE_CELLS, _MAX_PEERS = 100, 256
+
+OtherT = TypeVar("OtherT")
 
 
 class Trail:
@@ -77,22 +80,30 @@ class Trail:
                 raise InvalidInput(
                     f"{name} must be a {wanted.__name__}, not {type(value).__name__}"
                 )
-        if not isinstance(flat, bool):
-            raise InvalidInput(f"flat must be true or false, not {type(flat).__name__}")
+        flat = checks.flag("flat", flat)
         milliseconds = checks.real("step", step) * MILLI
         if not 10 <= milliseconds <= MAX_STEP or abs(milliseconds - round(milliseconds)) > 1e-6:
             raise InvalidInput(
                 f"step must be whole milliseconds, from 0.01 to {MAX_STEP // MILLI} s, not {step:g}"
             )
         x, y, z = inputs.check_vector("antenna", antenna, MAX_ANTENNA // MILLI // 2, flat)
-        self._setup = rounding.Setup(sensor, drift, flat, (x, y, z), round(milliseconds))
+        self._setup = rounding.Setup(
+            *round_noise(sensor, drift), flat, (x, y, z), round(milliseconds)
+        )
         self._flat, self._step = flat, round(milliseconds) / MILLI
         self._odometry = Odometry(self._step, HISTORY)
         self._cells: dict[int, cells.Cell] = {}
+        self._floor, self._needed = -math.inf, set[int]()  # below the floor, only these cells count
         self._peers: dict[Key, float] = {}  # when each was last named, in that order
-        self._columns: dict[float, cells.Column] = {}  # of the last report's instants
-        self._changed = math.inf  # the columns are valid before this time
+        self._columns: dict[float, rounding.Column] = {}  # by the time of a kept instant
+        self._stale = math.inf  # the columns are valid before this time
+        self._start = -math.inf  # of the trail that the columns belong to
         self._report: TrailReport | None = None
+
+    @property
+    def has_odometry(self) -> bool:
+        """Whether the trail has a pose. Until then it is no evidence, and fusing it is an error."""
+        return self._odometry.newest > -math.inf
 
     def add_odometry(self, time: float, pose: "RigidTransform | npt.ArrayLike") -> None:
         """Record the body's pose in the odometry's frame, whose z points up.
@@ -101,8 +112,11 @@ class Trail:
         qz). A flat trail also takes (x, y, heading).
         """
         time = inputs.check_time(time) / self._step
+        newest = self._odometry.newest
         changed = self._odometry.add(time, inputs.check_pose(pose, self._flat))
-        self._changed, self._report = min(self._changed, changed), None
+        self._stale, self._report = min(self._stale, changed - 0.5), None
+        if newest < time // 1:
+            self._settle(math.floor(time))
 
     def add_range(self, time: float, target: Key, metres: float) -> None:
         """Record the distance to an agent, by its number, or to a fixed radio, by its name."""
@@ -139,19 +153,12 @@ class Trail:
     def to_report(self) -> TrailReport:
         """Return a snapshot in integers. Raise `InvalidInput` if there is no odometry yet."""
         if self._report is None:
-            if self._odometry.newest == -math.inf:
+            if not self.has_odometry:
                 raise InvalidInput("the trail has no odometry yet; None stands for no evidence")
-            instants, start = self._odometry.list_instants()
-            valid, known = self._changed - cells.REACH - 1.5, self._columns
-            self._columns = {
-                instant.time: (instant.time < valid and known.get(instant.time))
-                or cells.build_column(self._cells, self._odometry, instant, start)
-                for instant in instants
-            }
+            self._update_columns(math.inf)
             recent = self._odometry.newest - KEPT_INSTANTS
             peers = {peer: time >= recent for peer, time in reversed(self._peers.items())}
-            report = rounding.round_trail(self._setup, instants, [*self._columns.values()], peers)
-            self._changed, self._report = math.inf, report
+            self._report = rounding.round_trail(self._setup, [*self._columns.values()], peers)
         return self._report
 
     def _add(self, sort: int, seconds: float, target: Key, *numbers: float) -> None:
@@ -159,19 +166,51 @@ class Trail:
         middle = math.floor(time + 0.5)
         cell = self._cells.get(middle)
         if cell is None:
+            if middle < self._floor and middle not in self._needed:
+                return
+            is_next = middle - 1 == next(reversed(self._cells), None)
             if len(self._cells) >= HISTORY + _SPARE_CELLS + KEPT_INSTANTS * (2 * cells.REACH + 1):
                 self._forget()
             cell = self._cells[middle] = cells.Cell(middle)
+            if is_next and middle <= self._odometry.newest - 1:  # the odometry came first
+                self._settle(middle)
         cell.add(sort, target, (time, *numbers))
         self._report = None
-        if time < self._changed:
-            self._changed = time
+        if middle - cells.REACH < self._stale:
+            self._stale = middle - cells.REACH
+
+    def _settle(self, middle: int) -> None:
+        """Reduce what is complete once a cell has begun, which leaves little to `to_report`."""
+        if cell := self._cells.get(middle - 1):
+            _ = cell.medians
+        self._update_columns(middle - cells.REACH - 1)
+
+    def _update_columns(self, until: float) -> None:
+        """Reduce the measurements of the kept instants up to a time."""
+        instants, start = self._odometry.list_instants()
+        known, stale = self._columns if start == self._start else {}, self._stale
+        self._columns = {
+            time: (math.ceil(time) < stale and known.get(time))
+            or rounding.round_instant(
+                self._setup,
+                instant,
+                cells.reduce_cells(self._cells, self._odometry, instant, start),
+            )
+            for instant in instants
+            if (time := instant.time) <= until
+        }
+        self._stale, self._start = math.inf, start
 
     def _forget(self) -> None:
         """Drop the oldest cells, except those that the kept instants need."""
-        has_odometry = self._odometry.newest > -math.inf
-        instants = self._odometry.list_instants()[0] if has_odometry else []
+        instants = self._odometry.list_instants()[0] if self.has_odometry else []
         shifts = range(-cells.REACH, cells.REACH + 1)
-        needed = {math.floor(instant.time) + shift for instant in instants for shift in shifts}
-        for middle in sorted(self._cells.keys() - needed)[:-HISTORY]:
+        self._needed = {math.ceil(instant.time) + shift for instant in instants for shift in shifts}
+        self._floor = self._odometry.newest - HISTORY
+        for middle in sorted(self._cells.keys() - self._needed)[:-HISTORY]:
             del self._cells[middle]
+
+
+def take_snapshot(evidence: Trail | OtherT) -> TrailReport | OtherT:
+    """Return evidence that further recording cannot change. Other kinds pass as they are."""
+    return evidence.to_report() if isinstance(evidence, Trail) else evidence

@@ -56,7 +56,7 @@ class BridgeSettings:
         _check_name("namespace", self.namespace, f"(/{_TOKEN})+", "/robot0/tmesh")
         for resource, kind in self.kinds.items():
             _check_name("resource", resource, f"{_TOKEN}(/{_TOKEN})*", "landing_pad")
-            checks.choice(f"the kind of {resource}", kind, list(KINDS))
+            checks.choice(f"the kind of {resource}", kind, [k for k in KINDS if k != "trail"])
         for kind in ("frames", "map"):
             if list(self.kinds.values()).count(kind) > 1:
                 raise InvalidInput(f"a bridge takes at most one resource of the kind {kind}")

@@ -23,7 +23,7 @@ WASTE = 1024
 
 def uses_agent_numbers(fields: Mapping[str, Any]) -> bool:
     """Tell whether evidence, as a JSON object, may change its meaning with the swarm's members."""
-    return fields.get("kind") in ("map", "frames") or "frames" in fields
+    return fields.get("kind") in ("trail", "map", "frames") or "frames" in fields
 
 
 def describe_limits(max_age: float | None, numbers: range | None) -> dict[str, Any]:
@@ -56,7 +56,7 @@ def parse_numbers(ends: object) -> range | None:
 class Beliefs:
     """The evidence that a node states by default for each resource, stored in a journal.
 
-    Each change is on disk when its call returns. Sightings and frames name agents by
+    Each change is on disk when its call returns. Trails, sightings and frames name agents by
     number, and a change of members can give a number to another robot. Such evidence is therefore
     dropped unless it was stored under the present genesis, `genesis_id`.
 
@@ -87,6 +87,10 @@ class Beliefs:
             return False
         first, last = record.get("numbers", (0, NUMBERS))
         return bool(first <= slot.number <= last)
+
+    def has_kind(self, kind: str) -> bool:
+        """Tell whether any stored evidence is of the kind with this name."""
+        return any(record.get("kind") == kind for record in self._records.values())
 
     def find(self, slot: Slot) -> Evidence | None:
         """Return the evidence for a slot; None for an abstention, or if no belief covers it."""

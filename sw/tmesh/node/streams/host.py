@@ -3,13 +3,14 @@
 import asyncio
 import contextlib
 import math
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Mapping
 from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 from typing import Any
 
 from tmesh.consensus.seam import Send
 from tmesh.consensus.sections import Collapse
+from tmesh.consensus.sections.items import DIGEST_BYTES
 from tmesh.consensus.streams import (
     Estimate,
     Settled,
@@ -19,11 +20,12 @@ from tmesh.consensus.streams import (
 )
 from tmesh.core.devices import Device
 from tmesh.fusion import KINDS, Evidence, Value, collapse
+from tmesh.fusion.reports import find_leading_kind
 from tmesh.node.faults import build_stream_agent
 from tmesh.node.home import Home
 from tmesh.node.storage.journal import Journal
 from tmesh.node.storage.tick_bounds import TICKS, TickBounds
-from tmesh.node.warm_up import open_model
+from tmesh.node.warm_up import TrailKernels, open_model
 
 #: The first bytes of reports whose collapse takes less time than a switch of threads.
 LIGHT_CODES = frozenset(kind.code for kind in KINDS.values() if not kind.opcodes)
@@ -31,11 +33,18 @@ LIGHT_CODES = frozenset(kind.code for kind in KINDS.values() if not kind.opcodes
 Listener = Callable[[Estimate | Settled], None]
 
 
+def has_trails(reports: Mapping[int, bytes]) -> bool:
+    """Tell whether the collapse of `reports` fuses trails."""
+    return find_leading_kind(reports.values()) == "trail"
+
+
 class StreamHost:
     """Runs a node's streams beside its slots. A stream runs while it has a listener.
 
     Parameters
     ----------
+    kernels
+        A stream of trails signs nothing while they compile.
     run
         Calls a function unless the node has stopped, and stops the node if the function raises.
     send
@@ -50,6 +59,7 @@ class StreamHost:
         self,
         home: Home,
         stack: contextlib.AsyncExitStack,
+        kernels: TrailKernels,
         run: Callable[[Callable[[], None]], None],
         send: Callable[[int, bytes], None],
         fuse: Callable[[Collapse, Device], Value],
@@ -58,6 +68,7 @@ class StreamHost:
         genesis, self.generation = home.swarm.genesis, home.swarm.generation
         assert genesis.sections is not None
         self._run, self._send, self._fuse, self._check = run, send, fuse, check
+        self._kernels = kernels
         self._bounds = TickBounds(stack.enter_context(Journal(home.folder / TICKS)), genesis.id)
         identity = genesis, home.signer, self.generation, self._bounds.read()
         self.agent = build_stream_agent(home.settings.byzantine, *identity)
@@ -88,6 +99,8 @@ class StreamHost:
         """Replace a stream's evidence; see `StreamAgent.update`."""
         self._check(evidence)
         self.agent.update(stream, evidence, time, max_age, self._loop.time())
+        if not self._kernels.is_ready and KINDS["trail"].accepts(evidence):
+            self._await_kernels(stream.id)
 
     def receive(self, message: bytes, source: int) -> None:
         """Handle a message from the agent `source`."""
@@ -114,14 +127,28 @@ class StreamHost:
                     listener(effect)
             elif all(report[0] in LIGHT_CODES for report in effect.reports.values()):
                 light.append(effect)
+            elif not self._kernels.is_ready and has_trails(effect.reports):
+                self._kernels.call_when_ready(partial(self._start_job, effect))
+                self._await_kernels(effect.token[:DIGEST_BYTES])
             else:
-                job = self._loop.run_in_executor(self._thread, self._fuse, effect, self._model)
-                self._jobs.add(job)
-                job.add_done_callback(partial(self._finish_job, effect.token))
+                self._start_job(effect)
         for small in light:  # a point or a choice needs no device
             fused = collapse(small.reports, small.agents, small.faults, self._model)
             self._act(self.agent.computed(small.token, fused.verdict, self._loop.time()))
         self._set_alarm()
+
+    def _await_kernels(self, stream_id: bytes) -> None:
+        """Pause a stream until the node can fuse trails."""
+        if stream_id not in self.agent.paused:
+            self.agent.paused.add(stream_id)
+            self._kernels.call_when_ready(
+                lambda: self._act(self.agent.resume(stream_id, self._loop.time()))
+            )
+
+    def _start_job(self, effect: Collapse) -> None:
+        job = self._loop.run_in_executor(self._thread, self._fuse, effect, self._model)
+        self._jobs.add(job)
+        job.add_done_callback(partial(self._finish_job, effect.token))
 
     def _finish_job(self, token: bytes, job: asyncio.Future[Value]) -> None:
         self._jobs.discard(job)

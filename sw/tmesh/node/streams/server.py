@@ -8,6 +8,7 @@ from typing import Any
 
 from tmesh.consensus.streams import TickCertificate
 from tmesh.fusion.plain import parse_evidence
+from tmesh.fusion.trails.plain import TrailLines
 from tmesh.node.streams.lines import describe_certificate, describe_drop, describe_estimate
 from tmesh.node.streams.stream import Stream, Tick
 from tmesh.support.errors import InvalidInput, TMeshError
@@ -19,12 +20,20 @@ _ENCODER = json.JSONEncoder(ensure_ascii=False, check_circular=False)
 
 
 async def serve_stream(
-    stream: Stream, parse: LineParser, reader: asyncio.StreamReader, writer: asyncio.StreamWriter
+    stream: Stream,
+    first: Mapping[str, Any],
+    parse: LineParser,
+    reader: asyncio.StreamReader,
+    writer: asyncio.StreamWriter,
 ) -> None:
     """Serve a stream until its caller hangs up, which may raise `ConnectionError`.
 
-    Raises `InvalidInput` for a bad line, and `LinkError` if the node stops.
+    `first` has the command's arguments, which may hold evidence. Raises `InvalidInput` for a bad
+    line, and `LinkError` if the node stops.
     """
+    lines = TrailLines()
+    if "evidence" in first:
+        stream.update(parse_evidence(first, lines), first.get("time"))
 
     def write(fields: Mapping[str, Any]) -> None:
         if not writer.is_closing():
@@ -34,7 +43,7 @@ async def serve_stream(
         try:
             while line := await reader.readline():
                 fields = parse(line)
-                stream.update(parse_evidence(fields), fields.get("time"))
+                stream.update(parse_evidence(fields, lines), fields.get("time"))
         except (TMeshError, ValueError) as error:
             stream.fail(error if isinstance(error, TMeshError) else InvalidInput(str(error)))
         except ConnectionError:
