@@ -23,7 +23,7 @@ from numba.core import cgutils
 
 Lanes = npt.NDArray[Any]
 
-#: The lanes in a vector of int32, and in one of float64.
+#: The lanes in a vector of integers, and in one of float64.
 INTEGERS, FLOATS = 32, 4
 
 
@@ -36,7 +36,7 @@ def copy_aligned(rows: npt.NDArray[Any]) -> npt.NDArray[Any]:
 
 
 def load(rows: npt.NDArray[Any], row: int) -> Lanes:
-    """Read a row of a C-contiguous array: (n, `INTEGERS`) of int32, or (n, `FLOATS`) of float64."""
+    """Read a row of a C-contiguous array: (n, `INTEGERS`) of integers, or (n, `FLOATS`) of float64."""
     return rows[row].copy()
 
 
@@ -66,13 +66,8 @@ def maximum(a: Lanes, b: Lanes | float) -> Lanes:
 
 
 def to_float_bits(lanes: Lanes) -> Lanes:
-    """Round integers to float32, and return the bits of these as integers."""
+    """Round int32 to float32, and return the bits of these as int32."""
     return lanes.astype(np.float32).view(np.int32)
-
-
-def from_float_bits(lanes: Lanes) -> Lanes:
-    """Read integers as the bits of float32 numbers below 2³¹, and round those towards zero."""
-    return lanes.view(np.float32).astype(np.int32)
 
 
 def exceeds(lanes: Lanes, limit: float) -> bool:
@@ -80,7 +75,10 @@ def exceeds(lanes: Lanes, limit: float) -> bool:
     return bool(np.any(lanes > limit))
 
 
-class _Vector(types.Type):
+_ELEMENTS = (types.int16, types.int32, types.float64)
+
+
+class Vector(types.Type):
     """The type that Numba gives to `Lanes`."""
 
     def __init__(self, dtype: Any) -> None:
@@ -89,15 +87,15 @@ class _Vector(types.Type):
 
     @property
     def llvm(self) -> Any:
-        if self.dtype == types.int32:
-            return ir.VectorType(ir.IntType(32), INTEGERS)
+        if isinstance(self.dtype, types.Integer):
+            return ir.VectorType(ir.IntType(self.dtype.bitwidth), INTEGERS)
         return ir.VectorType(ir.DoubleType(), FLOATS)
 
 
-extending.register_model(_Vector)(
+extending.register_model(Vector)(
     lambda manager, vector: extending.models.PrimitiveModel(manager, vector, vector.llvm)
 )
-extending.type_callable(load)(lambda _: lambda rows, row: _Vector(rows.dtype))
+extending.type_callable(load)(lambda _: lambda rows, row: Vector(rows.dtype))
 extending.type_callable(store)(lambda _: lambda rows, row, lanes: types.none)
 extending.type_callable(exceeds)(lambda _: lambda lanes, limit: types.boolean)
 
@@ -107,15 +105,15 @@ def _emit_load(context: Any, builder: Any, signature: Any, arguments: Any) -> An
     return builder.load(_emit_address(context, builder, signature, arguments), align=4)
 
 
-@extending.lower_builtin(store, types.Array, types.Integer, _Vector)
+@extending.lower_builtin(store, types.Array, types.Integer, Vector)
 def _emit_store(context: Any, builder: Any, signature: Any, arguments: Any) -> Any:
     builder.store(arguments[2], _emit_address(context, builder, signature, arguments), align=4)
     return context.get_dummy_value()
 
 
-@extending.lower_builtin(exceeds, _Vector, types.Number)
+@extending.lower_builtin(exceeds, Vector, types.Number)
 def _emit_exceeds(context: Any, builder: Any, signature: Any, arguments: Any) -> Any:
-    above = builder.fcmp_ordered(">", *_emit_vectors(context, builder, signature, arguments))
+    above = builder.fcmp_ordered(">", *emit_vectors(context, builder, signature, arguments))
     bits = builder.bitcast(above, ir.IntType(FLOATS))
     return builder.icmp_unsigned("!=", bits, bits.type(0))
 
@@ -123,14 +121,14 @@ def _emit_exceeds(context: Any, builder: Any, signature: Any, arguments: Any) ->
 def _emit_address(context: Any, builder: Any, signature: Any, arguments: Any) -> Any:
     """Emit the address of the row that `load` or `store` names."""
     rows, row = signature.args[:2]
-    if (rows.ndim, rows.layout) != (2, "C") or rows.dtype not in (types.int32, types.float64):
-        raise TypeError(f"rows of lanes must be a C-contiguous table of int32 or float64: {rows}")
+    if (rows.ndim, rows.layout) != (2, "C") or rows.dtype not in _ELEMENTS:
+        raise TypeError(f"rows of lanes must be a C-contiguous table of {_ELEMENTS}, not {rows}")
     data = context.make_array(rows)(context, builder, arguments[0]).data
-    first = builder.bitcast(data, _Vector(rows.dtype).llvm.as_pointer())
+    first = builder.bitcast(data, Vector(rows.dtype).llvm.as_pointer())
     return builder.gep(first, [context.cast(builder, arguments[1], row, types.intp)])
 
 
-def _emit_vectors(context: Any, builder: Any, signature: Any, arguments: Any) -> list[Any]:
+def emit_vectors(context: Any, builder: Any, signature: Any, arguments: Any) -> list[Any]:
     """Return both arguments as vectors. A number is copied into all lanes."""
     vector, operands = _find_vector(*signature.args), []
     for value, kind in zip(arguments, signature.args, strict=True):
@@ -144,7 +142,9 @@ def _emit_vectors(context: Any, builder: Any, signature: Any, arguments: Any) ->
 
 
 def _find_vector(a: Any, b: Any) -> Any:
-    return next((operand for operand in (a, b) if isinstance(operand, _Vector)), None)
+    """Return the type of the vectors among two operands, or None unless there is exactly one."""
+    vectors = {operand for operand in (a, b) if isinstance(operand, Vector)}
+    return vectors.pop() if len(vectors) == 1 else None
 
 
 def _emit_rounding(name: str, context: Any, builder: Any, signature: Any, arguments: Any) -> Any:
@@ -154,8 +154,8 @@ def _emit_rounding(name: str, context: Any, builder: Any, signature: Any, argume
 
 
 def _emit_choice(order: str, context: Any, builder: Any, signature: Any, arguments: Any) -> Any:
-    a, b = _emit_vectors(context, builder, signature, arguments)
-    is_integer = signature.return_type.dtype == types.int32
+    a, b = emit_vectors(context, builder, signature, arguments)
+    is_integer = isinstance(signature.return_type.dtype, types.Integer)
     compare = builder.icmp_signed if is_integer else builder.fcmp_ordered
     return builder.select(compare(order, a, b), a, b)
 
@@ -165,8 +165,6 @@ def _emit_integer(function: Any, context: Any, builder: Any, signature: Any, arg
     (lanes,), floats = arguments, ir.VectorType(ir.FloatType(), INTEGERS)
     if function is to_float_bits:
         return builder.bitcast(builder.sitofp(lanes, floats), lanes.type)
-    if function is from_float_bits:
-        return builder.fptosi(builder.bitcast(lanes, floats), lanes.type)
     zeros = lanes.type(None)
     negated = builder.sub(zeros, lanes)
     if function is operator.neg:
@@ -176,8 +174,8 @@ def _emit_integer(function: Any, context: Any, builder: Any, signature: Any, arg
 
 def _emit_operator(name: str, context: Any, builder: Any, signature: Any, arguments: Any) -> Any:
     """Emit the instruction `name` of LLVM. For floats, its name starts with an f."""
-    operands = _emit_vectors(context, builder, signature, arguments)
-    if signature.return_type.dtype == types.int32:
+    operands = emit_vectors(context, builder, signature, arguments)
+    if isinstance(signature.return_type.dtype, types.Integer):
         return getattr(builder, name)(*operands)
     return getattr(builder, f"f{name}")(*operands, flags=["contract"])
 
@@ -198,13 +196,13 @@ _BINARY: dict[Callable[..., Any], Callable[..., Any]] = {
 
 for _function, _emit in _BINARY.items():
     extending.type_callable(_function)(lambda _: _find_vector)
-    for _operands in ((_Vector, _Vector), (_Vector, types.Number), (types.Number, _Vector)):
+    for _operands in ((Vector, Vector), (Vector, types.Number), (types.Number, Vector)):
         extending.lower_builtin(_function, *_operands)(_emit)
 
 for _function in (rint, floor):
     extending.type_callable(_function)(lambda _: lambda lanes: lanes)
-    extending.lower_builtin(_function, _Vector)(partial(_emit_rounding, _function.__name__))
+    extending.lower_builtin(_function, Vector)(partial(_emit_rounding, _function.__name__))
 
-for _function in (to_float_bits, from_float_bits, operator.neg, abs):
+for _function in (to_float_bits, operator.neg, abs):
     extending.type_callable(_function)(lambda _: lambda lanes: _find_vector(lanes, None))
-    extending.lower_builtin(_function, _Vector)(partial(_emit_integer, _function))
+    extending.lower_builtin(_function, Vector)(partial(_emit_integer, _function))

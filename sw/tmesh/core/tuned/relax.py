@@ -1,21 +1,22 @@
-"""RELAX of `tmesh.core.golden.relax`, with all 32 hypotheses in one vector of int32.
+"""RELAX of `tmesh.core.golden.relax`, with all 32 hypotheses in one vector.
 
-A link's motion and sums stay in registers while its rows pass. Logarithms and powers are the bits
-of float32 numbers, so the kernel needs neither tables nor divisions.
+A row's step runs in int16, but for its precise products. Logarithms are the bits of float32 numbers,
+so nothing is divided. The step is a long chain of dependent operations. Each link's rows therefore
+pass through several short loops, whose iterations the processor can overlap.
 """
 
+import functools
 from typing import Any
 
 import numpy as np
 import numpy.typing as npt
 
-from tmesh.core.golden.logarithms import ANGLE_BITS, MAX_SCALE, MIN_SCALE, SINE_BITS, SINE_TERMS
+from tmesh.core.golden.logarithms import ANGLE_BITS, MAX_SCALE, MIN_SCALE, SINE_BITS, cosine, sine
 from tmesh.core.golden.relax import (
     LEVER_BITS,
     LINK_SEED,
     LOSS_SCALE,
     MOMENTUM_BITS,
-    OFFSET_BITS,
     PULL_SCALE,
     ROW_SEED,
     SHIFT_BITS,
@@ -39,121 +40,130 @@ from tmesh.core.isa.relax import (
     Z,
 )
 from tmesh.core.numeric import BoolArray, IntArray
-from tmesh.core.tuned.lanes import (
-    Lanes,
-    copy_aligned,
-    from_float_bits,
-    load,
-    maximum,
-    minimum,
-    store,
-    to_float_bits,
-)
+from tmesh.core.tuned.lanes import Lanes, copy_aligned, load, maximum, minimum, store, to_float_bits
+from tmesh.core.tuned.short_lanes import dot, gather, multiply_high, narrow, pair, shift_down
 from tmesh.support.compiled import compiled, inlined
 
-Rows = npt.NDArray[np.int32]
+Words = npt.NDArray[np.int32]
+Shorts = npt.NDArray[np.int16]
 
-#: A body's rows in the kernel's memory: its coordinates, its momenta, and three more. The mask is
-#: −1 in the hypotheses in which the body exerts forces.
-_MOMENTA, _COS, _SIN, _MASK, _STRIDE = COORDINATES, 10, 11, 12, 13
+#: A body's rows in the kernel's memory: its coordinates, its momenta, the pair of its cosine and
+#: sine, and a mask that is −1 in the hypotheses in which it exerts forces.
+_MOMENTA, _WAVE, _MASK, _STRIDE = COORDINATES, 10, 11, 12
+
+#: A row in the form that its step reads. `b`, `normal` and `lever` are pairs of int16.
+_STEP = np.dtype(
+    [
+        (name, np.int32)
+        for name in ("b", "ax", "ay", "dz", "range", "normal", "nz", "lever", "deviation", "level")
+    ]
+)
+
+#: A row's slots in the kernel's working memory, behind x, y and z. `_SIZE` first has only the sign.
+_LEVER_X, _LEVER_Y, _STATED, _RESIDUAL, _FRACTION, _SIZE, _SLOTS = range(3, 10)
+
+#: So many rows' forces add up within int16.
+_CHUNK = 8
 
 #: The logarithm in the upper bits of the float32 number 1.
 _FLOAT_ONE = 127 * OCTAVE
+
+_COARSE = HEADING_BITS - ANGLE_BITS
 
 
 def relax(
     framework: Framework, coordinates: IntArray, silenced: BoolArray, schedule: Table, noisy: bool
 ) -> RelaxReply:
     """Run a sweep for each entry of `schedule`; `tmesh.Device.run_relax` has the arguments."""
-    state = copy_aligned(np.zeros((len(coordinates), _STRIDE, HYPOTHESES), np.int32))
+    bodies, links, rows = framework.bodies, framework.links, framework.rows
+    state = copy_aligned(np.zeros((len(bodies), _STRIDE, HYPOTHESES), np.int32))
     state[:, :COORDINATES], state[:, _MASK] = coordinates, silenced.astype(np.int32) - 1
-    losses = np.empty((len(framework.links), HYPOTHESES), np.int32)
-    flags = np.arange(HYPOTHESES, dtype=np.int32)[None]
-    tables = framework.bodies, framework.links, framework.rows, schedule
-    _relax(state.reshape(-1, HYPOTHESES), *tables, noisy, losses, flags)
+    steps = np.empty(len(rows), _STEP)
+    errors = copy_aligned(np.zeros((len(rows) if noisy else 1, HYPOTHESES), np.int32))
+    _prepare_steps(bodies, links, rows, noisy, steps, errors)
+    losses, flags = np.empty((len(links), HYPOTHESES), np.int32), np.zeros_like(errors[:1])
+    work = copy_aligned(np.zeros((_SLOTS * links["rows"].max(), HYPOTHESES), np.int16))
+    tables = bodies, links, steps, errors, schedule, _tabulate_waves(), work
+    _relax(state.reshape(-1, HYPOTHESES), *tables, losses, flags)
     moved = state[:, :COORDINATES].astype(np.int64)
     return RelaxReply(moved, losses.astype(np.int64), flags[0] != 0)
 
 
+@functools.cache
+def _tabulate_waves() -> Words:
+    angles = np.arange(1 << ANGLE_BITS)
+    return pair(cosine(angles), sine(angles))
+
+
+@compiled
+def _prepare_steps(
+    bodies: Any, links: Any, rows: Any, noisy: bool, steps: Any, errors: Words
+) -> None:
+    """Do all that is the same in each sweep: fill `steps`, and if `noisy` draw the `errors`."""
+    first, white, constant = 0, ROW_SEED, LINK_SEED
+    for link in links:
+        shift, bound = bodies[link.ends[0]].lever_shift, 1 << LEVER_BITS - 1
+        if link.renew:
+            constant = _step_generator(constant)
+        for k in range(first, first + link.rows):
+            row, step = rows[k], steps[k]
+            step.b, step.dz = row.b[X] & 0xFFFF | row.b[Y] << 16, row.b[Z] - row.a[Z]
+            step.ax, step.ay, step.range = row.a[X], row.a[Y], row.range
+            step.normal, step.nz = row.normal[X] & 0xFFFF | row.normal[Y] << 16, row.normal[Z]
+            x = min(max(row.a[X] + (1 << shift >> 1) >> shift, -bound), bound - 1)
+            y = min(max(row.a[Y] + (1 << shift >> 1) >> shift, -bound), bound - 1)
+            step.lever, step.deviation = -y & 0xFFFF | x << 16, row.deviation
+            step.level = PULL_SCALE - max(row.deviation - link.deviation, 0)
+            if noisy:
+                white = _step_generator(white)
+                size = (32 + (row.deviation & 31)) << (row.deviation >> 5) >> 5
+                for h in range(1, HYPOTHESES):
+                    own, shared = 1 - 2 * (white >> h & 1), 1 - 2 * (constant >> h & 1)
+                    errors[k, h] = own * size + shared * (size >> 1)
+        first += link.rows
+
+
 @compiled
 def _relax(
-    state: Rows,
+    state: Words,
     bodies: Any,
     links: Any,
-    rows: Any,
+    steps: Any,
+    errors: Words,
     schedule: Any,
-    noisy: bool,
-    losses: Rows,
-    flags: Rows,
+    waves: Words,
+    work: Shorts,
+    losses: Words,
+    flags: Words,
 ) -> None:
-    """Update `state` in place. `flags` brings the lanes' numbers, and takes their overflows."""
-    hypotheses = load(flags, 0)
-    zero, shaken = hypotheses & 0, -hypotheses >> 31
-    store(flags, 0, zero)
+    """Update `state` in place, and set the `flags` of the hypotheses that overflow."""
+    zero, noisy = load(flags, 0) & 0, int(len(errors) == len(steps))
     for sweep in schedule:
         for body in range(0, len(state), _STRIDE):
-            angle = load(state, body + HEADING) >> HEADING_BITS - ANGLE_BITS
-            store(state, body + _COS, _sine(angle + (1 << ANGLE_BITS - 2)))
-            store(state, body + _SIN, _sine(angle))
-        first_row, white, constant = 0, ROW_SEED, LINK_SEED
+            store(state, body + _WAVE, gather(waves, load(state, body + HEADING) >> _COARSE))
+        end = 0
         for n, link in enumerate(links):
-            if link.renew:
-                constant = _step_generator(constant)
             i, j = _STRIDE * link.ends[0], _STRIDE * link.ends[1]
-            cos, sin, tx, ty, tz = _relate_bodies(state, i, j)
             radio_i, radio_j = _STRIDE * link.radios[0] + BIAS, _STRIDE * link.radios[1] + BIAS
             bias = _round(load(state, radio_i) + load(state, radio_j), FRACTION_BITS)
-            shift_a, shift_b = bodies[link.ends[0]].lever_shift, bodies[link.ends[1]].lever_shift
-            leaning = ((zero + constant) << 31 - hypotheses >> 31) | 1
-            fx = fy = fz = torque_a = torque_b = pull = loss = zero
-
-            for k in range(first_row, first_row + link.rows):
-                row, error = rows[k], zero
-                if noisy:
-                    white = _step_generator(white)
-                    signs = ((zero + white) << 31 - hypotheses >> 31) | 1
-                    size = (32 + (row.deviation & 31)) << (row.deviation >> 5)
-                    error = (signs * (size >> 5) + leaning * (size >> 6)) & shaken
-                # MAC
-                bx = _round(cos * row.b[X] - sin * row.b[Y], SINE_BITS)
-                by = _round(sin * row.b[X] + cos * row.b[Y], SINE_BITS)
-                x = _limit(bx + tx - row.a[X], OFFSET_BITS)
-                y = _limit(by + ty - row.a[Y], OFFSET_BITS)
-                z = _limit(tz + (row.b[Z] - row.a[Z]), OFFSET_BITS)
-                width = row.deviation + sweep.row_width
-                level = PULL_SCALE - max(row.deviation - link.deviation, 0)
-                if link.planar:
-                    nx, ny, nz = row.normal[X], row.normal[Y], row.normal[Z]
-                    excess = x * nx + y * ny + z * nz - (error << 7)
-                    force, row_loss = _weigh_row(excess, width + 7 * OCTAVE, level)
-                    x, y, z = force * nx, force * ny, force * nz
-                else:
-                    stated = minimum(maximum(error + row.range - bias, 0), 32767)
-                    square = (x * x >> 2) + (y * y >> 2) + (z * z >> 2)
-                    distance = _log(square) + 2 * OCTAVE >> 1
-                    exponent, fraction = distance >> 5, distance & 31
-                    divisor = _log_short(_exp(distance) + stated) + (width - 2 * OCTAVE)
-                    excess = square - (stated * stated >> 2)
-                    force, row_loss = _weigh_row(excess, divisor, level - fraction)
-                    half = 1 << exponent >> 1
-                    x = force * minimum((x << 7) + half >> exponent, 255)
-                    y = force * minimum((y << 7) + half >> exponent, 255)
-                    z = force * minimum((z << 7) + half >> exponent, 255)
-                    pull = pull + _round(force * (fraction + 32), 5)
-                # Kronecker product. Pairs of entries are subtracted at once, to spare registers.
-                x, y, z = _round(x, 7), _round(y, 7), _round(z, 7)
-                fx, fy, fz, loss = fx + x, fy + y, fz + z, loss + row_loss
-                ax, ay = _shorten_shared(row.a[X], shift_a), _shorten_shared(row.a[Y], shift_a)
-                torque_a = torque_a + y * ax - x * ay
-                torque_b = torque_b + y * _shorten(bx, shift_b) - x * _shorten(by, shift_b)
-            first_row += link.rows
+            first, end = end, end + link.rows
+            rows, noise = steps[first:end], errors[first * noisy :]
+            _move_points(_relate_bodies(state, i, j, waves), bodies[link.ends[1]], rows, work)
+            if link.planar:
+                _compare_planes(rows, noise, noisy, work)
+            else:
+                _compare_ranges(rows, noise, noisy, bias, work)
+            loss, pull = _weigh_rows(rows, sweep.row_width, zero, work)
+            fx, fy, fz, torque_a, torque_b = _sum_forces(rows, zero, work)
             store(losses, n, loss)
 
-            widths = (pull >> 31 & OCTAVE) + (sweep.row_width - sweep.link_width)
+            pull = pull & link.planar - 1
+            widths = (narrow(pull) >> 15 & OCTAVE) + (sweep.row_width - sweep.link_width)
             ratio = _log_short(loss) - _log_short(zero + link.rows) - LOSS_SCALE + (widths << 1)
-            gain = link.gain - (_log_one_plus(ratio) << 1)
+            gain = _widen(link.gain - (_log_one_plus(ratio) << 1))
             # Partial trace
-            cos, sin = _round(load(state, i + _COS), 2), _round(load(state, i + _SIN), 2)
+            wave = load(state, i + _WAVE)
+            cos, sin = _round(wave << 16 >> 16, 2), _round(wave >> 16, 2)
             fx, fy = _limit(fx, SUM_BITS), _limit(fy, SUM_BITS)
             x = _amplify(_round(cos * fx - sin * fy, SINE_BITS - 2), gain)
             y = _amplify(_round(sin * fx + cos * fy, SINE_BITS - 2), gain)
@@ -175,29 +185,124 @@ def _relax(
 
 
 @inlined
-def _relate_bodies(state: Rows, i: int, j: int) -> tuple[Lanes, Lanes, Lanes, Lanes, Lanes]:
-    """Return the cosine, sine and translation that take the body at row j into that at row i."""
-    coarse = HEADING_BITS - ANGLE_BITS
-    angle = (load(state, j + HEADING) >> coarse) - (load(state, i + HEADING) >> coarse)
+def _relate_bodies(state: Words, i: int, j: int, waves: Words) -> tuple[Lanes, ...]:
+    """Return the motion that takes the body at row j into that at row i.
+
+    It is the two rows of the rotation, as pairs, and the translation.
+    """
+    angle = (load(state, j + HEADING) >> _COARSE) - (load(state, i + HEADING) >> _COARSE)
+    turn, own = gather(waves, angle & (1 << ANGLE_BITS) - 1), load(state, i + _WAVE)
     x = _limit(_round(load(state, j + X) - load(state, i + X), FRACTION_BITS), SHIFT_BITS)
     y = _limit(_round(load(state, j + Y) - load(state, i + Y), FRACTION_BITS), SHIFT_BITS)
     z = _limit(_round(load(state, j + Z) - load(state, i + Z), FRACTION_BITS), SHIFT_BITS)
-    cos, sin = load(state, i + _COS), load(state, i + _SIN)
+    cos, sin = own << 16 >> 16, own >> 16
     x, y = _round(cos * x + sin * y, SINE_BITS), _round(cos * y - sin * x, SINE_BITS)
-    return _sine(angle + (1 << ANGLE_BITS - 2)), _sine(angle), x, y, z
+    return turn & 0xFFFF | -(turn & -0x10000), turn << 16 | turn >> 16 & 0xFFFF, x, y, z
 
 
 @inlined
-def _weigh_row(excess: Lanes, divisor: Any, level: Any) -> tuple[Lanes, Lanes]:
-    """Return the signed size of a row's force, and its loss."""
-    residual = _log(abs(excess)) - divisor
-    damped = residual - _log_one_plus(residual << 1)
-    sign = excess >> 31
-    return (_exp(damped + level) ^ sign) - sign, _exp(damped + residual + LOSS_SCALE)
+def _move_points(motion: tuple[Lanes, ...], second: Any, rows: Any, work: Shorts) -> None:
+    """Write each row's offset b − a, and its lever on the `second` body. This starts the MAC."""
+    to_x, to_y, tx, ty, tz = motion
+    # A shift by 0 cannot be a product, but this one differs only where the lever is clipped.
+    shift, factor = max(second.lever_shift - 8, 0), min(1 << 15 >> second.lever_shift, 32767)
+    for k, row in enumerate(rows):
+        x, y = _round(dot(to_x, row.b), SINE_BITS), _round(dot(to_y, row.b), SINE_BITS)
+        store(work, _SLOTS * k + X, narrow(x + tx - row.ax))
+        store(work, _SLOTS * k + Y, narrow(y + ty - row.ay))
+        store(work, _SLOTS * k + Z, narrow(tz + row.dz))
+        if shift:
+            x, y = x >> shift, y >> shift
+        x, y = multiply_high(narrow(x), factor << shift), multiply_high(narrow(y), factor << shift)
+        store(work, _SLOTS * k + _LEVER_X, _limit(x, LEVER_BITS))
+        store(work, _SLOTS * k + _LEVER_Y, _limit(y, LEVER_BITS))
 
 
 @inlined
-def _move_body(state: Rows, first: int, body: Any, sweep: Any, zero: Lanes) -> Lanes:
+def _compare_planes(rows: Any, errors: Words, noisy: int, work: Shorts) -> None:
+    """Write each plane row's residual, and replace its offset by 16 times its direction."""
+    for k, row in enumerate(rows):
+        at = _SLOTS * k
+        x, y, z = load(work, at + X), load(work, at + Y), load(work, at + Z)
+        excess = dot(pair(x, y), row.normal) + dot(pair(z, 0), row.nz)
+        excess = excess - (load(errors, k * noisy) << 7)
+        store(work, at + _SIZE, narrow(excess))
+        store(work, at + _RESIDUAL, _log(abs(excess)) - (7 * OCTAVE + _FLOAT_ONE))
+        zero = x & 0
+        store(work, at + _FRACTION, zero)
+        store(work, at + X, zero + (row.normal << 4))
+        store(work, at + Y, zero + (row.normal >> 16 << 4))
+        store(work, at + Z, zero + (row.nz << 4))
+
+
+@inlined
+def _compare_ranges(rows: Any, errors: Words, noisy: int, bias: Lanes, work: Shorts) -> None:
+    """Write each range row's residual, and replace its offset by 16 times its direction."""
+    for k, row in enumerate(rows):
+        at = _SLOTS * k
+        x, y, z = load(work, at + X), load(work, at + Y), load(work, at + Z)
+        stated = maximum(narrow(load(errors, k * noisy) + row.range - bias), 0)
+        # x²/4, rounded down, is the product of x/2 rounded down and x/2 rounded up.
+        hx, hy, hz, hr = x >> 1, y >> 1, z >> 1, stated >> 1
+        square = dot(pair(hx, hy), pair(x - hx, y - hy)) + dot(pair(hz, 0), pair(z - hz, 0))
+        excess = square - dot(pair(hr, 0), pair(stated - hr, 0))
+        store(work, at + _SIZE, narrow(excess))
+        store(work, at + _RESIDUAL, _log(abs(excess)))
+        store(work, at + _FRACTION, _log(square))
+        store(work, at + _STATED, stated)
+    for at in range(0, _SLOTS * len(rows), _SLOTS):
+        distance = load(work, at + _FRACTION) + (2 * OCTAVE - _FLOAT_ONE) >> 1
+        divisor = _log_short(pair(_exp(distance), 0) + pair(load(work, at + _STATED), 0))
+        store(work, at + _RESIDUAL, load(work, at + _RESIDUAL) - divisor + 2 * OCTAVE)
+        store(work, at + _FRACTION, distance & 31)
+        # Both shifts together leave 9 bits. Only the greatest exponent needs a longer second one.
+        up = 14 - (distance >> 5)
+        up, down = maximum(up, 0), 256 + (up >> 15 & -128)
+        for axis in (X, Y, Z):
+            direction = multiply_high(load(work, at + axis) << up, down)
+            store(work, at + axis, minimum(direction, 255) << 4)
+
+
+@inlined
+def _weigh_rows(rows: Any, width: int, zero: Lanes, work: Shorts) -> tuple[Lanes, Lanes]:
+    """Write 16 times the signed size of each row's force; return the link's loss and pull."""
+    loss = pull = zero
+    for chunk in range(0, len(rows), _CHUNK):
+        losses = pulls = narrow(zero)
+        for k in range(np.uint64(chunk), np.uint64(min(chunk + _CHUNK, len(rows)))):
+            row, at = rows[k], _SLOTS * np.int64(k)
+            residual = load(work, at + _RESIDUAL) - (row.deviation + width)
+            damped = residual - _log_one_plus(residual + residual)
+            fraction, sign = load(work, at + _FRACTION), load(work, at + _SIZE) >> 15
+            size = (_exp(damped + row.level - fraction) << 4 ^ sign) - sign
+            store(work, at + _SIZE, size)
+            losses = losses + _exp(damped + residual + LOSS_SCALE)
+            pulls = pulls + multiply_high(size, fraction + 32 << 6)
+        loss, pull = loss + pair(losses, 0), pull + _widen(pulls)
+    return loss, pull
+
+
+@inlined
+def _sum_forces(rows: Any, zero: Lanes, work: Shorts) -> tuple[Lanes, ...]:
+    """Sum the Kronecker products. The pairs of entries that make a torque are subtracted at once."""
+    fx = fy = fz = torque_a = torque_b = zero
+    for chunk in range(0, len(rows), _CHUNK):
+        sum_x = sum_y = sum_z = narrow(zero)
+        for k in range(np.uint64(chunk), np.uint64(min(chunk + _CHUNK, len(rows)))):
+            at = _SLOTS * np.int64(k)
+            size = load(work, at + _SIZE)
+            x, y = multiply_high(size, load(work, at + X)), multiply_high(size, load(work, at + Y))
+            sum_x, sum_y = sum_x + x, sum_y + y
+            sum_z = sum_z + multiply_high(size, load(work, at + Z))
+            lever = pair(-load(work, at + _LEVER_Y), load(work, at + _LEVER_X))
+            torque_a = torque_a + dot(pair(x, y), rows[k].lever)
+            torque_b = torque_b + dot(pair(x, y), lever)
+        fx, fy, fz = fx + _widen(sum_x), fy + _widen(sum_y), fz + _widen(sum_z)
+    return fx, fy, fz, torque_a, torque_b
+
+
+@inlined
+def _move_body(state: Words, first: int, body: Any, sweep: Any, zero: Lanes) -> Lanes:
     """Move the body at row `first`, and return lanes that are not zero where it overflowed."""
     spring = zero + (body.spring - sweep.row_width)
     clipped = _push(state, first + BIAS, -_scale(load(state, first + BIAS), spring))
@@ -217,7 +322,7 @@ def _move_body(state: Rows, first: int, body: Any, sweep: Any, zero: Lanes) -> L
 
 
 @inlined
-def _push(state: Rows, coordinate: int, force: Lanes) -> Lanes:
+def _push(state: Words, coordinate: int, force: Lanes) -> Lanes:
     """Add to a coordinate's momentum, and return lanes that are not zero where it overflowed."""
     total = load(state, coordinate + _MOMENTA) + force
     momentum = _limit(total, MOMENTUM_BITS)
@@ -227,20 +332,21 @@ def _push(state: Rows, coordinate: int, force: Lanes) -> Lanes:
 
 @inlined
 def _log(x: Lanes) -> Lanes:
+    """Return the logarithms of int32 as int16, plus `_FLOAT_ONE`."""
     # A cleared bit behind the leading eight keeps the conversion from rounding them up.
     return _log_short(x & (x >> 8 ^ -1))
 
 
 @inlined
 def _log_short(x: Lanes) -> Lanes:
-    """Return the logarithms of numbers that float32 holds exactly."""
-    return (to_float_bits(maximum(x, 1)) >> 18) - _FLOAT_ONE
+    """Do as `_log` does, for numbers that float32 holds exactly."""
+    return maximum(narrow(to_float_bits(x) >> 18), _FLOAT_ONE)
 
 
 @inlined
 def _exp(logarithm: Lanes) -> Lanes:
-    """Return the powers of logarithms above −4064, which all valid operands give."""
-    return from_float_bits(logarithm + _FLOAT_ONE << 18)
+    """Return the powers of int16 as unsigned int16."""
+    return shift_down(logarithm << 10 | -0x8000, 15 - (logarithm >> 5))
 
 
 @inlined
@@ -260,25 +366,8 @@ def _amplify(total: Lanes, gain: Lanes) -> Lanes:
 
 
 @inlined
-def _sine(angle: Lanes) -> Lanes:
-    quarter = 1 << ANGLE_BITS - 2
-    x = quarter - abs((angle & 2 * quarter - 1) - quarter)
-    square, sign = x * x >> 9, angle << 32 - ANGLE_BITS >> 31
-    total = SINE_TERMS[2] - (SINE_TERMS[3] * square >> 15)
-    total = SINE_TERMS[1] - (total * square >> 15)
-    total = SINE_TERMS[0] - (total * square >> 15)
-    return (_round(x * total, 13) ^ sign) - sign
-
-
-@inlined
-def _shorten(x: Lanes, shift: int) -> Lanes:
-    return _limit(x + (1 << shift >> 1) >> shift, LEVER_BITS)
-
-
-@inlined
-def _shorten_shared(x: int, shift: int) -> int:
-    bound = 1 << LEVER_BITS - 1
-    return min(max(x + (1 << shift >> 1) >> shift, -bound), bound - 1)
+def _widen(x: Lanes) -> Lanes:
+    return pair(x, x) >> 16
 
 
 @inlined
