@@ -1,5 +1,6 @@
 """A memory with an output register."""
 
+from collections.abc import Sequence
 from typing import Any
 
 from amaranth import Module
@@ -19,6 +20,7 @@ class BlockMemory(wiring.Component):
     Parameters
     ----------
     width: bits of a word. depth: number of words.
+    table: unsigned initial contents, for a memory that is only read.
 
     Members
     -------
@@ -31,8 +33,8 @@ class BlockMemory(wiring.Component):
     #: Cycles of a read: the memory, then the output register.
     latency = 2
 
-    def __init__(self, *, width: int, depth: int) -> None:
-        self.width, self.depth = width, depth
+    def __init__(self, *, width: int, depth: int, table: Sequence[int] = ()) -> None:
+        self.width, self.depth, self.table = width, depth, table
         address = max(1, (depth - 1).bit_length())
         write = data.StructLayout({"address": address, "value": width, "valid": 1})
         super().__init__(

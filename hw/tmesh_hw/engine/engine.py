@@ -15,8 +15,8 @@ from amaranth.lib.wiring import In, Out
 
 from tmesh.core.config import CoreConfig
 from tmesh.core.isa import packets
-from tmesh.core.isa.commands import GEOMETRY, ROUNDS, SWEEPS, Command, Unit
-from tmesh.core.isa.identity import identity
+from tmesh.core.isa.commands import ROUNDS, SWEEPS, Command, Unit
+from tmesh.core.isa.identity import describe_relax, identity
 from tmesh.core.isa.opcodes import Opcode
 from tmesh.core.isa.packets import INTEGER, Counter, Status
 from tmesh.core.isa.spectra import TRIANGLE
@@ -28,6 +28,7 @@ from tmesh_hw.engine.geometry_port import GeometryPort
 from tmesh_hw.engine.matrix_port import MatrixPort
 from tmesh_hw.engine.operators import Operators
 from tmesh_hw.engine.packet_io import BundleReader, ReplyWriter
+from tmesh_hw.engine.record_reader import list_commands
 from tmesh_hw.engine.spectra_port import SpectraPort
 from tmesh_hw.geometry.folded_datapath import FoldedDatapath
 from tmesh_hw.geometry.link_datapath import LinkDatapath
@@ -103,7 +104,7 @@ class Engine(wiring.Component):
     eigensolver in `MatrixPort`.
 
     In arithmetic 3, `GeometryPort` replaces the unit for SWEEP. It receives one packet while it
-    executes the one before, and other commands wait until it is idle.
+    executes the one before, and other commands wait until it is idle. It also serves RELAX.
 
     Parameters
     ----------
@@ -533,6 +534,12 @@ class Engine(wiring.Component):
         # The body is valid at most two cycles after the FSM's EXECUTE state. That is in time,
         # because `ReplyWriter` does not read it sooner.
         m.d.sync += value.eq(onehot_mux(answers, bodies.values()))
+        if self.config.relax_lanes:
+            sizes = Array(Const(part, INTEGER) for part in describe_relax(self.config))
+            is_identify = header.command[Command.IDENTIFY.name] & (header.status == Status.OK)
+            part, relax = sizes[header.argument[:2]], Signal(INTEGER)
+            m.d.sync += relax.eq(Mux(is_identify, part, 0))
+            count |= relax
         m.d.comb += [
             answer.status.eq(parts.status),
             answer.flags.eq(flags),
@@ -632,8 +639,9 @@ class Engine(wiring.Component):
         """Give the unit `geometry` its packets, and pass all of the engine's replies through it."""
         header, words, replies = parts.decoder.o.payload, parts.decoder.body, parts.replies
         wiring.connect(m, (parts.spectra or replies).o, geometry.i_replies)
+        names = [command.name for command in list_commands(self.config)]
         m.d.comb += [
-            *(geometry.start.payload.kind[c.name].eq(header.command[c.name]) for c in GEOMETRY),
+            *(geometry.start.payload.kind[name].eq(header.command[name]) for name in names),
             geometry.start.payload.last.eq(header.argument),
             geometry.i.valid.eq(words.valid),
             geometry.i.payload.eq(words.payload),
@@ -642,6 +650,11 @@ class Engine(wiring.Component):
 
 
 def _is_for(command: data.View, unit: Unit) -> Value:
-    """Return a bit that is high if the one-hot `command` is one that `unit` executes."""
-    known = (each for each in Command if each.spec.unit == unit)
+    """Return a bit that is high if the one-hot `command` is one that `unit` executes.
+
+    The geometry unit's port also takes the commands of RELAX, if the engine has them.
+    """
+    units = (unit, Unit.RELAX) if unit == Unit.GEOMETRY else (unit,)
+    members = command.shape().members
+    known = (each for each in Command if each.spec.unit in units and each.name in members)
     return Cat(command[each.name] for each in known).any()

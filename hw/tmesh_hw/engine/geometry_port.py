@@ -1,4 +1,4 @@
-"""The engine's unit for the commands of arithmetic 3: Pauli sweeps, ALIGN and COMPOSE."""
+"""The engine's unit for the commands of arithmetic 3: Pauli sweeps, ALIGN, COMPOSE and RELAX."""
 
 from typing import Any
 
@@ -7,21 +7,22 @@ from amaranth.lib import data, stream, wiring
 from amaranth.lib.wiring import In, Out
 
 from tmesh.core.config import CoreConfig
-from tmesh.core.isa.commands import GEOMETRY
+from tmesh.core.isa.commands import RELAXATION
 from tmesh.core.isa.packets import Status
-from tmesh.core.isa.spectra import BATCH, count_words
+from tmesh.core.isa.spectra import BATCH
 from tmesh_hw.blocks import BlockQueue, Queue, StreamRegister
-from tmesh_hw.engine.record_reader import ORDER, RecordReader
+from tmesh_hw.engine.record_reader import RecordReader, list_commands, order_layout
 from tmesh_hw.geometry import Align, Compose, PauliSweeps, pauli_sweeps
 from tmesh_hw.layouts import pulses, word_layout
 from tmesh_hw.numbers import onehot_mux
+from tmesh_hw.relax import RelaxUnit
 
 #: More replies than the engine can hold before this unit.
 MAX_REPLIES = 32
 
 
 class GeometryPort(wiring.Component):
-    """Executes the commands of `isa.commands.GEOMETRY`, whose bodies are batches of records.
+    """Executes the commands of `isa.commands.GEOMETRY` and `RELAXATION`: batches of records.
 
     The records wait in a FIFO until the whole packet is checked, so a bad packet changes nothing.
     They then stream through their datapath, whose results are appended to the reply. The next
@@ -30,7 +31,7 @@ class GeometryPort(wiring.Component):
 
     Members
     -------
-    start: announces a packet, see `ORDER`; only after the previous one's reply is `queued`
+    start: announces a packet, see `order_layout`; only after the previous reply is `queued`
     i: stream of the words of the packet's body
     verdict: the packet's status, for one cycle. The engine's next reply must be to this packet.
     queued: input that the engine pulses whenever it issues a reply
@@ -44,7 +45,7 @@ class GeometryPort(wiring.Component):
         word = stream.Signature(word_layout(config.link))
         super().__init__(
             {
-                "start": In(pulses(ORDER)),
+                "start": In(pulses(order_layout(config))),
                 "i": In(word),
                 "verdict": Out(pulses(Status)),
                 "queued": In(1),
@@ -113,6 +114,11 @@ class GeometryPort(wiring.Component):
         sweep_kind = Cat(kind[command.name] for command in pauli_sweeps.COMMANDS)
         units: list[wiring.Component] = [align, compose, sweeps]
         chosen = Cat(kind.ALIGN, kind.COMPOSE, sweep_kind.any())
+        if config.relax_lanes:
+            m.submodules.relax = relax = RelaxUnit(config=config)
+            relax_kind = Cat(kind[command.name] for command in RELAXATION)
+            m.d.comb += relax.i.payload.eq(Cat(relax_kind, records.payload))
+            units, chosen = [*units, relax], Cat(chosen, relax_kind.any())
         # A copy of `chosen`, to limit fan-out. No result follows a change of the command at once.
         source = Signal.like(chosen, attrs={"keep": 1})
         m.d.sync += source.eq(chosen)
@@ -137,7 +143,7 @@ class GeometryPort(wiring.Component):
         m.submodules.queue = queue = Queue(self.o.payload.shape(), depth=8)
         wiring.connect(m, queue.o, wiring.flipped(self.o))
         replies, out, link = self.i_replies, queue.i, self.config.link
-        words = [count_words(command.spec.result_numbers, self.config) for command in GEOMETRY]
+        words = [each.spec.count_result_words(self.config) for each in list_commands(self.config)]
         # One-hot: the word of the result that goes next, and the word that completes it.
         turn, final = Signal(max(words), init=1), Signal(max(words))
         appending, unsent, is_last = Signal(), Signal.like(owed.payload.count), Signal()

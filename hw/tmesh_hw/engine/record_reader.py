@@ -7,25 +7,34 @@ from amaranth.lib import data, stream, wiring
 from amaranth.lib.wiring import In, Out
 
 from tmesh.core.config import CoreConfig
-from tmesh.core.isa.commands import GEOMETRY
+from tmesh.core.isa import relax_records
+from tmesh.core.isa.commands import GEOMETRY, RELAXATION, Command
 from tmesh.core.isa.packets import Status
-from tmesh.core.isa.spectra import BATCH, count_words
+from tmesh.core.isa.spectra import BATCH
 from tmesh_hw.geometry.formats import kind_layout, numbers
 from tmesh_hw.layouts import pulses, word_layout
 from tmesh_hw.numbers import onehot_mux
+from tmesh_hw.relax.formats import view_record
 
-#: The announcement of a packet: its command, one-hot, and the number of its records minus one.
-ORDER = data.StructLayout({"kind": kind_layout(GEOMETRY), "last": range(BATCH)})
+
+def list_commands(config: CoreConfig) -> tuple[Command, ...]:
+    """List the engine's commands whose body is a batch of records."""
+    return GEOMETRY + RELAXATION if config.relax_lanes else GEOMETRY
+
+
+def order_layout(config: CoreConfig) -> data.StructLayout:
+    """Return a packet's announcement: its command, one-hot, and its number of records minus one."""
+    return data.StructLayout({"kind": kind_layout(list_commands(config)), "last": range(BATCH)})
 
 
 class RecordReader(wiring.Component):
-    """Assembles the records of a packet of `tmesh.core.isa.commands.GEOMETRY`, and checks them.
+    """Assembles the records of a packet of `list_commands`, and checks them.
 
     It takes a word in each cycle, and reads the packet to its end, whatever its length.
 
     Members
     -------
-    start: announces a packet, see `ORDER`; only after the previous one is `done`
+    start: announces a packet, see `order_layout`; only after the previous one is `done`
     i: stream of the words of the packet's body
     o: stream of records, at most as many as were announced; unused numbers are undefined
     done: high once the packet has ended and all its records are taken, until the next `start`
@@ -36,21 +45,22 @@ class RecordReader(wiring.Component):
     def __init__(self, *, config: CoreConfig) -> None:
         self.config = config
         longest = max(command.spec.record_numbers for command in GEOMETRY)
+        results = BATCH * max(config.relax_links * config.relax_lanes, 1)
         super().__init__(
             {
-                "start": In(pulses(ORDER)),
+                "start": In(pulses(order_layout(config))),
                 "i": In(stream.Signature(word_layout(config.link))),
                 "o": Out(stream.Signature(numbers(config.f, longest))),
                 "done": Out(1),
-                "order": Out(ORDER),
+                "order": Out(order_layout(config)),
                 "status": Out(Status),
-                "results": Out(range(BATCH + 1)),
+                "results": Out(range(results + 1)),
             }
         )
 
     def elaborate(self, platform: Any) -> Module:
         m, link, word = Module(), self.config.link, self.i.payload
-        words = [count_words(command.spec.record_numbers, self.config) for command in GEOMETRY]
+        words = [each.spec.count_record_words(self.config) for each in list_commands(self.config)]
         record = Signal(max(words) * link, reset_less=True)
         # One-hot: the word of the record that comes next, and the word that completes it.
         turn, final = Signal(max(words)), Signal(max(words))
@@ -92,16 +102,44 @@ class RecordReader(wiring.Component):
         return m
 
     def _check_addresses(self, m: Module) -> Value:
-        """Return a bit that is high if a record has named an agent or a link that is missing."""
+        """Return a bit that is high if a record has named an address that is missing."""
         bad = Signal()
         beyond = Cat(
             self.order.kind[command.name] & (self.o.payload[n].as_unsigned() >= limit)
             for command in GEOMETRY
             for n, limit in enumerate(command.spec.list_limits(self.config))
         )
+        if self.config.relax_lanes:
+            beyond = Cat(beyond, *map(self._exceeds_relax_unit, RELAXATION))
         with m.If(self.start.valid | (self.o.valid & beyond.any())):
             m.d.sync += bad.eq(~self.start.valid)
         return bad
+
+    def _exceeds_relax_unit(self, command: Command) -> Value:
+        """Return a bit that is high if the record is of `command`, and has a missing address."""
+        fields = command.spec.packed_record
+        record = view_record(fields, self.o.payload)
+        beyond = Cat(
+            Value.cast(record[name]).word_select(n, fields[name].width) >= limit
+            for name, limit in relax_records.list_limits(self.config).items()
+            if name in fields
+            for n in range(fields[name].count)
+        )
+        return self.order.kind[command.name] & beyond.any()
+
+    def _count_results(self, ends: Value) -> Value:
+        """Return how many results the record asks for; `ends` is high if it ends a set of ALIGN."""
+        kind, commands = self.order.kind, list_commands(self.config)
+        answered = Cat(kind[c.name] for c in commands if c.spec.count_result_words(self.config))
+        count = Mux(kind.ALIGN, ends, answered.any())
+        if not self.config.relax_lanes:
+            return count
+        sweep = view_record(relax_records.SWEEP, self.o.payload)
+        wide, narrow = (
+            (sweep.last_link + 1) * relax_records.count_lanes(self.config, each)
+            for each in (False, True)
+        )
+        return Mux(kind.READ_LOSSES, Mux(sweep.narrow, narrow, wide), count)
 
     def _check_sets(self, m: Module, checking: Value) -> Value:
         """Count `results`; return a bit that is high unless ALIGN's sets all end with weight 1.
@@ -111,12 +149,11 @@ class RecordReader(wiring.Component):
         kind, weight, one = self.order.kind, self.o.payload[6], 1 << self.config.f
         total, bad, is_open = Signal(range(2 * one * BATCH)), Signal(), Signal()
         ends, summand = weight < 0, Mux(weight < 0, ~weight, weight).as_unsigned()
-        answered = Cat(kind[c.name] for c in GEOMETRY if c.spec.result_numbers).any()
         with m.If(self.o.valid & self.o.ready):
             m.d.sync += [
                 total.eq(Mux(is_open, total, 0) + summand),
                 is_open.eq(~ends),
-                self.results.eq(self.results + Mux(kind.ALIGN, ends, answered)),
+                self.results.eq(self.results + self._count_results(ends)),
             ]
         with m.If(checking & ~is_open & (total != one)):
             m.d.sync += bad.eq(1)

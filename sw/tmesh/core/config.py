@@ -13,6 +13,9 @@ from tmesh.support.errors import InvalidInput, NotSupported
 #: Version 3 keeps those, gossips in the Pauli basis, and adds the commands ALIGN and COMPOSE.
 ARITHMETICS = (1, 2, 3)
 
+#: The unit for RELAX stores each of its bodies in at most these lanes.
+NARROW_LANES = 8
+
 #: The check and conversion of a field of each type.
 _CHECKS: dict[Any, Callable[[str, object], object]] = {
     int: checks.integer,
@@ -46,6 +49,12 @@ class CoreConfig:
     along all links, with three qubits for each agent.
     arithmetic: version of the arithmetic, 1, 2 or 3; from version 2 on the eigensolver takes half
     the cycles, and version 3 gives a core with links the commands for maps.
+    relax_lanes: hypotheses that RELAX, the command for trails, computes at once, 1, 2, 4, 8 or 16,
+    or 0 for a core without it; it needs links and arithmetic 3.
+    relax_bodies: how many bodies the core stores for RELAX, an even number; 16 lanes compute only
+    eight hypotheses at once if over half of these are used.
+    relax_links: how many links between bodies the core stores for RELAX.
+    relax_rows: how many rows of those links it stores.
     """
 
     f: int = 16
@@ -62,6 +71,10 @@ class CoreConfig:
     clock_hz: float = 100e6
     links: int = 0
     arithmetic: int = 1
+    relax_lanes: int = 0
+    relax_bodies: int = 0
+    relax_links: int = 0
+    relax_rows: int = 0
 
     def __post_init__(self) -> None:
         # Equal configurations are one circuit. The digest of a build is made of their text, so each
@@ -82,6 +95,13 @@ class CoreConfig:
         self._check_together()
         if self.links:
             self._check_sweep_unit()
+        self._check_relax_unit()
+
+    def __repr__(self) -> str:
+        # Exported modules are named by a digest of this text, so it omits an absent RELAX.
+        fields = dataclasses.asdict(self).items()
+        shown = (f"{k}={v!r}" for k, v in fields if v or not k.startswith("relax_"))
+        return f"{type(self).__qualname__}({', '.join(shown)})"
 
     def _check_together(self) -> None:
         """Raise `InvalidInput` for a combination of fields that no core can have."""
@@ -124,16 +144,33 @@ class CoreConfig:
                 f"rounds must be 0 in a core with links but no gossip_lanes, not {self.rounds!r}"
             )
 
+    def _check_relax_unit(self) -> None:
+        checks.choice("relax_lanes", self.relax_lanes, (0, 1, 2, 4, 8, 16))
+        for name, most in (("bodies", 4096), ("links", 65535), ("rows", 65535)):
+            size = getattr(self, f"relax_{name}")
+            if self.relax_lanes:
+                checks.integer(f"relax_{name}", size, 2, most)
+            elif size:
+                raise InvalidInput(f"relax_{name} must be 0 without relax_lanes, not {size}")
+        if self.relax_bodies % 2:
+            raise InvalidInput(f"relax_bodies must be even, not {self.relax_bodies}")
+        if self.relax_lanes and not (self.links and self.arithmetic >= 3):
+            raise InvalidInput(
+                f"relax_lanes must be 0 without links and arithmetic 3, not {self.relax_lanes}"
+            )
+
     def with_arithmetic(self, version: int) -> Self:
         """Return a copy that uses the given `version` of the arithmetic.
 
         Returns `self` if the core has no eigensolver. Raises `NotSupported` if this release does
-        not know the version, or a folded core lacks it.
+        not know the version, or a core that is folded or has RELAX lacks it.
         """
         if version not in ARITHMETICS:
             raise NotSupported(f"this release lacks arithmetic {version}")
         if self.folded and version < 3:
             raise NotSupported(f"a folded core has arithmetic 3, not {version}")
+        if self.relax_lanes and version < 3:
+            raise NotSupported(f"a core with RELAX has arithmetic 3, not {version}")
         return dataclasses.replace(self, arithmetic=version) if self.cordics else self
 
     def has(self, operation: Any) -> bool:
@@ -165,6 +202,11 @@ class CoreConfig:
         return -(-self.agents // self.gossip_lanes) if self.gossip_lanes else 0
 
     @property
+    def relax_slots(self) -> int:
+        """The number of slots of RELAX, each of which holds one body in one hypothesis."""
+        return self.relax_bodies * min(self.relax_lanes, NARROW_LANES)
+
+    @property
     def q(self) -> Q:
         """The number format of operands and results."""
         return Q(2, self.f)
@@ -193,7 +235,17 @@ CONFIGS = {
         lanes=1, agents=1024, links=8192, rounds=0, iterative=False, clock_hz=150e6, arithmetic=3
     ),
     "ecpix5-trail": CoreConfig(
-        lanes=1, agents=1024, links=8192, rounds=0, iterative=False, clock_hz=150e6, arithmetic=3
+        lanes=0,
+        agents=128,
+        links=1024,
+        rounds=0,
+        eigenvectors=False,
+        clock_hz=150e6,
+        arithmetic=3,
+        relax_lanes=16,
+        relax_bodies=512,
+        relax_links=3072,
+        relax_rows=14336,
     ),
     "ulx3s-25f-map": CoreConfig(
         lanes=0,

@@ -11,17 +11,18 @@ import numpy.typing as npt
 from tmesh.core.config import ARITHMETICS, CONFIGS, CoreConfig
 from tmesh.core.devices import schedule
 from tmesh.core.devices.geometry import GeometryClient
+from tmesh.core.devices.relax import RelaxClient
 from tmesh.core.devices.requests import Batch, Replies, Request, Words
 from tmesh.core.devices.spectra import SpectraClient
 from tmesh.core.devices.sweeps import SweepClient
 from tmesh.core.golden import fixed, fractions
 from tmesh.core.isa import packets
 from tmesh.core.isa.commands import Command
-from tmesh.core.isa.identity import ARITHMETIC_SHIFT, FIELDS, PARTS, identity
+from tmesh.core.isa.identity import ARITHMETIC_SHIFT, FIELDS, PARTS, identity, read_relax
 from tmesh.core.isa.opcodes import Opcode
 from tmesh.core.isa.packets import Counter, Status
 from tmesh.core.numeric import BoolArray, IntArray
-from tmesh.support.errors import EngineError
+from tmesh.support.errors import EngineError, InvalidInput
 
 #: Events of one GOSSIP packet: they bound the memory of one scheduling.
 EVENTS = 1 << 16
@@ -58,6 +59,8 @@ class EngineClient:
         self.geometry: GeometryClient | None = None
         #: The command SPECTRA, which comes with either unit.
         self.spectra: SpectraClient | None = None
+        #: The unit for RELAX, if `identify` found one.
+        self.relax: RelaxClient | None = None
 
     def identify(self, digest: int | None = None, *, any_arithmetic: bool = False) -> int:
         """Check the engine's identity, and return the digest of its build.
@@ -66,9 +69,10 @@ class EngineClient:
         build `digest` if one is given. With `any_arithmetic`, the engine may have any known version
         of the arithmetic, and the client's `config` is changed to match, unless it is folded.
         """
-        *stated, build = self._send(Command.IDENTIFY, np.arange(PARTS), None)["identity"]
+        replies = self._send(Command.IDENTIFY, np.arange(PARTS), None)
+        *stated, build = replies["identity"]
         arithmetic = 1 + (int(stated[0][FIELDS.index("f")]) >> ARITHMETIC_SHIFT)
-        if any_arithmetic and arithmetic in ARITHMETICS and not self.config.folded:
+        if any_arithmetic and arithmetic in ARITHMETICS and not _needs_arithmetic_3(self.config):
             self.config = self.config.with_arithmetic(arithmetic)
         if arithmetic != self.config.arithmetic:
             raise EngineError(
@@ -90,28 +94,39 @@ class EngineClient:
             self.sweep_unit = SweepClient(self.send_requests, self.config.f, agents, links)
         has_spectra = links > 0 and self.config.cordics > 0
         self.spectra = SpectraClient(self.send_requests, self.config) if has_spectra else None
+        sizes, self.relax = read_relax(replies["relax"].tolist()), None
+        if self.geometry and sizes["relax_lanes"]:
+            # The host's configuration may lack the links that the unit needs.
+            unit = _resize(self.config, {"agents": agents, "links": links, **sizes})
+            self.relax = RelaxClient(self.send_requests, unit)
         return built
 
     def recognise(self) -> CoreConfig:
-        """Return the named configuration that fits the engine, with the sizes of its sweep unit.
+        """Return the named configuration that fits the engine, with the sizes of its units.
 
         The arithmetic may differ. Raises `EngineError` if none fits. Some configurations share an
         identity. The last in `CONFIGS` wins, since designs for boards follow those for simulation.
         """
-        stated = self._send(Command.IDENTIFY, np.arange(PARTS - 1), None)["identity"].ravel()
+        replies = self._send(Command.IDENTIFY, np.arange(PARTS - 1), None)
+        stated, sizes = replies["identity"].ravel(), read_relax(replies["relax"].tolist())
         arithmetic = 1 + (int(stated[FIELDS.index("f")]) >> ARITHMETIC_SHIFT)
         fitting = {}
         for config in CONFIGS.values():
-            if config.folded and config.arithmetic != arithmetic:
+            if _needs_arithmetic_3(config) and config.arithmetic != arithmetic:
+                continue
+            if config.relax_lanes and not sizes["relax_lanes"]:
                 continue
             matches = stated == np.ravel(identity(config.with_arithmetic(arithmetic), 0)[:-1])
             if config.has_engine and matches[: len(FIELDS)].all():
-                fitting[bool(matches.all()), config.arithmetic == arithmetic] = config
+                has_relax, is_equal = config.relax_lanes > 0, bool(matches.all())
+                fitting[has_relax, is_equal, config.arithmetic == arithmetic] = config
         if not fitting:
             raise EngineError("the engine has none of the named configurations")
         config, (agents, links) = fitting[max(fitting)], stated[len(FIELDS) :].tolist()
-        is_resized = config.links and links
-        return dataclasses.replace(config, agents=agents, links=links) if is_resized else config
+        if not (config.links and links):
+            return config
+        sizes = sizes if config.arithmetic >= 3 else {}
+        return _resize(config, {"agents": agents, "links": links, **sizes})
 
     def write_states(self, agents: IntArray, r: IntArray) -> None:
         """Store the Bloch vectors `r` (m, 3) as the states of `agents` (m,)."""
@@ -318,6 +333,18 @@ class EngineClient:
         lengths: IntArray | None = None,
     ) -> Replies:
         return self.send_requests([Request(command, arguments, body, lengths)])[0][0]
+
+
+def _needs_arithmetic_3(config: CoreConfig) -> bool:
+    return config.folded or config.relax_lanes > 0
+
+
+def _resize(config: CoreConfig, sizes: dict[str, Any]) -> CoreConfig:
+    """Return `config` with the `sizes` that an engine reports."""
+    try:
+        return dataclasses.replace(config, **sizes)
+    except InvalidInput as error:
+        raise EngineError(f"the engine reports an impossible size: {error}") from None
 
 
 def _join(arrays: Sequence[npt.NDArray[Any]]) -> npt.NDArray[Any]:

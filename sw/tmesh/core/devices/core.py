@@ -78,6 +78,10 @@ class CoreDevice(Device):
         self.saturations += int(np.count_nonzero(reply.saturated))
         return reply
 
+    @property
+    def has_relax(self) -> bool:
+        return True
+
     def run_relax(
         self,
         framework: Framework,

@@ -21,6 +21,7 @@ from tmesh.core.golden.sweeps import ColouredLinks
 from tmesh.core.isa.commands import Command
 from tmesh.core.isa.opcodes import Opcode
 from tmesh.core.isa.packets import Counter
+from tmesh.core.isa.relax import Framework, RelaxReply, Table
 from tmesh.core.numeric import BoolArray, ComplexArray, FloatArray, IntArray
 
 
@@ -124,6 +125,26 @@ class EngineDevice(CoreDevice):
             return unit.run_align(a, b, weights, starts)
         self._count_fallback(len(a))
         return super()._run_align(a, b, weights, starts)
+
+    @property
+    def has_relax(self) -> bool:
+        return self.config.has_engine and self._client.relax is not None
+
+    def _run_relax(
+        self,
+        framework: Framework,
+        coordinates: IntArray,
+        silenced: BoolArray,
+        schedule: Table,
+        noisy: bool,
+    ) -> RelaxReply:
+        unit = self._client.relax if self.has_relax else None
+        if unit and (reply := unit.run_relax(framework, coordinates, silenced, schedule, noisy)):
+            return reply
+        self.fallbacks["capacity" if unit else "unsupported"] += 1
+        from tmesh.core.tuned.relax import relax
+
+        return relax(framework, coordinates, silenced, schedule, noisy)
 
     def _count_fallback(self, operands: int) -> None:
         """Count a call that the host computes in place of the geometry unit, unless it is empty."""

@@ -31,6 +31,11 @@ class TensorCore:
         """Tell whether `run_command` can run `opcode`. The float64 device runs no commands."""
         return False
 
+    @property
+    def has_relax(self) -> bool:
+        """Whether the device runs `run_relax` itself. An engine without the unit uses the host."""
+        return False
+
     def run_command(self, opcode: Opcode, u: IntArray | None, x: IntArray) -> fixed.Reply:
         """Run one command of the core on a batch of m raw integer operands; return the raw reply.
 

@@ -10,11 +10,12 @@ import numpy.typing as npt
 from tmesh.core.config import CoreConfig
 from tmesh.core.golden import fixed, fractions, pauli
 from tmesh.core.golden.geometry_unit import GeometryModel
+from tmesh.core.golden.relax_unit import RelaxModel
 from tmesh.core.golden.spectra import pack_records, solve_triangles, unpack_records
 from tmesh.core.golden.sweep_unit import SweepUnitModel
-from tmesh.core.isa import packets, spectra
-from tmesh.core.isa.commands import GEOMETRY, SWEEPS, Argument, Command
-from tmesh.core.isa.identity import identity
+from tmesh.core.isa import packets, relax_records, spectra
+from tmesh.core.isa.commands import GEOMETRY, RELAXATION, SWEEPS, Argument, Command
+from tmesh.core.isa.identity import describe_relax, identity
 from tmesh.core.isa.opcodes import Opcode
 from tmesh.core.isa.packets import Counter, Status
 from tmesh.core.numeric import IntArray
@@ -44,6 +45,7 @@ class EngineModel:
         self.operators = np.zeros(shape, dtype=np.int64)
         self.sweep_unit = SweepUnitModel(config)
         self.geometry = GeometryModel(config)
+        self.relax = RelaxModel(config)
         self.counters = dict.fromkeys(Counter, 0)
         self._saturated, self._results = False, np.zeros(0, dtype=np.int64)
 
@@ -102,6 +104,8 @@ class EngineModel:
             return self._solve_spectra(argument + 1, body)
         if command in GEOMETRY:
             return self._run_records(command, argument + 1, body)
+        if command in RELAXATION:
+            return self._run_relaxation(command, argument + 1, body)
         if spec.stream:
             return self._round(command, place, body, reply)
         if body.size != spec.integers:
@@ -115,6 +119,7 @@ class EngineModel:
             case Command.IDENTIFY:
                 parts = np.array(identity(self.config, self.digest)[argument], dtype=np.uint32)
                 reply["identity"] = parts.view(np.int32)
+                reply["relax"] = np.uint32(describe_relax(self.config)[argument]).view(np.int32)
             case Command.RESET:
                 self.counters = dict.fromkeys(Counter, 0)
             case Command.COUNTER:
@@ -165,6 +170,18 @@ class EngineModel:
         status, results = self.geometry.execute(command, records)
         if len(results):
             self._results = pack_records(results, config).reshape(-1).astype(np.int64)
+        return status
+
+    def _run_relaxation(self, command: Command, count: int, body: Words) -> Status:
+        """Execute a command of the unit for RELAX on the `count` records in `body`."""
+        spec, link = command.spec, self.config.link
+        if body.size != count * relax_records.count_integers(spec.packed_record, link):
+            return Status.BAD_LENGTH
+        records = relax_records.unpack(spec.packed_record, body.reshape(count, -1))
+        status, results = self.relax.execute(command, records)
+        if results:
+            packed = relax_records.pack(spec.packed_result, results, link)
+            self._results = packed.reshape(-1).astype(np.int64)
         return status
 
     def _gossip(self, number: int, body: Words, reply: npt.NDArray[np.void]) -> Status:

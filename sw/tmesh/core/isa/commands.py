@@ -9,7 +9,7 @@ from typing import Any
 import numpy as np
 
 from tmesh.core.config import CoreConfig
-from tmesh.core.isa import identity, packets, spectra
+from tmesh.core.isa import identity, packets, relax_records, spectra
 from tmesh.core.isa.opcodes import Opcode
 from tmesh.core.isa.packets import Counter
 
@@ -105,8 +105,8 @@ class Stream(enum.Enum):
 class Unit(enum.Enum):
     """The hardware units of an engine; each command is executed by one of them.
 
-    The units `ROUNDS`, `MATRICES` and `GEOMETRY` are pipelined, so consecutive commands for the
-    same one overlap. Any other command waits until earlier commands have finished.
+    The units `ROUNDS`, `MATRICES`, `GEOMETRY` and `RELAX` are pipelined, so consecutive commands
+    for the same one overlap. Any other command waits until earlier commands have finished.
     """
 
     CONTROL = enum.auto()
@@ -116,6 +116,7 @@ class Unit(enum.Enum):
     SWEEPS = enum.auto()
     SPECTRA = enum.auto()
     GEOMETRY = enum.auto()
+    RELAX = enum.auto()
 
     def available(self, config: CoreConfig) -> bool:
         """Tell whether an engine of this configuration has the unit."""
@@ -127,6 +128,7 @@ class Unit(enum.Enum):
             Unit.SWEEPS: config.links * (config.arithmetic < 3),
             Unit.SPECTRA: config.links * config.cordics,
             Unit.GEOMETRY: config.links * (config.arithmetic >= 3),
+            Unit.RELAX: config.relax_lanes,
         }
         return sizes[self] > 0
 
@@ -166,6 +168,8 @@ class CommandSpec:
     unit: the hardware unit that executes it. An engine without that unit answers UNKNOWN_COMMAND.
     record, result: the numbers of each record in the body, and of each that follows the reply.
        They are packed as `tmesh.core.isa.spectra` describes.
+    packed_record, packed_result: the same for RELAX, whose fields differ in width. They are packed
+       as `tmesh.core.isa.relax_records` describes.
     """
 
     code: int
@@ -177,6 +181,8 @@ class CommandSpec:
     unit: Unit = Unit.CONTROL
     record: Layout = NO_BODY
     result: Layout = NO_BODY
+    packed_record: relax_records.Record = dataclasses.field(default_factory=dict, hash=False)
+    packed_result: relax_records.Record = dataclasses.field(default_factory=dict, hash=False)
 
     @property
     def integers(self) -> int:
@@ -198,10 +204,23 @@ class CommandSpec:
         """How many numbers a record behind the reply has."""
         return self.result.itemsize // 4
 
+    def count_record_words(self, config: CoreConfig) -> int:
+        """Count the words of a record in the body."""
+        return _count_words(self.record_numbers, self.packed_record, config)
+
+    def count_result_words(self, config: CoreConfig) -> int:
+        """Count the words of a record behind the reply."""
+        return _count_words(self.result_numbers, self.packed_result, config)
+
     def list_limits(self, config: CoreConfig) -> list[int]:
         """List the exclusive limits of the unsigned addresses with which a record starts."""
         limits = {"link": [config.links], "agent": [config.agents], "agents": [config.agents] * 2}
         return [limit for name in self.record.names or () for limit in limits.get(name, [])]
+
+
+def _count_words(numbers: int, packed: relax_records.Record, config: CoreConfig) -> int:
+    bits = relax_records.count_bits(packed)
+    return -(-bits // config.link) if bits else spectra.count_words(numbers, config)
 
 
 def _batched(code: int, effect: str, record: Layout, result: Layout = NO_BODY) -> CommandSpec:
@@ -214,6 +233,21 @@ def _batched(code: int, effect: str, record: Layout, result: Layout = NO_BODY) -
         unit=Unit.GEOMETRY,
         record=record,
         result=result,
+    )
+
+
+def _relaxing(
+    code: int, effect: str, record: relax_records.Record, result: relax_records.Record | None = None
+) -> CommandSpec:
+    """Define a command of the unit for RELAX, whose body is a batch of records."""
+    return CommandSpec(
+        code,
+        effect,
+        Argument.LAST_RECORD,
+        stream=Stream.RECORDS,
+        unit=Unit.RELAX,
+        packed_record=record,
+        packed_result=result or {},
     )
 
 
@@ -236,7 +270,7 @@ class Command(enum.IntEnum):
         code=0x01,
         effect="describe the engine",
         argument=Argument.PART,
-        reply=_reply(identity=(4,)),
+        reply=_reply("relax", identity=(4,)),
     )
     RESET = CommandSpec(code=0x02, effect="set all counters to 0")
     COUNTER = CommandSpec(
@@ -385,6 +419,23 @@ class Command(enum.IntEnum):
         _body(link=_NUMBER, coupling=(2,)),
         _body(skipped=_NUMBER),
     )
+    WRITE_BODIES = _relaxing(0x60, "write bodies", relax_records.BODY)
+    WRITE_BODY_LINKS = _relaxing(0x61, "write links between bodies", relax_records.LINK)
+    WRITE_ROWS = _relaxing(0x62, "write rows", relax_records.ROW)
+    WRITE_SLOTS = _relaxing(0x63, "place bodies, at rest", relax_records.START)
+    READ_SLOTS = _relaxing(0x64, "read where bodies are", relax_records.SLOT, relax_records.POSE)
+    RELAX = _relaxing(
+        0x65,
+        "for each record, sweep over the links and move the bodies",
+        relax_records.SWEEP,
+        relax_records.SATURATED,
+    )
+    READ_LOSSES = _relaxing(
+        0x66,
+        "for each record, give the loss of each link in each lane",
+        relax_records.SWEEP,
+        relax_records.LOSS,
+    )
 
     @classmethod
     def of(cls, config: CoreConfig) -> "list[Command]":
@@ -400,3 +451,6 @@ SWEEPS = tuple(command for command in Command if command.spec.unit == Unit.SWEEP
 
 #: The commands of `Unit.GEOMETRY`.
 GEOMETRY = tuple(command for command in Command if command.spec.unit == Unit.GEOMETRY)
+
+#: The commands of `Unit.RELAX`.
+RELAXATION = tuple(command for command in Command if command.spec.unit == Unit.RELAX)

@@ -1,5 +1,7 @@
 """The engine's replies to the command IDENTIFY, which report its configuration and build."""
 
+from collections.abc import Sequence
+
 from tmesh.core.config import CoreConfig
 from tmesh.core.isa import packets
 
@@ -9,6 +11,9 @@ PARTS = 3
 #: Names of the integers of the first two parts, in order. The agents and links of the sweep unit
 #: follow. A host needs no match of these two, since it can sweep without the unit.
 FIELDS = ("version", "f", "lanes", "link", "states", "operators")
+
+#: The fields of a configuration that describe its unit for RELAX. A host needs no match of these.
+RELAX_FIELDS = ("relax_lanes", "relax_bodies", "relax_links", "relax_rows")
 
 #: From this bit on, the field `f` holds the version of the arithmetic minus one. Version 1 thus
 #: answers with plain f, and a host that knows no other version refuses the others.
@@ -28,3 +33,17 @@ def identity(config: CoreConfig, digest: int) -> list[list[int]]:
         [c.gossip_lanes * c.rows, c.operators, *sweep_unit],
         [digest >> packets.INTEGER * n & 0xFFFF_FFFF for n in range(4)],
     ]
+
+
+def describe_relax(config: CoreConfig) -> list[int]:
+    """Return the field `relax` of each reply to IDENTIFY, which is 0 in an engine without RELAX.
+
+    From the lowest up, its halves of 16 bits are the four fields `RELAX_FIELDS` of `config`.
+    """
+    lanes, bodies, links, rows = (getattr(config, name) for name in RELAX_FIELDS)
+    return [lanes | bodies << 16, links | rows << 16, 0]
+
+
+def read_relax(values: Sequence[int]) -> dict[str, int]:
+    """Return `RELAX_FIELDS` by name, from the field `relax` of the replies to IDENTIFY."""
+    return {name: values[n // 2] >> 16 * (n % 2) & 0xFFFF for n, name in enumerate(RELAX_FIELDS)}

@@ -4,6 +4,7 @@ from collections.abc import Iterable, Iterator, Sequence
 
 from tmesh.core.isa import frames, packets
 from tmesh.core.isa.commands import Command, CommandSpec, Layout
+from tmesh.core.isa.relax_records import Record
 
 
 def of_packets() -> Iterator[str]:
@@ -57,6 +58,8 @@ def of_frames() -> Iterator[str]:
 
 
 def _describe_body(spec: CommandSpec) -> str:
+    if spec.packed_record:
+        return _describe_record(spec.packed_record)
     if spec.record.names:
         return f"records of {_join_names(spec.record.names, spec.record)}"
     return spec.stream.value if spec.stream else _join_names(spec.body.names or (), spec.body)
@@ -64,10 +67,21 @@ def _describe_body(spec: CommandSpec) -> str:
 
 def _describe_reply(spec: CommandSpec) -> str:
     """List the fields of a command's reply, without the fields that all replies share."""
+    if spec.packed_result:
+        return _describe_record(spec.packed_result)
     if spec.result.names:
         return f"records of {_join_names(spec.result.names, spec.result)}"
     common = {*(packets.REPLY.names or ()), "unused"}
     return _join_names([name for name in spec.reply.names or () if name not in common], spec.reply)
+
+
+def _describe_record(record: Record) -> str:
+    """List a record's fields with their bits, as in "a (2 × s16)"; s is signed, and u unsigned."""
+    labels = (
+        f"{name} ({f'{field.count} × ' * (field.count > 1)}{'us'[field.signed]}{field.width})"
+        for name, field in record.items()
+    )
+    return f"records of {', '.join(labels)}"
 
 
 def _join_names(names: Sequence[str], layout: Layout) -> str:

@@ -1,0 +1,63 @@
+"""The memory of what all hypotheses know of a body."""
+
+from typing import Any
+
+from amaranth import Module, Mux, Signal
+from amaranth.lib import data, wiring
+from amaranth.lib.wiring import In, Out
+
+from tmesh_hw.blocks.deep_memory import DeepMemory
+from tmesh_hw.numbers.pipeline import add_delays, delay_pulse, hold
+from tmesh_hw.relax.formats import BODY, struct
+
+
+class BodyTable(wiring.Component):
+    """Stores the bodies' records. A link reads two lever shifts, and `Mover` the rest.
+
+    Parameters
+    ----------
+    bodies: the number of records.
+
+    Members
+    -------
+    write: ``{address, value: BODY, valid: 1}``
+    ends, issues: a link's ends, and a pulse in the first of its cycles
+    lever_shifts: those of the ends, from `shift_latency` cycles after the pulse until the next
+    address: at other times, a body
+    body: its record, `latency` cycles later
+    """
+
+    latency = DeepMemory.latency
+    shift_latency = latency + 2
+
+    def __init__(self, *, bodies: int) -> None:
+        self._bodies = bodies
+        super().__init__(
+            {
+                "write": In(struct(address=range(bodies), value=BODY, valid=1)),
+                "ends": In(data.ArrayLayout(range(bodies), 2)),
+                "issues": In(1),
+                "lever_shifts": Out(data.ArrayLayout(4, 2)),
+                "address": In(range(bodies)),
+                "body": Out(BODY),
+            }
+        )
+
+    def elaborate(self, platform: Any) -> Module:
+        m = Module()
+        m.submodules.records = records = DeepMemory(width=BODY.size, depth=self._bodies)
+        since, shifts = (
+            delay_pulse(m, self.issues, self.latency + 1),
+            Signal.like(self.lever_shifts),
+        )
+        first = add_delays(m, self.body.lever_shift, 1, reset_less=True)[-1]
+        address = Mux(since[0], self.ends[0], Mux(since[1], self.ends[1], self.address))
+        m.d.comb += [
+            records.write.eq(self.write.as_value()),
+            records.address.eq(address),
+            self.body.eq(records.value),
+            shifts[0].eq(first),
+            shifts[1].eq(self.body.lever_shift),
+            self.lever_shifts.eq(hold(m, shifts, since[-1])),
+        ]
+        return m

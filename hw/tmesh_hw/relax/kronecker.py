@@ -1,0 +1,52 @@
+"""The second stage of RELAX: the sum of f ⊗ (1, a, b) over a link's rows."""
+
+from typing import Any
+
+from amaranth import Module, Signal
+from amaranth.lib import wiring
+from amaranth.lib.wiring import In, Out
+
+from tmesh.core.golden.relax import LEVER_BITS
+from tmesh_hw.numbers.dataflow import Dataflow
+from tmesh_hw.relax.arithmetic import shorten
+from tmesh_hw.relax.formats import LEVERS, PULLS, SUMS, struct
+
+
+class RowKronecker(wiring.Component):
+    """Adds one row's `tmesh.core.golden.relax.kronecker`, pull and loss to the sums in each cycle.
+
+    The levers have eight bits, so the four products lie in LUTs. The sums of 128 rows cannot
+    overflow.
+
+    Members
+    -------
+    i: ``{pulls: PULLS, levers: LEVERS}``
+    o: `SUMS` up to and including that row, `latency` cycles later, straight from the adders
+    """
+
+    latency = 7
+
+    def __init__(self) -> None:
+        super().__init__({"i": In(struct(pulls=PULLS, levers=LEVERS)), "o": Out(SUMS)})
+
+    def elaborate(self, platform: Any) -> Module:
+        m, pulls, levers = Module(), self.i.pulls, self.i.levers
+        flow = Dataflow(m, platform)
+        x, y, z, pull, loss, shift, clears, *a = flow.enter(
+            *pulls.force, pulls.pull, pulls.loss, levers.shift, levers.clears, *levers.a
+        )
+        b = [shorten(flow, each, shift, LEVER_BITS) for each in flow.enter(*pulls.turned)]
+        x, y = (flow.delay(each, b[0].time + 1) for each in (x, y))
+        factors = (x, a[1]), (y, a[0]), (x, b[1]), (y, b[0])
+        taps = [x, y, z, *(flow.multiply_in_luts(*pair) for pair in factors), pull, loss, clears]
+        *terms, clearing = late = [Signal(tap.value.shape(), name="term") for tap in taps]
+        flow.leave(self.latency, zip(late, taps, strict=True))
+
+        outputs = [*self.o.force, *self.o.moments, self.o.pull, self.o.loss]
+        for output, term in zip(outputs, terms, strict=True):
+            earlier, total = Signal(output.shape(), reset_less=True), Signal(output.shape())
+            m.d.comb += [total.eq(earlier + term), output.eq(total)]
+            m.d.sync += earlier.eq(total)
+            with m.If(clearing):
+                m.d.sync += earlier.eq(0)
+        return m

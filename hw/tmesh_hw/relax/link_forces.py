@@ -1,0 +1,89 @@
+"""From a link's sums to the forces on its bodies."""
+
+import operator
+from typing import Any
+
+from amaranth import Module, Mux, Signal, signed
+from amaranth.lib import wiring
+from amaranth.lib.wiring import In, Out
+
+from tmesh.core.golden.relax import LOSS_SCALE, SUM_BITS
+from tmesh.core.isa.relax import OCTAVE
+from tmesh_hw.numbers.dataflow import Dataflow, Tap
+from tmesh_hw.relax.arithmetic import limit, log, log_one_plus, scale, split_factor
+from tmesh_hw.relax.formats import (
+    FORCES,
+    LOGARITHM_WIDTH,
+    ROW_BITS,
+    SUMS,
+    TURN,
+    WRENCH_WIDTH,
+    assign,
+    struct,
+)
+from tmesh_hw.relax.partial_trace import LinkTrace
+from tmesh_hw.vendor import vendor_of
+
+#: The cycles until a link's factor is known, and those in which it scales the forces.
+_WEIGHING, _SCALING = 13, 6
+
+
+class LinkForces(wiring.Component):
+    """Reduces one link's sums in each cycle, and scales them as `golden.relax.weigh_links` says.
+
+    Members
+    -------
+    i: a lane's `sums`; `own`, the `TURN` of the first body; the link's `last_row` and `gain`; and
+       `narrowing`, the sweep's row width minus its link width
+    o: `FORCES`, `latency` cycles later
+    """
+
+    latency = _WEIGHING + _SCALING
+
+    def __init__(self) -> None:
+        operands = struct(
+            sums=SUMS,
+            own=TURN,
+            last_row=ROW_BITS,
+            gain=signed(LOGARITHM_WIDTH),
+            narrowing=signed(10),
+        )
+        super().__init__({"i": In(operands), "o": Out(FORCES)})
+
+    def elaborate(self, platform: Any) -> Module:
+        m = Module()
+        m.submodules.trace = trace = LinkTrace()
+        m.d.comb += [*assign(trace.i, self.i.sums), trace.i.own.eq(self.i.own)]
+        wrench = Signal.like(trace.o)
+        waiting = _WEIGHING - trace.latency
+        m.d.comb += wrench.eq(vendor_of(platform).long_delay(m, trace.o, waiting))
+
+        flow = Dataflow(m, platform)
+        [pull] = flow.enter(self.i.sums.pull)
+        taps = [flow.register(limit(flow, pull, SUM_BITS)), *self._weigh(flow, pull)]
+        weighed = [Signal(tap.value.shape(), name="weighed") for tap in taps]
+        flow.leave(_WEIGHING, zip(weighed, taps, strict=True))
+
+        flow = Dataflow(m, platform)
+        *operands, mantissa, shift = flow.enter(*wrench, *weighed)
+        *force, own, other, stretch = (
+            scale(flow, each, (mantissa, shift), WRENCH_WIDTH) for each in operands
+        )
+        first, second = self.o.ends
+        outputs = [*first, second[3], self.o.stretch]
+        flow.leave(_SCALING, zip(outputs, [*force, own, other, stretch], strict=True))
+        m.d.comb += second[:3].eq(first[:3])
+        return m
+
+    def _weigh(self, flow: Dataflow, pull: Tap) -> tuple[Tap, Tap]:
+        """Return the factor of the link's forces."""
+        i = self.i
+        loss, last_row, gain, narrowing = flow.enter(i.sums.loss, i.last_row, i.gain, i.narrowing)
+        rows = log(flow, flow.stage(lambda x: x + 1, last_row))
+        widths = flow.stage(
+            lambda x, pull: x.shift_left(1) + Mux(pull[-1], 2 * OCTAVE - LOSS_SCALE, -LOSS_SCALE),
+            *(narrowing, pull),
+        )
+        total = flow.stage(operator.add, log(flow, loss), widths)
+        damping = log_one_plus(flow, flow.stage(operator.sub, total, rows, shape=signed(12)))
+        return split_factor(flow, flow.stage(lambda x, y: x - y.shift_left(1), gain, damping))

@@ -1,0 +1,144 @@
+"""The first stage of RELAX: a link's motion times a row's point, and the force that follows."""
+
+import operator
+from typing import Any
+
+from amaranth import Module, Mux, Value, signed
+from amaranth.lib import wiring
+from amaranth.lib.wiring import In, Out
+
+from tmesh.core.golden.logarithms import SINE_BITS
+from tmesh.core.golden.relax import LOSS_SCALE, OFFSET_BITS, PULL_SCALE
+from tmesh.core.isa.relax import OCTAVE
+from tmesh_hw.numbers.dataflow import Dataflow, Tap
+from tmesh_hw.relax.arithmetic import exp, halve, limit, log, log_one_plus, round_shift
+from tmesh_hw.relax.formats import FORCE_WIDTH, MOTION, NOISE, PULLS, ROW, struct
+
+
+class RowMac(wiring.Component):
+    """Computes one row's force and loss in each cycle, like `tmesh.core.golden.relax.mac`.
+
+    Three multipliers turn the point b, and four square the offset and the range. A plane row uses
+    those four for its normal and its error. The narrow products lie in LUTs.
+
+    Members
+    -------
+    i: ``{motion: MOTION, row: ROW, noise: NOISE}``; the motion of a plane row has no bias
+    o: `PULLS`, `latency` cycles later
+    """
+
+    latency = 33
+
+    def __init__(self) -> None:
+        super().__init__({"i": In(struct(motion=MOTION, row=ROW, noise=NOISE)), "o": Out(PULLS)})
+
+    def elaborate(self, platform: Any) -> Module:
+        m, row = Module(), self.i.row
+        flow = Dataflow(m, platform)
+        planar, tolerance, vagueness, *normal = flow.enter(
+            row.planar, row.tolerance, row.vagueness, *row.normal, shared=True
+        )
+        turned, offset = self._move_point(flow)
+        stated = self._state_range(flow, planar, offset[0].time)
+        square, excess = _compare(flow, offset, normal, stated, planar)
+
+        # |d| − r = (d² − r²) / (|d| + r), and the divisor need not be precise.
+        distance = flow.stage(lambda x: x.shift_right(1) + OCTAVE, log(flow, square), shape=9)
+        span = flow.stage(lambda d, r: d + r[:15], exp(flow, distance, 16), stated)
+        negative = flow.wire(lambda x: x[-1], excess)
+        magnitude = flow.wire(lambda x: x[:-1], flow.add_subtract(0, excess, negative, 31))
+        ratio = flow.stage(lambda x, y: x - y + 2 * OCTAVE, log(flow, magnitude), tolerance)
+        residual = flow.stage(
+            lambda ratio, span, planar: ratio - Mux(planar, 9 * OCTAVE, span),
+            *(ratio, log(flow, span), planar),
+            shape=signed(12),
+        )
+
+        fraction = flow.stage(lambda x, planar: Mux(planar, 0, x[:5]), distance, planar)
+        size, loss = _weigh(flow, residual, flow.stage(operator.add, vagueness, fraction))
+        size = flow.add_subtract(0, size, negative, FORCE_WIDTH - 1)
+        directions = [
+            _direct(flow, each, distance, n, planar) for each, n in zip(offset, normal, strict=True)
+        ]
+        length = flow.stage(lambda x, planar: Mux(planar, 0, x | 32), fraction, planar)
+        *force, pull = (
+            round_shift(flow, flow.multiply_in_luts(size, factor), bits, FORCE_WIDTH)
+            for factor, bits in zip([*directions, length], (7, 7, 7, 5), strict=True)
+        )
+        outputs = [*self.o.force, *self.o.turned, self.o.pull, self.o.loss]
+        flow.leave(self.latency, zip(outputs, [*force, *turned, pull, loss], strict=True))
+        return m
+
+    def _move_point(self, flow: Dataflow) -> tuple[list[Tap], list[Tap]]:
+        """Return x and y of the turned b, and the offset from a to b in the first body's frame."""
+        motion, row = self.i.motion, self.i.row
+        cos, plus, minus, *shift = flow.enter(
+            motion.cos, motion.sin_plus_cos, motion.sin_minus_cos, *motion.shift
+        )
+        x, y, both, rise, *a = flow.enter(*row.b, row.b_sum, row.rise, *row.a, shared=True)
+        common = flow.multiply(cos, both)
+        products = (
+            flow.stage(operator.sub, common, flow.multiply(plus, y)),
+            flow.stage(operator.add, common, flow.multiply(minus, x)),
+        )
+        turned = [round_shift(flow, each, SINE_BITS, 17) for each in products]
+        shift = [flow.delay(each, products[0].time) for each in shift]
+        gaps = [flow.stage(operator.sub, *pair) for pair in zip(shift, a, strict=False)]
+        terms = zip([*turned, rise], [*gaps, flow.register(shift[2])], strict=True)
+        sums = [flow.stage(operator.add, *pair, shape=signed(19)) for pair in terms]
+        return turned, [flow.register(limit(flow, each, OFFSET_BITS)) for each in sums]
+
+    def _state_range(self, flow: Dataflow, planar: Tap, time: int) -> Tap:
+        """Return the range with its error and without the bias, or a plane row's error."""
+        row, noise = self.i.row, self.i.noise
+        measured, same, opposite = flow.enter(row.range, *row.errors, shared=True)
+        taps = flow.enter(self.i.motion.bias, noise.white, noise.constant, noise.noisy)
+        bias, white, constant, noisy = (flow.delay(tap, time - 3) for tap in taps)
+        error = flow.stage(
+            lambda differ, noisy, same, opposite: Mux(noisy, Mux(differ, opposite, same), 0),
+            *(flow.wire(operator.xor, white, constant), noisy, same, opposite),
+        )
+        total = flow.add_subtract(flow.stage(operator.sub, measured, bias), error, white, 19)
+
+        def clip(x: Value, planar: Value) -> Value:
+            return Mux(planar, x, Mux(x[-1], 0, Mux(x[15:].any(), 32767, x[:15])))
+
+        return flow.stage(clip, total, planar, shape=signed(18))
+
+
+def _compare(
+    flow: Dataflow, offset: list[Tap], normal: list[Tap], stated: Tap, planar: Tap
+) -> tuple[Tap, Tap]:
+    """Return a quarter of |d|², and of its excess over r². A plane row has n·d and its excess."""
+
+    def multiply(x: Tap, other: Tap) -> Tap:
+        return flow.wire(lambda product: product.shift_right(2), flow.multiply(x, other))
+
+    x, y, z = (
+        multiply(d, flow.wire(lambda d, n, planar: Mux(planar, n.shift_left(2), d), d, n, planar))
+        for d, n in zip(offset, normal, strict=True)
+    )
+    total = flow.stage(operator.add, flow.stage(operator.add, x, y), z, shape=signed(31))
+    stated = flow.delay(stated, stated.time + 2)
+    wanted = multiply(stated, flow.wire(lambda r, planar: Mux(planar, 512, r[:15]), stated, planar))
+    excess = flow.stage(operator.sub, total, wanted, shape=signed(31))
+    return flow.wire(lambda x: x[:30], total), excess
+
+
+def _weigh(flow: Dataflow, residual: Tap, weakness: Tap) -> tuple[Tap, Tap]:
+    """Return the size of the force, and the loss. The operands are logarithms."""
+    damping = log_one_plus(flow, flow.wire(lambda x: x.shift_left(1), residual))
+    late = flow.delay(residual, damping.time - 1)
+    size = flow.stage(operator.add, late, flow.stage(lambda x: PULL_SCALE - x, weakness))
+    loss = flow.stage(lambda x: x.shift_left(1) + LOSS_SCALE, late)
+    size, loss = (
+        exp(flow, flow.stage(operator.sub, each, damping, shape=signed(13)), 11)
+        for each in (size, loss)
+    )
+    return size, loss
+
+
+def _direct(flow: Dataflow, offset: Tap, distance: Tap, normal: Tap, planar: Tap) -> Tap:
+    """Return one component of the force's direction, of nine bits."""
+    doubled = flow.stage(lambda x, d: x.shift_left(8) >> d[5:], offset, distance, shape=signed(10))
+    return flow.stage(lambda x, n, on: Mux(on, n, x), flow.stage(halve, doubled), normal, planar)
