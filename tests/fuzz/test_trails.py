@@ -1,4 +1,4 @@
-"""The readers of trails and charts accept only canonical bytes, and the recorder only makes such."""
+"""The readers of trails and charts take only canonical bytes, and the recorder makes no others."""
 
 import contextlib
 import os

@@ -66,12 +66,13 @@ def read_kind(reader: Reader) -> AnyKind:
 
 
 def has_arithmetic(kind: AnyKind, device: "TensorCore") -> bool:
-    """Tell whether `device` has the format and the arithmetic that `kind` insists on, if any."""
+    """Tell whether `device` has the format, arithmetic and units that `kind` insists on, if any."""
     if kind.config is None:
         return True
     wanted, given = core_config(kind.config), device.config
     is_exact = all(map(device.has_command, kind.opcodes))
-    return is_exact and (given.f, given.arithmetic) == (wanted.f, wanted.arithmetic)
+    has_units = device.has_relax or not wanted.relax_lanes
+    return is_exact and has_units and (given.f, given.arithmetic) == (wanted.f, wanted.arithmetic)
 
 
 def check_device(kind: str, device: "TensorCore") -> None:

@@ -103,8 +103,8 @@ def collapse(
         The size of the swarm, and the number of Byzantine agents that it tolerates.
     device
         The device that computes. All bit-exact devices give the same value, if they have the same
-        fraction bits and version of the arithmetic. Maps have one format and version, and `model`
-        computes them in place of a device with others.
+        fraction bits and version of the arithmetic. Maps and trails have one format and version,
+        and `model` computes them in place of a device with others, or without RELAX.
     trace
         Whether to record in `Fused.trace` the reports' disagreement, as an entropy, during the
         fusion. This is computed in software, and changes no other field.

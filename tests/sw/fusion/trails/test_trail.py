@@ -210,7 +210,7 @@ def test_a_reset_of_the_odometry_starts_a_new_trail(hertz):
 
 @pytest.mark.parametrize("jump", [(0, 1, 0, 0), (0, 0, 0, 1.5)])
 def test_a_relocalisation_starts_a_new_trail(jump):
-    poses = {t: np.multiply(jump, t > 6.5) + (t, 0, 0, 0) for t in np.arange(0, 10, 0.05)}
+    poses = {t: np.multiply(jump, t > 6.5) + np.r_[t, 0, 0, 0] for t in np.arange(0, 10, 0.05)}
     report = record([("add_odometry", *entry) for entry in poses.items()]).to_report()
     assert report.times[0] == 7000
 
