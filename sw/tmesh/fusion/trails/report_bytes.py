@@ -62,7 +62,7 @@ def encode_trail(trail: TrailReport) -> bytes:
             rays.encode_ray(trail.orientation),
             bytes([len(agents), len(targets) - len(agents)]),
             *[encode_label(key) if isinstance(key, str) else key.to_bytes(2) for key in targets],
-            np.packbits([target in trail.peers for target in targets] + is_used.tolist()).tobytes(),
+            np.packbits([*(target in trail.peers for target in targets), *is_used.flat]).tobytes(),
             np.packbits(present[is_used]).tobytes(),
             encode_varint(len(numbers)),
             numbers,
