@@ -22,6 +22,8 @@ GAIN = 4
 #: The least deviation of a row, in units.
 MIN_DEVIATION = 2
 
+LN_2 = 0.693
+
 _FRACTION = 1 << relax.FRACTION_BITS
 _HEADING_SHIFT = relax.HEADING_BITS - ANGLE_BITS
 _COSINES, _SINES = (wave(np.arange(1 << ANGLE_BITS)) / 2**SINE_BITS for wave in (cosine, sine))
@@ -52,14 +54,14 @@ class Bodies:
 
     def __init__(self, survey: Survey, kept: BoolArray, pieces: int, recipe: Recipe) -> None:
         paths, rows = survey.paths, survey.rows.select(kept[survey.link_of_row])
-        self._unit, self._flat, self._recipe = survey.unit, paths.flat, recipe
+        self._unit, self._flat = survey.unit, paths.flat
         self._nodes, self._links = paths.nodes, len(kept)
         counts = np.minimum(paths.lengths, pieces) * (survey.count_links(kept) > 0)
         #: Each body's node. A node's newest body is its last.
         self.node_of_body = nodes = np.repeat(np.arange(paths.nodes), counts)
         firsts = np.cumsum(counts) - counts
         self._newest = (firsts + counts - 1)[nodes]
-        self._scale = recipe.sweeps * (1 + math.sqrt(np.count_nonzero(counts)))
+        self._scale = _count_sweeps(survey, recipe)
         # A body follows the odometry from its last instant.
         pieces_so_far = np.arange(len(nodes)) - firsts[nodes] + 1
         anchors = (pieces_so_far * paths.lengths[nodes] - 1) // counts[nodes]
@@ -91,7 +93,7 @@ class Bodies:
         noisy: bool = False,
         share: float = 1.0,
     ) -> tuple[Poses, FloatArray]:
-        """Run `phases`, or their first `share`, from `poses`. `silenced` marks nodes (nodes, h).
+        """Run `phases`, or the first `share` of each, from `poses`. `silenced` marks nodes (nodes, h).
 
         Returns the poses of the nodes' newest bodies, and the mean loss (links, h) of each link.
         """
@@ -103,12 +105,14 @@ class Bodies:
         coordinates[:, HEADING] = poses.angles[nodes] << _HEADING_SHIFT
         coordinates[:, BIAS] = np.rint(poses.biases[nodes] / unit)
         mute = np.zeros((len(nodes), HYPOTHESES), np.bool_) if silenced is None else silenced[nodes]
-        schedule = np.concatenate([self._plan_sweeps(phase) for phase in phases])
-        schedule["flattening"] = OFF
-        if self._flat:
-            schedule["flattening"] = _plan_flattening(len(schedule), is_free=not noisy)
-        schedule = schedule[: math.ceil(share * len(schedule))]
-        reply = core.relax(self.framework, coordinates, mute, schedule, noisy=noisy)
+        for phase in phases:
+            parts, schedule = self.framework.bodies.copy(), self._plan_sweeps(phase)
+            parts["mobility"][:, BIAS] += to_logarithm(phase.bias_step) if phase.bias_step else OFF
+            parts["mobility"] = parts["mobility"].clip(OFF)
+            framework = dataclasses.replace(self.framework, bodies=parts)
+            schedule = schedule[: math.ceil(share * len(schedule))]
+            reply = core.relax(framework, coordinates, mute, schedule, noisy=noisy)
+            coordinates = reply.coordinates
 
         newest = np.unique(self._newest)
         moved, nodes = reply.coordinates[newest], nodes[newest]
@@ -178,22 +182,25 @@ class Bodies:
         mobility[:, : Z + 1] = to_logarithm(_FRACTION / (force * masses))[:, None]
         radian = np.ldexp(128 / math.tau, shifts + relax.HEADING_BITS)
         mobility[:, HEADING] = to_logarithm(radian / (force * (inertias + masses)))
-        share = self._recipe.bias_step * _FRACTION
-        mobility[:, BIAS] = to_logarithm(share / (force * (stiffness + priors)))
+        mobility[:, BIAS] = to_logarithm(_FRACTION / (force * (stiffness + priors)))
         mobility[offsets[self.node_of_body] < unit, BIAS] = OFF
         return Framework(parts, links, table)
 
     def _plan_sweeps(self, phase: Phase) -> Table:
         sweeps = np.zeros(max(round(phase.length * self._scale), 2), relax.SWEEP)
         last = len(sweeps) - 1
-        for name, widths in ("row_width", phase.row_widths), ("link_width", phase.link_widths):
-            start, end = to_logarithm(np.array(widths))
-            sweeps[name] = start + (end - start) * np.arange(last + 1) // last
+
+        def ramp(factors: Sequence[float]) -> IntArray:
+            start, end = to_logarithm(np.array(factors))
+            return start + (end - start) * np.arange(last + 1) // last
+
+        sweeps["row_width"], sweeps["link_width"] = ramp(phase.row_widths), ramp(phase.link_widths)
         sweeps["step"] = sweeps["row_width"] + to_logarithm(phase.step)
         # Momenta count widths, so a narrower width has a friction of its own.
-        narrowing = int(sweeps["row_width"][0] - sweeps["row_width"][-1]) * 0.693 / OCTAVE / last
-        damping = min(max(phase.friction / self._scale - narrowing, 2**-10), 1)
-        sweeps["damping"] = to_logarithm(damping)
+        narrowing = int(sweeps["row_width"][0] - sweeps["row_width"][-1]) * LN_2 / OCTAVE / last
+        damping = np.array(phase.frictions) / self._scale - narrowing
+        sweeps["damping"] = ramp(damping.clip(2**-10, 1).tolist())
+        sweeps["flattening"] = ramp(phase.flattening) if self._flat else OFF
         return sweeps
 
 
@@ -216,10 +223,11 @@ def to_headings(angles: IntArray) -> tuple[FloatArray, FloatArray]:
     return _COSINES.take(angles, mode="wrap"), _SINES.take(angles, mode="wrap")
 
 
-def _plan_flattening(sweeps: int, *, is_free: bool) -> IntArray:
-    """Let z be free at first, so that robots can pass over each other, and then pull it to zero."""
-    rising = 10 * OCTAVE * (4 * np.arange(sweeps) - 3 * sweeps) // (3 * sweeps)
-    return np.minimum(rising, 0) * is_free
+def _count_sweeps(survey: Survey, recipe: Recipe) -> float:
+    """Return S. News must cross the swarm, and long links hold their ends only weakly sideways."""
+    nodes = np.count_nonzero(survey.count_links(survey.votes))
+    stretch = math.sqrt(max(survey.length / survey.deviation / recipe.short_link, 1))
+    return recipe.sweeps * min(stretch, recipe.max_stretch) * (1 + math.sqrt(max(nodes, 2)))
 
 
 def _estimate_drift(paths: Paths, rows: Rows, anchors: IntArray) -> FloatArray:

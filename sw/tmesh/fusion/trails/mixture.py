@@ -5,7 +5,7 @@ import dataclasses
 import numpy as np
 
 from tmesh.core.isa.packets import MAX_PAIRS
-from tmesh.core.numeric import BoolArray, FloatArray, IntArray
+from tmesh.core.numeric import BoolArray, FloatArray
 from tmesh.fusion import states
 from tmesh.fusion.core import CountingCore
 from tmesh.fusion.sheaf.motions import sum_all
@@ -29,9 +29,9 @@ class Deviations:
         """(nodes, h): the squared length of each shift."""
         return sum_all(np.square(self.shifts).swapaxes(1, 2))
 
-    def select(self, index: IntArray | slice, hypotheses: slice) -> "Deviations":
-        """Return some `hypotheses` of the nodes at `index`."""
-        return Deviations(*(array[index][..., hypotheses] for array in vars(self).values()))
+    def select(self, nodes: BoolArray, hypotheses: slice) -> "Deviations":
+        """Return some `hypotheses` of the marked `nodes`."""
+        return Deviations(*(array[nodes][..., hypotheses] for array in vars(self).values()))
 
 
 def align_hypotheses(

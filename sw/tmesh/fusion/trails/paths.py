@@ -46,6 +46,7 @@ class Paths:
     def __init__(self, readings: Mapping[int, TrailReport], recipe: Recipe) -> None:
         self.reports = reports = list(readings.values())
         names = {key for report in reports for key in report.targets if isinstance(key, str)}
+        self.agents = list(readings)
         self.keys: list[Key] = [*readings, *sorted(names)]
         self.robots, self.floor = len(reports), len(self.keys)
         self.frame, self.nodes = self.floor + 1, self.floor + 2
@@ -75,6 +76,10 @@ class Paths:
         slips = np.square(noise.drift)[:, None] * self.ways[robots]
         self.slip[robots] = np.cumsum(slips + np.square(noise.idle)[:, None] * seconds, axis=1)
         self.swerve[robots] = np.cumsum(np.square(noise.swerve)[:, None] * turns, axis=1)
+
+    def name_robots(self, marked: BoolArray) -> list[int]:
+        """List the agents whose nodes are `marked`."""
+        return [self.agents[robot] for robot in np.flatnonzero(marked[: self.robots])]
 
     def interpolate(
         self, tracks: FloatArray, nodes: IntArray, times: IntArray

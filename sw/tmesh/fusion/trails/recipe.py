@@ -5,16 +5,18 @@ import dataclasses
 
 @dataclasses.dataclass(frozen=True)
 class Phase:
-    """A run of sweeps, during which both robust losses narrow evenly.
+    """A run of sweeps from rest. Each pair holds a value at its start, and one at its end.
 
     Its length and its friction scale with S, a number of sweeps that grows with the swarm.
     """
 
     length: float  #: its sweeps, in S
     step: float  #: the share of force / mass that adds to a body's speed in a sweep
-    friction: float  #: the share of that speed that a sweep takes away, times S
-    row_widths: tuple[float, float]  #: at its start and its end, in deviations
-    link_widths: tuple[float, float]  #: likewise
+    frictions: tuple[float, float]  #: the share of that speed that a sweep takes away, times S
+    row_widths: tuple[float, float]  #: of the rows' robust loss, in deviations
+    link_widths: tuple[float, float]  #: of the links' robust loss, likewise
+    bias_step: float = 0.3  #: a range bias moves with this share of the step
+    flattening: tuple[float, float] = (1, 1)  #: the share of z that a sweep takes from a flat swarm
 
 
 @dataclasses.dataclass(frozen=True)
@@ -29,36 +31,43 @@ class Recipe:
 
     # Superposition, gossip and interference
     scatter_metres: float = 3.0  #: the spread of the first places
-    sweeps: float = 50.0  #: S is this times 1 + √bodies
-    bias_step: float = 0.3  #: a bias moves with this share of the step
+    sweeps: float = 50.0  #: S is this times 1 + √nodes, for links up to the next length
+    short_link: float = 100.0  #: in deviations. S grows with the root of a greater median length,
+    max_stretch: float = 4.0  #: by at most this factor.
     search: tuple[Phase, ...] = (
-        Phase(0.6, 1.3, 8, (1000, 30), (30000, 30000)),
-        Phase(0.5, 0.8, 16, (30, 2.5), (30, 2)),
+        # A bias would swallow the first, large residuals. A free z lets robots pass each other.
+        Phase(0.6, 1.3, (8, 8), (1000, 30), (30_000, 30_000), 0, flattening=(0.001, 0.1)),
+        Phase(0.5, 0.8, (16, 16), (30, 2.5), (30, 2), flattening=(0.1, 1)),
     )
 
     # Sheaf check
     max_loss: float = 2.2  #: a link holds below this mean loss, in squared deviations
-    rounds: int = 2  #: how often robots with several failed links are silenced, at most
+    blames: int = 2  #: a robot is silenced if so many failed links blame it
     retry: tuple[Phase, ...] = (
-        Phase(0.5, 1.3, 8, (100, 10), (100, 10)),
-        Phase(0.5, 0.8, 16, (10, 2.5), (10, 2)),
+        Phase(0.5, 1.3, (8, 8), (100, 10), (100, 10)),
+        Phase(0.5, 0.8, (16, 16), (10, 2.5), (10, 2)),
     )
-    mirror: tuple[Phase, ...] = (Phase(0.15, 0.8, 24, (5, 2.5), (5, 2)),)
+    mirror: tuple[Phase, ...] = (Phase(0.3, 1.0, (10, 30), (5, 2.5), (5, 2)),)
     margin: float = 1.2  #: how much more loss than the best hypothesis a rival has, at most
     doubt_robots: bool = True  #: whether a rival may do without the links of f robots
 
     # Refinement
     pieces: int = 6  #: the bodies of a trail
     min_joint: float = 0.3  #: the least deviation of a joint, as a share of the rows' median
-    refine: tuple[Phase, ...] = (Phase(0.8, 1.0, 14, (2.5, 2.5), (2, 2)),)
+    refine: tuple[Phase, ...] = (Phase(0.5, 1.0, (14, 28), (3.5, 3.5), (2.5, 2.5), 1),)
 
     # Collapse
+    alignments: int = 2  #: each weighs the nodes by how well the one before fitted them
     limit_metres: float = 0.5  #: the greatest spread of a place, unless the next is more
     limit_share: float = 0.02  #: of the median length of a link
     limit_degrees: float = 15.0  #: the greatest spread of a heading
-    rival_limits: float = 1.5  #: by how many of these limits a rival may move a robot
+    rival_limits: float = 1.5  #: by how many of these limits a rival may move or turn a robot
     majority: float = 1.5  #: a robot needs so many links that hold for each that fails
-    alignments: int = 3  #: each weighs the points by how well the one before fitted them
+    misfits: tuple[float, float] = (
+        0.5,
+        4,
+    )  #: the links' median loss, so clipped, scales covariances
+    free_octants: int = 4  #: a heading that fits in more eighths of a turn than this is not fixed
 
 
 RECIPE = Recipe()

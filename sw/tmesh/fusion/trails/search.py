@@ -1,4 +1,4 @@
-"""Superposition, gossip and sheaf check: finds the best hypothesis of rigid trails, and its rivals."""
+"""Superposition, gossip and sheaf check: finds the best hypothesis of rigid trails, and others."""
 
 import dataclasses
 
@@ -11,10 +11,7 @@ from tmesh.fusion.core import CountingCore
 from tmesh.fusion.sheaf.motions import sum_all
 from tmesh.fusion.trails.bodies import Bodies, Poses
 from tmesh.fusion.trails.recipe import Recipe
-from tmesh.fusion.trails.survey import MAX_POINT_UNITS, Survey
-
-#: A robot is silenced if so many failed links blame it.
-SEVERAL = 2
+from tmesh.fusion.trails.survey import MAX_POINT_UNITS, Survey, mark_largest_group
 
 
 @dataclasses.dataclass(frozen=True)
@@ -28,10 +25,24 @@ class Candidates:
     @classmethod
     def rank(cls, survey: Survey, poses: Poses, losses: FloatArray, cap: float) -> "Candidates":
         """Judge each link by its mean loss, and put the best hypothesis first."""
-        costs = np.minimum(losses, cap) * survey.votes[:, None]
-        # Links without a vote only break ties.
-        order = np.lexsort((sum_all(np.minimum(losses, cap).T), sum_all(costs.T)))
+        capped = np.minimum(losses, cap)
+        costs = capped * survey.votes[:, None]
+        order = np.lexsort((sum_all(capped.T), sum_all(costs.T)))  # the other links break ties
         return cls(poses.select(order), costs[:, order], losses[:, order] < cap)
+
+
+@dataclasses.dataclass(frozen=True)
+class SheafCheck:
+    """What the links say about the best hypothesis."""
+
+    holds: BoolArray  #: by link
+    fails: BoolArray  #: by link; only one with a vote can fail
+    group: BoolArray  #: by node: whether it is in the largest group that holding links connect
+    kept: BoolArray  #: by link: whether it holds, and belongs to that group
+    contradicted: BoolArray  #: by node: whether too many of its links fail
+    suspects: BoolArray  #: by robot: whether more than f of its links fail
+    excess: FloatArray  #: (links, h): each hypothesis' cost beyond the best one's, in the group
+    close: IntArray  #: the hypotheses whose whole excess is within the margin; the best is first
 
 
 def scatter_nodes(survey: Survey, recipe: Recipe) -> Poses:
@@ -46,33 +57,52 @@ def scatter_nodes(survey: Survey, recipe: Recipe) -> Poses:
 def search_hypotheses(
     survey: Survey, bodies: Bodies, start: Poses, core: CountingCore, recipe: Recipe
 ) -> Candidates:
-    """Relax all hypotheses from `start`, again without the robots that they blame, and mirrored."""
+    """Relax all hypotheses from `start`, and again without the robots that they blame.
+
+    Then the best one's vertical mirror image replaces the worst.
+    """
 
     def rank(relaxed: tuple[Poses, FloatArray]) -> Candidates:
         return Candidates.rank(survey, *relaxed, recipe.max_loss)
 
     candidates = rank(bodies.relax(start, recipe.search, core))
-    silenced = np.zeros_like(start.angles, np.bool_)
-    for _ in range(recipe.rounds):
-        blamed = _blame_robots(survey, candidates)
-        if np.array_equal(blamed[:, 0], silenced[:, 0]):
-            break
-        candidates = rank(bodies.relax(candidates.poses, recipe.retry, core, blamed))
-        silenced = blamed
+    silenced = _blame_robots(survey, candidates, recipe)
+    if silenced[:, 0].any():
+        candidates = rank(bodies.relax(candidates.poses, recipe.retry, core, silenced))
+        silenced = _blame_robots(survey, candidates, recipe)
     if survey.paths.flat or not recipe.mirror:
         return candidates
     order = np.append(np.arange(HYPOTHESES - 1), 0)
-    poses, silenced = candidates.poses.select(order), _blame_robots(survey, candidates)[:, order]
+    poses = candidates.poses.select(order)
     poses.places[..., -1] = bodies.mirror_places(poses.places[..., -1])
-    return rank(bodies.relax(poses, recipe.mirror, core, silenced))
+    return rank(bodies.relax(poses, recipe.mirror, core, silenced[:, order]))
 
 
-def _blame_robots(survey: Survey, candidates: Candidates) -> BoolArray:
-    """Mark the robots (nodes, h) with several failed links whose other ends have no more."""
+def check_sheaf(survey: Survey, candidates: Candidates, recipe: Recipe) -> SheafCheck:
+    """Sort the links and nodes by how they fare in the best of the `candidates`."""
+    paths, holds = survey.paths, candidates.holds[:, 0]
+    fails = ~holds & survey.votes
+    group = mark_largest_group(paths, survey.ends[holds], survey.faults)
+    failures = survey.count_links(fails)
+    excess = (candidates.costs - candidates.costs[:, :1]) * group[survey.ends].any(axis=1)[:, None]
+    return SheafCheck(
+        holds,
+        fails,
+        group,
+        kept=holds & group[survey.ends[:, 0]],
+        contradicted=survey.count_links(holds) < recipe.majority * failures,
+        suspects=failures[: paths.robots] > survey.faults,
+        excess=excess,
+        close=np.flatnonzero(sum_all(excess.T) <= recipe.margin),
+    )
+
+
+def _blame_robots(survey: Survey, candidates: Candidates, recipe: Recipe) -> BoolArray:
+    """Mark the robots (nodes, h) to silence. A failed link blames the end with more failures."""
     links, hypotheses = np.nonzero(~candidates.holds & survey.votes[:, None])
     size = survey.paths.nodes * HYPOTHESES
     ends: IntArray = survey.ends[links] * HYPOTHESES + hypotheses[:, None]
     failures = np.bincount(ends.ravel(), minlength=size)[ends]
     blames = np.bincount(ends[failures >= failures[:, ::-1]], minlength=size)
     blames[survey.paths.robots * HYPOTHESES :] = 0
-    return blames.reshape(-1, HYPOTHESES) >= SEVERAL
+    return blames.reshape(-1, HYPOTHESES) >= recipe.blames

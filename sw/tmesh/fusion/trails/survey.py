@@ -96,7 +96,7 @@ def survey_trails(paths: Paths, faults: int, recipe: Recipe) -> Survey:
     np.maximum.at(own, owners.ravel(), extents.ravel())
     deviation = float(find_median(deviations)) if len(deviations) else 1.0
     unit = max(
-        min(reach, 1e6) / MAX_RANGE_UNITS,
+        reach / MAX_RANGE_UNITS,
         2 * _find_supported(own[own > 0], faults) / MAX_POINT_UNITS,
         deviation / UNITS_PER_DEVIATION,
     )
@@ -235,11 +235,10 @@ def _read_fixes(paths: Paths) -> tuple[Rows, IntArray]:
         variances = np.square(np.maximum(deviations[authors], MIN_DEVIATION))
         return Rows(ends, np.outer(instants, [0, 1]), points, normals, 0 * variances, variances)
 
-    parts, origin = [], np.zeros(3, np.int64)
     authors, table = _stack([report.heights for report in paths.reports])
     instants, places = table[:, 0], np.outer(table[:, 1], [0, 0, 1])
     places -= _find_centre(authors, places)
-    parts.append(read_axis(paths.floor, 2, paths.noise.height).select(0 * authors == paths.flat))
+    parts = [] if paths.flat else [read_axis(paths.floor, 2, paths.noise.height)]
     authors, table = _stack([report.positions for report in paths.reports])
     instants, places = table[:, 0], table[:, 1:] * [1, 1, not paths.flat]
     origin = _find_centre(authors, places)

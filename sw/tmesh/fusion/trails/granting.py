@@ -1,0 +1,102 @@
+"""Decides which nodes get a position, which robots a pose, and why the others do not."""
+
+import dataclasses
+from collections import Counter
+
+import numpy as np
+
+from tmesh.core.isa.relax import HYPOTHESES
+from tmesh.core.numeric import BoolArray, FloatArray
+from tmesh.fusion.core import CountingCore
+from tmesh.fusion.sheaf.motions import sum_all
+from tmesh.fusion.trails import mixture
+from tmesh.fusion.trails.bodies import Poses
+from tmesh.fusion.trails.chart import Reason
+from tmesh.fusion.trails.paths import DEGREE
+from tmesh.fusion.trails.recipe import Recipe
+from tmesh.fusion.trails.rivals import find_doubted
+from tmesh.fusion.trails.search import Candidates, SheafCheck
+from tmesh.fusion.trails.survey import Survey
+
+
+@dataclasses.dataclass(frozen=True)
+class Grants:
+    """The outcome of the collapse. Each array has an entry for each node."""
+
+    located: BoolArray
+    placed: BoolArray  #: only robots
+    covariances: FloatArray  #: (nodes, 4, 4)
+    reasons: dict[int, Reason]  #: by node, for the robots of the group that are not placed
+    entropy: float  #: the mean of the places, in nat
+
+
+def grant_poses(
+    survey: Survey,
+    candidates: Candidates,
+    check: SheafCheck,
+    refined: Poses,
+    core: CountingCore,
+    recipe: Recipe,
+) -> Grants:
+    """Grant what the `refined` hypotheses agree on, and what no rival among `candidates` doubts."""
+    paths, group = survey.paths, check.group
+    metres = max(recipe.limit_metres, recipe.limit_share * survey.length)
+    radians = recipe.limit_degrees * DEGREE
+    shaken, rivals = (
+        mixture.align_hypotheses(poses, group, survey.deviation, recipe.alignments, core)
+        for poses in (refined, candidates.poses)
+    )
+    # Each second refined hypothesis stems from the best, so noise alone turns these.
+    swings = sum_all(2 - 2 * shaken.cos[:, 2::2]) / (HYPOTHESES // 2 - 1)
+    free = (swings > radians * radians) | _mark_free(survey, candidates, check, rivals, recipe)
+    shaken = shaken.select(group, slice(1, None))
+    sharp, steady = np.zeros((2, paths.nodes), np.bool_)
+    sharp[group], steady[group], entropy = mixture.mark_certain(shaken, metres, radians, core)
+    covariances = np.zeros((paths.nodes, 4, 4))
+    covariances[group] = mixture.estimate_covariances(shaken)
+
+    robots = group & (np.arange(paths.nodes) < paths.robots)
+    shifted = (rivals.squares > np.square(recipe.rival_limits * metres)) & group[:, None]
+    turned = (2 - 2 * rivals.cos > np.square(recipe.rival_limits * radians)) & robots[:, None]
+    faults = survey.faults * recipe.doubt_robots
+    moved, swung = (
+        find_doubted(check.excess, survey.ends, marks, check.suspects, faults, recipe.margin)
+        for marks in (shifted, turned)
+    )
+    located = sharp & ~moved & ~check.contradicted
+    placed = located & steady & ~swung & robots
+
+    # The first cause that applies is the reason.
+    causes = [
+        (check.contradicted, Reason.CONTRADICTED),
+        (free, Reason.TOO_LITTLE_MOTION),
+        ((shifted | turned)[:, check.close].any(axis=1), Reason.TWO_PLACES_FIT),
+        (~(sharp & steady), Reason.TOO_LITTLE_MOTION),
+        (moved | swung, Reason.TOO_FEW_LINKS),
+    ]
+    reasons = {
+        robot: next(reason for marks, reason in causes if marks[robot])
+        for robot in np.flatnonzero(robots & ~placed).tolist()
+    }
+    if np.count_nonzero(located) == 1:  # a lone place says nothing, and shares the others' fate
+        common = Counter(reasons.values()).most_common(1) or [(Reason.TOO_LITTLE_MOTION, 0)]
+        reasons = dict.fromkeys(np.flatnonzero(placed).tolist(), common[0][0]) | reasons
+        located[:] = placed[:] = False
+    return Grants(located, placed, covariances, reasons, entropy)
+
+
+def _mark_free(
+    survey: Survey,
+    candidates: Candidates,
+    check: SheafCheck,
+    rivals: mixture.Deviations,
+    recipe: Recipe,
+) -> BoolArray:
+    """Mark the nodes whose kept links also hold with headings from many sides."""
+    links, hypotheses = np.nonzero(check.kept[:, None] & ~candidates.holds)
+    fitting = np.ones((survey.paths.nodes, HYPOTHESES), np.bool_)
+    fitting[survey.ends[links], hypotheses[:, None]] = False
+    cos, sin = rivals.cos, rivals.sin
+    octants = 4 * (cos < 0) + 2 * (sin < 0) + (np.abs(cos) < np.abs(sin))
+    seen = np.bitwise_or.reduce(fitting << octants, axis=1)
+    return np.asarray(np.bitwise_count(seen) > recipe.free_octants)
