@@ -20,8 +20,8 @@ help:
 
 ##@ Try it
 
-run: $(VENV)/.run ## 64 drones agree on a map, on the simulated core
-	$(TMESH) run map --picture build/run.svg --json build/run.json
+run: $(VENV)/.run ## eight drones find each other from ranges, on the simulated core
+	$(TMESH) run trail --picture build/run.svg --json build/run.json
 
 test: setup ## the tests of every module
 	$(PYTEST) -m "not slow"

@@ -2,6 +2,7 @@
 
 import dataclasses
 import math
+from collections import Counter
 from collections.abc import Mapping
 from functools import partial
 from typing import Any, Self
@@ -22,14 +23,16 @@ from tmesh.cli.report.symbols import (
     draw_links,
     draw_symbols,
 )
-from tmesh.core.numeric import FloatArray, IntArray
+from tmesh.core.numeric import FloatArray
 from tmesh.simulation.swarm.result import Answer, SectionResult
 from tmesh.simulation.swarm.scores import fit_places, score_places
 from tmesh.simulation.swarm.site import select_placed
 
-#: The agents' colours. They repeat, so a larger swarm has no numbers either.
+#: The honest agents' colours, which repeat in a larger swarm.
 _COLOURS = ("#0072b2", "#009e73", "#cc79a7", "#56b4e9", "#6a3d9a", "#8c564b", "#9a9a00", "#004949")
-_MAX_NUMBERS = 20
+
+#: More numbers of agents, or more reasons, would hide the map.
+_MAX_NUMBERS, _MAX_REASONS = 20, 4
 
 #: The margin around the flight, as a share of its side.
 _MARGIN = 0.08
@@ -81,10 +84,8 @@ class TrailScene:
 
     def draw_hypotheses(self, axes: Axes, points: FloatArray, title: str, caption: str) -> None:
         """Draw a dot for each agent in each hypothesis, and the outline of each hypothesis."""
-        if len(self.places) > 2:
-            corners = np.array([*self.places])[self._find_outline()]
-            ring = points[:, [*corners, corners[0]], :2]
-            axes.plot(*ring.transpose(2, 1, 0), color=GREY, linewidth=0.5, alpha=0.16, zorder=1)
+        outlines = points[:, self._find_outline(), :2].transpose(2, 1, 0)
+        axes.plot(*outlines, color=GREY, linewidth=0.5, alpha=0.16, zorder=1)
         for agent in range(points.shape[1]):
             style = SYMBOLS["hypothesis"] | {"color": self._choose_colour(agent)}
             axes.plot(*points[:, agent, :2].T, label="hypothesis", **style)
@@ -103,11 +104,15 @@ class TrailScene:
         self._draw_estimate(axes, self.places)
         suspects = value.suspects if value else ()
         draw_symbols(axes, [places[agent] for agent in suspects if agent in places], "suspect")
-        for agent, reason in fused.reasons.items() if fused else ():
-            if agent in places and len(places) <= _MAX_NUMBERS:
+        reasons, caption = fused.reasons if fused else {}, self._describe_error(self.places)
+        if 2 * len(reasons) > len(self.result.byzantine):
+            [(commonest, count)] = Counter(reasons.values()).most_common(1)
+            caption = f"no pose for {format_count(count, 'agent')}: {commonest}"
+        for agent, reason in reasons.items() if len(reasons) <= _MAX_REASONS else ():
+            if agent in places:
                 text = str(reason) if agent in self.places else f"{agent}: {reason}"
                 _annotate(axes, places[agent], text, (-9, -3), ha="right", size=8)
-        self._finish(axes, title, self._describe_error(self.places))
+        self._finish(axes, title, caption)
 
     def draw_baseline(self, axes: Axes) -> None:
         """Draw the positions that plain least squares finds."""
@@ -129,10 +134,12 @@ class TrailScene:
         axes.legend(loc="upper left")
         label_panel(axes, "Distance from the truth", "in three dimensions")
 
-    def _find_outline(self) -> IntArray:
-        """Return the order of the located agents round their centre."""
-        flat = np.array([*self.places.values()]) @ [1, 1j, 0]
-        return np.argsort(np.angle(flat - flat.mean()))
+    def _find_outline(self) -> list[int]:
+        """Return a closed tour of the located agents round their centre; without any, of all."""
+        places = self.places or _list_places(self.stages[-1][1][0])
+        flat = np.array([*places.values()]) @ [1, 1j, 0]
+        tour: list[int] = np.array([*places])[np.argsort(np.angle(flat - flat.mean()))].tolist()
+        return tour + tour[:1]
 
     def _draw_estimate(self, axes: Axes, places: Mapping[int, FloatArray]) -> None:
         if len(truth := self.paths[:, -1]):
@@ -154,8 +161,8 @@ class TrailScene:
         return _COLOURS[self.result.honest.index(agent) % len(_COLOURS)]
 
     def _describe_error(self, places: Mapping[int, FloatArray]) -> str:
-        if not (placed := select_placed(self.answer.value, self.result.honest)):
-            return "the swarm placed no honest agent"
+        if len(placed := select_placed(self.answer.value, self.result.honest)) < 2:
+            return "too few poses for an error"
         if not len(self.paths):
             return "the error is unknown"
         error, _ = score_places({agent: places[agent] for agent in placed}, self.paths[:, -1])
@@ -185,7 +192,7 @@ def list_trail_panels(result: SectionResult, answer: Answer) -> list[Panel]:
         panels.append(scene.draw_map)
     if answer.truth is not None:
         panels += [scene.draw_flight] + [scene.draw_baseline] * bool(scene.baseline)
-        panels += [scene.draw_errors] * bool(select_baseline(result, answer))
+        panels += [scene.draw_errors] * (len(select_baseline(result, answer)) > 1)
     return panels
 
 

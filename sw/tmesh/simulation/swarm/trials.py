@@ -376,7 +376,8 @@ class TrailTrial(Trial):
         corrections, odometry = value.result.corrections, flight.odometry[:, -1, :3].copy()
         placed = [agent for agent in self._scene.honest if agent in corrections]
         places = {agent: corrections[agent].apply(odometry[agent]) for agent in placed}
-        return measure_misses(places, flight.truth[:, -1])
+        # A lone place would fit any truth.
+        return measure_misses(places if len(places) > 1 else {}, flight.truth[:, -1])
 
     def accepts(self, errors: FloatArray) -> bool:
         return 2 * len(errors) > len(self._scene.honest) and bool(errors.max() <= OFF_METRES)

@@ -1,25 +1,20 @@
-"""The map of `tmesh run map` is the same on every device, and depends on every block of the core."""
+"""The shipped map is the same on every device, and depends on every block of the core."""
 
 from collections.abc import Callable
 from functools import partial
-from operator import attrgetter
 from types import ModuleType
 from typing import Any
 
 import numpy as np
 import pytest
-from amaranth import Module, Signal, Value
 
 import tmesh
+from tests.sw.simulation.swarm.faulty_cores import open_faulty_core
 from tmesh.core.devices.model import GoldenDevice
-from tmesh.core.devices.verilator import VerilatorDevice
 from tmesh.core.golden import align, compose, entropy, real_jacobi
 from tmesh.fusion import collapse
 from tmesh.simulation.swarm import Scenario, SectionResult
-from tmesh_hw.digest import build_digest
 from tmesh_hw.eigen.entropy import Entropy
-from tmesh_hw.engine import component
-from tmesh_hw.export import simulation_verilog
 from tmesh_hw.geometry.horn_solver import HornSolver
 from tmesh_hw.geometry.moments import Moments, sums_layout
 from tmesh_hw.geometry.vector_mac import VectorMac
@@ -123,24 +118,8 @@ GATEWARE_FAULTS = {
 @pytest.mark.long
 @pytest.mark.parametrize(("block", "port", "bit"), GATEWARE_FAULTS.values(), ids=GATEWARE_FAULTS)
 def test_a_fault_in_the_gateware_of_any_block_changes_the_map(
-    block: Any, port: str, bit: int, expected: SectionResult, monkeypatch: pytest.MonkeyPatch
+    block: Any, port: str, bit: int, expected: SectionResult
 ) -> None:
-    elaborate = block.elaborate
-
-    def elaborate_with_fault(self: Any, platform: Any) -> Module:
-        path, _, name = port.rpartition(".")
-        owner = attrgetter(path)(self) if path else self
-        outer = getattr(owner, name)
-        inner = Signal.like(outer)
-        with pytest.MonkeyPatch.context() as patch:
-            patch.setattr(owner, name, inner)
-            m = elaborate(self, platform)
-        m.d.comb += outer.eq(Value.cast(inner) | 1 << bit)
-        return m
-
-    monkeypatch.setattr(block, "elaborate", elaborate_with_fault)
-    config = tmesh.core.config.core_config(DRONES.config)
-    verilog = simulation_verilog(component(config, build_digest(config)))
-    with VerilatorDevice(config, verilog=verilog) as broken:
+    with open_faulty_core(DRONES.config, block, port, lambda out: out | 1 << bit) as broken:
         result = tmesh.run(DRONES, broken)
     assert result.certificates[0].verdict != expected.certificates[0].verdict

@@ -1,0 +1,101 @@
+"""The poses of `make run` are the same on every device, and depend on every block of the core."""
+
+import dataclasses
+from collections.abc import Callable
+from functools import partial
+from types import ModuleType
+from typing import Any
+
+import pytest
+
+import tmesh
+from tests.sw.simulation.swarm.faulty_cores import open_faulty_core
+from tmesh.core.devices.model import GoldenDevice
+from tmesh.core.golden import entropy, real_jacobi, relax
+from tmesh.fusion import collapse
+from tmesh.simulation.swarm import Scenario, SectionResult
+from tmesh_hw.eigen.entropy import Entropy
+from tmesh_hw.geometry.horn_solver import HornSolver
+from tmesh_hw.relax.kronecker import RowKronecker
+from tmesh_hw.relax.mac import RowMac
+from tmesh_hw.relax.partial_trace import LinkTrace
+
+DRONES = Scenario.shipped("trail")
+
+
+@pytest.fixture(scope="module")
+def expected() -> SectionResult:
+    result = tmesh.run(DRONES.varied(device="model"))
+    assert result.answers[0].right
+    return result
+
+
+def collapse_again(result: SectionResult, device: GoldenDevice) -> bytes:
+    reports = result.answers[0].reports
+    return collapse(reports, DRONES.agents, DRONES.declared, device).verdict.digest
+
+
+@pytest.mark.long
+def test_verilator_gives_the_certificate_of_the_model(expected: SectionResult) -> None:
+    result = tmesh.run(DRONES)
+    assert result.certificates[0].encoded == expected.certificates[0].encoded
+    assert (result.device, result.sections, result.cycles > 0) == ("verilator", 1, True)
+    assert all(result.operations.values())
+    assert not any(result.host_operations.values())
+
+
+@pytest.mark.slow
+def test_the_golden_models_give_the_poses_of_the_tuned_ones(expected: SectionResult) -> None:
+    digest = collapse_again(expected, GoldenDevice(DRONES.config))
+    assert digest == expected.certificates[0].verdict.digest
+
+
+#: For each block, its model and a damage of its output. In RELAX, bit 0 stuck at 1 suffices.
+#: An entropy is only compared with that of a limit, so its fault must change their order.
+MODEL_FAULTS = {
+    "mac": (relax, "mac", lambda out: dataclasses.replace(out, force=out.force | 1)),
+    "kronecker": (relax, "kronecker", lambda out: out | 1),
+    "partial trace": (relax, "partial_trace", lambda out: out | 1),
+    "jacobi": (real_jacobi, "solve_dominant", lambda out: (out[0], [x | 1 << 21 for x in out[1]])),
+    "entropy": (entropy, "entropy", lambda out: out ^ 0xFFFF),
+}
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("module", "name", "damage"), MODEL_FAULTS.values(), ids=MODEL_FAULTS)
+def test_a_fault_in_the_model_of_any_block_changes_the_poses(
+    module: ModuleType, name: str, damage: Callable[[Any], Any], expected: SectionResult
+) -> None:
+    block, device = getattr(module, name), GoldenDevice(DRONES.config)
+
+    def run_with_fault(method: Callable[..., Any], *operands: Any, **options: Any) -> Any:
+        # The fault is active only inside the device, as the host uses these functions too.
+        with pytest.MonkeyPatch.context() as patch:
+            patch.setattr(module, name, lambda *args: damage(block(*args)))
+            return method(*operands, **options)
+
+    for method in ("run_command", "run_align", "run_relax"):
+        setattr(device, method, partial(run_with_fault, getattr(device, method)))
+    if module is not relax:  # the golden RELAX takes seconds
+        device.run_relax = tmesh.open_device("model", DRONES.config).run_relax
+    assert collapse_again(expected, device) != expected.certificates[0].verdict.digest
+
+
+#: For each block, its component, an output, and a damage as in `MODEL_FAULTS`.
+GATEWARE_FAULTS = {
+    "mac": (RowMac, "o", lambda out: out | 1),
+    "kronecker": (RowKronecker, "o", lambda out: out | 1),
+    "partial trace": (LinkTrace, "o", lambda out: out | 1),
+    "jacobi": (HornSolver, "o.payload", lambda out: out | 1 << 15),
+    "entropy": (Entropy, "o.payload", lambda out: out ^ 0xFFFF),
+}
+
+
+@pytest.mark.long
+@pytest.mark.parametrize(("block", "port", "damage"), GATEWARE_FAULTS.values(), ids=GATEWARE_FAULTS)
+def test_a_fault_in_the_gateware_of_any_block_changes_the_poses(
+    block: Any, port: str, damage: Callable[[Any], Any], expected: SectionResult
+) -> None:
+    with open_faulty_core(DRONES.config, block, port, damage) as broken:
+        result = tmesh.run(DRONES, broken)
+    assert result.certificates[0].verdict != expected.certificates[0].verdict
