@@ -25,7 +25,7 @@ _KEYS = {key for forms in _NOTATIONS.values() for form in forms for key in " ".j
 _ANGLE_KEYS = {"bearing", "elevation", "roll", "pitch", "yaw"}
 _LENGTH_KEYS = {"x", "y", "z", "range", "extra", "height", "positionx", "positiony", "positionz"}
 
-USE_TRAILS = "give the robots' odometry too, with --kind trail"
+_USE_TRAILS = "give the robots' odometry too, with --kind trail"
 
 _NEEDED = "observer,target with x,y,z or range,bearing,elevation (see --rename)"
 
@@ -77,13 +77,15 @@ def find_sighting_columns(
     is_about_observers = not (target or quantities["point"] or quantities["orientation"])
     if not observer or not (has_sightings or (is_about_observers and any(quantities.values()))):
         cause = f"no sightings in {list_titles(table.columns)}"
-        raise table.blame_header(cause, f"the header needs {_NEEDED}")
+        is_pose = quantities["point"] and quantities["orientation"]
+        other = ", or for odometry give --kind trail" if is_pose else ""
+        raise table.blame_header(cause, f"the header needs {_NEEDED}{other}")
     found = SightingColumns(observer, target, quantities)
     used = {column.position for column in (observer, target, *found.numbers) if column}
     if unused := [column for column in table.columns if column.position not in used]:
         table.add_note(f"columns not used: {list_titles(unused)}")
     if named.find_column(["range"]) and not named.find_column(["bearing"]):
-        table.add_note(f"a map uses no ranges without bearings; {USE_TRAILS}")
+        table.add_note(f"a map uses no ranges without bearings; {_USE_TRAILS}")
     return replace(found, quantities=settle_quantities(table, quantities, observer, angles))
 
 
@@ -128,7 +130,7 @@ def _refuse_half_a_point(table: Table) -> None:
             cause = f"a {present} without a {absent} does not place its target"
             fix = f"add a column {absent}, or the columns x,y"
             raise table.blame_header(
-                cause, f"{fix}, or {USE_TRAILS}" if absent == "bearing" else fix
+                cause, f"{fix}, or {_USE_TRAILS}" if absent == "bearing" else fix
             )
 
 

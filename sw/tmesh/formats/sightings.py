@@ -87,6 +87,9 @@ def _add_sighting(
         if row.cells[columns.target.position] not in MISSING:
             table.add_note("sightings without a point are skipped")
         return
+    if not row.cells[columns.target.position]:
+        cause = f"column {quote_cell(columns.target.title)} is empty"
+        raise table.blame_row(row, cause, "fill it in, or for odometry give --kind trail")
     target = read_name(table, row, columns.target)
     if target == name:
         raise table.blame_row(row, f"agent {quote_cell(name)} sights itself", "remove the row")

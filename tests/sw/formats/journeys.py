@@ -89,18 +89,26 @@ class Journey:
 
 
 def make_journey(
-    robots: int = 4, seconds: int = 30, *, is_flat: bool = True, parked: int = 0, noise: float = 0.0
+    robots: int = 4,
+    seconds: int = 30,
+    *,
+    is_flat: bool = True,
+    parked: int = 0,
+    noise: float = 0.0,
+    pace: float = 1.0,
 ) -> Journey:
-    """Let robots loop at about 0.7 m/s, logged at 2 Hz. The last `parked` ones stand still."""
+    """Let robots loop at about 0.6 m/s × `pace`, logged at 2 Hz. The last `parked` stand still."""
     random, times = np.random.default_rng(7), np.arange(2 * seconds + 1) / 2
     truths, odometries = [], []
     for robot in range(robots):
         rates, phases = random.uniform(0.15, 0.35, 3) * [1, 1, 2], random.uniform(0, 6, 3)
-        waves = np.outer(times * (robot < robots - parked), rates) + phases
+        waves = np.outer(pace * times * (robot < robots - parked), rates) + phases
         points = np.sin(waves) * [2.2, 2.2, 1.5 * (not is_flat)]
         points += [5.0 * (robot % 3), 5.5 * (robot // 3), 0]
         speeds = np.cos(waves) * rates
-        headings = np.arctan2(speeds[:, 1:2], speeds[:, :1])
+        courses = np.unwrap(np.arctan2(speeds[:, 1], speeds[:, 0]))
+        turned = itertools.accumulate(courses, lambda old, new: np.clip(new, old - 0.5, old + 0.5))
+        headings = np.array([*turned])[:, None]  # no robot turns in an instant
         truth = RigidTransform.from_components(points, Rotation.from_euler("z", headings))
         steps, poses = truth[:-1].inv() * truth[1:], [RigidTransform.identity()]
         for step in steps:

@@ -13,7 +13,7 @@ from scipy.spatial.transform import Rotation
 from tests.public_data import find_data
 from tests.sw.formats.journeys import format_rows, make_journey
 from tmesh import Drift, Sensor, Sightings
-from tmesh.formats import ReadOptions, TrailLog, read_log, read_questions, read_trails
+from tmesh.formats import ReadOptions, TrailLog, read_log, read_trails
 from tmesh.formats.trails.files import find_trails
 from tmesh.support.errors import InvalidInput
 
@@ -92,6 +92,7 @@ FORMS = {
             "0,b,5,5,1,,\n1,b,5,6,1,,\n"
         ),
     ),
+    "a heading": (ODOMETRY.replace("yaw", "heading"), RANGES),
     "other units": (ODOMETRY, "time_ms;from;to;range (mm)\n1000;a;b;7250,0\n"),
     "failed ranges": (ODOMETRY, RANGES + "0,a,b,-1\n0,b,a,0\n"),
     "JSON": (ODOMETRY, '[{"time": 1, "robot": "a", "target": "b", "range": 7.25}]'),
@@ -217,10 +218,10 @@ def test_sighted_poses_and_poses_without_targets_are_not_taken_for_trails() -> N
     assert not any(find_trails(write(text), ReadOptions()) for text in (sighted, ODOMETRY, RANGES))
 
 
-@pytest.mark.parametrize("text", [RANGES, PYFG])
+@pytest.mark.parametrize("text", [RANGES, ODOMETRY, FORMS["a range beside the pose"][0], PYFG])
 def test_ranges_for_a_map_are_pointed_to_trails(text: str) -> None:
     with pytest.raises(InvalidInput, match=r"--kind trail$"):
-        read_questions(write(text), ReadOptions(kind="map"))
+        read_log(write(text), ReadOptions(kind="map"))
 
 
 def test_a_map_that_leaves_ranges_unused_is_pointed_to_trails() -> None:

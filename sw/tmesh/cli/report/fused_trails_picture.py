@@ -19,7 +19,7 @@ from tmesh.support.text import escape_controls
 #: So many robots without a pose get a panel each.
 _MAX_PANELS = 8
 
-#: The ellipses are enlarged by powers of ten, until the largest has this share of the map's width.
+#: The ellipses are enlarged until the largest has this share of the map's width.
 _VISIBLE = 0.01
 
 
@@ -53,6 +53,7 @@ def save_trails(log: TrailLog, tick: Tick, frame: int | None, title: str, path: 
             _draw_odometry(panel, ways[agent], f"{names[agent]}: {reasons[agent]}")
         if len(reasons) > len(shown):
             panel.set_xlabel(f"and {len(reasons) - len(shown):,} more without a pose", fontsize=8)
+        figure.draw_without_rendering()  # the equal aspect changes the ticks, and so the margins
         save_figure(figure, path)
 
 
@@ -68,7 +69,7 @@ def _draw_trails(axes: Axes, value: TrailMap, ways: Mapping[int, FloatArray]) ->
         half_axes = 3 * np.sqrt(variances.clip(0)) * directions
         rings.append((half_axes @ [np.cos(angles), np.sin(angles)]).T)
     width = np.ptp(np.concatenate(trails), axis=0).max()
-    scale = next((s for s in (1, 10) if s * np.abs(rings).max() >= _VISIBLE * width), 100)
+    scale = next((s for s in (1, 3, 10, 30) if s * np.abs(rings).max() >= _VISIBLE * width), 100)
     centres = [value.positions[agent][:2] for agent in value.covariances]
     rings = [centre + scale * ring for centre, ring in zip(centres, rings, strict=True)]
     label = "three deviations" + (f", enlarged {scale} times" if scale > 1 else "")

@@ -20,13 +20,13 @@ _ADVICE: dict[str, str] = {
     Reason.APART: "No chain of links joins it to the largest group. It needs a range or a sighting "
     "to that group.",
     Reason.TOO_LITTLE_MOTION: "Its place or heading stays vague. It must move and turn, or sight "
-    "something. For slow robots, --step {longer:g} keeps a longer trail.",
-    Reason.TWO_PLACES_FIT: "Another place fits as well, such as a mirror image. It needs more "
-    "turns or neighbours.{flat}",
+    "something. {slow}",
+    Reason.TWO_PLACES_FIT: "Its links also fit another place, such as a mirror image. It needs "
+    "more turns or neighbours. {slow}{flat}",
     Reason.CONTRADICTED: "Too many of its links fail. If its data are sound, state more noise, as "
     "with --sensor metres={metres:g},bias_metres=0.3, or with --drift.",
-    Reason.TOO_FEW_LINKS: "Its pose rests on at most {faults}, which may lie. A smaller --faults, "
-    "down to 0, trusts them.",
+    Reason.TOO_FEW_LINKS: "Its pose rests on at most {faults}, which may lie. It needs more "
+    "neighbours or motion, or a smaller --faults, down to 0.",
 }
 
 
@@ -47,7 +47,7 @@ def format_summary(records: Sequence[Record], log: TrailLog) -> str:
     reasons = [reason for reason in _ADVICE if reason in last["reasons"].values()]
     facts = {
         "gap": 2 * log.step,
-        "longer": min(4 * log.step, 60),
+        "slow": f"For slow robots, --step {min(4 * log.step, 60):g} keeps a longer trail.",
         "flat": "" if log.flat else " Give heights, or --flat if all lies in one plane.",
         "metres": max(3 * log.sensor.metres if log.sensor else 0, 0.15),
         "faults": format_count(last["faults"], "other robot"),
@@ -61,6 +61,7 @@ def _list_facts(record: Record) -> list[tuple[str, str]]:
     facts = [
         ("witnesses", f"{record['witnesses']:,} of {format_count(record['agents'], 'agent')}"),
         ("backed", "yes" if record["backed"] else "no"),
+        ("without a pose", list_briefly([*record["reasons"]])),
         ("kept links", f"{len(record['links']):,}"),
         ("pruned links", list_briefly([*map("–".join, record["pruned"])])),
     ]

@@ -65,10 +65,15 @@ class _Sheet:
 
 
 def holds_trails(tables: Sequence[Table]) -> bool:
-    """Tell whether some tables have targets, and rows of odometry with times."""
+    """Tell whether some tables have targets, and rows that can only be odometry."""
     sheets = [_find_columns(table) for table in tables]
-    posed = [s for s in sheets if s.quantities["orientation"] and s.table.find_column(CLOCK_KEYS)]
-    poses = sum(sheet.is_odometry(row) for sheet in posed for row in sheet.table.rows)
+    has_ranges = any(sheet.quantities["range"] and not sheet.quantities["ray"] for sheet in sheets)
+    poses = sum(
+        sheet.is_odometry(row)
+        and (sheet.has(row, "orientation") or (has_ranges and not sheet.has_target(row)))
+        for sheet in sheets
+        for row in sheet.table.rows
+    )
     return poses > 1 and any(sheet.target for sheet in sheets)
 
 
@@ -93,7 +98,7 @@ def read_tables(tables: Sequence[Table], angles: str | None) -> TrailLog:
 def _find_columns(table: Table) -> _Sheet:
     named = name_columns(table, _KEYS)
     found = {name: match_notation(named, [notation]) for name, notation in _NOTATIONS.items()}
-    found["orientation"] = find_orientation(table)
+    found["orientation"] = find_orientation(table) or find_quantity(table, Quantity.HEADING)
     if found["orientation"] and not found["point"]:  # as in the pose of ROS
         found["point"], found["position"] = find_quantity(table, Quantity.POSITION), []
     robot, target = find_ends(table)
@@ -112,6 +117,8 @@ def _read_rows(sheet: _Sheet, angles: str | None) -> Iterator[Entry]:
         cause = f"no column names the target of {list_titles(aimed)}"
         raise table.blame_header(cause, "name it with --rename OLD=target")
     used = [column for column in (clock, nanoseconds, robot, target, *numbers) if column]
+    if [column.title.casefold()[:7] for column in sheet.quantities["orientation"]] == ["heading"]:
+        table.add_note("the heading is read as a yaw, from x towards y")
     if unused := table.drop_columns(used).columns:
         table.add_note(f"columns not used: {list_titles(unused)}")
     table = remove_digit_groups(table, numbers)
