@@ -34,6 +34,7 @@ class Measured(NamedTuple):
     sightings: dict[Key, Sample]  #: the delay, and the vector from the instant's point
     height: float | None
     position: Sample | None  #: as measured, and then the way from the instant's point to there
+    last_cell: int  #: no later cell affects these
 
 
 class Cell:
@@ -83,15 +84,16 @@ def reduce_cells(
     time, (x, y, z) = instant.time, instant.pose[:3]
     cell = cells.get(math.ceil(time))
     if cell is None:
-        return Measured({}, {}, None, None)
+        return Measured({}, {}, None, None, math.ceil(time))
     ranges: dict[Key, float] = {}
+    consulted = {cell.middle}
     for target, (moment, metres) in cell.medians.items():
         if abs(moment - time) < 1e-3:
             ranges[target] = metres
-        elif (moved := _move_range(cells, cell, target, time)) is not None:
+        elif (moved := _move_range(cells, cell, target, time, consulted)) is not None:
             ranges[target] = moved
     if not any(cell.samples[SIGHTINGS:]):
-        return Measured(ranges, {}, None, None)
+        return Measured(ranges, {}, None, None, max(consulted))
     carried: dict[int, dict[Key, Sample]] = {SIGHTINGS: {}, HEIGHTS: {}, POSITIONS: {}}
     for sort, medians in carried.items():
         for target, samples in cell.samples[sort].items():
@@ -115,6 +117,7 @@ def reduce_cells(
         carried[SIGHTINGS],
         height[1] if height else None,
         position[1:] if position else None,
+        max(consulted),
     )
 
 
@@ -129,12 +132,15 @@ def _reduce(samples: list[Sample], time: float) -> Sample:
     return tuple([(numbers[half] + numbers[~half]) / 2 for numbers in columns])
 
 
-def _move_range(cells: dict[int, Cell], cell: Cell, target: Key, time: float) -> float | None:
-    """Move a cell's median range to `time`, along the line to a neighbouring cell's."""
+def _move_range(
+    cells: dict[int, Cell], cell: Cell, target: Key, time: float, consulted: set[int]
+) -> float | None:
+    """Move a median range to `time`, along the line to another cell's. Note the `consulted`."""
     moment, metres = cell.medians[target]
     offset = time - moment
     side = 1 if offset > 0 else -1
     for shift in (side, REACH * side, -side):
+        consulted.add(cell.middle + shift)
         other = cells.get(cell.middle + shift)
         if other and (median := other.medians.get(target)):
             gap = median[0] - moment

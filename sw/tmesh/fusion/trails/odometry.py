@@ -7,14 +7,16 @@ import bisect
 import math
 from typing import NamedTuple, TypeAlias
 
+from tmesh.fusion.trails.report import MILLI
+
 #: x, y and z, and a unit quaternion w, x, y, z.
 Pose: TypeAlias = tuple[float, ...]
 
 #: The instants on the grid that a trail keeps, and how many of them may rest.
 KEPT_INSTANTS, RESTING_INSTANTS = 30, 8
 
-#: An instant rests if both of its neighbours are this near.
-RESTING_METRES = 0.2
+#: An instant rests if both of its neighbours are this near, in millimetres.
+RESTING_WAY = 200
 
 #: Odometry is thinned to this many samples a step.
 SAMPLES_PER_STEP = 20
@@ -37,12 +39,12 @@ class Sample(NamedTuple):
 
 
 class Instant(NamedTuple):
-    """A pose with its time, and the metres and radians that the odometry has covered until then."""
+    """A pose with its time, and the millimetres and milliradians covered until then."""
 
     time: float
     pose: Pose
-    way: float
-    turn: float
+    way: int
+    turn: int
 
 
 class _Course(NamedTuple):
@@ -196,19 +198,19 @@ def _interpolate(before: Sample, after: Sample, time: float) -> Pose | None:
 def _follow(instants: tuple[Instant, ...], time: float, pose: Pose) -> Instant:
     """Make the instant after `instants`. Its way is the chord, so that jitter does not add up."""
     if not instants:
-        return Instant(time, pose, 0.0, 0.0)
+        return Instant(time, pose, 0, 0)
     _, (x, y, z, w, i, j, k), way, turn = instants[-1]
     # The turn about z, of the rotation from the last pose to this one.
     cosine = pose[3] * w + pose[4] * i + pose[5] * j + pose[6] * k
     sine = pose[6] * w - pose[3] * k + pose[5] * i - pose[4] * j
-    way += math.hypot(pose[0] - x, pose[1] - y, pose[2] - z)
-    return Instant(time, pose, way, turn + 2 * math.atan2(abs(sine), abs(cosine)))
+    way += round(MILLI * math.hypot(pose[0] - x, pose[1] - y, pose[2] - z))
+    return Instant(time, pose, way, turn + round(MILLI * 2 * math.atan2(abs(sine), abs(cosine))))
 
 
 def _extend(course: _Course, time: float, instant: Instant) -> _Course:
     """Append `instant`. A full trail drops a resting instant if it has many, else its oldest."""
     _, start, instants, resting, had_paused = course
-    has_paused = bool(instants) and instant.way - instants[-1].way <= RESTING_METRES
+    has_paused = bool(instants) and instant.way - instants[-1].way <= RESTING_WAY
     if had_paused and has_paused:
         resting = (*resting[:-1], True)
     if len(instants) == KEPT_INSTANTS:

@@ -37,7 +37,7 @@ class Column(NamedTuple):
 
     instant: Instant
     measured: Measured
-    motion: bytes  #: time, point, way, turn and antenna
+    motion: bytes  #: time, point, antenna, way and turn
     ranged: tuple[Key, ...]  #: in the order of a report's targets
     ranges: bytes  #: of those
 
@@ -46,8 +46,8 @@ def round_instant(setup: Setup, instant: Instant, measured: Measured) -> Column:
     """Round an instant's odometry and ranges."""
     time, pose, way, turn = instant
     x, y, z = rotate(pose, *setup.antenna) if any(setup.antenna) else setup.antenna
-    lengths = *pose[:3], way, turn, x, y, 0 if setup.flat else z
-    motion = array("q", [round(time * setup.step), *[round(one * MILLI) for one in lengths]])
+    lengths = [round(metres * MILLI) for metres in (*pose[:3], x, y, 0 if setup.flat else z)]
+    motion = array("q", [round(time * setup.step), *lengths, way, turn])
     ranged = _sort_targets(frozenset(measured.ranges))
     return Column(instant, measured, motion.tobytes(), ranged, _pack_ranges(measured, ranged))
 
@@ -60,11 +60,11 @@ def round_trail(setup: Setup, columns: list[Column], peers: Mapping[Key, bool]) 
     instants, measured, motions, ranged_lists, packed = zip(*columns, strict=True)
     table = np.frombuffer(b"".join(motions), np.int64).reshape(len(columns), -1)
     covered = np.zeros((2, len(columns)), np.int64)
-    np.subtract(table[1:, 4:6], table[:-1, 4:6], out=covered[:, 1:].T)
-    if instants[-1].way - instants[0].way > MAX_LENGTH / MILLI - 1:
-        covered = np.minimum(covered, report.MAX_WAY)
-        if np.abs(table[:, 1:4] - table[-1, 1:4]).max() > MAX_LENGTH:
-            return round_trail(setup, columns[1:], peers)
+    np.subtract(table[1:, 7:], table[:-1, 7:], out=covered[:, 1:].T)
+    np.minimum(covered, report.MAX_WAY, out=covered)
+    is_long = instants[-1].way - instants[0].way > MAX_LENGTH // 2
+    if is_long and np.abs(table[:, 1:4] - table[-1, 1:4]).max() > MAX_LENGTH:
+        return round_trail(setup, columns[1:], peers)
 
     ranged = frozenset[Key]().union(*set(ranged_lists))
     targets = _choose_targets(ranged, measured, peers)
@@ -85,9 +85,9 @@ def round_trail(setup: Setup, columns: list[Column], peers: Mapping[Key, bool]) 
         flat=setup.flat,
         times=table[:, 0].copy(),
         points=table[:, 1:4].copy(),
-        antennas=table[:, 6:].copy(),
+        antennas=table[:, 4:7].copy(),
         ways=covered[0],
-        turns=np.minimum(covered[1], report.MAX_WAY),
+        turns=covered[1],
         orientation=rays.quantise_vector(instants[-1].pose[3:]),
         targets=targets,
         peers=ranged.union(peers).intersection(targets),

@@ -96,7 +96,7 @@ class Trail:
         self._floor, self._needed = -math.inf, set[int]()  # below the floor, only these cells count
         self._peers: dict[Key, float] = {}  # when each was last named, in that order
         self._columns: dict[float, rounding.Column] = {}  # by the time of a kept instant
-        self._stale = math.inf  # the columns are valid before this time
+        self._stale = math.inf  # no cell before this one has changed since they were made
         self._start = -math.inf  # of the trail that the columns belong to
         self._report: TrailReport | None = None
 
@@ -116,7 +116,7 @@ class Trail:
         changed = self._odometry.add(time, inputs.check_pose(pose, self._flat))
         self._stale, self._report = min(self._stale, changed - 0.5), None
         if newest < time // 1:
-            self._settle(math.floor(time))
+            self._update_columns(time - 1)
 
     def add_range(self, time: float, target: Key, metres: float) -> None:
         """Record the distance to an agent, by its number, or to a fixed radio, by its name."""
@@ -172,33 +172,27 @@ class Trail:
             if len(self._cells) >= HISTORY + _SPARE_CELLS + KEPT_INSTANTS * (2 * cells.REACH + 1):
                 self._forget()
             cell = self._cells[middle] = cells.Cell(middle)
+            if is_next:  # reducing the complete cell now leaves little to `to_report`
+                _ = self._cells.get(middle - 1, cell).medians
             if is_next and middle <= self._odometry.newest - 1:  # the odometry came first
-                self._settle(middle)
+                self._update_columns(middle - 1)
         cell.add(sort, target, (time, *numbers))
         self._report = None
-        if middle - cells.REACH < self._stale:
-            self._stale = middle - cells.REACH
-
-    def _settle(self, middle: int) -> None:
-        """Reduce what is complete once a cell has begun, which leaves little to `to_report`."""
-        if cell := self._cells.get(middle - 1):
-            _ = cell.medians
-        self._update_columns(middle - cells.REACH - 1)
+        if middle < self._stale:
+            self._stale = middle
 
     def _update_columns(self, until: float) -> None:
-        """Reduce the measurements of the kept instants up to a time."""
+        """Reduce the measurements of the kept instants up to a time, unless they are unchanged."""
         instants, start = self._odometry.list_instants()
-        known, stale = self._columns if start == self._start else {}, self._stale
-        self._columns = {
-            time: (math.ceil(time) < stale and known.get(time))
-            or rounding.round_instant(
-                self._setup,
-                instant,
-                cells.reduce_cells(self._cells, self._odometry, instant, start),
-            )
-            for instant in instants
-            if (time := instant.time) <= until
-        }
+        known, self._columns = self._columns if start == self._start else {}, {}
+        for instant in instants:
+            if instant.time > until:
+                break
+            column = known.get(instant.time)
+            if column is None or column.measured.last_cell >= self._stale:
+                measured = cells.reduce_cells(self._cells, self._odometry, instant, start)
+                column = rounding.round_instant(self._setup, instant, measured)
+            self._columns[instant.time] = column
         self._stale, self._start = math.inf, start
 
     def _forget(self) -> None:

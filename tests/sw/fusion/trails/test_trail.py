@@ -92,7 +92,7 @@ ORDERS = {
 @pytest.mark.parametrize("order", ORDERS)
 @pytest.mark.parametrize(
     ("seconds", "hertz", "stop"),
-    [(4, 70, math.inf), (60, 2, 35), pytest.param(900, 0.9, 600, marks=pytest.mark.slow)],
+    [(4, 70, math.inf), (60, 2, 35), pytest.param(2500, 0.9, 2200, marks=pytest.mark.slow)],
 )
 def test_order_and_earlier_reports_change_no_byte(order, seconds, hertz, stop):
     calls = list_calls(seconds, hertz, 0.21, stop)
@@ -103,8 +103,9 @@ def test_order_and_earlier_reports_change_no_byte(order, seconds, hertz, stop):
 @pytest.mark.parametrize("seed", range(10))
 def test_a_report_after_each_late_measurement_changes_no_byte(seed):
     rng = np.random.default_rng(seed)
-    hertz = [1, 2, 25, 45][seed % 4]
+    hertz = [1, 1, 2, 25, 45][seed % 5]
     calls = list_calls(min(12, 120 / hertz), hertz, rng.uniform())
+    calls = [call for call in calls if rng.uniform() < 0.75]
     jump = UNIX + rng.uniform(0, 3)
     calls = [
         (m, t, np.add(x[0], 40)) if m == "add_odometry" and t > jump else (m, t, *x)
