@@ -52,6 +52,9 @@ from tmesh.core.numeric import BoolArray, IntArray, saturate
 #: lever, of a link's sums, and of a momentum.
 SHIFT_BITS, OFFSET_BITS, LEVER_BITS, SUM_BITS, MOMENTUM_BITS = 17, 16, 8, 18, 24
 
+#: The signed width of a link's translation as a lever.
+ARM_BITS = 12
+
 #: A sweep turns a body by at most an eighth of a turn.
 TURN_BITS = HEADING_BITS - 2
 
@@ -113,12 +116,14 @@ def run_sweep(
     bodies, links, rows = framework.bodies, framework.links, framework.rows
     owner = np.repeat(np.arange(len(links)), links["rows"])
     starts = np.cumsum(links["rows"]) - links["rows"]
-    shifts = _read(bodies, "lever_shift")[links["ends"][owner]]
+    shifts = _read(bodies, "lever_shift")[links["ends"]]
 
-    motions = relate_bodies(coordinates, links).take(owner)
-    pulls = mac(motions, rows, links[owner], errors, int(sweep["row_width"]))
-    sums = np.add.reduceat(kronecker(pulls, _read(rows, "a"), shifts), starts)
+    motions = relate_bodies(coordinates, links)
+    pulls = mac(motions.take(owner), rows, links[owner], errors, int(sweep["row_width"]))
+    sums = np.add.reduceat(kronecker(pulls, _read(rows, "a"), shifts[owner]), starts)
     wrenches = partial_trace(sums, coordinates[links["ends"][:, 0], HEADING])
+    carried = carry_torque(sums, wrenches[:, 4], motions.shift, shifts)
+    wrenches[:, 3] = np.where(_read(links, "planar"), carried, wrenches[:, 3])
 
     pull, losses = np.add.reduceat(pulls.pull, starts), np.add.reduceat(pulls.loss, starts)
     gains = weigh_links(links, losses, pull, sweep)
@@ -191,10 +196,8 @@ def kronecker(pulls: Pulls, a: IntArray, shifts: IntArray) -> IntArray:
 
     They are fx, fy, fz, fx ay, fy ax, fx by and fy bx. `shifts` (rows, 2, 1) shortens a and b.
     """
-    a, b = (
-        _limit(point + (1 << shift >> 1) >> shift, LEVER_BITS)
-        for point, shift in ((a[:, :2], shifts[:, :1]), (pulls.turned, shifts[:, 1:]))
-    )
+    a = _shorten(a[:, :2], shifts[:, :1], LEVER_BITS)
+    b = _shorten(pulls.turned, shifts[:, 1:], LEVER_BITS)
     level = pulls.force[:, :2]
     return np.concatenate([pulls.force, level * a[:, ::-1], level * b[:, ::-1]], axis=1)
 
@@ -209,6 +212,20 @@ def partial_trace(sums: IntArray, headings: IntArray) -> IntArray:
     x, y = _rotate(cos, sin, force[:, X], force[:, Y], SINE_BITS - 2)
     torques = _round(sums[:, 4] - sums[:, 3], 7), _round(sums[:, 6] - sums[:, 5], 7)
     return _limit(np.stack([x, y, force[:, Z], *torques], axis=1), SUM_BITS)
+
+
+def carry_torque(
+    sums: IntArray, torque: IntArray, translation: IntArray, shifts: IntArray
+) -> IntArray:
+    """Return each link's torque about its first body, from that about the second.
+
+    Plane rows need this. Their forces do not point from a to b, so the lever a would feed energy
+    into the bodies. `translation` leads to the second body, and `shifts` is (links, 2, 1).
+    """
+    arm = _shorten(translation[:, :2], shifts[:, :1], ARM_BITS)
+    force = _limit(sums[:, :2], SUM_BITS)
+    moment = _round(arm[:, X] * force[:, Y] - arm[:, Y] * force[:, X], 7)
+    return _limit((torque << shifts[:, 1] >> shifts[:, 0]) + moment, SUM_BITS)
 
 
 def weigh_links(links: Table, losses: IntArray, pull: IntArray, sweep: np.void) -> IntArray:
@@ -276,6 +293,10 @@ def _rotate(
     cos: IntArray, sin: IntArray, x: IntArray, y: IntArray, bits: int
 ) -> tuple[IntArray, IntArray]:
     return _round(cos * x - sin * y, bits), _round(sin * x + cos * y, bits)
+
+
+def _shorten(point: IntArray, shift: IntArray, width: int) -> IntArray:
+    return _limit(point + (1 << shift >> 1) >> shift, width)
 
 
 def _round(x: IntArray, shift: int) -> IntArray:

@@ -13,6 +13,7 @@ import numpy.typing as npt
 
 from tmesh.core.golden.logarithms import ANGLE_BITS, MAX_SCALE, MIN_SCALE, SINE_BITS, cosine, sine
 from tmesh.core.golden.relax import (
+    ARM_BITS,
     LEVER_BITS,
     LINK_SEED,
     LOSS_SCALE,
@@ -148,7 +149,8 @@ def _relax(
             bias = _round(load(state, radio_i) + load(state, radio_j), FRACTION_BITS)
             first, end = end, end + link.rows
             rows, noise = steps[first:end], errors[first * noisy :]
-            _move_points(_relate_bodies(state, i, j, waves), bodies[link.ends[1]], rows, work)
+            motion, second = _relate_bodies(state, i, j, waves), bodies[link.ends[1]]
+            _move_points(motion, second, rows, work)
             if link.planar:
                 _compare_planes(rows, noise, noisy, work)
             else:
@@ -173,6 +175,12 @@ def _relax(
                 clipped = clipped | _push(state, i + axis, force & on_i)
                 clipped = clipped | _push(state, j + axis, -force & on_j)
             torque_a, torque_b = _round(torque_a, 7), _round(torque_b, 7)
+            if link.planar:
+                shift = bodies[link.ends[0]].lever_shift
+                x = _limit(motion[2] + (1 << shift >> 1) >> shift, ARM_BITS)
+                y = _limit(motion[3] + (1 << shift >> 1) >> shift, ARM_BITS)
+                torque_a = _limit(torque_b, SUM_BITS) << second.lever_shift >> shift
+                torque_a = torque_a + _round(x * fy - y * fx, 7)
             clipped = clipped | _push(state, i + HEADING, _amplify(torque_a, gain) & on_i)
             clipped = clipped | _push(state, j + HEADING, -_amplify(torque_b, gain) & on_j)
             if not link.planar:
