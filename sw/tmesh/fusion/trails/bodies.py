@@ -86,14 +86,14 @@ class Bodies:
     def relax(
         self,
         poses: Poses,
-        phases: Sequence[Phase],
+        phase: Phase,
         core: CountingCore,
         silenced: BoolArray | None = None,
         *,
         noisy: bool = False,
         share: float = 1.0,
     ) -> tuple[Poses, FloatArray]:
-        """Run `phases`, or the first `share` of each, from `poses`. `silenced` marks nodes (nodes, h).
+        """Run `phase`, or its first `share`, from `poses`. `silenced` marks nodes (nodes, h).
 
         Returns the poses of the nodes' newest bodies, and the mean loss (links, h) of each link.
         """
@@ -105,14 +105,12 @@ class Bodies:
         coordinates[:, HEADING] = poses.angles[nodes] << _HEADING_SHIFT
         coordinates[:, BIAS] = np.rint(poses.biases[nodes] / unit)
         mute = np.zeros((len(nodes), HYPOTHESES), np.bool_) if silenced is None else silenced[nodes]
-        for phase in phases:
-            parts, schedule = self.framework.bodies.copy(), self._plan_sweeps(phase)
-            parts["mobility"][:, BIAS] += to_logarithm(phase.bias_step) if phase.bias_step else OFF
-            parts["mobility"] = parts["mobility"].clip(OFF)
-            framework = dataclasses.replace(self.framework, bodies=parts)
-            schedule = schedule[: math.ceil(share * len(schedule))]
-            reply = core.relax(framework, coordinates, mute, schedule, noisy=noisy)
-            coordinates = reply.coordinates
+        parts, schedule = self.framework.bodies.copy(), self._plan_sweeps(phase)
+        slowing = to_logarithm(phase.bias_step) if phase.bias_step else 2 * OFF
+        parts["mobility"][:, BIAS] = np.maximum(parts["mobility"][:, BIAS] + slowing, OFF)
+        framework = dataclasses.replace(self.framework, bodies=parts)
+        schedule = schedule[: math.ceil(share * len(schedule))]
+        reply = core.relax(framework, coordinates, mute, schedule, noisy=noisy)
 
         newest = np.unique(self._newest)
         moved, nodes = reply.coordinates[newest], nodes[newest]
@@ -120,7 +118,7 @@ class Bodies:
         angles[nodes], biases[nodes] = moved[:, HEADING] >> _HEADING_SHIFT, moved[:, BIAS] * unit
         arms = turn_points(self._centres[newest, :, None], angles[nodes])
         places[nodes] = moved[:, :3] * unit - arms
-        width = phases[-1].row_widths[1]
+        width = phase.row_widths[1]
         losses = self._average_losses(reply.losses) * (width * width / relax.FULL_LOSS)
         return Poses(places, angles, biases), losses
 
@@ -153,6 +151,8 @@ class Bodies:
         squares, longest = points[0] * points[0] + points[1] * points[1], np.zeros(count)
         np.maximum.at(longest, bodies, squares)
         inertias = np.bincount(bodies, weights * squares, count)
+        #: Each body's root mean square lever about z, in deviations of its rows.
+        self.levers: FloatArray = np.sqrt(inertias / np.bincount(bodies, minlength=count))
 
         table = np.zeros(len(variances), relax.ROW)
         table["a"], table["b"] = points.T[0::2], points.T[1::2]
@@ -195,7 +195,7 @@ class Bodies:
             return start + (end - start) * np.arange(last + 1) // last
 
         sweeps["row_width"], sweeps["link_width"] = ramp(phase.row_widths), ramp(phase.link_widths)
-        sweeps["step"] = sweeps["row_width"] + to_logarithm(phase.step)
+        sweeps["step"] = sweeps["row_width"]  # a pull counts widths
         # Momenta count widths, so a narrower width has a friction of its own.
         narrowing = int(sweeps["row_width"][0] - sweeps["row_width"][-1]) * LN_2 / OCTAVE / last
         damping = np.array(phase.frictions) / self._scale - narrowing

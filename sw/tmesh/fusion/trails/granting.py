@@ -8,9 +8,8 @@ import numpy as np
 from tmesh.core.isa.relax import HYPOTHESES
 from tmesh.core.numeric import BoolArray, FloatArray
 from tmesh.fusion.core import CountingCore
-from tmesh.fusion.sheaf.motions import sum_all
 from tmesh.fusion.trails import mixture
-from tmesh.fusion.trails.bodies import Poses
+from tmesh.fusion.trails.bodies import Bodies, Poses
 from tmesh.fusion.trails.chart import Reason
 from tmesh.fusion.trails.paths import DEGREE
 from tmesh.fusion.trails.recipe import Recipe
@@ -32,6 +31,7 @@ class Grants:
 
 def grant_poses(
     survey: Survey,
+    rigid: Bodies,
     candidates: Candidates,
     check: SheafCheck,
     refined: Poses,
@@ -46,9 +46,6 @@ def grant_poses(
         mixture.align_hypotheses(poses, group, survey.deviation, recipe.alignments, core)
         for poses in (refined, candidates.poses)
     )
-    # Each second refined hypothesis stems from the best, so noise alone turns these.
-    swings = sum_all(2 - 2 * shaken.cos[:, 2::2]) / (HYPOTHESES // 2 - 1)
-    free = (swings > radians * radians) | _mark_free(survey, candidates, check, rivals, recipe)
     shaken = shaken.select(group, slice(1, None))
     sharp, steady = np.zeros((2, paths.nodes), np.bool_)
     sharp[group], steady[group], entropy = mixture.mark_certain(shaken, metres, radians, core)
@@ -64,12 +61,15 @@ def grant_poses(
         for marks in (shifted, turned)
     )
     located = sharp & ~moved & ~check.contradicted
-    placed = located & steady & ~swung & robots
+    # The drift of a robot that stays in one place looks like motion, and fits some heading best.
+    still = np.ones(paths.nodes, np.bool_)
+    still[rigid.node_of_body] = rigid.levers < recipe.min_lever
+    placed = located & steady & ~swung & ~still & robots
 
     # The first cause that applies is the reason.
     causes = [
         (check.contradicted, Reason.CONTRADICTED),
-        (free, Reason.TOO_LITTLE_MOTION),
+        (still | _mark_free(survey, candidates, check, rivals, recipe), Reason.TOO_LITTLE_MOTION),
         ((shifted | turned)[:, check.close].any(axis=1), Reason.TWO_PLACES_FIT),
         (~(sharp & steady), Reason.TOO_LITTLE_MOTION),
         (moved | swung, Reason.TOO_FEW_LINKS),

@@ -23,7 +23,7 @@ from tmesh.fusion.trails.granting import Grants, grant_poses
 from tmesh.fusion.trails.paths import Paths, find_median
 from tmesh.fusion.trails.recipe import RECIPE, Recipe
 from tmesh.fusion.trails.report import MILLI, TrailReport
-from tmesh.fusion.trails.search import SheafCheck, check_sheaf, scatter_nodes, search_hypotheses
+from tmesh.fusion.trails.search import SheafCheck, check_sheaf, search_hypotheses
 from tmesh.fusion.trails.survey import Survey, survey_trails
 
 #: Only so many witnesses count, the lowest. Their bodies then fit the numbers of RELAX.
@@ -42,7 +42,7 @@ def locate_trails(
         return Chart(reasons=reasons), Diagnostics()
 
     rigid = Bodies(survey, np.ones_like(survey.votes), 1, recipe)
-    candidates = search_hypotheses(survey, rigid, scatter_nodes(survey, recipe), core, recipe)
+    candidates = search_hypotheses(survey, rigid, core, recipe)
     check = check_sheaf(survey, candidates, recipe)
     reasons |= dict.fromkeys(paths.name_robots(check.contradicted), Reason.CONTRADICTED)
     suspects = tuple(paths.name_robots(check.suspects))
@@ -54,7 +54,7 @@ def locate_trails(
     poses, misfit = _refine_hypotheses(survey, candidates.poses, check, core, recipe)
     anchored = anchoring.is_anchored(survey, check, poses, recipe)
     poses = anchoring.change_frame(survey, check.group, poses, anchored)
-    grants = grant_poses(survey, candidates, check, poses, core, recipe)
+    grants = grant_poses(survey, rigid, candidates, check, poses, core, recipe)
     chart = _draw_chart(chart, survey, check, poses, grants, misfit, anchored)
 
     hypotheses: list[tuple[str, FloatArray]] = []

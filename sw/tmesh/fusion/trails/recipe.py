@@ -11,11 +11,10 @@ class Phase:
     """
 
     length: float  #: its sweeps, in S
-    step: float  #: the share of force / mass that adds to a body's speed in a sweep
-    frictions: tuple[float, float]  #: the share of that speed that a sweep takes away, times S
+    frictions: tuple[float, float]  #: the share of a body's speed that a sweep takes away, times S
     row_widths: tuple[float, float]  #: of the rows' robust loss, in deviations
     link_widths: tuple[float, float]  #: of the links' robust loss, likewise
-    bias_step: float = 0.3  #: a range bias moves with this share of the step
+    bias_step: float = 0.5  #: a range bias moves so much slower than force / mass demands
     flattening: tuple[float, float] = (1, 1)  #: the share of z that a sweep takes from a flat swarm
 
 
@@ -36,25 +35,23 @@ class Recipe:
     max_stretch: float = 4.0  #: by at most this factor.
     search: tuple[Phase, ...] = (
         # A bias would swallow the first, large residuals. A free z lets robots pass each other.
-        Phase(0.6, 1.3, (8, 8), (1000, 30), (30_000, 30_000), 0, flattening=(0.001, 0.1)),
-        Phase(0.5, 0.8, (16, 16), (30, 2.5), (30, 2), flattening=(0.1, 1)),
+        Phase(0.6, (6, 14), (1000, 30), (30_000, 30_000), bias_step=0, flattening=(0.001, 0.1)),
+        Phase(0.5, (14, 24), (30, 2.5), (30, 2), flattening=(0.1, 1)),
     )
 
     # Sheaf check
     max_loss: float = 2.2  #: a link holds below this mean loss, in squared deviations
     blames: int = 2  #: a robot is silenced if so many failed links blame it
-    retry: tuple[Phase, ...] = (
-        Phase(0.5, 1.3, (8, 8), (100, 10), (100, 10)),
-        Phase(0.5, 0.8, (16, 16), (10, 2.5), (10, 2)),
-    )
-    mirror: tuple[Phase, ...] = (Phase(0.3, 1.0, (10, 30), (5, 2.5), (5, 2)),)
+    retry: Phase = Phase(0.6, (8, 30), (100, 2.5), (100, 2))
+    mirror: bool = True  #: whether the best hypothesis' mirror image joins the others
+    settle: Phase = Phase(0.25, (10, 30), (5, 2.5), (5, 2))
     margin: float = 1.2  #: how much more loss than the best hypothesis a rival has, at most
     doubt_robots: bool = True  #: whether a rival may do without the links of f robots
 
     # Refinement
     pieces: int = 6  #: the bodies of a trail
     min_joint: float = 0.3  #: the least deviation of a joint, as a share of the rows' median
-    refine: tuple[Phase, ...] = (Phase(0.5, 1.0, (14, 28), (3.5, 3.5), (2.5, 2.5), 1),)
+    refine: Phase = Phase(0.5, (14, 28), (3.5, 3.5), (2.5, 2.5), bias_step=1)
 
     # Collapse
     alignments: int = 2  #: each weighs the nodes by how well the one before fitted them
@@ -63,10 +60,9 @@ class Recipe:
     limit_degrees: float = 15.0  #: the greatest spread of a heading
     rival_limits: float = 1.5  #: by how many of these limits a rival may move or turn a robot
     majority: float = 1.5  #: a robot needs so many links that hold for each that fails
-    misfits: tuple[float, float] = (
-        0.5,
-        4,
-    )  #: the links' median loss, so clipped, scales covariances
+    min_lever: float = 1.0  #: a heading needs levers of so many deviations (root mean square)
+    #: The links' median loss scales the covariances, within these bounds.
+    misfits: tuple[float, float] = (0.6, 4)
     free_octants: int = 4  #: a heading that fits in more eighths of a turn than this is not fixed
 
 

@@ -23,12 +23,12 @@ class Candidates:
     holds: BoolArray  #: (links, h)
 
     @classmethod
-    def rank(cls, survey: Survey, poses: Poses, losses: FloatArray, cap: float) -> "Candidates":
+    def rank(cls, survey: Survey, poses: Poses, losses: FloatArray, recipe: Recipe) -> "Candidates":
         """Judge each link by its mean loss, and put the best hypothesis first."""
-        capped = np.minimum(losses, cap)
+        capped = np.minimum(losses, recipe.max_loss)
         costs = capped * survey.votes[:, None]
         order = np.lexsort((sum_all(capped.T), sum_all(costs.T)))  # the other links break ties
-        return cls(poses.select(order), costs[:, order], losses[:, order] < cap)
+        return cls(poses.select(order), costs[:, order], losses[:, order] < recipe.max_loss)
 
 
 @dataclasses.dataclass(frozen=True)
@@ -55,27 +55,28 @@ def scatter_nodes(survey: Survey, recipe: Recipe) -> Poses:
 
 
 def search_hypotheses(
-    survey: Survey, bodies: Bodies, start: Poses, core: CountingCore, recipe: Recipe
+    survey: Survey, rigid: Bodies, core: CountingCore, recipe: Recipe
 ) -> Candidates:
-    """Relax all hypotheses from `start`, and again without the robots that they blame.
+    """Relax random hypotheses, and again without the robots that they blame.
 
-    Then the best one's vertical mirror image replaces the worst.
+    Then the best one's vertical mirror image replaces the worst, and all settle.
     """
-
-    def rank(relaxed: tuple[Poses, FloatArray]) -> Candidates:
-        return Candidates.rank(survey, *relaxed, recipe.max_loss)
-
-    candidates = rank(bodies.relax(start, recipe.search, core))
+    poses = scatter_nodes(survey, recipe)
+    for phase in recipe.search:
+        poses, losses = rigid.relax(poses, phase, core)
+    candidates = Candidates.rank(survey, poses, losses, recipe)
     silenced = _blame_robots(survey, candidates, recipe)
     if silenced[:, 0].any():
-        candidates = rank(bodies.relax(candidates.poses, recipe.retry, core, silenced))
+        poses, losses = rigid.relax(candidates.poses, recipe.retry, core, silenced)
+        candidates = Candidates.rank(survey, poses, losses, recipe)
         silenced = _blame_robots(survey, candidates, recipe)
-    if survey.paths.flat or not recipe.mirror:
-        return candidates
+
     order = np.append(np.arange(HYPOTHESES - 1), 0)
     poses = candidates.poses.select(order)
-    poses.places[..., -1] = bodies.mirror_places(poses.places[..., -1])
-    return rank(bodies.relax(poses, recipe.mirror, core, silenced[:, order]))
+    if recipe.mirror:
+        poses.places[..., -1] = rigid.mirror_places(poses.places[..., -1])
+    poses, losses = rigid.relax(poses, recipe.settle, core, silenced[:, order])
+    return Candidates.rank(survey, poses, losses, recipe)
 
 
 def check_sheaf(survey: Survey, candidates: Candidates, recipe: Recipe) -> SheafCheck:
