@@ -50,7 +50,7 @@ def test_a_report_that_decodes_is_canonical(encoded: bytes) -> None:
 
 
 @pytest.mark.slow
-@FUZZ
+@settings(max_examples=FUZZ.max_examples // 5 + 1)  # each is a whole fusion
 @given(damage_bytes(REPORTS))
 def test_a_damaged_report_among_good_ones_gives_a_readable_value(encoded: bytes) -> None:
     reports = dict(enumerate([encoded, *SWARM[1:]]))

@@ -42,7 +42,7 @@ from .test_streams import await_certificate
 pytestmark = pytest.mark.slow
 
 #: The simulated seconds of a machine's first compilation, far beyond all timeouts of a slot.
-COMPILE_SECONDS = 40
+COMPILE_SECONDS = 20
 
 
 def check_map(value, flight, agents):
@@ -159,7 +159,7 @@ async def test_a_stream_waits_for_its_kernels_and_follows_a_flight(tmp_path, com
     async with running(make_swarm(tmp_path, 9)[:8]) as nodes:  # agent 8 is dead
         options = [{"record": path}, *[{}] * 7]
         streams = [
-            n.stream("where", 2, max_age=600, **o) for n, o in zip(nodes, options, strict=True)
+            n.stream("where", 0.25, max_age=600, **o) for n, o in zip(nodes, options, strict=True)
         ]
         start = now()
         for seconds in (30, 33):
@@ -171,7 +171,7 @@ async def test_a_stream_waits_for_its_kernels_and_follows_a_flight(tmp_path, com
                 trail.add_odometry(seconds, (500, 0, 0, 0))
             while (certificate := await await_certificate(streams[0])).verdict != expected:
                 assert seconds == 33  # the first tick is already right
-                assert now() < start + COMPILE_SECONDS + 5
+                assert now() < start + COMPILE_SECONDS + 15
             assert now() > start + COMPILE_SECONDS
             check_map(certificate.value, part, range(7))
         assert (await await_certificate(streams[7])).verdict == expected
@@ -179,6 +179,7 @@ async def test_a_stream_waits_for_its_kernels_and_follows_a_flight(tmp_path, com
     assert main(["verify", str(path), "--swarm", str(nodes[0]._home.folder / SWARM)]) == 0
 
 
+@pytest.mark.long
 @simulated
 async def test_sixteen_nodes_certify_ticks_of_full_trails(tmp_path):
     flight = draw_flight(16, 5, neighbours=15, heights=True)
