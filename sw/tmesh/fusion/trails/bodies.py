@@ -81,7 +81,9 @@ class Bodies:
         order = np.argsort(keys, kind="stable")
         starts = np.flatnonzero(np.diff(keys[order], prepend=-1))
         self._link_of_part = links[order[starts]]
-        self.framework = self._build_framework(survey, rows.select(order), ends[order], starts)
+        self.framework = self._build_framework(
+            survey, rows.select(order), ends[order], starts, recipe
+        )
 
     def relax(
         self,
@@ -137,7 +139,7 @@ class Bodies:
         return losses
 
     def _build_framework(
-        self, survey: Survey, rows: Rows, ends: IntArray, starts: IntArray
+        self, survey: Survey, rows: Rows, ends: IntArray, starts: IntArray, recipe: Recipe
     ) -> Framework:
         """Round sorted `rows` between the bodies `ends`; `starts` has each link's first row."""
         count, unit, planar = len(self.node_of_body), survey.unit, rows.planar
@@ -172,7 +174,7 @@ class Bodies:
         # A pair's offset is the sum of two biases. A fixed radio is as good as the best robot's.
         offsets = np.full(self._nodes, survey.paths.noise.bias.min())
         offsets[: survey.paths.robots] = survey.paths.noise.bias
-        priors = 2 / np.square(np.maximum(offsets[self.node_of_body] / unit, 1))
+        priors = 2 * recipe.bias_prior / np.square(np.maximum(offsets[self.node_of_body] / unit, 1))
         stiffness = np.bincount(self._newest[bodies], weights * np.repeat(~planar, 2), count)
         shifts = np.maximum(np.frexp(np.sqrt(longest) / 127)[1], 0)
         parts = np.zeros(count, relax.BODY)

@@ -33,6 +33,8 @@ class Recipe:
     sweeps: float = 50.0  #: S is this times 1 + √nodes, for links up to the next length
     short_link: float = 100.0  #: in deviations. S grows with the root of a greater median length,
     max_stretch: float = 4.0  #: by at most this factor.
+    #: The weight of a bias' prior. A link's errors last, so its rows count too often without it.
+    bias_prior: float = 6.0
     search: tuple[Phase, ...] = (
         # A bias would swallow the first, large residuals. A free z lets robots pass each other.
         Phase(0.6, (6, 14), (1000, 30), (30_000, 30_000), bias_step=0, flattening=(0.001, 0.1)),
@@ -51,7 +53,7 @@ class Recipe:
     # Refinement
     pieces: int = 6  #: the bodies of a trail
     min_joint: float = 0.3  #: the least deviation of a joint, as a share of the rows' median
-    refine: Phase = Phase(0.5, (14, 28), (3.5, 3.5), (2.5, 2.5), bias_step=1)
+    refine: Phase = Phase(0.5, (14, 28), (3, 3), (4, 4), bias_step=1)
 
     # Collapse
     alignments: int = 2  #: each weighs the nodes by how well the one before fitted them
