@@ -54,6 +54,8 @@ COMMANDED = (
     "geometry",
     "folded_pauli_sweeps",
     "folded_geometry",
+    "relax_unit",
+    "relax_geometry",
 )
 
 

@@ -179,7 +179,8 @@ def list_refused(config: CoreConfig) -> Iterator[tuple[int, int, IntArray]]:
     parts = config.link // packets.INTEGER
     for command in Command:
         unit = command.spec.unit
-        if unit in (Unit.SWEEPS, Unit.SPECTRA, Unit.GEOMETRY) and not unit.available(config):
+        optional = Unit.SWEEPS, Unit.SPECTRA, Unit.GEOMETRY, Unit.RELAX
+        if unit in optional and not unit.available(config):
             continue
         spec = command.spec
         body = np.zeros(spec.integers or parts * spec.has_body, dtype=np.int64)

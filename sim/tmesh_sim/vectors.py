@@ -5,6 +5,7 @@ Expected outputs come from the integer model, which other tests compare with the
 """
 
 import dataclasses
+import functools
 import itertools
 from collections.abc import Callable, Collection
 from typing import Any
@@ -45,10 +46,12 @@ from tmesh_hw.matrix import (
     TwoBodyDatapath,
 )
 from tmesh_hw.numbers import matrix
-from tmesh_sim import geometry_packets, spectra_packets
+from tmesh_hw.relax import RelaxUnit
+from tmesh_sim import geometry_packets, relax_packets, relax_vectors, spectra_packets
 from tmesh_sim.bench_adapters import EchoedSpectra, WholeTraces
 from tmesh_sim.engine_packets import DIGEST, engine_config, sections
 from tmesh_sim.payload_rows import rows
+from tmesh_sim.relax_adapters import PatientPipeline
 from tmesh_sim.sweep_commands import draw_rows, sweep_config
 
 Vectors = tuple[IntArray, IntArray]
@@ -56,6 +59,8 @@ Vectors = tuple[IntArray, IntArray]
 
 def build(name: str, f: int, lanes: int) -> Any:
     """Construct the block `name` for Q(2, f), with `lanes` complex multipliers or CORDIC units."""
+    if name in relax_vectors.PIPELINES:
+        return PatientPipeline(relax_vectors.PIPELINES[name][0]())
     # A normalisation must keep up with the MAC that feeds it.
     interval = EntrywiseMac.cycles(lanes, hermitian=True)
     cordics, iterative = min(lanes, 8), lanes == 1
@@ -111,6 +116,8 @@ def build(name: str, f: int, lanes: int) -> Any:
         "folded_geometry": lambda: Engine(
             config=dataclasses.replace(geometry, lanes=0), digest=DIGEST
         ),
+        "relax_unit": lambda: RelaxUnit(config=relax_packets.relax_config(f, lanes)),
+        "relax_geometry": lambda: Engine(config=relax_packets.relax_config(f, 2), digest=DIGEST),
         "engine": lambda: Engine(config=engine_config(f, lanes), digest=DIGEST),
         "microcoded_engine": lambda: MicrocodedEngine(
             config=dataclasses.replace(engine_config(f, lanes), microcoded=True), digest=DIGEST
@@ -159,13 +166,19 @@ BLOCKS = {
     "folded_align": False,
     "folded_pauli_sweeps": False,
     "folded_geometry": False,
+    **dict.fromkeys(relax_vectors.PIPELINES, False),
+    "relax_unit": True,
+    "relax_geometry": False,
     "engine": True,
     "microcoded_engine": False,
 }
 
 
-#: Blocks that take long to build and to simulate; and blocks that exist for Q(2,14) alone.
-LARGE, NARROW = ("jacobi_2", "jacobi_4", "real_jacobi", "core"), ("microcoded_engine",)
+#: Blocks that take long to build and to simulate.
+LARGE = ("jacobi_2", "jacobi_4", "real_jacobi", "core", "relax_unit")
+
+#: Blocks that are tested for Q(2,14) alone. The formats of RELAX do not depend on f.
+NARROW = ("microcoded_engine", *relax_vectors.PIPELINES, "relax_geometry")
 
 
 def cases(few: Collection[str] = LARGE) -> list[tuple[str, int, int]]:
@@ -721,6 +734,10 @@ def _engine(dut: Engine | MicrocodedEngine, rng: np.random.Generator, n: int) ->
     return sections(dut.config, rng, n)
 
 
+def _relax_pipeline(name: str, dut: PatientPipeline, rng: np.random.Generator, n: int) -> Vectors:
+    return relax_vectors.draw_vectors(name, rng, n)
+
+
 _VECTORS: dict[str, Callable[[Any, np.random.Generator, int], Vectors]] = {
     "complex_multiply": _complex_multiply,
     "rounded_product": _rounded_product,
@@ -749,6 +766,9 @@ _VECTORS: dict[str, Callable[[Any, np.random.Generator, int], Vectors]] = {
     "compose": _compose,
     "pauli_sweeps": lambda dut, rng, n: geometry_packets.draw_sweep_rows(dut.f, rng, n),
     "geometry": lambda dut, rng, n: geometry_packets.draw_rows(dut.config, rng, n),
+    **{name: functools.partial(_relax_pipeline, name) for name in relax_vectors.PIPELINES},
+    "relax_unit": lambda dut, rng, n: relax_packets.draw_unit_rows(dut.config, rng),
+    "relax_geometry": lambda dut, rng, n: relax_packets.draw_engine_rows(dut.config, rng),
     "engine": _engine,
     "microcoded_engine": _engine,
 }

@@ -6,7 +6,7 @@ import operator
 from collections.abc import Callable, Iterable
 from typing import Any
 
-from amaranth import C, Cat, Module, Mux, Signal, Value, signed
+from amaranth import C, Cat, Module, Signal, Value, signed
 from amaranth.hdl import ShapeLike, ValueLike
 
 from tmesh.core.numeric import MULTIPLIER_WIDTH
@@ -37,9 +37,9 @@ class Dataflow:
         self._m, self._vendor = m, vendor_of(platform)
         self._delays: dict[Tap, list[Tap]] = {}
 
-    def enter(self, *values: ValueLike, shared: bool = False) -> list[Tap]:
-        """Return a tap for each of the pipeline's inputs `values`."""
-        return [Tap(Value.cast(value), 0, shared) for value in values]
+    def enter(self, *values: ValueLike, time: int = 0, shared: bool = False) -> list[Tap]:
+        """Return a tap for each of the inputs `values`. Inputs after time 0 come from `drive`."""
+        return [Tap(Value.cast(value), time, shared) for value in values]
 
     def wire(
         self, function: Callable[..., ValueLike], *taps: Tap, shape: ShapeLike | None = None
@@ -74,18 +74,26 @@ class Dataflow:
         if last.time == time:
             return last
         if tap.shared:
+            earlier = self._vendor.delay_line(self._m, tap.value, time - tap.time - 1)
             value = Signal(tap.value.shape(), name="local", reset_less=True, attrs={"keep": 1})
-            self._m.d.sync += value.eq(self._vendor.delay_line(self._m, tap.value, time - 1))
+            self._m.d.sync += value.eq(earlier)
         else:
             value = self._vendor.long_delay(self._m, last.value, time - last.time)
         copies.append(Tap(value, time))
         return copies[-1]
 
+    def drive(self, time: int, results: Iterable[tuple[Any, Tap]]) -> None:
+        """Drive each signal with its tap at `time`, for another part of the same pipeline.
+
+        That part lets the signal `enter` at the same time. A build for a simulator adds no delay.
+        """
+        self._m.d.comb += [output.eq(self.delay(tap, time).value) for output, tap in results]
+
     def leave(self, latency: int, results: Iterable[tuple[Any, Tap]]) -> None:
-        """Drive each output signal with its tap, `latency` cycles after the inputs."""
+        """Drive each output signal with its tap, `latency` cycles after the inputs in any build."""
         for output, tap in results:
             value = Signal(Value.cast(output).shape(), name="result")
-            self._m.d.comb += value.eq(self.delay(tap, latency).value)
+            self.drive(latency, [(value, tap)])
             cycles = latency if self._vendor.retimes else 0
             self._m.d.comb += output.eq(self._vendor.delay_line(self._m, value, cycles))
 
@@ -107,50 +115,35 @@ class Dataflow:
         product = self.wire(operator.mul if self._vendor.retimes else multiply, a, b)
         return Tap(product.value, product.time + MULTIPLY_LATENCY)
 
-    def multiply_in_luts(self, a: Tap, b: Tap) -> Tap:
-        """Return the product of a signed `a` and a narrow `b`, without a hardware multiplier.
+    def multiply_in_luts(self, a: Tap, b: Tap, shift: int = 0) -> Tap:
+        """Return a · b / 2^`shift` after two stages, with halves rounded up.
 
-        A constant recodes `b` into digits of base 4 from −2 to 1 (after Booth 1951). Each bit of a
-        partial product then depends on four bits, which fit one LUT.
+        `a` is signed, and `b` has 6, 8, 10 or 12 bits. `shift` is 0, or odd and below the bits of
+        `b`. Each two bits of `b` make a partial product, and a tree of adders sums these.
         """
-        count = (len(b.value) + (not b.value.shape().signed) + 1) // 2
-        start, width = max(a.time, b.time + 1), len(a.value) + len(b.value)
+        width, half = len(a.value) + len(b.value), 1 << shift >> 1
         if self._vendor.retimes:
-            return Tap(self.wire(operator.mul, a, b).value, start + count.bit_length())
-        offset = sum(2 << 2 * n for n in range(count - 1))
-        digits = self.stage(lambda b: b + offset, b, shape=signed(2 * count + 1))
-        terms = [(self.wire(_list_negations, self.delay(digits, start)), 0)]
-        terms += [
-            (self.wire(functools.partial(_select_multiple, n), a, digits), 2 * n)
-            for n in range(count)
+            product = self.wire(lambda a, b: (a * b + half if half else a * b)[shift:width], a, b)
+            return Tap(product.value.as_signed(), product.time + 2)
+
+        def multiply_pair(place: int, a: Value, b: Value) -> Value:
+            is_top = b.shape().signed and place == len(b) - 2
+            pair = b[place : place + 2]
+            return self._vendor.multiply_by_pair(self._m, a, pair.as_signed() if is_top else pair)
+
+        def add(low: tuple[Tap, int], high: tuple[Tap, int]) -> tuple[Tap, int]:
+            gap, carry = high[1] - low[1], C(1, int(1 << high[1] == half))
+
+            def join(x: Value, y: Value) -> Value:
+                total = Cat(carry, x[gap:]).as_signed() + Cat(carry, y).as_signed()
+                return Cat(x[:gap], total[len(carry) : len(carry) + len(y)]).as_signed()
+
+            return self.wire(join, low[0], high[0]), low[1]
+
+        terms = [
+            (self.wire(functools.partial(multiply_pair, place), a, b), place)
+            for place in range(0, len(b.value), 2)
         ]
-        while len(terms) > 1:
-            pairs = zip(terms[::2], terms[1::2], strict=False)
-            sums = [self._add_terms(*low, *high, width) for low, high in pairs]
-            terms = sums + terms[2 * len(sums) :]
-        return terms[0][0]
-
-    def _add_terms(
-        self, low: Tap, place: int, high: Tap, high_place: int, width: int
-    ) -> tuple[Tap, int]:
-        """Add two terms whose lowest bits have the given places, modulo 2^`width`."""
-        gap = high_place - place
-
-        def add(low: Value, high: Value) -> Value:
-            return Cat(low[:gap], low.shift_right(gap) + high)[: width - place].as_signed()
-
-        return self.stage(add, low, high), place
-
-
-def _select_multiple(n: int, a: Value, digits: Value) -> Value:
-    """Return `a` times digit `n`, less one if that is negative. The highest digit has three bits."""
-    digit, twice = digits[2 * n :], a.shift_left(1)
-    if len(digit) > 3:
-        return Mux(digit[1], Mux(digit[0], a, 0), ~Mux(digit[0], a, twice))
-    return Mux(digit[0], a, Mux(digit[1], twice, 0)) ^ digit[2].as_signed()
-
-
-def _list_negations(digits: Value) -> Value:
-    """Return the ones that `_select_multiple` leaves out, each at its digit's place."""
-    negative = [*~digits[1:-3:2], digits[-1]]
-    return Cat(Cat(bit, C(0, 1)) for bit in negative).as_signed()
+        sums = (functools.reduce(add, terms[n : n + 2]) for n in range(0, len(terms), 2))
+        total, _ = functools.reduce(add, ((self.register(tap), place) for tap, place in sums))
+        return self.stage(lambda total: total[shift:width].as_signed(), total)

@@ -8,7 +8,7 @@ from amaranth.lib.wiring import In, Out
 
 from tmesh_hw.blocks.deep_memory import DeepMemory
 from tmesh_hw.numbers.pipeline import add_delays, delay_pulse, hold
-from tmesh_hw.relax.formats import BODY, struct
+from tmesh_hw.relax.formats import BODY, LEVER_SHIFTS, struct
 
 
 class BodyTable(wiring.Component):
@@ -37,7 +37,7 @@ class BodyTable(wiring.Component):
                 "write": In(struct(address=range(bodies), value=BODY, valid=1)),
                 "ends": In(data.ArrayLayout(range(bodies), 2)),
                 "issues": In(1),
-                "lever_shifts": Out(data.ArrayLayout(4, 2)),
+                "lever_shifts": Out(LEVER_SHIFTS),
                 "address": In(range(bodies)),
                 "body": Out(BODY),
             }

@@ -61,6 +61,13 @@ POSE = record_layout(relax_records.POSE)
 MOMENTA = vector(MOMENTUM_BITS, COORDINATES)
 TURN = struct(cos=signed(SINE_WIDTH), sin=signed(SINE_WIDTH))
 
+#: The bits by which a link shortens the levers on each end.
+LEVER_SHIFTS = data.ArrayLayout(4, 2)
+
+#: What the partial trace needs of a link's motion: the turn of its first body, and x and y of the
+#: translation.
+FRAME = struct(own=TURN, translation=vector(SHIFT_BITS + 1, 2))
+
 #: What a link reads from each of its ends.
 END = record_layout(relax_records.START, "slot", "bias")
 

@@ -10,6 +10,7 @@ from tmesh.core.golden.relax import LEVER_BITS
 from tmesh_hw.numbers.dataflow import Dataflow
 from tmesh_hw.relax.arithmetic import shorten
 from tmesh_hw.relax.formats import LEVERS, PULLS, SUMS, struct
+from tmesh_hw.relax.mac import RowMac
 
 
 class RowKronecker(wiring.Component):
@@ -20,11 +21,12 @@ class RowKronecker(wiring.Component):
 
     Members
     -------
-    i: ``{pulls: PULLS, levers: LEVERS}``
-    o: `SUMS` up to and including that row, `latency` cycles later, straight from the adders
+    i: ``{pulls: PULLS, levers: LEVERS}``; `levers` comes with the row, and `pulls` as `RowMac`
+       gives them
+    o: `SUMS` up to and including that row, at the time `latency`, straight from the adders
     """
 
-    latency = 7
+    latency = RowMac.latency + 2
 
     def __init__(self) -> None:
         super().__init__({"i": In(struct(pulls=PULLS, levers=LEVERS)), "o": Out(SUMS)})
@@ -32,15 +34,14 @@ class RowKronecker(wiring.Component):
     def elaborate(self, platform: Any) -> Module:
         m, pulls, levers = Module(), self.i.pulls, self.i.levers
         flow = Dataflow(m, platform)
-        x, y, z, pull, loss, shift, clears, *a = flow.enter(
-            *pulls.force, pulls.pull, pulls.loss, levers.shift, levers.clears, *levers.a
-        )
-        b = [shorten(flow, each, shift, LEVER_BITS) for each in flow.enter(*pulls.turned)]
-        x, y = (flow.delay(each, b[0].time + 1) for each in (x, y))
+        shift, clears, *a = flow.enter(levers.shift, levers.clears, *levers.a, shared=True)
+        turned = flow.enter(*pulls.turned, time=RowMac.turned_time)
+        x, y, z, pull, loss = flow.enter(*pulls.force, pulls.pull, pulls.loss, time=RowMac.latency)
+        b = [shorten(flow, each, shift, LEVER_BITS) for each in turned]
         factors = (x, a[1]), (y, a[0]), (x, b[1]), (y, b[0])
         taps = [x, y, z, *(flow.multiply_in_luts(*pair) for pair in factors), pull, loss, clears]
         *terms, clearing = late = [Signal(tap.value.shape(), name="term") for tap in taps]
-        flow.leave(self.latency, zip(late, taps, strict=True))
+        flow.drive(self.latency, zip(late, taps, strict=True))
 
         outputs = [*self.o.force, *self.o.moments, self.o.pull, self.o.loss]
         for output, term in zip(outputs, terms, strict=True):

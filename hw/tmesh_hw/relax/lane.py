@@ -6,6 +6,7 @@ from amaranth import Module, Mux, Signal
 from amaranth.lib import wiring
 from amaranth.lib.wiring import In, Out
 
+from tmesh_hw.numbers.dataflow import Dataflow
 from tmesh_hw.numbers.pipeline import add_delays
 from tmesh_hw.relax.formats import LEVERS, MOTION, NOISE, ROW, SUMS
 from tmesh_hw.relax.kronecker import RowKronecker
@@ -20,17 +21,16 @@ class Lane(wiring.Component):
 
     Members
     -------
-    i_motion, o_motion: one stage of the shift register of motions
-    loads: a pulse that makes the motion of the next cycle's `o_motion` that of the link
-    row, noise: the operands of `RowMac`; a link's first row may come two cycles after `loads`
-    levers: the row's operands of `RowKronecker`, `lever_lag` cycles after the row
-    unloads: a pulse `unload_lag` cycles after a link's last row; two cycles later, `o_sums` has
-       the link's sums
-    i_sums, o_sums: one stage of the shift register of sums
+    i_motion, o_motion: one stage of the shift register of motions, at the times of `RowMac`
+    loads: a pulse that makes the next cycle's `o_motion` the link's; its rows may follow a cycle
+       after that
+    row, noise, levers: the operands of both stages
+    unloads: high with a link's last row
+    i_sums, o_sums: one stage of the shift register of sums. It has the link's in the cycle after
+       the time `latency`.
     """
 
-    lever_lag = RowMac.latency - 1
-    unload_lag = lever_lag + RowKronecker.latency
+    latency = RowKronecker.latency
 
     def __init__(self) -> None:
         super().__init__(
@@ -51,23 +51,23 @@ class Lane(wiring.Component):
         m = Module()
         m.submodules.mac = mac = RowMac()
         m.submodules.kronecker = kronecker = RowKronecker()
-        # Each lane has its own copy of what all lanes share, to limit fan-out.
-        loads, levers, unloads = (
-            add_delays(m, shared, 1, reset_less=True, keep=1)[-1]
-            for shared in (self.loads, self.levers, self.unloads)
-        )
+        flow, loads_shift, unloads = Dataflow(m, platform), Signal(), Signal()
+        loads = add_delays(m, self.loads, 1, reset_less=True, keep=1)[-1]  # to limit fan-out
+        flow.drive(mac.shift_time, [(loads_shift, *flow.enter(loads))])
+        flow.drive(self.latency, [(unloads, *flow.enter(self.unloads, shared=True))])
         passing, motion = (Signal(MOTION, name=n, reset_less=True) for n in ("passing", "motion"))
         sums = Signal(SUMS, reset_less=True)
         m.d.sync += [passing.eq(self.i_motion), sums.eq(Mux(unloads, kronecker.o, self.i_sums))]
-        with m.If(loads):
-            m.d.sync += motion.eq(passing)
+        for name in MOTION.members:
+            with m.If(loads_shift if name in RowMac.late_members else loads):
+                m.d.sync += motion[name].eq(passing[name])
         m.d.comb += [
             self.o_motion.eq(passing),
             mac.i.motion.eq(motion),
             mac.i.row.eq(self.row),
             mac.i.noise.eq(self.noise),
             kronecker.i.pulls.eq(mac.o),
-            kronecker.i.levers.eq(levers),
+            kronecker.i.levers.eq(self.levers),
             self.o_sums.eq(sums),
         ]
         return m

@@ -13,10 +13,11 @@ from tmesh_hw.numbers.dataflow import Dataflow, Tap
 from tmesh_hw.relax.arithmetic import limit, log, log_one_plus, scale, split_factor
 from tmesh_hw.relax.formats import (
     FORCES,
+    FRAME,
+    LEVER_SHIFTS,
     LOGARITHM_WIDTH,
     ROW_BITS,
     SUMS,
-    TURN,
     WRENCH_WIDTH,
     assign,
     struct,
@@ -33,7 +34,7 @@ class LinkForces(wiring.Component):
 
     Members
     -------
-    i: a lane's `sums`; `own`, the `TURN` of the first body; the link's `last_row` and `gain`; and
+    i: a lane's `sums`; the other operands of `LinkTrace`; the link's `last_row` and `gain`; and
        `narrowing`, the sweep's row width minus its link width
     o: `FORCES`, `latency` cycles later
     """
@@ -43,7 +44,9 @@ class LinkForces(wiring.Component):
     def __init__(self) -> None:
         operands = struct(
             sums=SUMS,
-            own=TURN,
+            frame=FRAME,
+            lever_shifts=LEVER_SHIFTS,
+            planar=1,
             last_row=ROW_BITS,
             gain=signed(LOGARITHM_WIDTH),
             narrowing=signed(10),
@@ -53,7 +56,7 @@ class LinkForces(wiring.Component):
     def elaborate(self, platform: Any) -> Module:
         m = Module()
         m.submodules.trace = trace = LinkTrace()
-        m.d.comb += [*assign(trace.i, self.i.sums), trace.i.own.eq(self.i.own)]
+        m.d.comb += [*assign(trace.i, self.i.sums), *assign(trace.i, self.i)]
         wrench = Signal.like(trace.o)
         waiting = _WEIGHING - trace.latency
         m.d.comb += wrench.eq(vendor_of(platform).long_delay(m, trace.o, waiting))

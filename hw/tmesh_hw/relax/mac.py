@@ -3,7 +3,7 @@
 import operator
 from typing import Any
 
-from amaranth import Module, Mux, Value, signed
+from amaranth import Cat, Module, Mux, Value, signed
 from amaranth.lib import wiring
 from amaranth.lib.wiring import In, Out
 
@@ -23,11 +23,15 @@ class RowMac(wiring.Component):
 
     Members
     -------
-    i: ``{motion: MOTION, row: ROW, noise: NOISE}``; the motion of a plane row has no bias
-    o: `PULLS`, `latency` cycles later
+    i: ``{motion: MOTION, row: ROW, noise: NOISE}``. The motion's `shift` and `bias` follow at
+       `shift_time`. A plane row has no bias.
+    o: `PULLS`, with `turned` at `turned_time`, and the rest at `latency`
+
+    These are times in a lane's `Dataflow`. Each number passes when it is needed, and saves a delay.
     """
 
-    latency = 33
+    shift_time, turned_time, latency = 4, 5, 29
+    late_members = ("shift", "bias")
 
     def __init__(self) -> None:
         super().__init__({"i": In(struct(motion=MOTION, row=ROW, noise=NOISE)), "o": Out(PULLS)})
@@ -39,7 +43,7 @@ class RowMac(wiring.Component):
             row.planar, row.tolerance, row.vagueness, *row.normal, shared=True
         )
         turned, offset = self._move_point(flow)
-        stated = self._state_range(flow, planar, offset[0].time)
+        stated = self._state_range(flow, planar)
         square, excess = _compare(flow, offset, normal, stated, planar)
 
         # |d| − r = (d² − r²) / (|d| + r), and the divisor need not be precise.
@@ -57,24 +61,24 @@ class RowMac(wiring.Component):
         fraction = flow.stage(lambda x, planar: Mux(planar, 0, x[:5]), distance, planar)
         size, loss = _weigh(flow, residual, flow.stage(operator.add, vagueness, fraction))
         size = flow.add_subtract(0, size, negative, FORCE_WIDTH - 1)
-        directions = [
-            _direct(flow, each, distance, n, planar) for each, n in zip(offset, normal, strict=True)
+        # The offset waits in one memory, and needs no second one as a direction.
+        late = flow.delay(flow.wire(lambda x: x[5:], distance), size.time - 4)
+        force = [
+            flow.multiply_in_luts(_direct(flow, each, late, n, planar), size, 7)
+            for each, n in zip(offset, normal, strict=True)
         ]
-        length = flow.stage(lambda x, planar: Mux(planar, 0, x | 32), fraction, planar)
-        *force, pull = (
-            round_shift(flow, flow.multiply_in_luts(size, factor), bits, FORCE_WIDTH)
-            for factor, bits in zip([*directions, length], (7, 7, 7, 5), strict=True)
-        )
-        outputs = [*self.o.force, *self.o.turned, self.o.pull, self.o.loss]
-        flow.leave(self.latency, zip(outputs, [*force, *turned, pull, loss], strict=True))
+        length = flow.wire(lambda x, planar: Cat(x, ~planar), fraction, planar)
+        pull = flow.multiply_in_luts(size, length, 5)
+        outputs = [*self.o.force, self.o.pull, self.o.loss]
+        flow.drive(self.latency, zip(outputs, [*force, pull, loss], strict=True))
+        flow.drive(self.turned_time, zip(self.o.turned, turned, strict=True))
         return m
 
     def _move_point(self, flow: Dataflow) -> tuple[list[Tap], list[Tap]]:
         """Return x and y of the turned b, and the offset from a to b in the first body's frame."""
         motion, row = self.i.motion, self.i.row
-        cos, plus, minus, *shift = flow.enter(
-            motion.cos, motion.sin_plus_cos, motion.sin_minus_cos, *motion.shift
-        )
+        cos, plus, minus = flow.enter(motion.cos, motion.sin_plus_cos, motion.sin_minus_cos)
+        *shift, lift = flow.enter(*motion.shift, time=self.shift_time)
         x, y, both, rise, *a = flow.enter(*row.b, row.b_sum, row.rise, *row.a, shared=True)
         common = flow.multiply(cos, both)
         products = (
@@ -82,18 +86,20 @@ class RowMac(wiring.Component):
             flow.stage(operator.add, common, flow.multiply(minus, x)),
         )
         turned = [round_shift(flow, each, SINE_BITS, 17) for each in products]
-        shift = [flow.delay(each, products[0].time) for each in shift]
-        gaps = [flow.stage(operator.sub, *pair) for pair in zip(shift, a, strict=False)]
-        terms = zip([*turned, rise], [*gaps, flow.register(shift[2])], strict=True)
+        gaps = [flow.stage(operator.sub, *pair) for pair in zip(shift, a, strict=True)]
+        terms = zip([*turned, rise], [*gaps, lift], strict=True)
         sums = [flow.stage(operator.add, *pair, shape=signed(19)) for pair in terms]
-        return turned, [flow.register(limit(flow, each, OFFSET_BITS)) for each in sums]
+        *level, height = (limit(flow, each, OFFSET_BITS) for each in sums)
+        # The square of z is added last.
+        return turned, [*level, flow.delay(height, level[0].time + 1)]
 
-    def _state_range(self, flow: Dataflow, planar: Tap, time: int) -> Tap:
+    def _state_range(self, flow: Dataflow, planar: Tap) -> Tap:
         """Return the range with its error and without the bias, or a plane row's error."""
         row, noise = self.i.row, self.i.noise
         measured, same, opposite = flow.enter(row.range, *row.errors, shared=True)
-        taps = flow.enter(self.i.motion.bias, noise.white, noise.constant, noise.noisy)
-        bias, white, constant, noisy = (flow.delay(tap, time - 3) for tap in taps)
+        [bias] = flow.enter(self.i.motion.bias, time=self.shift_time)
+        taps = flow.enter(noise.white, noise.constant, noise.noisy)
+        white, constant, noisy = (flow.delay(tap, bias.time) for tap in taps)
         error = flow.stage(
             lambda differ, noisy, same, opposite: Mux(noisy, Mux(differ, opposite, same), 0),
             *(flow.wire(operator.xor, white, constant), noisy, same, opposite),
@@ -119,7 +125,7 @@ def _compare(
         for d, n in zip(offset, normal, strict=True)
     )
     total = flow.stage(operator.add, flow.stage(operator.add, x, y), z, shape=signed(31))
-    stated = flow.delay(stated, stated.time + 2)
+    stated = flow.delay(stated, stated.time + 1)
     wanted = multiply(stated, flow.wire(lambda r, planar: Mux(planar, 512, r[:15]), stated, planar))
     excess = flow.stage(operator.sub, total, wanted, shape=signed(31))
     return flow.wire(lambda x: x[:30], total), excess
@@ -138,7 +144,7 @@ def _weigh(flow: Dataflow, residual: Tap, weakness: Tap) -> tuple[Tap, Tap]:
     return size, loss
 
 
-def _direct(flow: Dataflow, offset: Tap, distance: Tap, normal: Tap, planar: Tap) -> Tap:
+def _direct(flow: Dataflow, offset: Tap, exponent: Tap, normal: Tap, planar: Tap) -> Tap:
     """Return one component of the force's direction, of nine bits."""
-    doubled = flow.stage(lambda x, d: x.shift_left(8) >> d[5:], offset, distance, shape=signed(10))
+    doubled = flow.stage(lambda x, d: x.shift_left(8) >> d, offset, exponent, shape=signed(10))
     return flow.stage(lambda x, n, on: Mux(on, n, x), flow.stage(halve, doubled), normal, planar)

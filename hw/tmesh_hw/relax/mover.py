@@ -29,7 +29,7 @@ class Mover(wiring.Component):
     o: the new `pose` and `momenta`, and whether one `saturated`, `latency` cycles later
     """
 
-    latency = 28
+    latency = 25
 
     def __init__(self) -> None:
         super().__init__(

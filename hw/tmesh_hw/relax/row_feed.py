@@ -14,7 +14,16 @@ from tmesh_hw.blocks.deep_memory import DeepMemory
 from tmesh_hw.numbers.dataflow import Dataflow, Tap
 from tmesh_hw.numbers.pipeline import add_delays
 from tmesh_hw.relax.arithmetic import exp, shorten
-from tmesh_hw.relax.formats import LEVERS, NOISE, ROW, STORED_ROW, SWEEP, struct, vector
+from tmesh_hw.relax.formats import (
+    LEVER_SHIFTS,
+    LEVERS,
+    NOISE,
+    ROW,
+    STORED_ROW,
+    SWEEP,
+    struct,
+    vector,
+)
 
 #: What a row needs of its link. `renews` is high in the first row of a link with `renew`.
 ROW_ORDER = struct(planar=1, deviation=9, renews=1, last=1, valid=1)
@@ -46,7 +55,7 @@ class RowFeed(wiring.Component):
                 "sweep": In(SWEEP),
                 "rewinds": In(1),
                 "i": In(ROW_ORDER),
-                "lever_shifts": In(data.ArrayLayout(4, 2)),
+                "lever_shifts": In(LEVER_SHIFTS),
                 "row": Out(ROW),
                 "noise": Out(data.ArrayLayout(NOISE, config.relax_lanes)),
                 "levers": Out(LEVERS),

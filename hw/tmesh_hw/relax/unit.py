@@ -68,7 +68,7 @@ class RelaxUnit(wiring.Component):
     Timing
     ------
     In a pass of n lanes, a sweep takes max(rows, n, 8) cycles for each link, n for each body, and
-    about 150 more.
+    about 140 more.
     """
 
     def __init__(self, *, config: CoreConfig) -> None:
@@ -124,6 +124,7 @@ class RelaxUnit(wiring.Component):
             feed.i.eq(add_delays(m, scheduler.order, lag)[-1]),
             feed.lever_shifts.eq(vendor_of(platform).long_delay(m, bodies.lever_shifts, shift_lag)),
             pipeline.link.eq(scheduler.link),
+            pipeline.lever_shifts.eq(bodies.lever_shifts),
             pipeline.ends_link.eq(scheduler.order.last),
             *(getattr(pipeline, n).eq(getattr(feed, n)) for n in ("row", "noise", "levers")),
             *(getattr(pipeline, n).eq(getattr(slots, n)) for n in ("ends", "biases")),

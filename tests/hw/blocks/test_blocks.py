@@ -9,6 +9,7 @@ from tmesh_hw.matrix import EntrywisePartialTrace, Kronecker, OperatorMac, Parti
 from tmesh_sim.amaranth_bench import run
 from tmesh_sim.batches import check, check_clocks, transactions, verilated
 from tmesh_sim.payload_rows import rows
+from tmesh_sim.relax_vectors import PIPELINES
 from tmesh_sim.vectors import BLOCKS, build, cases, vectors
 
 #: Blocks with lanes: wide at 16 bits and narrow at 14; `make sim` has more. The engine of 16 lanes
@@ -23,7 +24,8 @@ CASES = [
     f=[16],
     name=["core", "engine", "gossip", "jacobi_4", "microcoded_engine", "real_jacobi", "sweep_unit"],
 )
-@pytest.mark.slow_cases(name=["folded_align", "folded_pauli_sweeps"])
+@pytest.mark.slow_cases(name=["folded_align", "folded_pauli_sweeps", *PIPELINES])
+@pytest.mark.long_cases(name=["relax_geometry", "relax_unit"])
 @pytest.mark.long_cases(lanes=[16], name=["align", "folded_geometry", "geometry", "pauli_sweeps"])
 @pytest.mark.parametrize(("name", "f", "lanes"), CASES)
 def test_equals_the_model(name: str, f: int, lanes: int) -> None:

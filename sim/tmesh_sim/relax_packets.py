@@ -1,0 +1,153 @@
+"""Test records and packets for the commands of RELAX: usual, extreme and refused ones."""
+
+import dataclasses
+from collections.abc import Iterator
+
+import numpy as np
+
+from tmesh.core.config import CoreConfig
+from tmesh.core.golden.engine import EngineModel
+from tmesh.core.golden.relax_unit import Records, RelaxModel
+from tmesh.core.isa import relax_records
+from tmesh.core.isa.commands import RELAXATION, Command
+from tmesh.core.isa.identity import PARTS
+from tmesh.core.numeric import IntArray
+from tmesh_hw.relax.unit import ORDER
+from tmesh_sim.engine_packets import DIGEST, packet
+from tmesh_sim.geometry_packets import Request, geometry_config
+
+#: The least and the greatest value of fields in a real swarm, where few results are clipped.
+USUAL = {
+    "mobility": (-400, -250),
+    "spring": (0, 150),
+    "lever_shift": (3, 5),
+    "last_row": (0, 20),
+    "deviation": (160, 230),
+    "gain": (-30, 70),
+    **dict.fromkeys(("a", "b", "rise"), (-900, 900)),
+    **dict.fromkeys(("place", "bias"), (-30_000, 30_000)),
+    "row_width": (40, 320),
+    "link_width": (100, 320),
+    "step": (40, 200),
+    "minus_damping": (60, 220),
+    "minus_flattening": (30, 400),
+}
+
+
+def relax_config(f: int, lanes: int) -> CoreConfig:
+    """Return a small engine, in which links often share a body, and long links exceed the rows."""
+    sizes = dataclasses.replace(geometry_config(f), lanes=0, agents=2, links=2)
+    return dataclasses.replace(
+        sizes, relax_lanes=lanes, relax_bodies=10, relax_links=20, relax_rows=130
+    )
+
+
+def draw_numbers(rng: np.random.Generator, field: relax_records.Bits, count: int) -> IntArray:
+    """Draw `count` values of a `field`, of any size, and an eighth of them at each end."""
+    least = -(1 << field.width - 1) * field.signed
+    most, shape = least + (1 << field.width) - 1, (count, field.count)[: 1 + (field.count > 1)]
+    numbers = rng.integers(least, most, shape, endpoint=True)
+    choices = [numbers, numbers >> rng.integers(0, field.width, shape), least, most]
+    return np.asarray(np.choose(rng.choice(4, shape, p=[0.25, 0.5, 0.125, 0.125]), choices))
+
+
+def draw_records(
+    rng: np.random.Generator, record: relax_records.Record, count: int, *, extreme: bool
+) -> Records:
+    """Draw `count` records, whose addresses are arbitrary."""
+    records = {name: draw_numbers(rng, field, count) for name, field in record.items()}
+    for name in () if extreme else sorted(USUAL.keys() & records.keys()):
+        records[name] = rng.integers(*USUAL[name], records[name].shape, endpoint=True)
+    return records
+
+
+def draw_batches(
+    config: CoreConfig, rng: np.random.Generator, scene: int
+) -> Iterator[tuple[Command, Records]]:
+    """Yield the batches of one self-contained test. Their sizes do not depend on `rng`."""
+    limits, links, slots = relax_records.list_limits(config), config.relax_links, config.relax_slots
+
+    def draw(command: Command, count: int, **given: IntArray) -> tuple[Command, Records]:
+        records = draw_records(rng, command.spec.packed_record, count, extreme=scene % 2 == 1)
+        for name in sorted(limits.keys() & records.keys()):
+            # Most links lie within a wide pass. The others, and those to one body, are skipped.
+            is_far = rng.random(records[name].shape) < 0.1
+            records[name] = rng.integers(np.where(is_far, limits[name], limits[name] // 2))
+        return command, records | given
+
+    for command in RELAXATION[:4]:
+        name = next(iter(command.spec.packed_record))
+        command, records = draw(command, limits[name], **{name: rng.permutation(limits[name])})
+        if command == Command.WRITE_BODY_LINKS and scene == 2:  # the most links in flight
+            records["last_row"] %= 3
+        yield command, records
+    sweeps = {
+        "last_link": np.array([links - 1, 0, links - 1]),
+        "last_slot": np.array([slots - 1, 0, rng.integers(slots // 2, slots)]),
+        "narrow": np.array([0, 0, 1]),
+    }
+    for command in (Command.RELAX, Command.READ_LOSSES, Command.RELAX):
+        yield draw(command, 3, **sweeps)
+    yield draw(Command.READ_SLOTS, slots, slot=rng.permutation(slots))
+
+
+def draw_unit_rows(config: CoreConfig, rng: np.random.Generator) -> tuple[IntArray, IntArray]:
+    """Draw the inputs of `RelaxUnit` and the model's results, in four parts of equal length."""
+    model, inputs, expected = RelaxModel(config), [], []
+
+    def pack(record: relax_records.Record, values: Records, bits: int) -> IntArray:
+        packed = relax_records.pack(record, values, 32).astype(np.int64)
+        return np.pad(packed, ((0, 0), (0, -(-bits // 32) - packed.shape[1])))
+
+    for scene in range(4):
+        for command, records in draw_batches(config, rng, scene):
+            packed = pack(command.spec.packed_record, records, ORDER["record"].width)
+            kinds = np.tile([command == each for each in RELAXATION], (len(packed), 1))
+            inputs.append(np.hstack([kinds, packed]))
+            if results := model.execute(command, records)[1]:
+                bits = relax_records.count_bits(relax_records.POSE)
+                expected.append(pack(command.spec.packed_result, results, bits))
+    return np.concatenate(inputs), np.concatenate(expected)
+
+
+def draw_requests(config: CoreConfig, rng: np.random.Generator, scene: int) -> Iterator[Request]:
+    """Yield the packets of `draw_batches`, each followed by bad ones that would change results."""
+    limits, word = relax_records.list_limits(config), config.link // 32
+    nothing = np.zeros(0, np.int64)
+
+    def pack(command: Command, records: Records) -> IntArray:
+        packed = relax_records.pack(command.spec.packed_record, records, config.link)
+        return packed.reshape(-1).astype(np.int64)
+
+    yield from ((Command.IDENTIFY, part, nothing) for part in range(PARTS + 1))
+    for command, records in draw_batches(config, rng, scene):
+        yield command, len(next(iter(records.values()))) - 1, pack(command, records)
+        others = draw_records(rng, command.spec.packed_record, 2, extreme=True)
+        addresses = sorted(limits.keys() & records.keys())
+        others |= {name: records[name][:2] for name in addresses}
+        body = pack(command, others)
+        yield from ((command, 0, body), (command, 2, body), (command, 1, body[:-word]))
+        for name in addresses:
+            for place in range(-command.spec.packed_record[name].count, 0):
+                wrong = others[name].copy()
+                wrong.flat[place] = (limits[name], 0xFFFF, 0x8000)[scene % 3]
+                yield command, 1, pack(command, others | {name: wrong})
+        # The port must switch between both of its units.
+        yield Command.COMPOSE, 0, rng.integers(1 << 32, size=-(-8 * (config.f + 2) // 32))
+
+
+def draw_engine_rows(
+    config: CoreConfig, rng: np.random.Generator, engine: EngineModel | None = None
+) -> tuple[IntArray, IntArray]:
+    """Draw the words of packets and of the model's replies, in four parts of equal length.
+
+    `engine` replaces the model of `config` by a larger one, for which fewer packets are bad.
+    """
+    engine = engine or EngineModel(config, DIGEST)
+    requests = [request for scene in range(4) for request in draw_requests(config, rng, scene)]
+    sent = [packet(config, *request, tag=tag) for tag, request in enumerate(requests)]
+    inputs, expected = (
+        np.concatenate([np.column_stack([p, np.arange(len(p)) == len(p) - 1]) for p in packets])
+        for packets in (sent, map(engine.execute, sent))
+    )
+    return inputs.astype(np.int64), expected.astype(np.int64)
