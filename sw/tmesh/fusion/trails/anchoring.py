@@ -19,11 +19,11 @@ INDEPENDENT_POSITIONS = 4
 def is_anchored(survey: Survey, check: SheafCheck, poses: Poses, recipe: Recipe) -> bool:
     """Tell whether the positions that hold would fix the map's heading without any f of them."""
     rows = survey.rows
-    eastings = (rows.ends[:, 0] == survey.paths.frame) & (rows.normals[:, 0] != 0)
+    eastings = (rows.ends[0] == survey.paths.frame) & (rows.normals[0] != 0)
     rows = rows.select(check.kept[survey.link_of_row] & eastings)
-    robots = rows.ends[:, 1]
+    robots = rows.ends[1]
     weights = INDEPENDENT_POSITIONS / (rows.variances * np.bincount(robots)[robots])
-    points = turn_points(rows.points[:, 1, :, None], poses.angles[robots, :1])[..., 0]
+    points = turn_points(rows.points[:, 1].T[..., None], poses.angles[robots, :1])[..., 0]
     x, y, _ = (points + poses.places[robots, :, 0]).T
     for _ in range(survey.faults + 1):
         if not weights.any():

@@ -2,35 +2,24 @@
 
 import dataclasses
 import math
-from collections.abc import Sequence
-from typing import Any
 
 import numpy as np
 
 from tmesh.core.golden.logarithms import ANGLE_BITS, SINE_BITS, cosine, sine
 from tmesh.core.isa import relax
-from tmesh.core.isa.relax import BIAS, HEADING, HYPOTHESES, OCTAVE, OFF, Framework, Table, Z
+from tmesh.core.isa.relax import BIAS, HEADING, HYPOTHESES, OCTAVE, OFF, Table, Z
 from tmesh.core.numeric import BoolArray, FloatArray, IntArray
 from tmesh.fusion.core import CountingCore
+from tmesh.fusion.trails.framework import build_framework, to_logarithm
 from tmesh.fusion.trails.paths import Paths
 from tmesh.fusion.trails.recipe import Phase, Recipe
-from tmesh.fusion.trails.survey import MAX_POINT_UNITS, Rows, Survey
+from tmesh.fusion.trails.report import MAX_INSTANTS
+from tmesh.fusion.trails.rows import Rows
+from tmesh.fusion.trails.survey import MAX_POINT_UNITS, Survey
 
-#: A link of the median deviation has this gain. It leaves the momenta room at both ends.
-GAIN = 4
-
-#: The least deviation of a row, in units.
-MIN_DEVIATION = 2
-
-LN_2 = 0.693
-
-_FRACTION = 1 << relax.FRACTION_BITS
+_LN_2 = 0.693
 _HEADING_SHIFT = relax.HEADING_BITS - ANGLE_BITS
 _COSINES, _SINES = (wave(np.arange(1 << ANGLE_BITS)) / 2**SINE_BITS for wave in (cosine, sine))
-
-#: 2^(−1 + (k + ½)/32), by square roots alone, since those have the same bits on every machine.
-_HALF_STEP = math.sqrt(math.sqrt(math.sqrt(math.sqrt(math.sqrt(math.sqrt(2))))))
-_MIDPOINTS = np.cumprod(np.full(2 * OCTAVE, _HALF_STEP))[::2] / 2
 
 
 @dataclasses.dataclass(frozen=True)
@@ -47,43 +36,39 @@ class Poses:
 
 
 class Bodies:
-    """The core's framework for some `rows` of a survey, with each trail cut into `pieces` bodies.
+    """The `kept` links of a survey, between trails that are each cut into `pieces` bodies.
 
     Odometry joins the bodies of a trail. Every other node is one body.
     """
 
     def __init__(self, survey: Survey, kept: BoolArray, pieces: int, recipe: Recipe) -> None:
-        paths, rows = survey.paths, survey.rows.select(kept[survey.link_of_row])
-        self._unit, self._flat = survey.unit, paths.flat
-        self._nodes, self._links = paths.nodes, len(kept)
+        paths, is_kept = survey.paths, kept[survey.link_of_row]
+        rows, links = survey.rows.select(is_kept), survey.link_of_row[is_kept]
+        self._survey, self._sweeps = survey, _count_sweeps(survey, recipe)
         counts = np.minimum(paths.lengths, pieces) * (survey.count_links(kept) > 0)
         #: Each body's node. A node's newest body is its last.
         self.node_of_body = nodes = np.repeat(np.arange(paths.nodes), counts)
-        firsts = np.cumsum(counts) - counts
-        self._newest = (firsts + counts - 1)[nodes]
-        self._scale = _count_sweeps(survey, recipe)
-        # A body follows the odometry from its last instant.
-        pieces_so_far = np.arange(len(nodes)) - firsts[nodes] + 1
-        anchors = (pieces_so_far * paths.lengths[nodes] - 1) // counts[nodes]
-        ends = firsts[rows.ends] + rows.instants * counts[rows.ends] // paths.lengths[rows.ends]
+        firsts, bodies = np.cumsum(counts) - counts, np.arange(len(nodes))
+        newest = (firsts + counts - 1)[nodes]
+        self._newest, older = bodies[newest == bodies], bodies[newest != bodies]
+        # A body has the pose of the odometry at its last instant.
+        anchors = ((bodies - firsts[nodes] + 1) * paths.lengths[nodes] - 1) // counts[nodes]
+        body_at = firsts[:, None] + np.outer(counts, range(MAX_INSTANTS)) // paths.lengths[:, None]
+        ends = body_at.take(rows.ends * MAX_INSTANTS + rows.instants)
         variances = rows.variances + _estimate_drift(paths, rows, anchors[ends])
-        links = survey.link_of_row[kept[survey.link_of_row]]
+        rows = dataclasses.replace(rows, variances=variances)
+        if len(older):
+            joints = _join_bodies(survey, nodes[older], anchors[older], anchors[older + 1], recipe)
+            rows, older = Rows.join(rows, *joints), np.tile(older, len(joints))
+            ends, links = np.hstack([ends, [older, older + 1]]), np.append(links, len(kept) + older)
 
-        older = np.flatnonzero(self._newest != np.arange(len(nodes)))
-        joints = _join_bodies(survey, nodes[older], anchors[older], anchors[older + 1], recipe)
-        older = np.resize(older, len(joints.variances))
-        ends = np.concatenate([ends, np.stack([older, older + 1], axis=1)])
-        links = np.append(links, self._links + older)
-        rows = Rows.join(dataclasses.replace(rows, variances=variances), joints)
-
-        # The core's links have one motion, and one sort of row.
-        keys = ((links * len(nodes) + ends[:, 0]) * len(nodes) + ends[:, 1]) * 2 + rows.planar
-        order = np.argsort(keys, kind="stable")
-        starts = np.flatnonzero(np.diff(keys[order], prepend=-1))
-        self._link_of_part = links[order[starts]]
-        self.framework = self._build_framework(
-            survey, rows.select(order), ends[order], starts, recipe
-        )
+        # A pair's offset is the sum of two biases. A fixed radio is as good as the best robot's.
+        offsets = np.full(paths.nodes, paths.noise.bias.min())
+        offsets[: paths.robots] = paths.noise.bias
+        biases = offsets[nodes] / math.sqrt(2 * recipe.bias_prior)
+        self._rounded = build_framework(survey, rows, ends, links, newest, biases)
+        #: Each body's root mean square lever about z, in deviations of its rows.
+        self.levers = self._rounded.levers
 
     def relax(
         self,
@@ -99,118 +84,71 @@ class Bodies:
 
         Returns the poses of the nodes' newest bodies, and the mean loss (links, h) of each link.
         """
-        nodes, unit = self.node_of_body, self._unit / _FRACTION
-        coordinates = np.empty((len(nodes), relax.COORDINATES, HYPOTHESES), np.int64)
-        centres = poses.places[nodes] + turn_points(self._centres[..., None], poses.angles[nodes])
-        bound = (1 << relax.PLACE_BITS - 1) - 1
-        coordinates[:, :3] = np.rint(centres / unit).clip(-bound, bound)
-        coordinates[:, HEADING] = poses.angles[nodes] << _HEADING_SHIFT
-        coordinates[:, BIAS] = np.rint(poses.biases[nodes] / unit)
+        nodes, framework = self.node_of_body, self._rounded.framework
         mute = np.zeros((len(nodes), HYPOTHESES), np.bool_) if silenced is None else silenced[nodes]
-        parts, schedule = self.framework.bodies.copy(), self._plan_sweeps(phase)
+        bodies, schedule = framework.bodies.copy(), self._plan_sweeps(phase)
         slowing = to_logarithm(phase.bias_step) if phase.bias_step else 2 * OFF
-        parts["mobility"][:, BIAS] = np.maximum(parts["mobility"][:, BIAS] + slowing, OFF)
-        framework = dataclasses.replace(self.framework, bodies=parts)
-        schedule = schedule[: math.ceil(share * len(schedule))]
-        reply = core.relax(framework, coordinates, mute, schedule, noisy=noisy)
-
-        newest = np.unique(self._newest)
-        moved, nodes = reply.coordinates[newest], nodes[newest]
-        places, angles, biases = (array.copy() for array in vars(poses).values())
-        angles[nodes], biases[nodes] = moved[:, HEADING] >> _HEADING_SHIFT, moved[:, BIAS] * unit
-        arms = turn_points(self._centres[newest, :, None], angles[nodes])
-        places[nodes] = moved[:, :3] * unit - arms
-        width = phase.row_widths[1]
-        losses = self._average_losses(reply.losses) * (width * width / relax.FULL_LOSS)
-        return Poses(places, angles, biases), losses
+        bodies["mobility"][:, BIAS] = np.maximum(bodies["mobility"][:, BIAS] + slowing, OFF)
+        reply = core.relax(
+            dataclasses.replace(framework, bodies=bodies),
+            self._to_coordinates(poses),
+            mute,
+            schedule[: math.ceil(share * len(schedule))],
+            noisy=noisy,
+        )
+        full = phase.row_widths[1] * phase.row_widths[1] / relax.FULL_LOSS
+        return self._to_poses(reply.coordinates, poses), self._average_losses(reply.losses) * full
 
     def mirror_places(self, places: FloatArray) -> FloatArray:
-        """Return the `places` (nodes, 3) that put each rigid body's centre at its negated height."""
+        """Return the places (nodes, 3) that put each rigid body's centre at its negated height."""
         mirrored, nodes = places.copy(), self.node_of_body
-        mirrored[nodes, Z] = -places[nodes, Z] - 2 * self._centres[:, Z]
+        mirrored[nodes, Z] = -places[nodes, Z] - 2 * self._rounded.centres[:, Z]
         return mirrored
 
+    def _to_coordinates(self, poses: Poses) -> IntArray:
+        places, angles, biases = (array[self.node_of_body] for array in vars(poses).values())
+        unit, bound = self._survey.unit / 2**relax.FRACTION_BITS, (1 << relax.PLACE_BITS - 1) - 1
+        centres = places + turn_points(self._rounded.centres[..., None], angles)
+        coordinates = np.empty((len(places), relax.COORDINATES, HYPOTHESES), np.int64)
+        coordinates[:, :HEADING] = np.rint(centres / unit).clip(-bound, bound)
+        coordinates[:, HEADING] = angles << _HEADING_SHIFT
+        coordinates[:, BIAS] = np.rint(biases / unit)
+        return coordinates
+
+    def _to_poses(self, coordinates: IntArray, before: Poses) -> Poses:
+        """Read the nodes' newest bodies. A node without a body stays as `before`."""
+        moved, nodes = coordinates[self._newest], self.node_of_body[self._newest]
+        unit = self._survey.unit / 2**relax.FRACTION_BITS
+        places, angles, biases = (array.copy() for array in vars(before).values())
+        angles[nodes], biases[nodes] = moved[:, HEADING] >> _HEADING_SHIFT, moved[:, BIAS] * unit
+        arms = turn_points(self._rounded.centres[self._newest, :, None], angles[nodes])
+        places[nodes] = moved[:, :HEADING] * unit - arms
+        return Poses(places, angles, biases)
+
     def _average_losses(self, sums: IntArray) -> FloatArray:
-        parts = np.flatnonzero(np.diff(self._link_of_part, prepend=-1))
-        links, counts = self._link_of_part[parts], self.framework.links["rows"]
-        means = np.add.reduceat(sums, parts) / np.add.reduceat(counts, parts)[:, None]
-        losses = np.zeros((self._links, HYPOTHESES))
-        losses[links[links < self._links]] = means[links < self._links]
+        parts, losses = (
+            self._rounded.framework.links,
+            np.zeros((len(self._survey.ends), HYPOTHESES)),
+        )
+        firsts, links = np.flatnonzero(parts["renew"]), self._rounded.links
+        means = np.add.reduceat(sums, firsts) / np.add.reduceat(parts["rows"], firsts)[:, None]
+        losses[links[links < len(losses)]] = means[links < len(losses)]  # the others are joints
         return losses
 
-    def _build_framework(
-        self, survey: Survey, rows: Rows, ends: IntArray, starts: IntArray, recipe: Recipe
-    ) -> Framework:
-        """Round sorted `rows` between the bodies `ends`; `starts` has each link's first row."""
-        count, unit, planar = len(self.node_of_body), survey.unit, rows.planar
-        variances = np.maximum(rows.variances / (unit * unit), MIN_DEVIATION**2)
-        bodies, weights = ends.ravel(), np.repeat(1 / variances, 2)
-        masses = np.bincount(bodies, weights, count)
-        points = rows.points.reshape(-1, 3).T / unit
-        centres = np.rint([np.bincount(bodies, weights * x, count) / masses for x in points])
-        self._centres: FloatArray = centres.T * unit
-        points = np.rint(points - centres.take(bodies, axis=1))
-        squares, longest = points[0] * points[0] + points[1] * points[1], np.zeros(count)
-        np.maximum.at(longest, bodies, squares)
-        inertias = np.bincount(bodies, weights * squares, count)
-        #: Each body's root mean square lever about z, in deviations of its rows.
-        self.levers: FloatArray = np.sqrt(inertias / np.bincount(bodies, minlength=count))
-
-        table = np.zeros(len(variances), relax.ROW)
-        table["a"], table["b"] = points.T[0::2], points.T[1::2]
-        table["range"] = np.rint(rows.lengths / unit) * ~planar
-        table["normal"] = np.rint(rows.normals * (relax.UNIT_NORMAL - 1))
-        table["deviation"] = np.minimum(to_logarithm(np.sqrt(variances)), 15 * OCTAVE - 1)
-        links = np.zeros(len(starts), relax.LINK)
-        links["ends"], links["planar"] = ends[starts], planar[starts]
-        links["radios"] = np.where(planar[starts, None], ends[starts], self._newest[ends[starts]])
-        links["rows"] = np.diff(starts, append=len(table))
-        links["renew"] = np.diff(self._link_of_part, prepend=-1) != 0
-        links["deviation"] = np.minimum.reduceat(table["deviation"], starts)
-        # A momentum counts this many for a pull of one width, by a row whose deviation is a unit.
-        force = 4096 * GAIN * max(survey.deviation / unit, MIN_DEVIATION)
-        links["gain"] = to_logarithm(force / 4096) - links["deviation"]
-
-        # A pair's offset is the sum of two biases. A fixed radio is as good as the best robot's.
-        offsets = np.full(self._nodes, survey.paths.noise.bias.min())
-        offsets[: survey.paths.robots] = survey.paths.noise.bias
-        priors = 2 * recipe.bias_prior / np.square(np.maximum(offsets[self.node_of_body] / unit, 1))
-        stiffness = np.bincount(self._newest[bodies], weights * np.repeat(~planar, 2), count)
-        shifts = np.maximum(np.frexp(np.sqrt(longest) / 127)[1], 0)
-        parts = np.zeros(count, relax.BODY)
-        parts["lever_shift"] = shifts
-        parts["spring"] = to_logarithm(force * priors / _FRACTION)
-        mobility = parts["mobility"]
-        mobility[:, : Z + 1] = to_logarithm(_FRACTION / (force * masses))[:, None]
-        radian = np.ldexp(128 / math.tau, shifts + relax.HEADING_BITS)
-        mobility[:, HEADING] = to_logarithm(radian / (force * (inertias + masses)))
-        mobility[:, BIAS] = to_logarithm(_FRACTION / (force * (stiffness + priors)))
-        mobility[offsets[self.node_of_body] < unit, BIAS] = OFF
-        return Framework(parts, links, table)
-
     def _plan_sweeps(self, phase: Phase) -> Table:
-        sweeps = np.zeros(max(round(phase.length * self._scale), 2), relax.SWEEP)
-        last = len(sweeps) - 1
-
-        def ramp(factors: Sequence[float]) -> IntArray:
-            start, end = to_logarithm(np.array(factors))
-            return start + (end - start) * np.arange(last + 1) // last
-
-        sweeps["row_width"], sweeps["link_width"] = ramp(phase.row_widths), ramp(phase.link_widths)
-        sweeps["step"] = sweeps["row_width"]  # a pull counts widths
+        sweeps = np.zeros(max(round(phase.length * self._sweeps), 2), relax.SWEEP)
+        last, widths = len(sweeps) - 1, to_logarithm(phase.row_widths)
         # Momenta count widths, so a narrower width has a friction of its own.
-        narrowing = int(sweeps["row_width"][0] - sweeps["row_width"][-1]) * LN_2 / OCTAVE / last
-        damping = np.array(phase.frictions) / self._scale - narrowing
-        sweeps["damping"] = ramp(damping.clip(2**-10, 1).tolist())
-        sweeps["flattening"] = ramp(phase.flattening) if self._flat else OFF
+        narrowing = int(widths[0] - widths[1]) * _LN_2 / OCTAVE / last
+        damping = [min(max(f / self._sweeps - narrowing, 2**-10), 1) for f in phase.frictions]
+        start, end = to_logarithm(
+            [phase.row_widths, phase.link_widths, damping, phase.flattening]
+        ).T
+        ramps = (start + np.outer(range(last + 1), end - start) // last).T
+        sweeps["row_width"], sweeps["link_width"], sweeps["damping"], _ = ramps
+        sweeps["step"] = ramps[0]  # a pull counts widths too
+        sweeps["flattening"] = ramps[3] if self._survey.paths.flat else OFF
         return sweeps
-
-
-def to_logarithm(factors: Any) -> IntArray:
-    """Return the core's nearest logarithms of positive `factors`, within its range."""
-    fractions, exponents = np.frexp(factors)
-    steps = OCTAVE * (exponents - 1) + np.searchsorted(_MIDPOINTS, fractions)
-    return np.asarray(np.clip(steps, OFF, -OFF - 1))
 
 
 def turn_points(points: FloatArray, angles: IntArray) -> FloatArray:
@@ -233,42 +171,37 @@ def _count_sweeps(survey: Survey, recipe: Recipe) -> float:
 
 
 def _estimate_drift(paths: Paths, rows: Rows, anchors: IntArray) -> FloatArray:
-    """Return the variance that both odometries add to each row, until their `anchors` (m, 2)."""
-    instants = paths.slip.shape[1]
-    now, then = rows.ends * instants + rows.instants, rows.ends * instants + anchors
-    level = paths.points.reshape(-1, 3)
+    """Return the variance that both odometries add to each row, until their `anchors` (2, m)."""
+    now, then = rows.ends * MAX_INSTANTS + rows.instants, rows.ends * MAX_INSTANTS + anchors
     slip, swerve = (total.take(then) - total.take(now) for total in (paths.slip, paths.swerve))
     # The heading's error arises along the way, and thus turns a point about the way's middle.
-    pivots = (level.take(now, axis=0) + level.take(then, axis=0)) / 2
-    x, y = rows.points[..., 0] - pivots[..., 0], rows.points[..., 1] - pivots[..., 1]
-    levers = (x * x + y * y) / 2
-    across = rows.normals[:, 0] * y[:, 0] - rows.normals[:, 1] * x[:, 0]
-    levers[:, 0] = np.where(rows.planar, across * across, levers[:, 0])
-    first, second = (slip + swerve * levers).T
+    x, y = (
+        points - (track.take(now) + track.take(then)) / 2
+        for points, track in zip(rows.points[:2], paths.points, strict=False)
+    )
+    levers, across = (x * x + y * y) / 2, rows.normals[0] * y[0] - rows.normals[1] * x[0]
+    levers[0] = np.where(rows.planar, across * across, levers[0])
+    first, second = slip + swerve * levers
     return np.asarray(first + second)
 
 
 def _join_bodies(
     survey: Survey, nodes: IntArray, older: IntArray, newer: IntArray, recipe: Recipe
-) -> Rows:
+) -> list[Rows]:
     """Return the plane rows that tie each of `nodes`' poses at the instant `older` to `newer`.
 
     Two rows hold y at the ends of a lever, which also holds the heading. The others hold x and z.
     """
-    paths, least = survey.paths, recipe.min_joint * survey.deviation
-    slip, swerve = (
-        total[nodes, newer] - total[nodes, older] for total in (paths.slip, paths.swerve)
-    )
-    slip = np.maximum(slip, least * least)
-    longest = min(max(survey.length, survey.deviation), MAX_POINT_UNITS * survey.unit / 2)
+    paths, bound = survey.paths, MAX_POINT_UNITS * survey.unit
+    slip, swerve = (sums[nodes, newer] - sums[nodes, older] for sums in (paths.slip, paths.swerve))
+    slip = np.maximum(slip, np.square(recipe.min_joint * survey.deviation))
+    longest = min(max(survey.length, survey.deviation), bound / 2)
     levers = np.sqrt(slip / np.maximum(swerve, slip / (longest * longest)))
-    middles = paths.points[nodes, (older + newer + 1) // 2]
-    bound, parts = MAX_POINT_UNITS * survey.unit, []
+    middles = paths.points[:, nodes, (older + newer + 1) // 2]
+    ends, instants, joints = np.array([nodes, nodes]), np.array([older, newer]), []
     for axis, side in [(0, 0), (1, 1), (1, -1), (2, 0)][: 4 - paths.flat]:
-        points = (middles + np.outer(levers, [side, 0, 0])).clip(-bound, bound)
-        pairs = np.stack([nodes, nodes], axis=1), np.stack([older, newer], axis=1)
-        normals = np.tile(np.eye(3)[axis], (len(nodes), 1))
-        parts.append(
-            Rows(*pairs, np.stack([points, points], 1), normals, 0 * slip, slip * (1 + abs(side)))
-        )
-    return Rows.join(*parts)
+        points, normals = np.stack([middles, middles], axis=1), np.zeros_like(middles)
+        points[0], normals[axis] = points[0] + side * levers, 1
+        points = points.clip(-bound, bound)
+        joints.append(Rows(ends, instants, points, normals, 0 * slip, slip * (1 + abs(side))))
+    return joints

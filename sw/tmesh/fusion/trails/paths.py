@@ -21,7 +21,8 @@ DEGREE = math.pi / 180
 #: So many metres of way make a heading drift as much as a turn of one radian does.
 METRES_PER_RADIAN = 10
 
-_NEVER = 1 << 60
+#: A time in a report, with a sighting's delay, stays below `_NEVER`.
+_TIME_BITS, _NEVER = 50, 1 << 48
 
 
 @dataclasses.dataclass(frozen=True)
@@ -41,7 +42,7 @@ class Noise:
 
 
 class Paths:
-    """Holds an entry for each node and instant. A short trail repeats its newest instant."""
+    """Holds an entry for each node and instant. Those beyond a node's `lengths` mean nothing."""
 
     def __init__(self, readings: Mapping[int, TrailReport], recipe: Recipe) -> None:
         self.reports = reports = list(readings.values())
@@ -58,10 +59,15 @@ class Paths:
         self.lengths[: self.robots] = [len(report.times) for report in reports]
         self._present = np.arange(MAX_INSTANTS) < self.lengths[: self.robots, None]
         self.times = self._pad([report.times for report in reports], _NEVER)
+        #: The rank of each robot's times among those of all robots.
+        self.moments = np.unique(self.times[: self.robots], return_inverse=True)[1]
         points = self._pad([report.points - report.points[-1] for report in reports])
+        antennas = points + self._pad([report.antennas for report in reports])
         scale = np.array([1, 1, not self.flat]) / MILLI
-        self.points: FloatArray = points * scale
-        self.antennas = (points + self._pad([report.antennas for report in reports])) * scale
+        #: (3, nodes, instants), in metres
+        self.points, self.antennas = (
+            np.ascontiguousarray((track * scale).transpose(2, 0, 1)) for track in (points, antennas)
+        )
         self.ways = self._pad([report.ways for report in reports]) / MILLI
 
         robots, noise = slice(self.robots), self.noise
@@ -86,19 +92,24 @@ class Paths:
     ) -> tuple[FloatArray, IntArray, FloatArray, BoolArray]:
         """Read `tracks`, which are `points` or `antennas`, at one time for each of `nodes`.
 
-        Returns the points, their nearest instants, the variances that the straight line between two
+        Returns the points (3, ...), their nearest instants, the variances that the straight line between two
         instants adds, and whether each time lies within its trail. A landmark's always does.
         """
-        last = self.lengths[nodes] - 1
-        before = np.clip(np.count_nonzero(self.times[nodes] <= times[:, None], axis=1) - 1, 0, last)
+        # One search serves all trails, since each robot's times get a range of their own.
+        robots, firsts = np.minimum(nodes, self.robots - 1), nodes * MAX_INSTANTS
+        table = self.times[: self.robots] + (np.arange(self.robots)[:, None] << _TIME_BITS)
+        passed = np.searchsorted(table.ravel(), times + (robots << _TIME_BITS), side="right")
+        last = firsts + self.lengths.take(nodes) - 1
+        before = np.minimum(np.maximum(passed - 1, firsts), last)
         after = np.minimum(before + 1, last)
-        start, end = self.times[nodes, before], self.times[nodes, after]
+        start, end = self.times.take(before), self.times.take(after)
         inside = (start <= times) & (times <= end)
-        share = np.where(inside, times - start, 0) / np.maximum(end - start, 1)
-        first, second = tracks[nodes, before], tracks[nodes, after]
-        bend = share * (1 - share) * self.ways[nodes, after] / 2
-        points = first + share[:, None] * (second - first)
-        return points, before + (share > 0.5), bend * bend, inside | (nodes >= self.robots)
+        share = (times - start) * inside / np.maximum(end - start, 1)
+        points = tracks.reshape(3, -1).take(before, axis=1)
+        if share.any():
+            points += share * (tracks.reshape(3, -1).take(after, axis=1) - points)
+        bends = np.square(share * (1 - share) * self.ways.take(after) / 2)
+        return points, before - firsts + (share > 0.5), bends, inside | (nodes >= self.robots)
 
     def _pad(self, columns: list[IntArray], filling: int = 0) -> IntArray:
         padded = np.full((self.nodes, MAX_INSTANTS, *columns[0].shape[1:]), filling)

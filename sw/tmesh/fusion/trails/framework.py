@@ -1,0 +1,110 @@
+"""Rounds rows between bodies to the operands of RELAX, and gives the bodies their masses."""
+
+import dataclasses
+import math
+from typing import Any
+
+import numpy as np
+
+from tmesh.core.isa import relax
+from tmesh.core.isa.relax import BIAS, HEADING, OCTAVE, OFF, Framework
+from tmesh.core.numeric import FloatArray, IntArray
+from tmesh.fusion.trails.rows import Rows
+from tmesh.fusion.trails.survey import Survey
+
+#: A link of the median deviation has this gain. It leaves the momenta room at both ends.
+GAIN = 4
+
+#: The least deviation of a row, in units.
+MIN_UNITS = 2
+
+#: The integer that stands for a pull of one width, and the greatest lever.
+_FULL_PULL, _MAX_LEVER = 4096, 127
+
+_FRACTION = 1 << relax.FRACTION_BITS
+
+#: 2^(−1 + (k + ½)/32), by square roots alone, since those have the same bits on every machine.
+_HALF_STEP = math.sqrt(math.sqrt(math.sqrt(math.sqrt(math.sqrt(math.sqrt(2))))))
+_MIDPOINTS = np.cumprod(np.full(2 * OCTAVE, _HALF_STEP))[::2] / 2
+
+#: How many of them lie below each 1024th.
+_STEPS = np.searchsorted(_MIDPOINTS, (np.arange(1024) + 0.5) / 1024)
+
+
+@dataclasses.dataclass(frozen=True)
+class Rounded:
+    """A framework, and what is needed to read its results."""
+
+    framework: Framework
+    centres: FloatArray  #: (bodies, 3): each body's origin in its node's frame, in metres
+    levers: FloatArray  #: each body's root mean square lever about z, in deviations of its rows
+    #: The survey's link behind each run of the framework's links. `renew` marks a run's first.
+    links: IntArray
+
+
+def build_framework(
+    survey: Survey,
+    rows: Rows,
+    ends: IntArray,
+    links: IntArray,
+    radios: IntArray,
+    biases: FloatArray,
+) -> Rounded:
+    """Round `rows` that join the bodies `ends` (2, m), and belong to the given `links`.
+
+    For each body, `radios` has the body that holds its bias, and `biases` that bias' deviation.
+    """
+    count, unit, planar = len(radios), survey.unit, rows.planar
+    variances = np.maximum(rows.variances / (unit * unit), MIN_UNITS**2)
+    bodies, weights = ends.ravel(), np.tile(1 / variances, 2)
+    # About its weighted centre, a body's turn hardly couples with its shift.
+    masses, points = np.bincount(bodies, weights, count), rows.points.reshape(3, -1) / unit
+    centres = np.rint([np.bincount(bodies, weights * axis, count) / masses for axis in points])
+    points = np.rint(points - centres.take(bodies, axis=1))
+    squares, longest = points[0] * points[0] + points[1] * points[1], np.zeros(count)
+    np.maximum.at(longest, bodies, squares)
+    inertias = np.bincount(bodies, weights * squares, count)
+    stiffness = np.bincount(radios[bodies], weights * np.tile(~planar, 2), count)
+
+    # A link of the core has one motion, and one sort of row.
+    keys = ((links * count + ends[0]) * count + ends[1]) * 2 + planar
+    order = np.argsort(keys, kind="stable")
+    starts = np.flatnonzero(np.diff(keys[order], prepend=-1))
+    table = np.empty(len(order), relax.ROW)
+    table["a"], table["b"] = points.reshape(3, 2, -1).transpose(1, 2, 0)
+    table["range"] = np.rint(rows.lengths / unit) * ~planar
+    table["normal"] = np.rint(rows.normals * (relax.UNIT_NORMAL - 1)).T
+    table["deviation"] = np.minimum(to_logarithm(np.sqrt(variances)), 15 * OCTAVE - 1)
+    table, firsts = table.take(order), order[starts]
+
+    gain = GAIN * max(survey.deviation / unit, MIN_UNITS)
+    parts = np.empty(len(starts), relax.LINK)
+    parts["ends"], parts["planar"] = ends[:, firsts].T, planar[firsts]
+    parts["radios"] = np.where(planar[firsts, None], parts["ends"], radios[parts["ends"]])
+    parts["rows"] = np.diff(starts, append=len(table))
+    parts["renew"] = is_new = np.diff(links[firsts], prepend=-1) != 0
+    parts["deviation"] = np.minimum.reduceat(table["deviation"], starts)
+    parts["gain"] = to_logarithm(gain) - parts["deviation"]
+
+    # A momentum gains `force` from a pull of one width, by a row whose deviation is one unit.
+    force, priors = _FULL_PULL * gain, 1 / np.square(np.maximum(biases / unit, 1))
+    shifts = np.maximum(np.frexp(np.sqrt(longest) / _MAX_LEVER)[1], 0)
+    radian = np.ldexp((_MAX_LEVER + 1) / math.tau, shifts + relax.HEADING_BITS)
+    table_of_bodies = np.empty(count, relax.BODY)
+    table_of_bodies["lever_shift"] = shifts
+    table_of_bodies["spring"] = to_logarithm(force * priors / _FRACTION)
+    mobility = table_of_bodies["mobility"]
+    mobility[:, :HEADING] = to_logarithm(_FRACTION / (force * masses))[:, None]
+    mobility[:, HEADING] = to_logarithm(radian / (force * (inertias + masses)))
+    mobility[:, BIAS] = to_logarithm(_FRACTION / (force * (stiffness + priors)))
+    mobility[biases < unit, BIAS] = OFF
+    levers = np.sqrt(inertias / np.bincount(bodies, minlength=count))
+    framework = Framework(table_of_bodies, parts, table)
+    return Rounded(framework, centres.T * unit, levers, links[firsts[is_new]])
+
+
+def to_logarithm(factors: Any) -> IntArray:
+    """Return the core's logarithms of positive `factors`, within its range."""
+    fractions, exponents = np.frexp(factors)
+    steps = OCTAVE * (exponents - 1) + _STEPS[(fractions * len(_STEPS)).astype(np.int64)]
+    return np.minimum(np.maximum(steps, OFF), -OFF - 1)
