@@ -35,9 +35,9 @@ def is_anchored(survey: Survey, check: SheafCheck, poses: Poses, recipe: Recipe)
     return bool(sum_all(moments) * radians * radians >= 1)
 
 
-def change_frame(survey: Survey, group: BoolArray, poses: Poses, anchored: bool) -> Poses:
-    """Express all hypotheses in the first one's shared frame, or else about its group's median."""
-    origin, angle = find_median(poses.places[group, :, 0]), 0
+def change_frame(survey: Survey, members: BoolArray, poses: Poses, anchored: bool) -> Poses:
+    """Express all hypotheses in the first one's shared frame, or else about its members' median."""
+    origin, angle = find_median(poses.places[members, :, 0]), 0
     if anchored:
         origin, angle = poses.places[survey.paths.frame, :, 0], poses.angles[survey.paths.frame, 0]
     places = turn_points(poses.places - origin[:, None], np.full_like(poses.angles, -angle))

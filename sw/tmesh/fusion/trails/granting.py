@@ -42,8 +42,9 @@ def grant_poses(
     paths, group = survey.paths, check.group
     metres = max(recipe.limit_metres, recipe.limit_share * survey.length)
     radians = recipe.limit_degrees * DEGREE
+    least = survey.deviation if recipe.weigh_members else 1e9
     shaken, rivals = (
-        mixture.align_hypotheses(poses, group, survey.deviation, recipe.alignments, core)
+        mixture.align_hypotheses(poses, check.members, least, core)
         for poses in (refined, candidates.poses)
     )
     shaken = shaken.select(group, slice(1, None))
@@ -60,6 +61,7 @@ def grant_poses(
         find_doubted(check.excess, survey.ends, marks, check.suspects, faults, recipe.margin)
         for marks in (shifted, turned)
     )
+    moved |= _mark_hearsay(survey, check)
     located = sharp & ~moved & ~check.contradicted
     # The drift of a robot that stays in one place looks like motion, and fits some heading best.
     still = np.ones(paths.nodes, np.bool_)
@@ -83,6 +85,20 @@ def grant_poses(
         reasons = dict.fromkeys(np.flatnonzero(placed).tolist(), common[0][0]) | reasons
         located[:] = placed[:] = False
     return Grants(located, placed, covariances, reasons, entropy)
+
+
+def _mark_hearsay(survey: Survey, check: SheafCheck) -> BoolArray:
+    """Mark the robots that at most f others have sighted, and that no evidence of their own places.
+
+    A range is the evidence of both its ends, since each names the other.
+    """
+    paths, rows = survey.paths, survey.rows
+    counted = (check.kept & survey.votes)[survey.link_of_row]
+    first, second = rows.ends
+    hearsay = survey.count_links(check.kept & (survey.ends[:, 1] < paths.robots)) <= survey.faults
+    hearsay[first[counted]] = hearsay[paths.robots :] = False
+    hearsay[second[counted & (~rows.planar | (first == paths.frame))]] = False
+    return hearsay
 
 
 def _mark_free(

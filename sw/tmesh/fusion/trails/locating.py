@@ -53,7 +53,7 @@ def locate_trails(
 
     poses, misfit = _refine_hypotheses(survey, candidates.poses, check, core, recipe)
     anchored = anchoring.is_anchored(survey, check, poses, recipe)
-    poses = anchoring.change_frame(survey, check.group, poses, anchored)
+    poses = anchoring.change_frame(survey, check.members, poses, anchored)
     grants = grant_poses(survey, rigid, candidates, check, poses, core, recipe)
     chart = _draw_chart(chart, survey, check, poses, grants, misfit, anchored)
 
@@ -62,7 +62,7 @@ def locate_trails(
         model, origin = core.open_model(), survey.origin * anchored / MILLI
         stages = snapshots.replay_search(survey, rigid, model, recipe)
         for name, shown in [*stages, ("relaxed", candidates.poses), ("collapsed", poses)]:
-            places = snapshots.show_hypotheses(survey, shown, poses, check.group, model)
+            places = snapshots.show_hypotheses(survey, shown, poses, check.members, model)
             hypotheses.append((name, origin + places))
     return chart, Diagnostics(
         pruned=pruned,

@@ -15,6 +15,9 @@ from tmesh.fusion.trails.paths import find_median
 #: A place is the pure state (1, x, y, z), whose lengths count so many limits of its spread.
 LIMITS_PER_STATE = 4
 
+#: A node's strain is measured against at most so many others.
+MAX_REFERENCES = 32
+
 
 @dataclasses.dataclass(frozen=True)
 class Deviations:
@@ -35,32 +38,26 @@ class Deviations:
 
 
 def align_hypotheses(
-    poses: Poses, group: BoolArray, least: float, rounds: int, core: CountingCore
+    poses: Poses, members: BoolArray, least: float, core: CountingCore
 ) -> Deviations:
-    """Turn and shift each hypothesis, so that the nodes of `group` lie nearest to the first one's.
+    """Turn and shift each hypothesis, so that the marked nodes lie nearest to the first one's.
 
-    After each of the `rounds`, nodes that lie farther off than the median, or than `least` metres,
-    lose weight. A few misplaced nodes thus do not drag the others.
+    Members that differ by more than the median one, and by more than `least` metres, lose weight.
+    A few misplaced nodes thus do not drag the others.
     """
-    members = np.flatnonzero(group)[: MAX_PAIRS - 2]
     places = poses.places.transpose(1, 2, 0)
-    points, weights = places[..., members], np.ones((places.shape[1], len(members)))
+    points = places.take(np.flatnonzero(members)[: MAX_PAIRS - 2], axis=2)
+    strains = _measure_strains(points)
+    weights = 1 / np.maximum(strains, np.maximum(find_median(strains.T), least * least)[:, None])
+    weights /= sum_all(weights)[:, None]
+    first, own = (sum_all(side * weights)[..., None] for side in (points[:, :1], points))
+    cos, sin = _find_turns(points[:, :1] - first, points - own, weights, core)
 
-    def move(moving: FloatArray) -> FloatArray:
-        x, y, z = moving - own
-        return np.array([cos * x - sin * y, sin * x + cos * y, z]) + first - moving[:, :1]
-
-    for _ in range(rounds):
-        weights = weights / sum_all(weights)[:, None]
-        first, own = (sum_all(side * weights)[..., None] for side in (points[:, :1], points))
-        cos, sin = _find_turns(points[:, :1] - first, points - own, weights, core)
-        x, y, z = np.square(move(points))
-        weights = 1 / np.maximum(
-            x + y + z, np.maximum(find_median((x + y + z).T), least**2)[:, None]
-        )
+    x, y, z = places - own
+    shifts = np.array([cos * x - sin * y, sin * x + cos * y, z]) + first - places[:, :1]
     along, across = to_headings(poses.angles - poses.angles[:, :1])
-    cos, sin, shifts = cos.T, sin.T, move(places).transpose(2, 0, 1)
-    return Deviations(shifts, cos * along - sin * across, sin * along + cos * across)
+    cos, sin = cos.T * along - sin.T * across, sin.T * along + cos.T * across
+    return Deviations(shifts.transpose(2, 0, 1), cos, sin)
 
 
 def mark_certain(
@@ -95,6 +92,18 @@ def estimate_covariances(deviations: Deviations) -> FloatArray:
     chords = np.sqrt(np.square(1 - deviations.cos) + np.square(deviations.sin))
     errors = np.concatenate([deviations.shifts, np.copysign(chords, deviations.sin)[:, None]], 1)
     return sum_all(errors[:, :, None] * errors[:, None]) / errors.shape[2]
+
+
+def _measure_strains(points: FloatArray) -> FloatArray:
+    """Tell how far each of `points` (3, h, m) has moved against most others, in square metres.
+
+    This compares distances and heights with the first hypothesis, and so needs no alignment.
+    """
+    others = points[..., :: -(-points.shape[2] // MAX_REFERENCES)]
+    x, y, z = points[..., None] - others[:, :, None]
+    level = np.sqrt(x * x + y * y)
+    strains = np.square(level - level[0]) + np.square(z - z[0])
+    return np.sort(strains)[..., others.shape[2] // 2]
 
 
 def _find_turns(

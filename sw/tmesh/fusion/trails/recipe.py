@@ -56,7 +56,7 @@ class Recipe:
     refine: Phase = Phase(0.5, (14, 28), (3, 3), (4, 4), bias_step=1)
 
     # Collapse
-    alignments: int = 2  #: each weighs the nodes by how well the one before fitted them
+    weigh_members: bool = True  #: whether a node that moves against the others counts less in ALIGN
     limit_metres: float = 0.5  #: the greatest spread of a place, unless the next is more
     limit_share: float = 0.02  #: of the median length of a link
     limit_degrees: float = 15.0  #: the greatest spread of a heading

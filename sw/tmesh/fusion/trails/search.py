@@ -38,6 +38,7 @@ class SheafCheck:
     holds: BoolArray  #: by link
     fails: BoolArray  #: by link; only one with a vote can fail
     group: BoolArray  #: by node: whether it is in the largest group that holding links connect
+    members: BoolArray  #: the group, less the landmarks that a liar could have invented
     kept: BoolArray  #: by link: whether it holds, and belongs to that group
     contradicted: BoolArray  #: by node: whether too many of its links fail
     suspects: BoolArray  #: by robot: whether more than f of its links fail
@@ -84,12 +85,13 @@ def check_sheaf(survey: Survey, candidates: Candidates, recipe: Recipe) -> Sheaf
     paths, holds = survey.paths, candidates.holds[:, 0]
     fails = ~holds & survey.votes
     group = mark_largest_group(paths, survey.ends[holds], survey.faults)
-    failures = survey.count_links(fails)
+    failures, is_robot = survey.count_links(fails), np.arange(paths.nodes) < paths.robots
     excess = (candidates.costs - candidates.costs[:, :1]) * group[survey.ends].any(axis=1)[:, None]
     return SheafCheck(
         holds,
         fails,
         group,
+        members=group & (is_robot | (survey.count_links(holds & survey.votes) > 0)),
         kept=holds & group[survey.ends[:, 0]],
         contradicted=survey.count_links(holds) < recipe.majority * failures,
         suspects=failures[: paths.robots] > survey.faults,

@@ -27,13 +27,13 @@ def replay_search(
 
 
 def show_hypotheses(
-    survey: Survey, shown: Poses, result: Poses, group: BoolArray, core: CountingCore
+    survey: Survey, shown: Poses, result: Poses, members: BoolArray, core: CountingCore
 ) -> FloatArray:
     """Return the robots' places (h, agents, 3) in `shown`, each aligned with the `result`."""
     paths = survey.paths
     both = zip(vars(result).values(), vars(shown).values(), strict=True)
     poses = Poses(*(np.concatenate([first[..., :1], rest], axis=-1) for first, rest in both))
-    shifts = align_hypotheses(poses, group, survey.deviation, 1, core).shifts
+    shifts = align_hypotheses(poses, members, survey.deviation, core).shifts
     aligned = (result.places[..., :1] + shifts[..., 1:]).transpose(2, 0, 1)
     robots = np.intersect1d(survey.ends, np.arange(paths.robots))
     places = np.full((HYPOTHESES, paths.agents[-1] + 1, 3), np.nan)
