@@ -79,11 +79,16 @@ def test_the_covariances_have_a_row_for_each_coordinate():
 
 
 @pytest.mark.slow
-def test_each_ablation_runs(monkeypatch):
-    monkeypatch.setattr(ablations, "MIX", {"honest": Swarm(7, 2)})
-    rows = [row for row in measure(ablations.measure_ablations, "") if "method" in row]
-    assert [row["method"] for row in rows] == [name for name, _ in ablations.ABLATIONS]
-    assert float(rows[0]["error, m"]) < 0.3
+def test_each_ablation_runs_and_rigid_trails_are_less_accurate(monkeypatch):
+    monkeypatch.setattr(ablations, "SWARMS", {part: Swarm(7, 2) for part in ablations.SWARMS})
+    rows = {
+        row["without"].partition(";")[0]: row for row in measure(ablations.measure_ablations, "")
+    }
+    assert [*rows] == [
+        name for name, (_, part) in ablations.ABLATIONS.items() if "Turku" not in part
+    ]
+    rigid = rows["six bodies for a trail"]
+    assert float(rigid["error, m"]) < float(rigid["error, m, without"]) < 0.3
 
 
 @pytest.mark.slow

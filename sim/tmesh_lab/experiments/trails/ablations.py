@@ -1,19 +1,26 @@
 """The table of ablations: what goes wrong without each step and rule of the method."""
 
 import dataclasses
-import math
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator
 from typing import Any
 
+import numpy as np
+
 from tmesh.core.devices import TensorCore, open_device
+from tmesh.fusion import Sensor
 from tmesh.fusion.core import CountingCore
 from tmesh.fusion.kind import Testimony
 from tmesh.fusion.trails.kind import TrailKind
 from tmesh.fusion.trails.locating import locate_trails
 from tmesh.fusion.trails.recipe import RECIPE, Recipe
+from tmesh.simulation.geometry import compute_distances
+from tmesh.simulation.swarm.flights import Flight
 from tmesh_lab.experiments.fusion import Row
 from tmesh_lab.experiments.trails.cases import (
+    BOASTING,
     CLIMBING,
+    DISTANT,
+    ONE_SIDED,
     Case,
     Plan,
     Run,
@@ -23,62 +30,135 @@ from tmesh_lab.experiments.trails.cases import (
     format_share,
 )
 
-#: Each ablation's name, and its changes to the fields of `RECIPE`.
-ABLATIONS: list[tuple[str, dict[str, Any]]] = [
-    ("the whole method", {}),
-]
 
-#: The simulated part of the mix. The recordings whose folders are known join it.
-MIX = {
-    "7 honest": Swarm(7, 2),
+def _change_search(**changes: Any) -> dict[str, Any]:
+    return {"search": tuple(dataclasses.replace(phase, **changes) for phase in RECIPE.search)}
+
+
+def _change_phases(**changes: Any) -> dict[str, Any]:
+    later = {name: getattr(RECIPE, name) for name in ("retry", "settle", "refine")}
+    changed = {name: dataclasses.replace(phase, **changes) for name, phase in later.items()}
+    return _change_search(**changes) | changed
+
+
+_NEVER = 1e9
+
+#: These two ablations are judged by their covariances.
+JOINT, MISFIT = "the least deviation of a joint", "the misfit's share in covariances"
+
+FLAT = "24 on a floor"
+
+#: A pose also counts as off if its heading errs by so many radians.
+OFF_RADIANS = 0.5
+
+#: Each ablation's changes to the fields of `RECIPE`, and the swarm or recording that it concerns.
+ABLATIONS: dict[str, tuple[dict[str, Any], str]] = {
+    "confirmation of links": ({"confirmed_only": False}, "5 of 16 invented"),
+    "comparing both ends' ranges": ({"max_disagreement": _NEVER}, "5 of 16 one-sided"),
+    "the limit of reach": ({"max_reach": 300}, "2 of 7 distant"),
+    "the median's bound on noise": ({"median_noise": False}, "2 of 7 boasting"),
+    "momentum": (_change_phases(frictions=(_NEVER, _NEVER)), "16 honest"),
+    "the wide phase": ({"search": RECIPE.search[1:]}, "16, four neighbours"),
+    "more sweeps for long links": ({"max_stretch": 1}, "7, 50 m apart"),
+    "a heavier prior of biases": ({"bias_prior": 1}, "Turku, seven robots"),
+    "a free z in a flat swarm": (_change_search(flattening=(1, 1)), FLAT),
+    "the links' loss": (_change_phases(link_widths=(3e4, 3e4)), "7 blocked"),
+    "silencing": ({"blames": 99}, "5 of 16 shrink"),
+    "the mirror image": ({"mirror": False}, "7 level, one upside down"),
+    "the margin": ({"margin": 0}, "16 level"),
+    "the benefit of the doubt": ({"benefit": 1}, "16 level"),
+    "rivals": ({"rival_limits": _NEVER}, "16 level"),
+    "rivals without f robots": ({"doubt_robots": False}, "7 level, one upside down"),
+    "six bodies for a trail": ({"pieces": 1}, "16 honest"),
+    "weights in ALIGN": ({"weigh_members": False}, "16, four neighbours"),
+    "the entropy's limit": ({"max_spread": _NEVER}, "7, ranges of ±1 m"),
+    "a majority of links that hold": ({"majority": 0}, "16, four neighbours"),
+    "a least lever": ({"min_lever": 0}, "Turku, seven robots"),
+    JOINT: ({"min_joint": 0.01}, "Turku, seven robots"),
+    MISFIT: ({"misfits": (1, 1)}, "Turku, 30 s"),
+}
+
+
+def _roughen(flight: Flight) -> Flight:
+    """Give the ranges a metre of noise, and say so."""
+    noise = np.random.default_rng(0).normal(0, np.sqrt(0.5), flight.ranges.shape)
+    ranges = abs(flight.ranges + noise + noise.swapaxes(0, 1))
+    return dataclasses.replace(flight, ranges=ranges, sensor=Sensor(1, range_share=0))
+
+
+def _ground(flight: Flight) -> Flight:
+    """Put level drones on the floor, and keep the errors of their ranges."""
+    truth = flight.truth * [1, 1, 0, 1]
+    ranges = abs(flight.ranges + compute_distances(truth) - compute_distances(flight.truth))
+    return dataclasses.replace(flight, truth=truth, ranges=ranges)
+
+
+SWARMS = {
     "16 honest": Swarm(16, 5),
-    "7 biased": Swarm(7, 2, {"bias": 0.5}),
     "7 blocked": Swarm(7, 2, {"blocked": 0.2}),
-    "16 blocked": Swarm(16, 3, {"blocked": 0.2}),
-    "7 level": Swarm(7, 2, {"motion": "level"}),
+    "7, 50 m apart": Swarm(7, 0, {"spacing": 50}),
+    "16, four neighbours": Swarm(16, 1, {"neighbours": 4, "blocked": 0.2}),
+    "7, ranges of ±1 m": Swarm(7, 0, alter=_roughen),
+    FLAT: Swarm(24, 1, {"motion": "level", "neighbours": 5}, alter=_ground),
+    "16 level": Swarm(16, 0, {"motion": "level"}),
     "7 level, one upside down": Swarm(7, 2, {"motion": "level"}, 1, CLIMBING),
-    "2 of 7 scatter": Swarm(7, 2, {}, 2, "scatter"),
-    "2 of 7 fold": Swarm(7, 2, {}, 2, "fold"),
-    "2 of 7 shrink": Swarm(7, 2, {}, 2, "shrink"),
-    "5 of 16 shift": Swarm(16, 5, {}, 5, "shift"),
+    "5 of 16 one-sided": Swarm(16, 5, {}, 5, ONE_SIDED),
+    "2 of 7 distant": Swarm(7, 2, {}, 2, DISTANT),
+    "2 of 7 boasting": Swarm(7, 2, {}, 2, BOASTING),
+    "5 of 16 shrink": Swarm(16, 5, {}, 5, "shrink"),
     "5 of 16 invented": Swarm(16, 5, {}, 5, "invented"),
 }
 
 
 def measure_ablations(plan: Plan) -> Iterator[Row]:
-    """Run each ablation on the same mix, and then list each part of the mix by itself.
+    """Fuse each ablation's swarm with the whole method, and then without the step or rule.
 
-    The summary's error is the geometric mean of the parts' errors, so that each part counts alike.
+    Ablations on recordings are left out unless their folder is known.
     """
-    names, details = plan.select(name for name, _ in ABLATIONS), list[Row]()
-    recipes = {name: dataclasses.replace(RECIPE, **changes) for name, changes in ABLATIONS}
-    simulated = {part: list(swarm.draw_cases(plan.seeds)) for part, swarm in MIX.items()}
-    real = {part: list(cut()) for part, cut in plan.list_recordings().items()}
+    recordings, whole = plan.list_recordings(), dict[str, Runs]()
     with open_device("model", TrailKind.config) as device:
-        for name in names:
-            runs = {
-                part: Runs(_run(case, recipes[name], device) for case in cases)
-                for part, cases in (simulated | real).items()
-            }
-            row: Row = {"method": name, **_summarise([runs[part] for part in simulated])}
-            yield row | (_summarise([runs[part] for part in real], "real: ") if real else {})
-            details += ({"method: part": f"{name}: {p}", **_summarise([runs[p]])} for p in runs)
-    yield from details
+        for name in plan.select(ABLATIONS):
+            changes, part = ABLATIONS[name]
+            if part not in whole and (part in SWARMS or part in recordings):
+                cases = (
+                    SWARMS[part].draw_cases(plan.seeds) if part in SWARMS else recordings[part]()
+                )
+                whole[part] = Runs(_run(case, RECIPE, device) for case in cases)
+            if part in whole:
+                recipe = dataclasses.replace(RECIPE, **changes)
+                without = Runs(_run(run.case, recipe, device) for run in whole[part])
+                summarise = _summarise_ratios if name in (JOINT, MISFIT) else _summarise
+                row: Row = {"without": f"{name}; {part}"}
+                for title, figure in summarise(whole[part]).items():
+                    row |= {title: figure, f"{title}, without": summarise(without)[title]}
+                yield row
 
 
 def _run(case: Case, recipe: Recipe, device: TensorCore) -> Run:
     reports = {author: trail.to_report() for author, trail in enumerate(case.trails)}
+    if not case.truth[:, 2].any():
+        reports = {author: dataclasses.replace(own, flat=True) for author, own in reports.items()}
     testimony = Testimony(reports, b"", 0, case.faults, traced=False)
     chart, _ = locate_trails(testimony, CountingCore(device), recipe=recipe)
     return Run.judge(case, chart.to_map(), chart.reasons)
 
 
-def _summarise(parts: Sequence[Runs], prefix: str = "") -> Row:
-    runs = Runs(run for part in parts for run in part)
-    errors = [part.error for part in parts if not math.isnan(part.error)]
-    error = math.prod(errors) ** (1 / len(errors)) if errors else math.nan
+def _summarise(runs: Runs) -> Row:
+    off = sum(
+        robot in run.score.off or abs(residual[3]) > OFF_RADIANS
+        for run in runs
+        for robot, residual in run.score.residuals.items()
+    )
     return {
-        f"{prefix}placed, %": format_share(runs.placed),
-        f"{prefix}robots off": runs.robots_off,
-        f"{prefix}error, m": format_figure(error),
+        "placed, %": format_share(runs.placed),
+        "poses off": int(off),
+        "error, m": format_figure(runs.located_error),
+    }
+
+
+def _summarise_ratios(runs: Runs) -> Row:
+    ratios = runs.compute_ratios()[:, [0, 1, 3]]  # the recordings are flat
+    return {
+        "within three deviations, %": format_share(np.mean(ratios <= 3)),
+        "median, deviations": format_figure(np.median(ratios), 2),
     }

@@ -10,7 +10,7 @@ from typing import Any, Self
 import numpy as np
 
 from tmesh.core.numeric import FloatArray
-from tmesh.fusion import Trail, fuse
+from tmesh.fusion import Drift, Sensor, Trail, fuse
 from tmesh.simulation.adversaries.false_ranges import falsify
 from tmesh.simulation.geometry import compute_distances
 from tmesh.simulation.swarm.flights import Flight, draw_flight
@@ -24,6 +24,10 @@ LARGE = 64
 
 #: The lie of one drone that climbs and sinks among level ones, and reports the opposite.
 CLIMBING = "climbing upside down"
+
+#: Lies that only ablations need. The colluders fold the swarm by their own ranges alone, fake
+#: ranges of a kilometre at both ends, or bend the swarm and claim to have no noise.
+ONE_SIDED, DISTANT, BOASTING = "one-sided", "distant", "boasting"
 
 
 @dataclasses.dataclass(frozen=True)
@@ -81,6 +85,7 @@ class Swarm:
     options: Mapping[str, Any] = dataclasses.field(default_factory=dict)
     liars: int = 0
     lie: str = ""
+    alter: Callable[[Flight], Flight] | None = None  #: changes each flight before any lie
 
     def __str__(self) -> str:
         return f"{self.drones} drones, f = {self.faults}"
@@ -89,14 +94,18 @@ class Swarm:
         """Yield each seed's flight as it is reported, and its case."""
         for seed in seeds[: math.ceil(len(seeds) / 3)] if self.drones >= LARGE else seeds:
             flight = draw_flight(self.drones, seed, **self.options)
+            flight = self.alter(flight) if self.alter else flight
             has_gps = np.isfinite(flight.positions[:, 0, 0])
             candidates = np.flatnonzero(has_gps | (self.lie != "spoof"))
             liars = np.random.default_rng(seed).permutation(candidates)[: self.liars].tolist()
-            if self.lie == CLIMBING:
-                flight = falsify(_let_climb(flight, liars), liars, "upside-down", seed)
-            elif liars:
-                flight = falsify(flight, liars, self.lie, seed)
-            yield flight, Case(flight.to_trails(), flight.truth[:, -1], self.faults, tuple(liars))
+            flight = _tell_lie(flight, liars, self.lie, seed) if liars else flight
+            trails = flight.to_trails()
+            if self.lie == BOASTING:
+                exact = dataclasses.replace(flight, sensor=Sensor(0, 0), drift=Drift(0, 0, 0))
+                trails = [exact.to_trail(i) if i in liars else own for i, own in enumerate(trails)]
+                for liar, peer in np.argwhere(flight.links & ~flight.links.T).tolist():
+                    trails[peer].add_peer(liar)
+            yield flight, Case(trails, flight.truth[:, -1], self.faults, tuple(liars))
 
     def draw_cases(self, seeds: range) -> Iterator[Case]:
         """Yield each seed's case."""
@@ -210,6 +219,24 @@ def to_graph(flight: Flight) -> Graph:
 
 def _to_cases(cut: Callable[[], Iterator[recordings.Window]]) -> Iterator[Case]:
     return (Case(trails, truth, (len(trails) - 1) // 3) for trails, truth in cut())
+
+
+def _tell_lie(flight: Flight, liars: list[int], lie: str, seed: int) -> Flight:
+    if lie == CLIMBING:
+        return falsify(_let_climb(flight, liars), liars, "upside-down", seed)
+    lying = np.isin(range(len(flight.truth)), liars)[:, None, None]
+    if lie == DISTANT:
+        detours = 1000 * (lying | lying.swapaxes(0, 1))
+        return dataclasses.replace(flight, ranges=flight.ranges + detours)
+    false = falsify(flight, liars, {ONE_SIDED: "fold", BOASTING: "bend"}.get(lie, lie), seed)
+    if lie == ONE_SIDED:  # the mean of both ends' ranges is the false one
+        ranges = abs(flight.ranges + 2 * lying * (false.ranges - flight.ranges))
+        return dataclasses.replace(flight, ranges=ranges)
+    if lie == BOASTING:  # the honest ends report no ranges, and so no noise
+        return dataclasses.replace(
+            false, ranges=np.where(lying < lying.swapaxes(0, 1), np.nan, false.ranges)
+        )
+    return false
 
 
 def _let_climb(flight: Flight, drones: list[int]) -> Flight:

@@ -84,18 +84,10 @@ class Bodies:
 
         Returns the poses of the nodes' newest bodies, and the mean loss (links, h) of each link.
         """
-        nodes, framework = self.node_of_body, self._rounded.framework
+        nodes, schedule = self.node_of_body, self._plan_sweeps(phase)
         mute = np.zeros((len(nodes), HYPOTHESES), np.bool_) if silenced is None else silenced[nodes]
-        bodies, schedule = framework.bodies.copy(), self._plan_sweeps(phase)
-        slowing = to_logarithm(phase.bias_step) if phase.bias_step else 2 * OFF
-        bodies["mobility"][:, BIAS] = np.maximum(bodies["mobility"][:, BIAS] + slowing, OFF)
-        reply = core.relax(
-            dataclasses.replace(framework, bodies=bodies),
-            self._to_coordinates(poses),
-            mute,
-            schedule[: math.ceil(share * len(schedule))],
-            noisy=noisy,
-        )
+        start, schedule = self._to_coordinates(poses), schedule[: math.ceil(share * len(schedule))]
+        reply = core.relax(self._rounded.framework, start, mute, schedule, noisy=noisy)
         full = phase.row_widths[1] * phase.row_widths[1] / relax.FULL_LOSS
         return self._to_poses(reply.coordinates, poses), self._average_losses(reply.losses) * full
 

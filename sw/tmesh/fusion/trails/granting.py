@@ -49,7 +49,8 @@ def grant_poses(
     )
     shaken = shaken.select(group, slice(1, None))
     sharp, steady = np.zeros((2, paths.nodes), np.bool_)
-    sharp[group], steady[group], entropy = mixture.mark_certain(shaken, metres, radians, core)
+    spreads = recipe.max_spread * metres, recipe.max_spread * radians
+    sharp[group], steady[group], entropy = mixture.mark_certain(shaken, *spreads, core)
     covariances = np.zeros((paths.nodes, 4, 4))
     covariances[group] = mixture.estimate_covariances(shaken)
 
@@ -68,11 +69,12 @@ def grant_poses(
     still[rigid.node_of_body] = rigid.levers < recipe.min_lever
     placed = located & steady & ~swung & ~still & robots
 
+    plausible = np.union1d(check.close, np.flatnonzero(candidates.holds[check.kept].all(axis=0)))
     # The first cause that applies is the reason.
     causes = [
         (check.contradicted, Reason.CONTRADICTED),
         (still | _mark_free(survey, candidates, check, rivals, recipe), Reason.TOO_LITTLE_MOTION),
-        ((shifted | turned)[:, check.close].any(axis=1), Reason.TWO_PLACES_FIT),
+        ((shifted | turned)[:, plausible].any(axis=1), Reason.TWO_PLACES_FIT),
         (~(sharp & steady), Reason.TOO_LITTLE_MOTION),
         (moved | swung, Reason.TOO_FEW_LINKS),
     ]

@@ -14,7 +14,6 @@ class Phase:
     frictions: tuple[float, float]  #: the share of a body's speed that a sweep takes away, times S
     row_widths: tuple[float, float]  #: of the rows' robust loss, in deviations
     link_widths: tuple[float, float]  #: of the links' robust loss, likewise
-    bias_step: float = 0.5  #: a range bias moves so much slower than force / mass demands
     flattening: tuple[float, float] = (1, 1)  #: the share of z that a sweep takes from a flat swarm
 
 
@@ -36,8 +35,8 @@ class Recipe:
     #: The weight of a bias' prior. A link's errors last, so its rows count too often without it.
     bias_prior: float = 6.0
     search: tuple[Phase, ...] = (
-        # A bias would swallow the first, large residuals. A free z lets robots pass each other.
-        Phase(0.6, (6, 14), (1000, 30), (30_000, 30_000), bias_step=0, flattening=(0.001, 0.1)),
+        # In a flat swarm, a z that is free at first lets robots pass over each other.
+        Phase(0.6, (6, 14), (1000, 30), (30_000, 30_000), flattening=(0.001, 0.1)),
         Phase(0.5, (14, 24), (30, 2.5), (30, 2), flattening=(0.1, 1)),
     )
 
@@ -48,19 +47,23 @@ class Recipe:
     mirror: bool = True  #: whether the best hypothesis' mirror image joins the others
     settle: Phase = Phase(0.25, (10, 30), (5, 2.5), (5, 2))
     margin: float = 1.2  #: how much more loss than the best hypothesis a rival has, at most
+    #: Where a hypothesis fits a link better than the best one does, that counts so many times.
+    #: Noise alone thus rules out no rival, although it adds up with the number of links.
+    benefit: float = 2.0
     doubt_robots: bool = True  #: whether a rival may do without the links of f robots
 
     # Refinement
     pieces: int = 6  #: the bodies of a trail
     min_joint: float = 0.3  #: the least deviation of a joint, as a share of the rows' median
-    refine: Phase = Phase(0.5, (14, 28), (3, 3), (4, 4), bias_step=1)
+    refine: Phase = Phase(0.5, (14, 28), (3, 3), (4, 4))
 
     # Collapse
     weigh_members: bool = True  #: whether a node that moves against the others counts less in ALIGN
     limit_metres: float = 0.5  #: the greatest spread of a place, unless the next is more
     limit_share: float = 0.02  #: of the median length of a link
     limit_degrees: float = 15.0  #: the greatest spread of a heading
-    rival_limits: float = 1.5  #: by how many of these limits a rival may move or turn a robot
+    max_spread: float = 1.0  #: how many of these limits the entropy allows
+    rival_limits: float = 1.25  #: by how many of these limits a rival may move or turn a robot
     majority: float = 1.5  #: a robot needs so many links that hold for each that fails
     min_lever: float = 1.0  #: a heading needs levers of so many deviations (root mean square)
     #: The links' median loss scales the covariances, within these bounds.
