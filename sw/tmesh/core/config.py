@@ -236,8 +236,8 @@ CONFIGS = {
     ),
     "ecpix5-trail": CoreConfig(
         lanes=0,
-        agents=128,
-        links=1024,
+        agents=16,
+        links=32,
         rounds=0,
         eigenvectors=False,
         clock_hz=150e6,

@@ -80,3 +80,10 @@ def test_the_engine_for_maps_fits_an_85f() -> None:
     assert "$mul" not in cells
     assert cells["MULT18X18D"] == 102 + 25 + 4 + 11  # sweeps, ALIGN, COMPOSE, matrices
     assert cells["DP16KD"] <= 150
+
+
+def test_the_engine_for_trails_fits_the_multipliers_and_memories_of_an_85f() -> None:
+    cells = ecp5_cells(component(CONFIGS["ecpix5-trail"]), MACROS)
+    assert "$mul" not in cells
+    assert cells["MULT18X18D"] == 16 * 7 + 16 + 27  # lanes, serial parts, the folded map core
+    assert cells["DP16KD"] <= 208 - 16
