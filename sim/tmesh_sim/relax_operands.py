@@ -30,8 +30,8 @@ def draw_operands(
         numbers = rng.integers(least, most, shape, endpoint=True)
         if not extreme:
             return numbers
-        choices = [numbers, numbers >> rng.integers(0, 16, shape), least, most]
-        return np.choose(rng.integers(0, 4, shape), choices).clip(least, most)
+        choices = np.broadcast_arrays(numbers, numbers >> rng.integers(0, 16, shape), least, most)
+        return np.choose(rng.integers(0, 4, shape), np.array(choices)).clip(least, most)
 
     body_table = draw_table(
         relax.BODY,

@@ -159,6 +159,6 @@ def _summarise(runs: Runs) -> Row:
 def _summarise_ratios(runs: Runs) -> Row:
     ratios = runs.compute_ratios()[:, [0, 1, 3]]  # the recordings are flat
     return {
-        "within three deviations, %": format_share(np.mean(ratios <= 3)),
+        "within three deviations, %": format_share(float(np.mean(ratios <= 3))),
         "median, deviations": format_figure(np.median(ratios), 2),
     }

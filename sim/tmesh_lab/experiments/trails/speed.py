@@ -96,7 +96,7 @@ def _measure_cost(swarm: Swarm, seeds: range) -> Row:
     times, inside, sizes = [], 0.0, list[int]()
     for case in swarm.draw_cases(seeds):
         with _time_commands() as (device, calls):
-            times.append(_time_call(functools.partial(_fuse, case, device))[0])
+            times.append(_time_call(functools.partial(fuse, case.trails, case.faults, device))[0])
         inside += sum(seconds for seconds, _ in calls)
         sizes += (len(encode_evidence(trail, author)) for author, trail in enumerate(case.trails))
     tracemalloc.start()
@@ -132,8 +132,8 @@ def _time_commands() -> Iterator[tuple[Any, list[tuple[float, int]]]]:
         yield device, calls
 
 
-def _fuse(case: Case, device: Any = None) -> object:
-    return fuse(case.trails, case.faults, device).value
+def _fuse(case: Case) -> object:
+    return fuse(case.trails, case.faults).value
 
 
 def _is_off(places: FloatArray, case: Case) -> bool:

@@ -32,7 +32,7 @@ def check_operands(
     if np.any(coordinates[:, HEADING] >> relax.HEADING_BITS):
         raise InvalidInput(f"coordinates: a heading must be from 0 to below 2^{relax.HEADING_BITS}")
     silenced = np.asarray(silenced)
-    if (silenced.dtype, silenced.shape) != (np.bool_, shape[::2]):
+    if silenced.dtype != np.bool_ or silenced.shape != shape[::2]:
         raise InvalidInput(f"silenced must be booleans of shape {shape[::2]}")
     return Framework(bodies, links, rows), to_plain(coordinates), to_plain(silenced), schedule
 

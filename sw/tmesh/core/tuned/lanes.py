@@ -36,7 +36,7 @@ def copy_aligned(rows: npt.NDArray[Any]) -> npt.NDArray[Any]:
 
 
 def load(rows: npt.NDArray[Any], row: int) -> Lanes:
-    """Read a row of a C-contiguous array: (n, `INTEGERS`) of integers, or (n, `FLOATS`) of float64."""
+    """Read a row of a C-contiguous array: (n, `INTEGERS`) integers, or (n, `FLOATS`) float64."""
     return rows[row].copy()
 
 
@@ -87,9 +87,9 @@ class Vector(types.Type):
 
     @property
     def llvm(self) -> Any:
-        if isinstance(self.dtype, types.Integer):
-            return ir.VectorType(ir.IntType(self.dtype.bitwidth), INTEGERS)
-        return ir.VectorType(ir.DoubleType(), FLOATS)
+        if self.dtype == types.float64:
+            return ir.VectorType(ir.DoubleType(), FLOATS)
+        return ir.VectorType(ir.IntType(self.dtype.bitwidth), INTEGERS)
 
 
 extending.register_model(Vector)(

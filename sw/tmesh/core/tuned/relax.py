@@ -1,8 +1,8 @@
 """RELAX of `tmesh.core.golden.relax`, with all 32 hypotheses in one vector.
 
-A row's step runs in int16, but for its precise products. Logarithms are the bits of float32 numbers,
-so nothing is divided. The step is a long chain of dependent operations. Each link's rows therefore
-pass through several short loops, whose iterations the processor can overlap.
+A row's step runs in int16, but for its precise products. Logarithms are the bits of float32
+numbers, so nothing is divided. The step is a long chain of dependent operations. Each link's rows
+therefore pass through several short loops, whose iterations the processor can overlap.
 """
 
 import functools
@@ -82,7 +82,8 @@ def relax(
     steps = np.empty(len(rows), _STEP)
     errors = copy_aligned(np.zeros((len(rows) if noisy else 1, HYPOTHESES), np.int32))
     _prepare_steps(bodies, links, rows, noisy, steps, errors)
-    losses, flags = np.empty((len(links), HYPOTHESES), np.int32), np.zeros_like(errors[:1])
+    losses = copy_aligned(np.empty((len(links), HYPOTHESES), np.int32))
+    flags = np.zeros((1, HYPOTHESES), np.int32)
     work = copy_aligned(np.zeros((_SLOTS * links["rows"].max(), HYPOTHESES), np.int16))
     tables = bodies, links, steps, errors, schedule, _tabulate_waves(), work
     _relax(state.reshape(-1, HYPOTHESES), *tables, losses, flags)
@@ -139,14 +140,13 @@ def _relax(
 ) -> None:
     """Update `state` in place, and set the `flags` of the hypotheses that overflow."""
     zero, noisy = load(flags, 0) & 0, int(len(errors) == len(steps))
+    clipped = zero
     for sweep in schedule:
         for body in range(0, len(state), _STRIDE):
             store(state, body + _WAVE, gather(waves, load(state, body + HEADING) >> _COARSE))
         end = 0
         for n, link in enumerate(links):
             i, j = _STRIDE * link.ends[0], _STRIDE * link.ends[1]
-            radio_i, radio_j = _STRIDE * link.radios[0] + BIAS, _STRIDE * link.radios[1] + BIAS
-            bias = _round(load(state, radio_i) + load(state, radio_j), FRACTION_BITS)
             first, end = end, end + link.rows
             rows, noise = steps[first:end], errors[first * noisy :]
             motion, second = _relate_bodies(state, i, j, waves), bodies[link.ends[1]]
@@ -154,42 +154,60 @@ def _relax(
             if link.planar:
                 _compare_planes(rows, noise, noisy, work)
             else:
+                own, other = _STRIDE * link.radios[0] + BIAS, _STRIDE * link.radios[1] + BIAS
+                bias = _round(load(state, own) + load(state, other), FRACTION_BITS)
                 _compare_ranges(rows, noise, noisy, bias, work)
             loss, pull = _weigh_rows(rows, sweep.row_width, zero, work)
-            fx, fy, fz, torque_a, torque_b = _sum_forces(rows, zero, work)
+            sums = _sum_forces(rows, zero, work)
             store(losses, n, loss)
 
             pull = pull & link.planar - 1
             widths = (narrow(pull) >> 15 & OCTAVE) + (sweep.row_width - sweep.link_width)
             ratio = _log_short(loss) - _log_short(zero + link.rows) - LOSS_SCALE + (widths << 1)
             gain = _widen(link.gain - (_log_one_plus(ratio) << 1))
-            # Partial trace
-            wave = load(state, i + _WAVE)
-            cos, sin = _round(wave << 16 >> 16, 2), _round(wave >> 16, 2)
-            fx, fy = _limit(fx, SUM_BITS), _limit(fy, SUM_BITS)
-            x = _amplify(_round(cos * fx - sin * fy, SINE_BITS - 2), gain)
-            y = _amplify(_round(sin * fx + cos * fy, SINE_BITS - 2), gain)
-            z = _amplify(fz, gain)
-            on_i, on_j, clipped = load(state, j + _MASK), load(state, i + _MASK), load(flags, 0)
-            for axis, force in ((X, x), (Y, y), (Z, z)):
-                clipped = clipped | _push(state, i + axis, force & on_i)
-                clipped = clipped | _push(state, j + axis, -force & on_j)
-            torque_a, torque_b = _round(torque_a, 7), _round(torque_b, 7)
-            if link.planar:
-                shift = bodies[link.ends[0]].lever_shift
-                x = _limit(motion[2] + (1 << shift >> 1) >> shift, ARM_BITS)
-                y = _limit(motion[3] + (1 << shift >> 1) >> shift, ARM_BITS)
-                torque_a = _limit(torque_b, SUM_BITS) << second.lever_shift >> shift
-                torque_a = torque_a + _round(x * fy - y * fx, 7)
-            clipped = clipped | _push(state, i + HEADING, _amplify(torque_a, gain) & on_i)
-            clipped = clipped | _push(state, j + HEADING, -_amplify(torque_b, gain) & on_j)
-            if not link.planar:
-                stretch = -_amplify(pull, gain)
-                clipped = clipped | _push(state, radio_i, stretch & on_i)
-                clipped = clipped | _push(state, radio_j, stretch & on_j)
-            store(flags, 0, clipped)
+            wrench = _trace_link(sums, load(state, i + _WAVE), motion, link, bodies)
+            clipped = clipped | _push_bodies(state, link, wrench, pull, gain)
         for n, body in enumerate(bodies):
-            store(flags, 0, load(flags, 0) | _move_body(state, _STRIDE * n, body, sweep, zero))
+            clipped = clipped | _move_body(state, _STRIDE * n, body, sweep, zero)
+    store(flags, 0, clipped)
+
+
+@inlined
+def _trace_link(
+    sums: tuple[Lanes, ...], wave: Lanes, motion: tuple[Lanes, ...], link: Any, bodies: Any
+) -> tuple[Lanes, ...]:
+    """Take the partial trace: return the force in the map's frame, and both torques."""
+    fx, fy = _limit(sums[X], SUM_BITS), _limit(sums[Y], SUM_BITS)
+    own, other = _round(sums[3], 7), _round(sums[4], 7)
+    if link.planar:
+        shift = bodies[link.ends[0]].lever_shift
+        x = _limit(motion[2] + (1 << shift >> 1) >> shift, ARM_BITS)
+        y = _limit(motion[3] + (1 << shift >> 1) >> shift, ARM_BITS)
+        own = _limit(other, SUM_BITS) << bodies[link.ends[1]].lever_shift >> shift
+        own = own + _round(x * fy - y * fx, 7)
+    cos, sin = _round(wave << 16 >> 16, 2), _round(wave >> 16, 2)
+    x, y = _round(cos * fx - sin * fy, SINE_BITS - 2), _round(sin * fx + cos * fy, SINE_BITS - 2)
+    return x, y, sums[Z], own, other
+
+
+@inlined
+def _push_bodies(
+    state: Words, link: Any, wrench: tuple[Lanes, ...], pull: Lanes, gain: Lanes
+) -> Lanes:
+    """Add a link's forces to the momenta, and return lanes that are not zero on an overflow."""
+    i, j = _STRIDE * link.ends[0], _STRIDE * link.ends[1]
+    on_i, on_j = load(state, j + _MASK), load(state, i + _MASK)
+    clipped = _push(state, i + HEADING, _amplify(wrench[3], gain) & on_i)
+    clipped = clipped | _push(state, j + HEADING, -_amplify(wrench[4], gain) & on_j)
+    for axis, total in ((X, wrench[X]), (Y, wrench[Y]), (Z, wrench[Z])):
+        force = _amplify(total, gain)
+        clipped = clipped | _push(state, i + axis, force & on_i)
+        clipped = clipped | _push(state, j + axis, -force & on_j)
+    if not link.planar:
+        stretch = -_amplify(pull, gain)
+        clipped = clipped | _push(state, _STRIDE * link.radios[0] + BIAS, stretch & on_i)
+        clipped = clipped | _push(state, _STRIDE * link.radios[1] + BIAS, stretch & on_j)
+    return clipped
 
 
 @inlined
@@ -277,8 +295,8 @@ def _weigh_rows(rows: Any, width: int, zero: Lanes, work: Shorts) -> tuple[Lanes
     loss = pull = zero
     for chunk in range(0, len(rows), _CHUNK):
         losses = pulls = narrow(zero)
-        for k in range(np.uint64(chunk), np.uint64(min(chunk + _CHUNK, len(rows)))):
-            row, at = rows[k], _SLOTS * np.int64(k)
+        for k, row in enumerate(rows[chunk : chunk + _CHUNK], chunk):
+            at = _SLOTS * k
             residual = load(work, at + _RESIDUAL) - (row.deviation + width)
             damped = residual - _log_one_plus(residual + residual)
             fraction, sign = load(work, at + _FRACTION), load(work, at + _SIZE) >> 15
@@ -292,18 +310,18 @@ def _weigh_rows(rows: Any, width: int, zero: Lanes, work: Shorts) -> tuple[Lanes
 
 @inlined
 def _sum_forces(rows: Any, zero: Lanes, work: Shorts) -> tuple[Lanes, ...]:
-    """Sum the Kronecker products. The pairs of entries that make a torque are subtracted at once."""
+    """Sum the Kronecker products. The two entries that make a torque are subtracted at once."""
     fx = fy = fz = torque_a = torque_b = zero
     for chunk in range(0, len(rows), _CHUNK):
         sum_x = sum_y = sum_z = narrow(zero)
-        for k in range(np.uint64(chunk), np.uint64(min(chunk + _CHUNK, len(rows)))):
-            at = _SLOTS * np.int64(k)
+        for k, row in enumerate(rows[chunk : chunk + _CHUNK], chunk):
+            at = _SLOTS * k
             size = load(work, at + _SIZE)
             x, y = multiply_high(size, load(work, at + X)), multiply_high(size, load(work, at + Y))
             sum_x, sum_y = sum_x + x, sum_y + y
             sum_z = sum_z + multiply_high(size, load(work, at + Z))
             lever = pair(-load(work, at + _LEVER_Y), load(work, at + _LEVER_X))
-            torque_a = torque_a + dot(pair(x, y), rows[k].lever)
+            torque_a = torque_a + dot(pair(x, y), row.lever)
             torque_b = torque_b + dot(pair(x, y), lever)
         fx, fy, fz = fx + _widen(sum_x), fy + _widen(sum_y), fz + _widen(sum_z)
     return fx, fy, fz, torque_a, torque_b

@@ -83,7 +83,7 @@ def _call_x86(builder: Any, name: str, register: int, bits: int, a: Any, b: Any)
 def _join(builder: Any, parts: list[Any]) -> Any:
     while len(parts) > 1:
         order = range(2 * parts[0].type.count)
-        parts = [_shuffle(builder, *parts[k : k + 2], order) for k in range(0, len(parts), 2)]
+        parts = [_shuffle(builder, parts[k], parts[k + 1], order) for k in range(0, len(parts), 2)]
     return parts[0]
 
 
@@ -102,9 +102,9 @@ def _emit_pair(context: Any, builder: Any, signature: Any, arguments: Any) -> An
     order = np.arange(INTEGERS)
     if register := _find_register(context):  # it takes four lanes from each register in turn
         order = order.reshape(-1, register // 8, 2, 4).swapaxes(1, 2).ravel()
-    order = np.stack([order, order + INTEGERS], axis=1).ravel().tolist()
-    halves = _shuffle(builder, *emit_vectors(context, builder, signature, arguments), order)
-    return builder.bitcast(halves, _WIDE.llvm)
+    low, high = emit_vectors(context, builder, signature, arguments)
+    both = np.stack([order, order + INTEGERS], axis=1).ravel().tolist()
+    return builder.bitcast(_shuffle(builder, low, high, both), _WIDE.llvm)
 
 
 def _emit_dot(context: Any, builder: Any, signature: Any, arguments: Any) -> Any:

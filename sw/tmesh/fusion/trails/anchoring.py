@@ -1,4 +1,4 @@
-"""Chooses the map's frame: that of the robots' positions if these fix it, or else an arbitrary one."""
+"""Chooses the map's frame: that of the robots' positions if these fix it, or an arbitrary one."""
 
 import numpy as np
 
@@ -29,7 +29,7 @@ def is_anchored(survey: Survey, check: SheafCheck, poses: Poses, recipe: Recipe)
         if not weights.any():
             return False
         dx, dy = (axis - sum_all(weights * axis) / sum_all(weights) for axis in (x, y))
-        moments = np.bincount(robots, weights * (dx * dx + dy * dy))
+        moments = np.bincount(robots, weights * (dx * dx + dy * dy)).astype(np.float64)
         weights = weights * (robots != np.argmax(moments))
     radians = recipe.limit_degrees * DEGREE
     return bool(sum_all(moments) * radians * radians >= 1)

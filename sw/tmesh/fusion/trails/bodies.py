@@ -157,7 +157,7 @@ def to_headings(angles: IntArray) -> tuple[FloatArray, FloatArray]:
 
 def _count_sweeps(survey: Survey, recipe: Recipe) -> float:
     """Return S. News must cross the swarm, and long links hold their ends only weakly sideways."""
-    nodes = np.count_nonzero(survey.count_links(survey.votes))
+    nodes = int(np.count_nonzero(survey.count_links(survey.votes)))
     stretch = math.sqrt(max(survey.length / survey.deviation / recipe.short_link, 1))
     return recipe.sweeps * min(stretch, recipe.max_stretch) * (1 + math.sqrt(max(nodes, 2)))
 

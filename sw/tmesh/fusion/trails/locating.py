@@ -47,7 +47,7 @@ def locate_trails(
     reasons |= dict.fromkeys(paths.name_robots(check.contradicted), Reason.CONTRADICTED)
     suspects = tuple(paths.name_robots(check.suspects))
     chart = Chart(reasons=reasons, suspects=suspects, contested=bool(check.fails.any()))
-    pruned, kept = _name_links(survey, check.fails), _name_links(survey, check.kept)
+    pruned = _name_links(survey, check.fails)
     if not check.group.any():
         return chart, Diagnostics(pruned=pruned)
 
@@ -66,7 +66,7 @@ def locate_trails(
             hypotheses.append((name, origin + places))
     return chart, Diagnostics(
         pruned=pruned,
-        links=kept,
+        links=tuple((i, j) for i, j in _name_links(survey, check.kept) if isinstance(j, int)),
         entropy=grants.entropy,
         spoofed=anchoring.list_spoofed(survey, check) if chart.anchored else (),
         hypotheses=tuple(hypotheses),

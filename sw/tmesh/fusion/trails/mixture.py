@@ -1,4 +1,4 @@
-"""Collapse: brings hypotheses into one frame, and measures how far they disagree about each node."""
+"""Collapse: brings hypotheses into one frame, and measures how they disagree about each node."""
 
 import dataclasses
 
@@ -120,7 +120,8 @@ def _find_turns(
     pairs /= np.maximum(1.5 * np.abs(pairs).max(axis=(0, 1, 3)), 1e-9)[:, None]
     pairs[:, 2, :, count:] = [1, -1]
     weights = np.hstack([weights, np.full((sets, 2), 0.5)])
-    fits = core.align(*pairs.reshape(2, 3, -1), weights.ravel(), np.arange(sets).repeat(count + 2))
+    first, second = pairs.reshape(2, 3, -1)
+    fits = core.align(first, second, weights.ravel(), np.arange(sets).repeat(count + 2))
     w, _, _, z = fits.rotations[..., None]
     norms = np.maximum(w * w + z * z, 1e-9)
     return (w * w - z * z) / norms, 2 * w * z / norms

@@ -27,7 +27,7 @@ _TIME_BITS, _NEVER = 50, 1 << 48
 
 @dataclasses.dataclass(frozen=True)
 class Noise:
-    """Each robot's standard deviations, in metres and radians, as `Sensor` and `Drift` name them."""
+    """Each robot's standard deviations from its `Sensor` and `Drift`, in metres and radians."""
 
     metres: FloatArray
     range_share: FloatArray
@@ -92,8 +92,8 @@ class Paths:
     ) -> tuple[FloatArray, IntArray, FloatArray, BoolArray]:
         """Read `tracks`, which are `points` or `antennas`, at one time for each of `nodes`.
 
-        Returns the points (3, ...), their nearest instants, the variances that the straight line between two
-        instants adds, and whether each time lies within its trail. A landmark's always does.
+        Returns the points (3, ...), their nearest instants, the variances that a straight line
+        between two instants adds, and whether each time lies within its trail. A landmark's does.
         """
         # One search serves all trails, since each robot's times get a range of their own.
         robots, firsts = np.minimum(nodes, self.robots - 1), nodes * MAX_INSTANTS

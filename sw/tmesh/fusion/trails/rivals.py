@@ -3,6 +3,7 @@
 import numpy as np
 
 from tmesh.core.numeric import BoolArray, FloatArray, IntArray
+from tmesh.core.tuned.helpers import to_plain
 from tmesh.support.compiled import compiled
 
 
@@ -23,8 +24,9 @@ def find_doubted(
     order = np.argsort(ends.ravel(), kind="stable")
     starts = np.searchsorted(ends.ravel()[order], np.arange(len(moved) + 1))
     doubted = np.zeros(len(moved), np.bool_)
-    arrays = excess.T, order // 2, ends[:, ::-1].ravel()[order], starts, moved.T, suspects
-    _mark_doubted(*map(np.ascontiguousarray, arrays), faults, margin, doubted)
+    links, others = order // 2, ends[:, ::-1].ravel()[order]
+    excess, moved = to_plain(excess.T), to_plain(moved.T)
+    _mark_doubted(excess, links, others, starts, moved, suspects, faults, margin, doubted)
     return doubted
 
 
@@ -40,7 +42,7 @@ def _mark_doubted(
     margin: float,
     doubted: BoolArray,
 ) -> None:
-    """Node i has the `links` to the nodes `others`, both from ``starts[i]`` to ``starts[i + 1]``."""
+    """Node i has the `links` to the nodes `others`, both from ``starts[i]`` on."""
     nodes = len(doubted)
     shares, gone, chosen = np.empty(nodes), np.empty(nodes, np.bool_), np.empty(nodes, np.bool_)
     for h in range(len(excess)):

@@ -108,7 +108,7 @@ def merge_ranges(paths: Paths, ranges: Ranges, recipe: Recipe) -> Rows:
 
 
 def read_sightings(paths: Paths, targets: IntArray) -> list[Rows]:
-    """Return the plane rows along each sighting's ray, those across it, and in space a third set."""
+    """Return the plane rows along each sighting's ray, those across it, and in space a third."""
     authors, table = _stack([report.sightings for report in paths.reports])
     if not len(table):
         return []
@@ -146,7 +146,7 @@ def read_fixes(paths: Paths) -> tuple[list[Rows], IntArray]:
         parts.append(_fix_axis(paths, paths.floor, 2, paths.noise.height, *fixes))
     authors, table = _stack([report.positions for report in paths.reports])
     if len(table):
-        places = table[:, 1:] * [1, 1, not paths.flat]
+        places = table[:, 1:] * np.array([1, 1, not paths.flat], np.int64)
         origin = _find_centre(authors, places)
         fixes = authors, table[:, 0], places - origin
         for axis in range(3 - paths.flat):

@@ -86,7 +86,9 @@ def check_sheaf(survey: Survey, candidates: Candidates, recipe: Recipe) -> Sheaf
     fails = ~holds & survey.votes
     group = mark_largest_group(paths, survey.ends[holds], survey.faults)
     failures, is_robot = survey.count_links(fails), np.arange(paths.nodes) < paths.robots
-    excess = (candidates.costs - candidates.costs[:, :1]) * group[survey.ends].any(axis=1)[:, None]
+    excess = (candidates.costs - candidates.costs[:, :1]) * np.logical_or(*group[survey.ends.T])[
+        :, None
+    ]
     excess[excess < 0] *= recipe.benefit
     return SheafCheck(
         holds,

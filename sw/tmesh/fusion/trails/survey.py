@@ -61,8 +61,8 @@ def survey_trails(paths: Paths, faults: int, recipe: Recipe) -> Survey:
 
     # Each scale comes from the authors' own measurements, so that no f of them can stretch it.
     authors = np.concatenate([ranges.authors, *(part.ends[0] for part in sightings)])
-    lengths = np.concatenate([part.lengths for part in (ranges, *sightings)])
-    variances = np.concatenate([part.variances for part in (ranges, *sightings)])
+    lengths = np.concatenate([ranges.lengths, *(part.lengths for part in sightings)])
+    variances = np.concatenate([ranges.variances, *(part.variances for part in sightings)])
     reaches, deviations = (
         _find_medians(authors, lengths),
         _find_medians(authors, np.sqrt(variances)),
