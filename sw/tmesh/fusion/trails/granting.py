@@ -35,10 +35,14 @@ def grant_poses(
     candidates: Candidates,
     check: SheafCheck,
     refined: Poses,
+    misfit: float,
     core: CountingCore,
     recipe: Recipe,
 ) -> Grants:
-    """Grant what the `refined` hypotheses agree on, and what no rival among `candidates` doubts."""
+    """Grant what the `refined` hypotheses agree on, and what no rival among `candidates` doubts.
+
+    `misfit` scales the covariances.
+    """
     paths, group = survey.paths, check.group
     metres = max(recipe.limit_metres, recipe.limit_share * survey.length)
     radians = recipe.limit_degrees * DEGREE
@@ -51,8 +55,8 @@ def grant_poses(
     sharp, steady = np.zeros((2, paths.nodes), np.bool_)
     spreads = recipe.max_spread * metres, recipe.max_spread * radians
     sharp[group], steady[group], entropy = mixture.mark_certain(shaken, *spreads, core)
-    covariances = np.zeros((paths.nodes, 4, 4))
-    covariances[group] = mixture.estimate_covariances(shaken)
+    covariances = _estimate_unseen(survey, recipe)
+    covariances[group] += mixture.estimate_covariances(shaken)
 
     robots = group & (np.arange(paths.nodes) < paths.robots)
     shifted = (rivals.squares > np.square(recipe.rival_limits * metres)) & group[:, None]
@@ -86,7 +90,20 @@ def grant_poses(
         common = Counter(reasons.values()).most_common(1) or [(Reason.TOO_LITTLE_MOTION, 0)]
         reasons = dict.fromkeys(np.flatnonzero(placed).tolist(), common[0][0]) | reasons
         located[:] = placed[:] = False
-    return Grants(located, placed, covariances, reasons, entropy)
+    return Grants(located, placed, misfit * covariances, reasons, entropy)
+
+
+def _estimate_unseen(survey: Survey, recipe: Recipe) -> FloatArray:
+    """Return the covariances (nodes, 4, 4) that no hypothesis shows.
+
+    A place is rounded to the unit. A heading is the mean of its newest body, and has drifted since.
+    """
+    paths, nodes = survey.paths, np.arange(survey.paths.nodes)
+    last, covariances = paths.lengths - 1, np.zeros((paths.nodes, 4, 4))
+    middle = last - paths.lengths // (2 * recipe.pieces)
+    covariances[:] = np.diag([1, 1, not paths.flat, 0]) * np.square(survey.unit)
+    covariances[:, 3, 3] = paths.swerve[nodes, last] - paths.swerve[nodes, middle]
+    return covariances
 
 
 def _mark_hearsay(survey: Survey, check: SheafCheck) -> BoolArray:

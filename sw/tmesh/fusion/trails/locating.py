@@ -54,8 +54,8 @@ def locate_trails(
     poses, misfit = _refine_hypotheses(survey, candidates.poses, check, core, recipe)
     anchored = anchoring.is_anchored(survey, check, poses, recipe)
     poses = anchoring.change_frame(survey, check.members, poses, anchored)
-    grants = grant_poses(survey, rigid, candidates, check, poses, core, recipe)
-    chart = _draw_chart(chart, survey, check, poses, grants, misfit, anchored)
+    grants = grant_poses(survey, rigid, candidates, check, poses, misfit, core, recipe)
+    chart = _draw_chart(chart, survey, check, poses, grants, anchored)
 
     hypotheses: list[tuple[str, FloatArray]] = []
     if testimony.traced:
@@ -96,7 +96,6 @@ def _draw_chart(
     check: SheafCheck,
     poses: Poses,
     grants: Grants,
-    misfit: float,
     anchored: bool,
 ) -> Chart:
     """Add to `chart` what is granted of the first of `poses`."""
@@ -114,9 +113,8 @@ def _draw_chart(
     landmarks = np.sort(landmarks[np.argsort(-support[landmarks], kind="stable")][:MAX_LANDMARKS])
     nodes = np.append(np.flatnonzero(grants.located[:robots]), landmarks).tolist()
 
-    # No pose is known better than to the core's unit. Adding zero removes the sign of a zero.
-    floor = np.diag([1, 1, not paths.flat, 0]) * np.square(survey.unit)
-    triangles = (grants.covariances * misfit + floor)[:, *np.triu_indices(4)].astype(np.float32) + 0
+    # Adding zero removes the sign of a zero.
+    triangles = grants.covariances[:, *np.triu_indices(4)].astype(np.float32) + 0
     fixes = {
         paths.agents[robot]: Fix(
             int(poses.angles[robot, 0]) * (TURN >> ANGLE_BITS),
