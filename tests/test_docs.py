@@ -168,7 +168,7 @@ def test_a_measurement_stores_its_rows_and_commit_and_spares_other_tables(
 @pytest.mark.slow
 def test_the_readme_shows_the_result_of_the_shipped_scenario() -> None:
     """All devices give the same bits, and so the same result."""
-    printed = CliRunner().invoke(app, ["run", "map", "--device", "model"]).stdout.splitlines()
+    printed = CliRunner().invoke(app, ["run", "trail", "--device", "model"]).stdout.splitlines()
     shown = TEXTS["README.md"].partition("The result begins like this:\n\n")[2].splitlines()
     assert [line.split() for line in shown[:8]] == [line.split() for line in printed[:8]]
 
