@@ -5,7 +5,6 @@ from collections import Counter
 
 import numpy as np
 
-from tmesh.core.isa.relax import HYPOTHESES
 from tmesh.core.numeric import BoolArray, FloatArray
 from tmesh.fusion.core import CountingCore
 from tmesh.fusion.trails import mixture
@@ -77,7 +76,7 @@ def grant_poses(
     # The first cause that applies is the reason.
     causes = [
         (check.contradicted, Reason.CONTRADICTED),
-        (still | _mark_free(survey, candidates, check, rivals, recipe), Reason.TOO_LITTLE_MOTION),
+        (still | _mark_formation(survey, recipe), Reason.TOO_LITTLE_MOTION),
         ((shifted | turned)[:, plausible].any(axis=1), Reason.TWO_PLACES_FIT),
         (~(sharp & steady), Reason.TOO_LITTLE_MOTION),
         (moved | swung, Reason.TOO_FEW_LINKS),
@@ -120,18 +119,11 @@ def _mark_hearsay(survey: Survey, check: SheafCheck) -> BoolArray:
     return hearsay
 
 
-def _mark_free(
-    survey: Survey,
-    candidates: Candidates,
-    check: SheafCheck,
-    rivals: mixture.Deviations,
-    recipe: Recipe,
-) -> BoolArray:
-    """Mark the nodes whose kept links also hold with headings from many sides."""
-    links, hypotheses = np.nonzero(check.kept[:, None] & ~candidates.holds)
-    fitting = np.ones((survey.paths.nodes, HYPOTHESES), np.bool_)
-    fitting[survey.ends[links], hypotheses[:, None]] = False
-    cos, sin = rivals.cos, rivals.sin
-    octants = 4 * (cos < 0) + 2 * (sin < 0) + (np.abs(cos) < np.abs(sin))
-    seen = np.bitwise_or.reduce(fitting << octants, axis=1)
-    return np.asarray(np.bitwise_count(seen) > recipe.free_octants)
+def _mark_formation(survey: Survey, recipe: Recipe) -> BoolArray:
+    """Mark the nodes most of whose links to others are ranges that hardly change."""
+    rows, links = survey.rows, survey.link_of_row
+    changes = rows.lengths - (np.bincount(links, rows.lengths) / np.bincount(links))[links]
+    changed = rows.planar | (np.square(changes) > np.square(recipe.min_change) * rows.variances)
+    fixed = 2 * np.bincount(links, changed) < np.bincount(links)
+    to_others = survey.ends[:, 1] < survey.paths.floor
+    return np.asarray(2 * survey.count_links(fixed) > survey.count_links(to_others))

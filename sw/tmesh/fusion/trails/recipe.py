@@ -68,7 +68,7 @@ class Recipe:
     min_lever: float = 1.0  #: a heading needs levers of so many deviations (root mean square)
     #: The links' median loss scales the covariances, within these bounds.
     misfits: tuple[float, float] = (0.6, 4)
-    free_octants: int = 4  #: a heading that fits in more eighths of a turn than this is not fixed
+    min_change: float = 2.0  #: ranges that stay within so many deviations show too little motion
 
 
 RECIPE = Recipe()
