@@ -47,7 +47,8 @@ def draw_numbers(rng: np.random.Generator, field: relax_records.Bits, count: int
     least = -(1 << field.width - 1) * field.signed
     most, shape = least + (1 << field.width) - 1, (count, field.count)[: 1 + (field.count > 1)]
     numbers = rng.integers(least, most, shape, endpoint=True)
-    choices = [numbers, numbers >> rng.integers(0, field.width, shape), least, most]
+    smaller = numbers >> rng.integers(0, field.width, shape)
+    choices = [numbers, smaller, np.full(shape, least), np.full(shape, most)]
     return np.asarray(np.choose(rng.choice(4, shape, p=[0.25, 0.5, 0.125, 0.125]), choices))
 
 
