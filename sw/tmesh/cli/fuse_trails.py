@@ -54,6 +54,7 @@ def fuse_trails(log: TrailLog, job: Job, notes: Sequence[str]) -> None:
     texts, remarks = format_odometry(log, ticks, frame) if tum else ({}, [])
     if strays := sum(tick.fused.value is not None and not tick.has_frame(frame) for tick in ticks):
         remarks.append(f"results in another frame, as their key 'frame' tells: {strays:,}")
+    remarks += _note_old_poses(log, ticks[-1])
     print_file_notes(remarks)
     document = {"kind": "trail", "components": COMPONENTS, "notes": notes + remarks}
     write_json(outputs["--json"], document | {"results": records})
@@ -77,6 +78,15 @@ def _fuse_ticks(log: TrailLog, times: Sequence[float], job: Job) -> Iterator[Tic
             starts = {n: one.to_report().times[0] / 1000 for n, one in enumerate(trails) if one}
             yield Tick(time, fused, faults, starts)
             show(done, f"{done:,} of {len(times):,}")
+
+
+def _note_old_poses(log: TrailLog, tick: Tick) -> list[str]:
+    times = tick.fused.value.times if tick.fused.value else {}
+    return [
+        f"the pose of {quote_cell(log.names[agent])} is {age:,.1f} s old: its odometry ends then"
+        for agent, time in times.items()
+        if (age := tick.time - time) > 2 * log.step
+    ]
 
 
 def _choose_frame(ticks: Sequence[Tick]) -> int | None:

@@ -238,3 +238,13 @@ def test_the_trajectories_of_turku_follow_the_motion_capture() -> None:
     shapes = [measure_misfit(poses[:, k], truth[:, k]) for k in range(truth.shape[1])]
     assert np.median(shapes) < 0.05
     assert measure_misfit(poses.reshape(-1, 2), truth.reshape(-1, 2)) < 0.4
+
+
+def test_the_pose_of_a_robot_that_stopped_logging_is_called_old(capsys) -> None:
+    rows = csv.DictReader(EXAMPLE.read_text().splitlines())
+    rows = [row for row in rows if row["robot"] != "r3" or float(row["time_s"]) <= 35]
+    [result] = fuse(rows, "--output out.csv")
+    assert (result["value"]["times"]["r1"], result["value"]["times"]["r3"]) == (45, 35)
+    assert "the pose of 'r3' is 10.0 s old" in capsys.readouterr().err
+    table = csv.DictReader(Path("out.csv").read_text().splitlines())
+    assert {row["name"]: row["pose_time"] for row in table}["r3"] == "35.0"

@@ -194,7 +194,7 @@ async def test_sixteen_nodes_certify_ticks_of_full_trails(tmp_path):
 
 def test_the_largest_value_of_160_robots_fits_a_message_and_a_recording(tmp_path):
     keys = [*range(160), *(f"{number:064}" for number in range(1024))]
-    fixes = dict.fromkeys(range(160), Fix(1, (1, 2, 3), TILT, TRIANGLE))
+    fixes = dict.fromkeys(range(160), Fix(1, (1, 2, 3), TILT, TRIANGLE, 29_000))
     value = to_value(Chart(dict.fromkeys(keys, ((1, 2, 3), 159)), fixes))
     signers = (1 << 160) - 1, bytes(64 * 160)
     certificate = TickCertificate(StreamName.of("where", 2), 0, 1, 0, value, *signers)

@@ -13,7 +13,7 @@ from tmesh.fusion.kind import Testimony
 from tmesh.fusion.trails.kind import TrailKind
 from tmesh.fusion.trails.locating import locate_trails
 from tmesh.fusion.trails.recipe import RECIPE, Recipe
-from tmesh.simulation.geometry import compute_distances
+from tmesh.simulation.geometry import compute_distances, turn_about_z
 from tmesh.simulation.swarm.flights import Flight
 from tmesh_lab.experiments.fusion import Row
 from tmesh_lab.experiments.trails.cases import (
@@ -70,6 +70,7 @@ ABLATIONS: dict[str, tuple[dict[str, Any], str]] = {
     "rivals": ({"rival_limits": _NEVER}, "16 level"),
     "rivals without f robots": ({"doubt_robots": False}, "7 level, one upside down"),
     "six bodies for a trail": ({"pieces": 1}, "16 honest"),
+    "judging the newest body": ({"max_newest_loss": _NEVER}, "7, one slips"),
     "weights in ALIGN": ({"weigh_members": False}, "16, four neighbours"),
     "the entropy's limit": ({"max_spread": _NEVER}, "7, ranges of ±1 m"),
     "a majority of links that hold": ({"majority": 0}, "16, four neighbours"),
@@ -86,6 +87,14 @@ def _roughen(flight: Flight) -> Flight:
     return dataclasses.replace(flight, ranges=ranges, sensor=Sensor(1, range_share=0))
 
 
+def _slip(flight: Flight) -> Flight:
+    """Turn the first drone's odometry by 0.6 rad, five seconds before its end."""
+    odometry, pivot = flight.odometry.copy(), flight.odometry[0, -6, :3]
+    odometry[0, -5:, :3] = pivot + turn_about_z(odometry[0, -5:, :3] - pivot, 0.6)
+    odometry[0, -5:, 3] += 0.6
+    return dataclasses.replace(flight, odometry=odometry)
+
+
 def _ground(flight: Flight) -> Flight:
     """Put level drones on the floor, and keep the errors of their ranges."""
     truth = flight.truth * [1, 1, 0, 1]
@@ -99,6 +108,7 @@ SWARMS = {
     "7, 50 m apart": Swarm(7, 0, {"spacing": 50}),
     "16, four neighbours": Swarm(16, 1, {"neighbours": 4, "blocked": 0.2}),
     "7, ranges of ±1 m": Swarm(7, 0, alter=_roughen),
+    "7, one slips": Swarm(7, 2, alter=_slip),
     FLAT: Swarm(24, 1, {"motion": "level", "neighbours": 5}, alter=_ground),
     "16 level": Swarm(16, 0, {"motion": "level"}),
     "7 level, one upside down": Swarm(7, 2, {"motion": "level"}, 1, CLIMBING),

@@ -75,7 +75,7 @@ def build_record(names: Sequence[str], tick: Tick, frame: int | None) -> Record:
 def format_csv(records: Sequence[Record]) -> str:
     """Format the `records` as CSV text, with a row for each agent and landmark of each."""
     titles = [TIME, "name", "role", *COMPONENTS, *_DEVIATIONS, "reason", "support", "suspect"]
-    rows: list[Sequence[object]] = [[*titles, "anchored", *_FACTS]]
+    rows: list[Sequence[object]] = [[*titles, "anchored", *_FACTS, "pose_time"]]
     for record in records:
         value: dict[str, Any] = record["value"] or {"agents": dict.fromkeys(record["reasons"])}
         facts = [value.get("anchored", False), *(record[key] for key in _FACTS)]
@@ -85,5 +85,6 @@ def format_csv(records: Sequence[Record]) -> str:
                 doubts = [*record["deviations"].get(name, [""] * 4), record["reasons"].get(name)]
                 support = value["support"][f"{role}s"][name] if place else 0
                 trust = [support, name in value.get("suspects", ())]
-                rows.append([record["group"][TIME], name, role, *pose, *doubts, *trust, *facts])
+                times = record["group"][TIME], value.get("times", {}).get(name)
+                rows.append([times[0], name, role, *pose, *doubts, *trust, *facts, times[1]])
     return format_rows(rows)

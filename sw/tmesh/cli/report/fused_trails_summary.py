@@ -23,8 +23,8 @@ _ADVICE: dict[str, str] = {
     "something. {slow}",
     Reason.TWO_PLACES_FIT: "Its links also fit another place, such as a mirror image. It needs "
     "more turns or neighbours. {slow}{flat}",
-    Reason.CONTRADICTED: "Too many of its links fail. If its data are sound, state more noise, as "
-    "with --sensor metres={metres:g},bias_metres=0.3, or with --drift.",
+    Reason.CONTRADICTED: "Too many of its links fail. Check units and clocks. If its data are "
+    "sound, state more noise, as with --sensor metres={metres:g},bias_metres=0.3, or with --drift.",
     Reason.TOO_FEW_LINKS: "Its pose rests on at most {faults}, which may lie. It needs more "
     "neighbours or motion, or a smaller --faults, down to 0.",
 }

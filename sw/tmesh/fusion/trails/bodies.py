@@ -35,6 +35,15 @@ class Poses:
         return Poses(*(array[..., hypotheses] for array in vars(self).values()))
 
 
+@dataclasses.dataclass(frozen=True)
+class Relaxed:
+    """The outcome of a phase."""
+
+    poses: Poses  #: of the nodes' newest bodies
+    losses: FloatArray  #: (links, h): the mean of each of the survey's links
+    parts: FloatArray  #: likewise, of each of the framework's links
+
+
 class Bodies:
     """The `kept` links of a survey, between trails that are each cut into `pieces` bodies.
 
@@ -79,17 +88,23 @@ class Bodies:
         *,
         noisy: bool = False,
         share: float = 1.0,
-    ) -> tuple[Poses, FloatArray]:
-        """Run `phase`, or its first `share`, from `poses`. `silenced` marks nodes (nodes, h).
-
-        Returns the poses of the nodes' newest bodies, and the mean loss (links, h) of each link.
-        """
+    ) -> Relaxed:
+        """Run `phase`, or its first `share`, from `poses`. `silenced` marks nodes (nodes, h)."""
         nodes, schedule = self.node_of_body, self._plan_sweeps(phase)
         mute = np.zeros((len(nodes), HYPOTHESES), np.bool_) if silenced is None else silenced[nodes]
         start, schedule = self._to_coordinates(poses), schedule[: math.ceil(share * len(schedule))]
         reply = core.relax(self._rounded.framework, start, mute, schedule, noisy=noisy)
         full = phase.row_widths[1] * phase.row_widths[1] / relax.FULL_LOSS
-        return self._to_poses(reply.coordinates, poses), self._average_losses(reply.losses) * full
+        parts = reply.losses * full / self._rounded.framework.links["rows"][:, None]
+        losses = self._average_losses(reply.losses) * full
+        return Relaxed(self._to_poses(reply.coordinates, poses), losses, parts)
+
+    def count_newest_links(self, chosen: BoolArray) -> IntArray:
+        """Count for each node the others to which its newest body has a `chosen` part of a link."""
+        ends, nodes = self._rounded.framework.links["ends"][chosen], self._survey.paths.nodes
+        own, other = self.node_of_body[ends], self.node_of_body[ends[:, ::-1]]
+        pairs = (own * nodes + other)[np.isin(ends, self._newest) & (own != other)]
+        return np.bincount(np.unique(pairs) // nodes, minlength=nodes)
 
     def mirror_places(self, places: FloatArray) -> FloatArray:
         """Return the places (nodes, 3) that put each rigid body's centre at its negated height."""

@@ -54,6 +54,8 @@ class TrailMap(Map):
     #: For each placed agent, the covariance (4, 4) of x, y and z in metres and of the heading in
     #: radians, against the swarm as a whole.
     covariances: Mapping[int, FloatArray]
+    #: For each placed agent, the time of its pose in seconds. A silent robot's can be old.
+    times: Mapping[int, float]
 
     def in_odometry_of(self, agent: int) -> "TrailMap":
         """Return the same map in `agent`'s odometry frame. Raise `InvalidInput` if it has no pose.
@@ -92,6 +94,7 @@ class Fix:
     #: The upper triangle, by rows, of the covariance of x, y, z and heading, in metres and radians.
     #: Each number is a finite float32.
     covariance: tuple[float, ...]
+    time: int  #: of its newest odometry, in milliseconds
 
 
 @dataclasses.dataclass(frozen=True)
@@ -151,6 +154,7 @@ class Chart:
             anchored=self.anchored,
             corrections=dict(zip(self.fixes, motions[len(self.fixes) :], strict=True)),
             covariances=dict(zip(self.fixes, triangles[:, TRIANGLE], strict=True)),
+            times={agent: fix.time / MILLI for agent, fix in self.fixes.items()},
         )
 
 

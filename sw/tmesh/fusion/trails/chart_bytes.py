@@ -18,6 +18,8 @@ _REASONS = list(Reason)
 #: The heading and the point of a fix, and its covariance.
 _ODOMETRY, _COVARIANCE = struct.Struct(">H3i"), struct.Struct(">10f")
 
+_TIME_BYTES = 6
+
 
 def encode_chart(chart: Chart) -> bytes:
     """Encode `chart` as the body of a value."""
@@ -73,6 +75,7 @@ def _encode_fix(fix: Fix) -> bytes:
         _ODOMETRY.pack(fix.heading, *fix.point)
         + rays.encode_ray(fix.orientation)
         + _COVARIANCE.pack(*fix.covariance)
+        + fix.time.to_bytes(_TIME_BYTES, signed=True)
     )
 
 
@@ -84,7 +87,8 @@ def _read_fix(reader: Reader) -> Fix:
     covariance = _COVARIANCE.unpack(reader.read_bytes("a covariance", _COVARIANCE.size))
     if not math.isfinite(sum(covariance)) or min(covariance[i] for i in (0, 4, 7, 9)) < 0:
         raise InvalidInput("a covariance must be finite, and no variance negative")
-    return Fix(heading, tuple(point), orientation, covariance)
+    time = int.from_bytes(reader.read_bytes("a time", _TIME_BYTES), signed=True)
+    return Fix(heading, tuple(point), orientation, covariance, time)
 
 
 def _read_place(reader: Reader) -> Place:

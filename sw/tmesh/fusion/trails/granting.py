@@ -8,10 +8,11 @@ import numpy as np
 from tmesh.core.numeric import BoolArray, FloatArray
 from tmesh.fusion.core import CountingCore
 from tmesh.fusion.trails import mixture
-from tmesh.fusion.trails.bodies import Bodies, Poses
+from tmesh.fusion.trails.bodies import Bodies
 from tmesh.fusion.trails.chart import Reason
 from tmesh.fusion.trails.paths import DEGREE
 from tmesh.fusion.trails.recipe import Recipe
+from tmesh.fusion.trails.refinement import Refined
 from tmesh.fusion.trails.rivals import find_doubted
 from tmesh.fusion.trails.search import Candidates, SheafCheck
 from tmesh.fusion.trails.survey import Survey
@@ -33,22 +34,18 @@ def grant_poses(
     rigid: Bodies,
     candidates: Candidates,
     check: SheafCheck,
-    refined: Poses,
-    misfit: float,
+    refined: Refined,
     core: CountingCore,
     recipe: Recipe,
 ) -> Grants:
-    """Grant what the `refined` hypotheses agree on, and what no rival among `candidates` doubts.
-
-    `misfit` scales the covariances.
-    """
+    """Grant what the `refined` hypotheses agree on, and what no rival among `candidates` doubts."""
     paths, group = survey.paths, check.group
     metres = max(recipe.limit_metres, recipe.limit_share * survey.length)
     radians = recipe.limit_degrees * DEGREE
     least = survey.deviation if recipe.weigh_members else 1e9
     shaken, rivals = (
         mixture.align_hypotheses(poses, check.members, least, core)
-        for poses in (refined, candidates.poses)
+        for poses in (refined.poses, candidates.poses)
     )
     shaken = shaken.select(group, slice(1, None))
     sharp, steady = np.zeros((2, paths.nodes), np.bool_)
@@ -66,7 +63,8 @@ def grant_poses(
         for marks in (shifted, turned)
     )
     moved |= _mark_hearsay(survey, check)
-    located = sharp & ~moved & ~check.contradicted
+    contradicted = check.contradicted | refined.slipped
+    located = sharp & ~moved & ~contradicted
     # The drift of a robot that stays in one place looks like motion, and fits some heading best.
     still = np.ones(paths.nodes, np.bool_)
     still[rigid.node_of_body] = rigid.levers < recipe.min_lever
@@ -75,7 +73,7 @@ def grant_poses(
     plausible = np.union1d(check.close, np.flatnonzero(candidates.holds[check.kept].all(axis=0)))
     # The first cause that applies is the reason.
     causes = [
-        (check.contradicted, Reason.CONTRADICTED),
+        (contradicted, Reason.CONTRADICTED),
         (still | _mark_formation(survey, recipe), Reason.TOO_LITTLE_MOTION),
         ((shifted | turned)[:, plausible].any(axis=1), Reason.TWO_PLACES_FIT),
         (~(sharp & steady), Reason.TOO_LITTLE_MOTION),
@@ -89,7 +87,7 @@ def grant_poses(
         common = Counter(reasons.values()).most_common(1) or [(Reason.TOO_LITTLE_MOTION, 0)]
         reasons = dict.fromkeys(np.flatnonzero(placed).tolist(), common[0][0]) | reasons
         located[:] = placed[:] = False
-    return Grants(located, placed, misfit * covariances, reasons, entropy)
+    return Grants(located, placed, refined.misfit * covariances, reasons, entropy)
 
 
 def _estimate_unseen(survey: Survey, recipe: Recipe) -> FloatArray:

@@ -10,7 +10,6 @@ import itertools
 import numpy as np
 
 from tmesh.core.golden.logarithms import ANGLE_BITS
-from tmesh.core.isa.relax import HYPOTHESES
 from tmesh.core.numeric import BoolArray, FloatArray
 from tmesh.fusion.core import CountingCore
 from tmesh.fusion.kind import Diagnostics, Testimony
@@ -20,8 +19,9 @@ from tmesh.fusion.trails import anchoring, snapshots
 from tmesh.fusion.trails.bodies import Bodies, Poses
 from tmesh.fusion.trails.chart import MAX_COORDINATE, TURN, Chart, Fix, Reason
 from tmesh.fusion.trails.granting import Grants, grant_poses
-from tmesh.fusion.trails.paths import Paths, find_median
+from tmesh.fusion.trails.paths import Paths
 from tmesh.fusion.trails.recipe import RECIPE, Recipe
+from tmesh.fusion.trails.refinement import refine_hypotheses
 from tmesh.fusion.trails.report import MILLI, TrailReport
 from tmesh.fusion.trails.search import SheafCheck, check_sheaf, search_hypotheses
 from tmesh.fusion.trails.survey import Survey, survey_trails
@@ -51,10 +51,11 @@ def locate_trails(
     if not check.group.any():
         return chart, Diagnostics(pruned=pruned)
 
-    poses, misfit = _refine_hypotheses(survey, candidates.poses, check, core, recipe)
-    anchored = anchoring.is_anchored(survey, check, poses, recipe)
-    poses = anchoring.change_frame(survey, check.members, poses, anchored)
-    grants = grant_poses(survey, rigid, candidates, check, poses, misfit, core, recipe)
+    refined = refine_hypotheses(survey, candidates.poses, check, core, recipe)
+    anchored = anchoring.is_anchored(survey, check, refined.poses, recipe)
+    poses = anchoring.change_frame(survey, check.members, refined.poses, anchored)
+    refined = dataclasses.replace(refined, poses=poses)
+    grants = grant_poses(survey, rigid, candidates, check, refined, core, recipe)
     chart = _draw_chart(chart, survey, check, poses, grants, anchored)
 
     hypotheses: list[tuple[str, FloatArray]] = []
@@ -71,23 +72,6 @@ def locate_trails(
         spoofed=anchoring.list_spoofed(survey, check) if chart.anchored else (),
         hypotheses=tuple(hypotheses),
     )
-
-
-def _refine_hypotheses(
-    survey: Survey, rigid: Poses, check: SheafCheck, core: CountingCore, recipe: Recipe
-) -> tuple[Poses, float]:
-    """Bend the trails of the best hypothesis, and shake copies of it and of its close rivals.
-
-    Also returns the factor by which the rows' variances seem to exceed the stated ones.
-    """
-    copies = np.zeros(HYPOTHESES, np.int64)
-    copies[1::2] = np.resize(check.close[::-1], HYPOTHESES // 2)
-    bodies = Bodies(survey, check.kept, recipe.pieces, recipe)
-    poses, losses = bodies.relax(rigid.select(copies), recipe.refine, core, noisy=True)
-    # A liar can invent any number of links without a vote.
-    counted = check.kept & survey.votes
-    misfit = find_median(losses[counted, 0]) if counted.any() else 1.0
-    return poses, float(np.clip(misfit, *recipe.misfits))
 
 
 def _draw_chart(
@@ -121,6 +105,7 @@ def _draw_chart(
             tuple(paths.reports[robot].points[-1].tolist()),
             paths.reports[robot].orientation,
             tuple(triangles[robot].tolist()),
+            int(paths.reports[robot].times[-1]),
         )
         for robot in np.flatnonzero(grants.placed).tolist()
     }

@@ -83,10 +83,11 @@ def parse_trail(data: object) -> Trail | TrailReport:
 
 
 def describe_trail_map(fused: TrailMap) -> dict[str, Any]:
-    """Convert a map of trails to a JSON object: that of any map, with two further keys."""
+    """Convert a map of trails to a JSON object: that of any map, with three further keys."""
     return describe_map(fused) | {
         "corrections": {str(i): describe_place(one) for i, one in fused.corrections.items()},
         "covariances": {str(i): one.tolist() for i, one in fused.covariances.items()},
+        "times": {str(i): time for i, time in fused.times.items()},
     }
 
 
@@ -105,6 +106,7 @@ def describe_chart(chart: Chart) -> dict[str, Any] | None:
         **describe_verdicts(chart.suspects, chart.anchored, support),
         "corrections": dict(zip(names, corrections.tolist(), strict=True)),
         "covariances": dict(zip(names, triangles[:, TRIANGLE].tolist(), strict=True)),
+        "times": {str(i): fix.time / MILLI for i, fix in chart.fixes.items()},
     }
 
 

@@ -56,6 +56,7 @@ class Recipe:
     pieces: int = 6  #: the bodies of a trail
     min_joint: float = 0.3  #: the least deviation of a joint, as a share of the rows' median
     refine: Phase = Phase(0.5, (14, 28), (3, 3), (4, 4))
+    max_newest_loss: float = 2.2  #: as `max_loss`, for the links of a trail's newest body
 
     # Collapse
     weigh_members: bool = True  #: whether a node that moves against the others counts less in ALIGN

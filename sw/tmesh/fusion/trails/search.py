@@ -9,7 +9,7 @@ from tmesh.core.isa.relax import HYPOTHESES
 from tmesh.core.numeric import BoolArray, FloatArray, IntArray
 from tmesh.fusion.core import CountingCore
 from tmesh.fusion.sheaf.motions import sum_all
-from tmesh.fusion.trails.bodies import Bodies, Poses
+from tmesh.fusion.trails.bodies import Bodies, Poses, Relaxed
 from tmesh.fusion.trails.recipe import Recipe
 from tmesh.fusion.trails.survey import MAX_POINT_UNITS, Survey, mark_largest_group
 
@@ -23,8 +23,9 @@ class Candidates:
     holds: BoolArray  #: (links, h)
 
     @classmethod
-    def rank(cls, survey: Survey, poses: Poses, losses: FloatArray, recipe: Recipe) -> "Candidates":
+    def rank(cls, survey: Survey, relaxed: Relaxed, recipe: Recipe) -> "Candidates":
         """Judge each link by its mean loss, and put the best hypothesis first."""
+        poses, losses = relaxed.poses, relaxed.losses
         capped = np.minimum(losses, recipe.max_loss)
         costs = capped * survey.votes[:, None]
         order = np.lexsort((sum_all(capped.T), sum_all(costs.T)))  # the other links break ties
@@ -64,20 +65,21 @@ def search_hypotheses(
     """
     poses = scatter_nodes(survey, recipe)
     for phase in recipe.search:
-        poses, losses = rigid.relax(poses, phase, core)
-    candidates = Candidates.rank(survey, poses, losses, recipe)
+        relaxed = rigid.relax(poses, phase, core)
+        poses = relaxed.poses
+    candidates = Candidates.rank(survey, relaxed, recipe)
     silenced = _blame_robots(survey, candidates, recipe)
     if silenced[:, 0].any():
-        poses, losses = rigid.relax(candidates.poses, recipe.retry, core, silenced)
-        candidates = Candidates.rank(survey, poses, losses, recipe)
+        relaxed = rigid.relax(candidates.poses, recipe.retry, core, silenced)
+        candidates = Candidates.rank(survey, relaxed, recipe)
         silenced = _blame_robots(survey, candidates, recipe)
 
     order = np.append(np.arange(HYPOTHESES - 1), 0)
     poses = candidates.poses.select(order)
     if recipe.mirror:
         poses.places[..., -1] = rigid.mirror_places(poses.places[..., -1])
-    poses, losses = rigid.relax(poses, recipe.settle, core, silenced[:, order])
-    return Candidates.rank(survey, poses, losses, recipe)
+    relaxed = rigid.relax(poses, recipe.settle, core, silenced[:, order])
+    return Candidates.rank(survey, relaxed, recipe)
 
 
 def check_sheaf(survey: Survey, candidates: Candidates, recipe: Recipe) -> SheafCheck:

@@ -34,8 +34,8 @@ CHART = Chart(
         "pad": ((1000, 4000, 0), 3),
     },
     {
-        0: Fix(1 << 14, (2000, 0, 0), (32767, 0, 0, 0), TRIANGLE),
-        2: Fix(1 << 15, (0, -1000, 250), TILT, TRIANGLE),
+        0: Fix(1 << 14, (2000, 0, 0), (32767, 0, 0, 0), TRIANGLE, -1500),
+        2: Fix(1 << 15, (0, -1000, 250), TILT, TRIANGLE, 29_000),
     },
     {1: Reason.NO_LINK, 300: Reason.TOO_LITTLE_MOTION},
     suspects=(1,),
@@ -147,6 +147,7 @@ def test_a_chart_survives_its_bytes_and_gives_poses_and_corrections():
     assert (value.answer, value.reasons) == (CHART, {1: "no link", 300: "too little motion"})
     assert (fused.poses.keys(), fused.positions.keys()) == ({0, 2}, {0, 2, 300})
     assert fused.poses[0].apply([1, 0, 0]) == pytest.approx([1, 1, 0.5])
+    assert fused.times == {0: -1.5, 2: 29}
     assert fused.corrections[0].apply([5, 0, 0]) == pytest.approx([1, 3, 0.5])
     odometry = RigidTransform.from_components(
         [0, -1, 0.25], Rotation.from_quat(TILT, scalar_first=True)
@@ -182,9 +183,12 @@ def test_another_frame_moves_places_corrections_and_covariances():
         ({"suspects": (2, 1)}, "suspects must ascend"),
         ({"places": {f"{n:04}": ((0, 0, 0), 1) for n in range(1025)}}, "number of landmarks"),
         ({"places": {0: ((-(1 << 39), 0, 0), 1)}}, "a place must lie"),
-        ({"fixes": {0: Fix(0, (2 * 10**9, 0, 0), TILT, TRIANGLE)}}, "the odometry must lie"),
-        ({"fixes": {0: Fix(0, (0, 0, 0), TILT, (math.nan,) * 10)}}, "must be finite"),
-        ({"fixes": {0: Fix(0, (0, 0, 0), TILT, (-1.0,) * 10)}}, "no variance negative"),
+        (
+            {"fixes": {0: Fix(0, (2 * 10**9, 0, 0), TILT, TRIANGLE, 29_000)}},
+            "the odometry must lie",
+        ),
+        ({"fixes": {0: Fix(0, (0, 0, 0), TILT, (math.nan,) * 10, 0)}}, "must be finite"),
+        ({"fixes": {0: Fix(0, (0, 0, 0), TILT, (-1.0,) * 10, 0)}}, "no variance negative"),
     ],
 )
 def test_a_bad_chart_is_refused(changes, message):
@@ -198,7 +202,7 @@ def test_a_chart_and_its_map_have_the_same_json(fixes):
     fields, slow = json.loads(json.dumps(describe_value(value))), to_plain(value.result)
     assert fields["reasons"] == {"1": "no link", "300": "too little motion"}
     assert fields["value"].keys() == slow.keys()
-    for name in ("support", "suspects", "anchored", "landmarks", "covariances"):
+    for name in ("support", "suspects", "anchored", "landmarks", "covariances", "times"):
         assert fields["value"][name] == slow[name]
     for name in ("agents", "corrections"):
         assert fields["value"][name].keys() == slow[name].keys()

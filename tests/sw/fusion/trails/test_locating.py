@@ -220,6 +220,21 @@ def test_a_parked_robot_among_moving_ones_gets_a_position_but_no_heading():
     np.testing.assert_allclose(fused.value.seen_from(0).positions[5], gate, atol=0.1)
 
 
+def test_a_robot_whose_heading_slipped_seconds_ago_gets_no_pose():
+    pivot = RigidTransform.from_translation(find_odometry(3, 25).translation)
+    slip = pivot * RigidTransform.from_rotation(Rotation.from_euler("z", 0.4)) * pivot.inv()
+    trails = [Trail(RADIO, drift=Drift(0.01, 0.3)) for _ in range(6)]
+    for t in range(30):
+        for robot, trail in enumerate(trails):
+            odometry = find_odometry(robot, t)
+            trail.add_odometry(t, slip * odometry if robot == 3 and t > 25 else odometry)
+            range_to(range(6))(trail, robot, t)
+    fused = fuse(trails)
+    assert fused.reasons == {3: "contradicted"}
+    assert fused.value.times == dict.fromkeys([0, 1, 2, 4, 5], 29)
+    assert_true_poses(fused, [0, 1, 2, 4, 5], metres=0.1, t=29)
+
+
 def test_the_covariances_match_the_errors():
     ratios = []
     for seed in range(8):

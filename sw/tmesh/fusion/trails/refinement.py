@@ -1,0 +1,41 @@
+"""Refinement: bends the trails of the best hypothesis, and shakes copies of it and its rivals."""
+
+import dataclasses
+
+import numpy as np
+
+from tmesh.core.isa.relax import HYPOTHESES
+from tmesh.core.numeric import BoolArray
+from tmesh.fusion.core import CountingCore
+from tmesh.fusion.trails.bodies import Bodies, Poses
+from tmesh.fusion.trails.paths import find_median
+from tmesh.fusion.trails.recipe import Recipe
+from tmesh.fusion.trails.search import SheafCheck
+from tmesh.fusion.trails.survey import Survey
+
+
+@dataclasses.dataclass(frozen=True)
+class Refined:
+    """The result as the first hypothesis, and others whose rows had random errors."""
+
+    poses: Poses
+    misfit: float  #: the factor by which the rows' variances seem to exceed the stated ones
+    #: By node: whether most links of its newest body fail, and more than f. The whole links still
+    #: hold if its odometry slipped only seconds ago.
+    slipped: BoolArray
+
+
+def refine_hypotheses(
+    survey: Survey, rigid: Poses, check: SheafCheck, core: CountingCore, recipe: Recipe
+) -> Refined:
+    """Relax the kept links between pieces of trails, from the best of `rigid` and close rivals."""
+    copies = np.zeros(HYPOTHESES, np.int64)
+    copies[1::2] = np.resize(check.close[::-1], HYPOTHESES // 2)
+    bodies = Bodies(survey, check.kept, recipe.pieces, recipe)
+    relaxed = bodies.relax(rigid.select(copies), recipe.refine, core, noisy=True)
+    counted = check.kept & survey.votes  # a liar can invent any number of links without a vote
+    misfit = find_median(relaxed.losses[counted, 0]) if counted.any() else 1.0
+    holds = relaxed.parts[:, 0] < recipe.max_newest_loss
+    failed, holding = bodies.count_newest_links(~holds), bodies.count_newest_links(holds)
+    slipped = failed > np.maximum(holding, survey.faults)
+    return Refined(relaxed.poses, float(np.clip(misfit, *recipe.misfits)), slipped)
