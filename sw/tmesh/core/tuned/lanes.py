@@ -65,11 +65,6 @@ def maximum(a: Lanes, b: Lanes | float) -> Lanes:
     return np.maximum(a, b)
 
 
-def to_float_bits(lanes: Lanes) -> Lanes:
-    """Round int32 to float32, and return the bits of these as int32."""
-    return lanes.astype(np.float32).view(np.int32)
-
-
 def exceeds(lanes: Lanes, limit: float) -> bool:
     """Tell whether any of the floats is greater than `limit`."""
     return bool(np.any(lanes > limit))
@@ -161,10 +156,8 @@ def _emit_choice(order: str, context: Any, builder: Any, signature: Any, argumen
 
 
 def _emit_integer(function: Any, context: Any, builder: Any, signature: Any, arguments: Any) -> Any:
-    """Emit a function of one vector of integers."""
-    (lanes,), floats = arguments, ir.VectorType(ir.FloatType(), INTEGERS)
-    if function is to_float_bits:
-        return builder.bitcast(builder.sitofp(lanes, floats), lanes.type)
+    """Emit the negation or the absolute value of a vector of integers."""
+    (lanes,) = arguments
     zeros = lanes.type(None)
     negated = builder.sub(zeros, lanes)
     if function is operator.neg:
@@ -203,6 +196,6 @@ for _function in (rint, floor):
     extending.type_callable(_function)(lambda _: lambda lanes: lanes)
     extending.lower_builtin(_function, Vector)(partial(_emit_rounding, _function.__name__))
 
-for _function in (to_float_bits, operator.neg, abs):
+for _function in (operator.neg, abs):
     extending.type_callable(_function)(lambda _: lambda lanes: _find_vector(lanes, None))
     extending.lower_builtin(_function, Vector)(partial(_emit_integer, _function))

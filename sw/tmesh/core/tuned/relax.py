@@ -41,8 +41,16 @@ from tmesh.core.isa.relax import (
     Z,
 )
 from tmesh.core.numeric import BoolArray, IntArray
-from tmesh.core.tuned.lanes import Lanes, copy_aligned, load, maximum, minimum, store, to_float_bits
-from tmesh.core.tuned.short_lanes import dot, gather, multiply_high, narrow, pair, shift_down
+from tmesh.core.tuned.lanes import Lanes, copy_aligned, load, maximum, minimum, store
+from tmesh.core.tuned.short_lanes import (
+    dot,
+    gather,
+    multiply_high,
+    narrow,
+    pair,
+    shift_down,
+    to_float_bits,
+)
 from tmesh.support.compiled import compiled, inlined
 
 Words = npt.NDArray[np.int32]
@@ -163,7 +171,7 @@ def _relax(
 
             pull = pull & link.planar - 1
             widths = (narrow(pull) >> 15 & OCTAVE) + (sweep.row_width - sweep.link_width)
-            ratio = _log_short(loss) - _log_short(zero + link.rows) - LOSS_SCALE + (widths << 1)
+            ratio = _log(loss) - _log(zero + link.rows) - LOSS_SCALE + (widths << 1)
             gain = _widen(link.gain - (_log_one_plus(ratio) << 1))
             wrench = _trace_link(sums, load(state, i + _WAVE), motion, link, bodies)
             clipped = clipped | _push_bodies(state, link, wrench, pull, gain)
@@ -270,15 +278,16 @@ def _compare_ranges(rows: Any, errors: Words, noisy: int, bias: Lanes, work: Sho
         stated = maximum(narrow(load(errors, k * noisy) + row.range - bias), 0)
         # x²/4, rounded down, is the product of x/2 rounded down and x/2 rounded up.
         hx, hy, hz, hr = x >> 1, y >> 1, z >> 1, stated >> 1
-        square = dot(pair(hx, hy), pair(x - hx, y - hy)) + dot(pair(hz, 0), pair(z - hz, 0))
-        excess = square - dot(pair(hr, 0), pair(stated - hr, 0))
+        halves = pair(hz, hr)
+        square = dot(pair(hx, hy), pair(x - hx, y - hy)) + dot(halves, pair(z - hz, 0))
+        excess = square + dot(halves, pair(x & 0, hr - stated))
         store(work, at + _SIZE, narrow(excess))
         store(work, at + _RESIDUAL, _log(abs(excess)))
         store(work, at + _FRACTION, _log(square))
         store(work, at + _STATED, stated)
     for at in range(0, _SLOTS * len(rows), _SLOTS):
         distance = load(work, at + _FRACTION) + (2 * OCTAVE - _FLOAT_ONE) >> 1
-        divisor = _log_short(pair(_exp(distance), 0) + pair(load(work, at + _STATED), 0))
+        divisor = _log(pair(_exp(distance), 0) + pair(load(work, at + _STATED), 0))
         store(work, at + _RESIDUAL, load(work, at + _RESIDUAL) - divisor + 2 * OCTAVE)
         store(work, at + _FRACTION, distance & 31)
         # Both shifts together leave 9 bits. Only the greatest exponent needs a longer second one.
@@ -359,13 +368,6 @@ def _push(state: Words, coordinate: int, force: Lanes) -> Lanes:
 @inlined
 def _log(x: Lanes) -> Lanes:
     """Return the logarithms of int32 as int16, plus `_FLOAT_ONE`."""
-    # A cleared bit behind the leading eight keeps the conversion from rounding them up.
-    return _log_short(x & (x >> 8 ^ -1))
-
-
-@inlined
-def _log_short(x: Lanes) -> Lanes:
-    """Do as `_log` does, for numbers that float32 holds exactly."""
     return maximum(narrow(to_float_bits(x) >> 18), _FLOAT_ONE)
 
 

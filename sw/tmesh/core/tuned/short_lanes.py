@@ -44,6 +44,12 @@ def shift_down(lanes: Lanes, bits: Lanes) -> Lanes:
     return (lanes.view(np.uint16) >> bits).astype(np.int16)
 
 
+def to_float_bits(lanes: Lanes) -> Lanes:
+    """Return the bits of the float32 of int32 that are not negative. The upper 16 are truncated."""
+    # A cleared bit behind the leading eight keeps the conversion from rounding them up.
+    return (lanes & ~(lanes >> 8)).astype(np.float32).view(np.int32)
+
+
 def gather(table: npt.NDArray[np.int32], index: Lanes) -> Lanes:
     """Read the int32 at each `index` of a contiguous `table`."""
     return table[index]
@@ -135,6 +141,17 @@ def _emit_shift_down(context: Any, builder: Any, signature: Any, arguments: Any)
     return builder.select(is_short, builder.lshr(lanes, bits), lanes.type(None))
 
 
+def _emit_float_bits(context: Any, builder: Any, signature: Any, arguments: Any) -> Any:
+    (lanes,) = arguments
+    if _find_register(context) == 32:  # this processor can round towards zero
+        name, kind = "llvm.x86.avx512.sitofp.round.v16f32.v16i32", ir.VectorType(ir.FloatType(), 16)
+        parts = [_call(builder, name, kind, part, _INDEX(11)) for part in _cut(builder, lanes, 16)]
+        return builder.bitcast(_join(builder, parts), lanes.type)
+    lanes = builder.and_(lanes, builder.not_(builder.ashr(lanes, lanes.type([8] * INTEGERS))))
+    floats = builder.sitofp(lanes, ir.VectorType(ir.FloatType(), INTEGERS))
+    return builder.bitcast(floats, lanes.type)
+
+
 def _emit_gather(context: Any, builder: Any, signature: Any, arguments: Any) -> Any:
     table = context.make_array(signature.args[0])(context, builder, arguments[0]).data
     if register := _find_register(context):
@@ -162,6 +179,8 @@ def _teach(function: Callable[..., Any], emit: Callable[..., Any], result: Any, 
 
 extending.type_callable(narrow)(lambda _: lambda lanes: _SHORT if lanes == _WIDE else None)
 extending.lower_builtin(narrow, Vector)(_emit_narrow)
+extending.type_callable(to_float_bits)(lambda _: lambda lanes: _WIDE if lanes == _WIDE else None)
+extending.lower_builtin(to_float_bits, Vector)(_emit_float_bits)
 _teach(pair, _emit_pair, _WIDE, _SHORT)
 _teach(dot, _emit_dot, _WIDE, _WIDE)
 _teach(multiply_high, _emit_multiply_high, _SHORT, _SHORT)

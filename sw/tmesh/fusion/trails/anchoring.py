@@ -18,6 +18,8 @@ INDEPENDENT_POSITIONS = 4
 
 def is_anchored(survey: Survey, check: SheafCheck, poses: Poses, recipe: Recipe) -> bool:
     """Tell whether the positions that hold would fix the map's heading without any f of them."""
+    if survey.count_links(check.kept)[survey.paths.frame] <= survey.faults:
+        return False
     rows = survey.rows
     eastings = (rows.ends[0] == survey.paths.frame) & (rows.normals[0] != 0)
     rows = rows.select(check.kept[survey.link_of_row] & eastings)
@@ -26,7 +28,7 @@ def is_anchored(survey: Survey, check: SheafCheck, poses: Poses, recipe: Recipe)
     points = turn_points(rows.points[:, 1].T[..., None], poses.angles[robots, :1])[..., 0]
     x, y, _ = (points + poses.places[robots, :, 0]).T
     for _ in range(survey.faults + 1):
-        if not weights.any():
+        if not weights.any():  # the positions had no levers
             return False
         dx, dy = (axis - sum_all(weights * axis) / sum_all(weights) for axis in (x, y))
         moments = np.bincount(robots, weights * (dx * dx + dy * dy)).astype(np.float64)

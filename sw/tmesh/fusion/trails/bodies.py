@@ -41,7 +41,7 @@ class Relaxed:
 
     poses: Poses  #: of the nodes' newest bodies
     losses: FloatArray  #: (links, h): the mean of each of the survey's links
-    parts: FloatArray  #: likewise, of each of the framework's links
+    parts: FloatArray  #: the first hypothesis' mean loss in each of the framework's links
 
 
 class Bodies:
@@ -59,7 +59,8 @@ class Bodies:
         self.node_of_body = nodes = np.repeat(np.arange(paths.nodes), counts)
         firsts, bodies = np.cumsum(counts) - counts, np.arange(len(nodes))
         newest = (firsts + counts - 1)[nodes]
-        self._newest, older = bodies[newest == bodies], bodies[newest != bodies]
+        self._is_newest = newest == bodies
+        self._newest, older = bodies[self._is_newest], bodies[~self._is_newest]
         # A body has the pose of the odometry at its last instant.
         anchors = ((bodies - firsts[nodes] + 1) * paths.lengths[nodes] - 1) // counts[nodes]
         body_at = firsts[:, None] + np.outer(counts, range(MAX_INSTANTS)) // paths.lengths[:, None]
@@ -95,16 +96,16 @@ class Bodies:
         start, schedule = self._to_coordinates(poses), schedule[: math.ceil(share * len(schedule))]
         reply = core.relax(self._rounded.framework, start, mute, schedule, noisy=noisy)
         full = phase.row_widths[1] * phase.row_widths[1] / relax.FULL_LOSS
-        parts = reply.losses * full / self._rounded.framework.links["rows"][:, None]
+        parts = reply.losses[:, 0] * full / self._rounded.framework.links["rows"]
         losses = self._average_losses(reply.losses) * full
         return Relaxed(self._to_poses(reply.coordinates, poses), losses, parts)
 
     def count_newest_links(self, chosen: BoolArray) -> IntArray:
         """Count for each node the others to which its newest body has a `chosen` part of a link."""
         ends, nodes = self._rounded.framework.links["ends"][chosen], self._survey.paths.nodes
-        own, other = self.node_of_body[ends], self.node_of_body[ends[:, ::-1]]
-        pairs = (own * nodes + other)[np.isin(ends, self._newest) & (own != other)]
-        return np.bincount(np.unique(pairs) // nodes, minlength=nodes)
+        own = self.node_of_body[ends]
+        pairs = (own * nodes + own[:, ::-1])[self._is_newest[ends] & (own != own[:, ::-1])]
+        return np.bincount(np.array([*{*pairs.tolist()}], np.int64) // nodes, minlength=nodes)
 
     def mirror_places(self, places: FloatArray) -> FloatArray:
         """Return the places (nodes, 3) that put each rigid body's centre at its negated height."""
@@ -138,7 +139,10 @@ class Bodies:
             np.zeros((len(self._survey.ends), HYPOTHESES)),
         )
         firsts, links = np.flatnonzero(parts["renew"]), self._rounded.links
-        means = np.add.reduceat(sums, firsts) / np.add.reduceat(parts["rows"], firsts)[:, None]
+        rows = parts["rows"]
+        if len(firsts) < len(parts):
+            sums, rows = np.add.reduceat(sums, firsts), np.add.reduceat(rows, firsts)
+        means = sums / rows[:, None]
         losses[links[links < len(losses)]] = means[links < len(losses)]  # the others are joints
         return losses
 
@@ -161,13 +165,15 @@ class Bodies:
 def turn_points(points: FloatArray, angles: IntArray) -> FloatArray:
     """Turn `points` (m, 3, h) about z by `angles` (m, h), as the core does."""
     cos, sin = to_headings(angles)
-    x, y, z = points.swapaxes(0, 1)
-    return np.stack([cos * x - sin * y, sin * x + cos * y, z + 0 * cos], axis=1)
+    x, y, turned = points[:, 0], points[:, 1], np.empty((len(angles), 3, angles.shape[1]))
+    turned[:, 0], turned[:, 1], turned[:, 2] = cos * x - sin * y, sin * x + cos * y, points[:, 2]
+    return turned
 
 
 def to_headings(angles: IntArray) -> tuple[FloatArray, FloatArray]:
     """Return the core's cosines and sines of `angles`."""
-    return _COSINES.take(angles, mode="wrap"), _SINES.take(angles, mode="wrap")
+    angles = angles & len(_SINES) - 1
+    return _COSINES[angles], _SINES[angles]
 
 
 def _count_sweeps(survey: Survey, recipe: Recipe) -> float:

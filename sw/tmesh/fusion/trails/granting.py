@@ -70,19 +70,22 @@ def grant_poses(
     still[rigid.node_of_body] = rigid.levers < recipe.min_lever
     placed = located & steady & ~swung & ~still & robots
 
-    plausible = np.union1d(check.close, np.flatnonzero(candidates.holds[check.kept].all(axis=0)))
-    # The first cause that applies is the reason.
-    causes = [
-        (contradicted, Reason.CONTRADICTED),
-        (still | _mark_formation(survey, recipe), Reason.TOO_LITTLE_MOTION),
-        ((shifted | turned)[:, plausible].any(axis=1), Reason.TWO_PLACES_FIT),
-        (~(sharp & steady), Reason.TOO_LITTLE_MOTION),
-        (moved | swung, Reason.TOO_FEW_LINKS),
-    ]
-    reasons = {
-        robot: next(reason for marks, reason in causes if marks[robot])
-        for robot in np.flatnonzero(robots & ~placed).tolist()
-    }
+    reasons: dict[int, Reason] = {}
+    if withheld := np.flatnonzero(robots & ~placed).tolist():
+        plausible = np.union1d(
+            check.close, np.flatnonzero(candidates.holds[check.kept].all(axis=0))
+        )
+        # The first cause that applies is the reason.
+        causes = [
+            (contradicted, Reason.CONTRADICTED),
+            (still | _mark_formation(survey, recipe), Reason.TOO_LITTLE_MOTION),
+            ((shifted | turned)[:, plausible].any(axis=1), Reason.TWO_PLACES_FIT),
+            (~(sharp & steady), Reason.TOO_LITTLE_MOTION),
+            (moved | swung, Reason.TOO_FEW_LINKS),
+        ]
+        reasons = {
+            robot: next(reason for marks, reason in causes if marks[robot]) for robot in withheld
+        }
     if np.count_nonzero(located) == 1:  # a lone place says nothing, and shares the others' fate
         common = Counter(reasons.values()).most_common(1) or [(Reason.TOO_LITTLE_MOTION, 0)]
         reasons = dict.fromkeys(np.flatnonzero(placed).tolist(), common[0][0]) | reasons

@@ -35,7 +35,7 @@ def refine_hypotheses(
     relaxed = bodies.relax(rigid.select(copies), recipe.refine, core, noisy=True)
     counted = check.kept & survey.votes  # a liar can invent any number of links without a vote
     misfit = find_median(relaxed.losses[counted, 0]) if counted.any() else 1.0
-    holds = relaxed.parts[:, 0] < recipe.max_newest_loss
+    holds = relaxed.parts < recipe.max_newest_loss
     failed, holding = bodies.count_newest_links(~holds), bodies.count_newest_links(holds)
     slipped = failed > np.maximum(holding, survey.faults)
     return Refined(relaxed.poses, float(np.clip(misfit, *recipe.misfits)), slipped)

@@ -86,7 +86,11 @@ def check_sheaf(survey: Survey, candidates: Candidates, recipe: Recipe) -> Sheaf
     """Sort the links and nodes by how they fare in the best of the `candidates`."""
     paths, holds = survey.paths, candidates.holds[:, 0]
     fails = ~holds & survey.votes
-    group = mark_largest_group(paths, survey.ends[holds], survey.faults)
+    group = (
+        survey.group
+        if holds.all()
+        else mark_largest_group(paths, survey.ends[holds], survey.faults)
+    )
     failures, is_robot = survey.count_links(fails), np.arange(paths.nodes) < paths.robots
     excess = (candidates.costs - candidates.costs[:, :1]) * np.logical_or(*group[survey.ends.T])[
         :, None

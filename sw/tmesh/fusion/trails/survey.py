@@ -39,6 +39,7 @@ class Survey:
     ends: IntArray  #: (links, 2): the nodes, the lower first. That one is a robot.
     votes: BoolArray  #: whether each link has a vote in the sheaf check
     linked: BoolArray  #: whether each robot has a link to a robot or a landmark, in any group
+    group: BoolArray  #: whether each node is a robot or a landmark of the largest group
     unit: float  #: the core's unit of length, in metres
     deviation: float  #: the robots' median deviation of a row, in metres
     length: float  #: their median length of a link
@@ -85,11 +86,14 @@ def survey_trails(paths: Paths, faults: int, recipe: Recipe) -> Survey:
     counted = np.bincount(links, fits) > 0
     to_others = ends[counted & (ends[:, 1] < paths.floor)]
     linked = np.bincount(to_others.ravel(), minlength=paths.nodes) > 0
-    counted &= mark_largest_group(paths, ends[counted], faults)[ends[:, 0]]
+    group = mark_largest_group(paths, ends[counted], faults)
+    counted &= group[ends[:, 0]]
     fits &= counted[links]
     rows, links, ends = rows.select(fits), (np.cumsum(counted) - 1)[links[fits]], ends[counted]
     votes = (ends[:, 1] < paths.robots) | (np.bincount(ends[:, 1])[ends[:, 1]] > faults)
-    return Survey(paths, faults, rows, links, ends, votes, linked, unit, deviation, length, origin)
+    return Survey(
+        paths, faults, rows, links, ends, votes, linked, group, unit, deviation, length, origin
+    )
 
 
 def mark_largest_group(paths: Paths, ends: IntArray, faults: int) -> BoolArray:
@@ -105,7 +109,8 @@ def mark_largest_group(paths: Paths, ends: IntArray, faults: int) -> BoolArray:
             labels[list(set[int]().union(*graph.walk_layers(start)))] = start
     anchors = np.bincount(labels[ends[ends[:, 1] == paths.frame, 0]], minlength=paths.robots)
     anchored = np.flatnonzero(anchors > faults)
-    labels[np.isin(labels, anchored)] = min(anchored, default=0)
+    for label in anchored[1:]:
+        labels[labels == label] = anchored[0]
     robots = np.bincount(labels[: paths.robots]) * (np.bincount(labels[labels >= 0]) > 1)
     return np.asarray((labels == np.argmax(robots)) & robots.any())
 
