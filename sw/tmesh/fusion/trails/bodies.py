@@ -2,22 +2,25 @@
 
 import dataclasses
 import math
+from collections.abc import Sequence
 
 import numpy as np
 
 from tmesh.core.golden.logarithms import ANGLE_BITS, SINE_BITS, cosine, sine
 from tmesh.core.isa import relax
-from tmesh.core.isa.relax import BIAS, HEADING, HYPOTHESES, OCTAVE, OFF, Table, Z
+from tmesh.core.isa.relax import BIAS, HEADING, HYPOTHESES, Z
 from tmesh.core.numeric import BoolArray, FloatArray, IntArray
+from tmesh.core.tuned.helpers import to_plain
 from tmesh.fusion.core import CountingCore
-from tmesh.fusion.trails.framework import build_framework, to_logarithm
+from tmesh.fusion.trails.framework import build_framework
 from tmesh.fusion.trails.paths import Paths
 from tmesh.fusion.trails.recipe import Phase, Recipe
 from tmesh.fusion.trails.report import MAX_INSTANTS
 from tmesh.fusion.trails.rows import Rows
+from tmesh.fusion.trails.schedule import count_sweeps, plan_sweeps
 from tmesh.fusion.trails.survey import MAX_POINT_UNITS, Survey
+from tmesh.support.compiled import compiled
 
-_LN_2 = 0.693
 _HEADING_SHIFT = relax.HEADING_BITS - ANGLE_BITS
 _COSINES, _SINES = (wave(np.arange(1 << ANGLE_BITS)) / 2**SINE_BITS for wave in (cosine, sine))
 
@@ -37,7 +40,7 @@ class Poses:
 
 @dataclasses.dataclass(frozen=True)
 class Relaxed:
-    """The outcome of a phase."""
+    """The outcome of some phases."""
 
     poses: Poses  #: of the nodes' newest bodies
     losses: FloatArray  #: (links, h): the mean of each of the survey's links
@@ -53,7 +56,7 @@ class Bodies:
     def __init__(self, survey: Survey, kept: BoolArray, pieces: int, recipe: Recipe) -> None:
         paths, is_kept = survey.paths, kept[survey.link_of_row]
         rows, links = survey.rows.select(is_kept), survey.link_of_row[is_kept]
-        self._survey, self._sweeps = survey, _count_sweeps(survey, recipe)
+        self._survey, self._sweeps = survey, count_sweeps(survey, recipe)
         counts = np.minimum(paths.lengths, pieces) * (survey.count_links(kept) > 0)
         #: Each body's node. A node's newest body is its last.
         self.node_of_body = nodes = np.repeat(np.arange(paths.nodes), counts)
@@ -65,8 +68,7 @@ class Bodies:
         anchors = ((bodies - firsts[nodes] + 1) * paths.lengths[nodes] - 1) // counts[nodes]
         body_at = firsts[:, None] + np.outer(counts, range(MAX_INSTANTS)) // paths.lengths[:, None]
         ends = body_at.take(rows.ends * MAX_INSTANTS + rows.instants)
-        variances = rows.variances + _estimate_drift(paths, rows, anchors[ends])
-        rows = dataclasses.replace(rows, variances=variances)
+        rows = _add_drift(paths, rows, anchors[ends])
         if len(older):
             joints = _join_bodies(survey, nodes[older], anchors[older], anchors[older + 1], recipe)
             rows, older = Rows.join(rows, *joints), np.tile(older, len(joints))
@@ -83,22 +85,25 @@ class Bodies:
     def relax(
         self,
         poses: Poses,
-        phase: Phase,
+        phases: Sequence[Phase],
         core: CountingCore,
         silenced: BoolArray | None = None,
         *,
         noisy: bool = False,
         share: float = 1.0,
     ) -> Relaxed:
-        """Run `phase`, or its first `share`, from `poses`. `silenced` marks nodes (nodes, h)."""
-        nodes, schedule = self.node_of_body, self._plan_sweeps(phase)
+        """Run `phases`, or the first `share` of each. `silenced` marks nodes (nodes, h)."""
+        nodes, coordinates = self.node_of_body, self._to_coordinates(poses)
         mute = np.zeros((len(nodes), HYPOTHESES), np.bool_) if silenced is None else silenced[nodes]
-        start, schedule = self._to_coordinates(poses), schedule[: math.ceil(share * len(schedule))]
-        reply = core.relax(self._rounded.framework, start, mute, schedule, noisy=noisy)
+        for phase in phases:
+            schedule = plan_sweeps(phase, self._sweeps, self._survey.paths.flat)
+            schedule = schedule[: math.ceil(share * len(schedule))]
+            reply = core.relax(self._rounded.framework, coordinates, mute, schedule, noisy=noisy)
+            coordinates = reply.coordinates
         full = phase.row_widths[1] * phase.row_widths[1] / relax.FULL_LOSS
         parts = reply.losses[:, 0] * full / self._rounded.framework.links["rows"]
         losses = self._average_losses(reply.losses) * full
-        return Relaxed(self._to_poses(reply.coordinates, poses), losses, parts)
+        return Relaxed(self._to_poses(coordinates, poses), losses, parts)
 
     def count_newest_links(self, chosen: BoolArray) -> IntArray:
         """Count for each node the others to which its newest body has a `chosen` part of a link."""
@@ -146,21 +151,6 @@ class Bodies:
         losses[links[links < len(losses)]] = means[links < len(losses)]  # the others are joints
         return losses
 
-    def _plan_sweeps(self, phase: Phase) -> Table:
-        sweeps = np.zeros(max(round(phase.length * self._sweeps), 2), relax.SWEEP)
-        last, widths = len(sweeps) - 1, to_logarithm(phase.row_widths)
-        # Momenta count widths, so a narrower width has a friction of its own.
-        narrowing = int(widths[0] - widths[1]) * _LN_2 / OCTAVE / last
-        damping = [min(max(f / self._sweeps - narrowing, 2**-10), 1) for f in phase.frictions]
-        start, end = to_logarithm(
-            [phase.row_widths, phase.link_widths, damping, phase.flattening]
-        ).T
-        ramps = (start + np.outer(range(last + 1), end - start) // last).T
-        sweeps["row_width"], sweeps["link_width"], sweeps["damping"], _ = ramps
-        sweeps["step"] = ramps[0]  # a pull counts widths too
-        sweeps["flattening"] = ramps[3] if self._survey.paths.flat else OFF
-        return sweeps
-
 
 def turn_points(points: FloatArray, angles: IntArray) -> FloatArray:
     """Turn `points` (m, 3, h) about z by `angles` (m, h), as the core does."""
@@ -176,26 +166,36 @@ def to_headings(angles: IntArray) -> tuple[FloatArray, FloatArray]:
     return _COSINES[angles], _SINES[angles]
 
 
-def _count_sweeps(survey: Survey, recipe: Recipe) -> float:
-    """Return S. News must cross the swarm, and long links hold their ends only weakly sideways."""
-    nodes = int(np.count_nonzero(survey.count_links(survey.votes)))
-    stretch = math.sqrt(max(survey.length / survey.deviation / recipe.short_link, 1))
-    return recipe.sweeps * min(stretch, recipe.max_stretch) * (1 + math.sqrt(max(nodes, 2)))
+def _add_drift(paths: Paths, rows: Rows, anchors: IntArray) -> Rows:
+    """Add to each row's variance the drift of both odometries, until their `anchors` (2, m)."""
+    variances = rows.variances.copy()
+    spans = to_plain(rows.ends), to_plain(rows.instants), to_plain(anchors)
+    tracks = paths.points, paths.slip, paths.swerve
+    _sum_drift(spans, tracks, to_plain(rows.points), to_plain(rows.normals), variances)
+    return dataclasses.replace(rows, variances=variances)
 
 
-def _estimate_drift(paths: Paths, rows: Rows, anchors: IntArray) -> FloatArray:
-    """Return the variance that both odometries add to each row, until their `anchors` (2, m)."""
-    now, then = rows.ends * MAX_INSTANTS + rows.instants, rows.ends * MAX_INSTANTS + anchors
-    slip, swerve = (total.take(then) - total.take(now) for total in (paths.slip, paths.swerve))
-    # The heading's error arises along the way, and thus turns a point about the way's middle.
-    x, y = (
-        points - (track.take(now) + track.take(then)) / 2
-        for points, track in zip(rows.points[:2], paths.points, strict=False)
-    )
-    levers, across = (x * x + y * y) / 2, rows.normals[0] * y[0] - rows.normals[1] * x[0]
-    levers[0] = np.where(rows.planar, across * across, levers[0])
-    first, second = slip + swerve * levers
-    return np.asarray(first + second)
+@compiled
+def _sum_drift(
+    spans: tuple[IntArray, IntArray, IntArray],
+    tracks: tuple[FloatArray, FloatArray, FloatArray],
+    points: FloatArray,
+    normals: FloatArray,
+    variances: FloatArray,
+) -> None:
+    (ends, instants, anchors), (track, slip, swerve) = spans, tracks
+    for k in range(len(variances)):
+        for side in range(2):
+            node, now, then = ends[side, k], instants[side, k], anchors[side, k]
+            # The heading's error arises along the way, and so turns a point about the way's middle.
+            x = points[0, side, k] - (track[0, node, now] + track[0, node, then]) / 2
+            y = points[1, side, k] - (track[1, node, now] + track[1, node, then]) / 2
+            square = (x * x + y * y) / 2
+            if side == 0 and (normals[0, k] or normals[1, k] or normals[2, k]):
+                across = normals[0, k] * y - normals[1, k] * x
+                square = across * across
+            turned = (swerve[node, then] - swerve[node, now]) * square
+            variances[k] += slip[node, then] - slip[node, now] + turned
 
 
 def _join_bodies(

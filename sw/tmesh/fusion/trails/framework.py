@@ -8,9 +8,11 @@ import numpy as np
 
 from tmesh.core.isa import relax
 from tmesh.core.isa.relax import BIAS, HEADING, OCTAVE, OFF, Framework
-from tmesh.core.numeric import FloatArray, IntArray
+from tmesh.core.numeric import BoolArray, FloatArray, IntArray
+from tmesh.core.tuned.helpers import to_plain
 from tmesh.fusion.trails.rows import Rows
 from tmesh.fusion.trails.survey import Survey
+from tmesh.support.compiled import compiled
 
 #: A link of the median deviation has this gain. It leaves the momenta room at both ends.
 GAIN = 4
@@ -56,26 +58,20 @@ def build_framework(
     """
     count, unit, planar = len(radios), survey.unit, rows.planar
     variances = np.maximum(rows.variances / (unit * unit), MIN_UNITS**2)
-    bodies, weights = ends.ravel(), np.tile(1 / variances, 2)
-    # About its weighted centre, a body's turn hardly couples with its shift.
-    masses, points = np.bincount(bodies, weights, count), rows.points.reshape(3, -1) / unit
-    centres = np.rint([np.bincount(bodies, weights * axis, count) / masses for axis in points])
-    points = np.rint(points - centres.take(bodies, axis=1))
-    squares, longest = points[0] * points[0] + points[1] * points[1], np.zeros(count)
-    np.maximum.at(longest, bodies, squares)
-    inertias = np.bincount(bodies, weights * squares, count)
-    stiffness = np.bincount(radios[bodies], weights * np.tile(~planar, 2), count)
-
     # A link of the core has one motion, and one sort of row.
     keys = ((links * count + ends[0]) * count + ends[1]) * 2 + planar
     order = np.argsort(keys, kind="stable")
     starts = np.flatnonzero(np.diff(keys[order], prepend=-1))
-    table = np.empty(len(order), relax.ROW)
-    table["a"], table["b"] = points.reshape(3, 2, -1).transpose(1, 2, 0)
-    table["range"] = np.rint(rows.lengths / unit) * ~planar
-    table["normal"] = np.rint(rows.normals * (relax.UNIT_NORMAL - 1)).T
-    table["deviation"] = np.minimum(to_logarithm(np.sqrt(variances)), 15 * OCTAVE - 1)
-    table, firsts = table.take(order), order[starts]
+    table, centres, sums = (
+        np.empty(len(order), relax.ROW),
+        np.zeros((count, 3)),
+        np.zeros((count, 5)),
+    )
+    measured = to_plain(rows.points), to_plain(rows.normals), to_plain(rows.lengths)
+    _round_rows(measured, to_plain(ends), planar, variances, unit, order, table, centres, sums)
+    table["deviation"] = np.minimum(to_logarithm(np.sqrt(variances[order])), 15 * OCTAVE - 1)
+    masses, inertias, longest, ranging, rows_of_body = sums.T
+    firsts, stiffness = order[starts], np.bincount(radios, ranging, count)
 
     gain = GAIN * max(survey.deviation / unit, MIN_UNITS)
     parts = np.empty(len(starts), relax.LINK)
@@ -98,9 +94,50 @@ def build_framework(
     mobility[:, HEADING] = to_logarithm(radian / (force * (inertias + masses)))
     mobility[:, BIAS] = to_logarithm(_FRACTION / (force * (stiffness + priors)))
     mobility[biases < unit, BIAS] = OFF
-    levers = np.sqrt(inertias / np.bincount(bodies, minlength=count))
+    levers = np.sqrt(inertias / rows_of_body)
     framework = Framework(table_of_bodies, parts, table)
-    return Rounded(framework, centres.T * unit, levers, links[firsts[is_new]])
+    return Rounded(framework, centres * unit, levers, links[firsts[is_new]])
+
+
+@compiled
+def _round_rows(
+    measured: tuple[FloatArray, FloatArray, FloatArray],
+    ends: IntArray,
+    planar: BoolArray,
+    variances: FloatArray,
+    unit: float,
+    order: IntArray,
+    table: Any,
+    centres: FloatArray,
+    sums: FloatArray,
+) -> None:
+    """Write the rows to `table` in their `order`, with each point taken from its body's centre.
+
+    About that weighted centre, a body's turn hardly couples with its shift. A body's `sums` are its
+    mass, its inertia, its longest squared lever, the mass of its range rows, and its rows.
+    """
+    points, normals, lengths = measured
+    for k in range(len(order)):
+        for side in range(2):
+            sums[ends[side, k], 0] += 1 / variances[k]
+            for axis in range(3):
+                centres[ends[side, k], axis] += points[axis, side, k] / variances[k]
+    for body in range(len(centres)):
+        for axis in range(3):
+            centres[body, axis] = np.rint(centres[body, axis] / (sums[body, 0] * unit))
+    for n, k in enumerate(order):
+        row = table[n]
+        row.range = 0 if planar[k] else np.rint(lengths[k] / unit)
+        for axis in range(3):
+            row.a[axis] = np.rint(points[axis, 0, k] / unit - centres[ends[0, k], axis])
+            row.b[axis] = np.rint(points[axis, 1, k] / unit - centres[ends[1, k], axis])
+            row.normal[axis] = np.rint(normals[axis, k] * (relax.UNIT_NORMAL - 1))
+        for body, x, y in ((ends[0, k], row.a[0], row.a[1]), (ends[1, k], row.b[0], row.b[1])):
+            square = x * x + y * y
+            sums[body, 1] += square / variances[k]
+            sums[body, 2] = max(sums[body, 2], square)
+            sums[body, 3] += (not planar[k]) / variances[k]
+            sums[body, 4] += 1
 
 
 def to_logarithm(factors: Any) -> IntArray:

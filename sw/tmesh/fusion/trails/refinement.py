@@ -32,7 +32,7 @@ def refine_hypotheses(
     copies = np.zeros(HYPOTHESES, np.int64)
     copies[1::2] = np.resize(check.close[::-1], HYPOTHESES // 2)
     bodies = Bodies(survey, check.kept, recipe.pieces, recipe)
-    relaxed = bodies.relax(rigid.select(copies), recipe.refine, core, noisy=True)
+    relaxed = bodies.relax(rigid.select(copies), [recipe.refine], core, noisy=True)
     counted = check.kept & survey.votes  # a liar can invent any number of links without a vote
     misfit = find_median(relaxed.losses[counted, 0]) if counted.any() else 1.0
     holds = relaxed.parts < recipe.max_newest_loss

@@ -63,14 +63,11 @@ def search_hypotheses(
 
     Then the best one's vertical mirror image replaces the worst, and all settle.
     """
-    poses = scatter_nodes(survey, recipe)
-    for phase in recipe.search:
-        relaxed = rigid.relax(poses, phase, core)
-        poses = relaxed.poses
+    relaxed = rigid.relax(scatter_nodes(survey, recipe), recipe.search, core)
     candidates = Candidates.rank(survey, relaxed, recipe)
     silenced = _blame_robots(survey, candidates, recipe)
     if silenced[:, 0].any():
-        relaxed = rigid.relax(candidates.poses, recipe.retry, core, silenced)
+        relaxed = rigid.relax(candidates.poses, [recipe.retry], core, silenced)
         candidates = Candidates.rank(survey, relaxed, recipe)
         silenced = _blame_robots(survey, candidates, recipe)
 
@@ -78,7 +75,7 @@ def search_hypotheses(
     poses = candidates.poses.select(order)
     if recipe.mirror:
         poses.places[..., -1] = rigid.mirror_places(poses.places[..., -1])
-    relaxed = rigid.relax(poses, recipe.settle, core, silenced[:, order])
+    relaxed = rigid.relax(poses, [recipe.settle], core, silenced[:, order])
     return Candidates.rank(survey, relaxed, recipe)
 
 

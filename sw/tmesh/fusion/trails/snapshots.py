@@ -22,7 +22,7 @@ def replay_search(
     stages = [("scattered", scatter_nodes(survey, recipe))]
     for phase in recipe.search:
         start = stages[-1][1]
-        stages += [("relaxing", rigid.relax(start, phase, core, share=s).poses) for s in SHARES]
+        stages += [("relaxing", rigid.relax(start, [phase], core, share=s).poses) for s in SHARES]
     return stages
 
 

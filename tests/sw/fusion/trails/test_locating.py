@@ -10,6 +10,7 @@ from scipy.spatial.transform import RigidTransform, Rotation
 from tmesh import Drift, Sensor, Trail, fuse, open_device
 from tmesh.core.devices.model import GoldenDevice
 from tmesh.fusion import collapse, encode_evidence
+from tmesh.fusion.trails.sample import record_sample
 from tmesh.simulation.adversaries.false_ranges import falsify
 from tmesh.simulation.swarm.flights import draw_flight
 from tmesh.simulation.swarm.scores import score_map
@@ -253,6 +254,11 @@ def test_tracing_shows_the_hypotheses_gather_and_changes_no_bit():
     stages = dict(traced.hypotheses)
     assert stages["scattered"].std(axis=0).min() > 1
     assert stages["collapsed"].std(axis=0).max() < 0.3
+
+
+def test_the_bits_of_a_value_stay_as_they_are():
+    """Nodes vote on this digest, so a change of it needs a row in docs/upgrading.md."""
+    assert fuse(record_sample()).verdict.digest.hex().startswith("25253c53908da5f9")
 
 
 def test_the_order_of_the_reports_changes_no_bit():
