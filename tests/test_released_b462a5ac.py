@@ -5,6 +5,7 @@ tests/released/b462a5ac/README.md describes the record.
 
 import asyncio
 import contextlib
+import importlib.util
 import json
 import os
 import sys
@@ -111,7 +112,10 @@ def check_map(result: Any, released: Any) -> None:
 
 @pytest.mark.parametrize("names", ["documented names", "exported names"])
 def test_released_names_take_their_released_arguments(names: str) -> None:
-    assert [entry for entry in SURFACE[names].items() if not keeps_name(*entry)] == []
+    entries = SURFACE[names].items()
+    if not importlib.util.find_spec("cyclonedds"):  # the release's bridge needed this extra too
+        entries = [entry for entry in entries if not entry[0].startswith("tmesh.node.ros.")]
+    assert [entry for entry in entries if not keeps_name(*entry)] == []
 
 
 def test_released_commands_take_their_arguments_and_flags_and_require_no_others() -> None:
