@@ -9,6 +9,7 @@ tests/compat the one before it.
 import asyncio
 import contextlib
 import csv
+import importlib.util
 import inspect
 import json
 import pkgutil
@@ -144,6 +145,8 @@ def keeps_name(name: str, released: str | None) -> bool:
     """Tell whether `module:Class.member` exists, with the `released` parameters if it had any."""
     owner_name, member = re.split(r"[:.](?=\w+$)", name)
     owner = pkgutil.resolve_name(owner_name)
+    if hasattr(owner, "__path__") and importlib.util.find_spec(f"{owner_name}.{member}"):
+        __import__(owner_name, fromlist=[member])  # a package gains a module once it is imported
     if not hasattr(owner, member):  # a field may exist on instances alone
         bases = getattr(owner, "__mro__", ())
         return released is None and any(member in inspect.get_annotations(base) for base in bases)
