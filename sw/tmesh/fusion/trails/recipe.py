@@ -43,6 +43,7 @@ class Recipe:
     # Sheaf check
     max_loss: float = 2.2  #: a link holds below this mean loss, in squared deviations
     blames: int = 2  #: a robot is silenced if so many failed links blame it
+    retries: int = 2  #: how often the hypotheses relax again without those robots, at most
     retry: Phase = Phase(0.6, (8, 30), (100, 2.5), (100, 2))
     mirror: bool = True  #: whether the best hypothesis' mirror image joins the others
     settle: Phase = Phase(0.25, (10, 30), (5, 2.5), (5, 2))

@@ -59,14 +59,18 @@ def scatter_nodes(survey: Survey, recipe: Recipe) -> Poses:
 def search_hypotheses(
     survey: Survey, rigid: Bodies, core: CountingCore, recipe: Recipe
 ) -> Candidates:
-    """Relax random hypotheses, and again without the robots that they blame.
+    """Relax random hypotheses, and again without the robots that they blame, while those change.
 
     Then the best one's vertical mirror image replaces the worst, and all settle.
     """
     relaxed = rigid.relax(scatter_nodes(survey, recipe), recipe.search, core)
     candidates = Candidates.rank(survey, relaxed, recipe)
     silenced = _blame_robots(survey, candidates, recipe)
-    if silenced[:, 0].any():
+    tried = np.zeros_like(silenced[:, 0])
+    for _ in range(recipe.retries):
+        if np.array_equal(silenced[:, 0], tried):
+            break
+        tried = silenced[:, 0]
         relaxed = rigid.relax(candidates.poses, [recipe.retry], core, silenced)
         candidates = Candidates.rank(survey, relaxed, recipe)
         silenced = _blame_robots(survey, candidates, recipe)
