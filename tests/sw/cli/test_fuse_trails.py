@@ -169,9 +169,15 @@ ADVICE = {
 @pytest.mark.parametrize("reason", ADVICE)
 def test_the_advice_for_a_reason_gives_poses(reason: str, capsys) -> None:
     make_log, options, advice = ADVICE[reason]
-    assert reason in fuse(make_log(), options)[0]["reasons"].values()
+    before = fuse(make_log(), options)[0]["reasons"]
+    assert reason in before.values()
     assert re.search(f"\n{reason}: .*{advice.split()[0]}", capsys.readouterr().out)
-    assert fuse(make_log(), advice)[0]["reasons"] == {}
+    after = fuse(make_log(), advice)[0]["reasons"]
+    assert reason not in after.values()
+    if "too few links" in after.values():  # a second cause shows, with advice of its own
+        after = fuse(make_log(), f"{advice} --faults 0")[0]["reasons"]
+    # In the ring, two robots can swing about their only two neighbours.
+    assert len(after) <= 2 * (make_log is make_ring) < len(before)
 
 
 def test_heights_settle_the_mirror_image_of_level_flight_as_advised(capsys) -> None:

@@ -284,6 +284,7 @@ def test_clients_commands_and_raw_json_on_the_socket_give_the_same_value(
     flight, folders = draw_flight(4, 2), make_swarm(tmp_path)
     trails = flight.to_trails()
     expected, file, proof = tmesh.fuse(trails), tmp_path / "trail.json", tmp_path / "proof"
+    reasons = {str(agent): reason for agent, reason in expected.reasons.items()}
     noise = {"sensor": vars(flight.sensor), "drift": vars(flight.drift)}
     file.write_text(json.dumps(noise | list_rows(flight, 0)))
 
@@ -324,9 +325,10 @@ def test_clients_commands_and_raw_json_on_the_socket_give_the_same_value(
     verified = json.loads(run("verify", proof, "--swarm", folders[0] / SWARM, "--json").out)
     for fields in (tick, reply, verified):
         assert Value.decode(bytes.fromhex(fields["verdict"])) == expected.verdict
-        assert (fields["kind"], fields["reasons"]) == ("trail", {})
+        assert (fields["kind"], fields["reasons"]) == ("trail", reasons)
         assert fields["value"]["agents"]["2"][:3] == pytest.approx(expected.value.positions[2])
-    check_map(expected.value, flight, range(4))
+    assert len(reasons) <= 1  # three links each leave little to spare for a liar
+    check_map(expected.value, flight, expected.value.poses)
 
 
 def test_the_commands_say_why_a_robot_has_no_pose(tmp_path, capsys):
