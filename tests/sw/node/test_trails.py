@@ -328,7 +328,7 @@ def test_clients_commands_and_raw_json_on_the_socket_give_the_same_value(
         assert (fields["kind"], fields["reasons"]) == ("trail", reasons)
         assert fields["value"]["agents"]["2"][:3] == pytest.approx(expected.value.positions[2])
     assert len(reasons) <= 1  # three links each leave little to spare for a liar
-    check_map(expected.value, flight, expected.value.poses)
+    check_map(expected.value, flight, list(expected.value.poses))
 
 
 def test_the_commands_say_why_a_robot_has_no_pose(tmp_path, capsys):
