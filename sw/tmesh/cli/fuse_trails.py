@@ -75,7 +75,9 @@ def _fuse_ticks(log: TrailLog, times: Sequence[float], job: Job) -> Iterator[Tic
     with open_device(job.device, core) as device, watched("ticks", len(times)) as show:
         for done, (time, trails) in enumerate(zip(times, log.replay(times), strict=True), 1):
             fused = fuse(trails, faults, device)
-            starts = {n: one.to_report().times[0] / 1000 for n, one in enumerate(trails) if one}
+            starts = {
+                n: trail.to_report().times[0] / 1000 for n, trail in enumerate(trails) if trail
+            }
             yield Tick(time, fused, faults, starts)
             show(done, f"{done:,} of {len(times):,}")
 

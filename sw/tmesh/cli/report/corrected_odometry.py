@@ -25,7 +25,9 @@ def format_odometry(log: TrailLog, ticks: Sequence[Tick], frame: int | None) -> 
     texts, notes, lacking, stale = {}, [f"the trajectories are in the {where}"], [], []
     for agent, (times, poses) in enumerate(log.collect_odometry()):
         name, lines = log.names[agent], list[str]()
-        fixes = {t: one.corrections[agent] for t, one in maps if one and agent in one.corrections}
+        fixes = {
+            t: value.corrections[agent] for t, value in maps if value and agent in value.corrections
+        }
         cuts = _find_jumps(times, poses, log.step)
         if agent == frame and len(cuts):
             notes.append(f"that frame jumps at {times[cuts[0]]:.15g} s; --frame picks another")

@@ -97,12 +97,12 @@ def read_tables(tables: Sequence[Table], angles: str | None) -> TrailLog:
 
 def _find_columns(table: Table) -> _Sheet:
     named = name_columns(table, _KEYS)
-    found = {name: match_notation(named, [notation]) for name, notation in _NOTATIONS.items()}
-    found["orientation"] = find_orientation(table) or find_quantity(table, Quantity.HEADING)
-    if found["orientation"] and not found["point"]:  # as in the pose of ROS
-        found["point"], found["position"] = find_quantity(table, Quantity.POSITION), []
+    columns = {name: match_notation(named, [notation]) for name, notation in _NOTATIONS.items()}
+    columns["orientation"] = find_orientation(table) or find_quantity(table, Quantity.HEADING)
+    if columns["orientation"] and not columns["point"]:  # as in the pose of ROS
+        columns["point"], columns["position"] = find_quantity(table, Quantity.POSITION), []
     robot, target = find_ends(table)
-    return _Sheet(table, robot, target, {**found})
+    return _Sheet(table, robot, target, {**columns})
 
 
 def _read_rows(sheet: _Sheet, angles: str | None) -> Iterator[Entry]:

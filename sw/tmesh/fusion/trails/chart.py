@@ -80,7 +80,9 @@ class TrailMap(Map):
             landmarks={name: into.apply(point) for name, point in self.landmarks.items()},
             anchored=False,
             corrections={other: into * motion for other, motion in self.corrections.items()},
-            covariances={other: turn @ one @ turn.T for other, one in self.covariances.items()},
+            covariances={
+                other: turn @ covariance @ turn.T for other, covariance in self.covariances.items()
+            },
         )
 
 

@@ -87,7 +87,7 @@ def _list_numbers(name: str, vector: Any) -> list[float]:
     if type(vector) is np.ndarray and vector.ndim == 1 and vector.dtype.kind == "f":
         return vector.tolist()
     if type(vector) in (list, tuple) and _NUMBERS.issuperset(map(type, vector)):
-        return [one if type(one) is float else _to_float(name, one) for one in vector]
+        return [number if type(number) is float else _to_float(name, number) for number in vector]
     numbers = checks.reals(name, vector)
     if numbers.ndim != 1:
         raise InvalidInput(f"{name} must be one row of numbers, not of shape {numbers.shape}")

@@ -34,7 +34,7 @@ class TrailKind(Kind[Trail | TrailReport, TrailReport, Chart]):
         self, evidence: Sequence[Trail | TrailReport]
     ) -> list[Report[TrailReport]] | None:
         try:
-            reports = [Report(one.to_report()) for one in evidence if isinstance(one, Trail)]
+            reports = [Report(trail.to_report()) for trail in evidence if isinstance(trail, Trail)]
         except InvalidInput:  # the way through the bytes names the agent
             return None
         return reports if len(reports) == len(evidence) else None

@@ -113,7 +113,11 @@ class Odometry:
     def find_pose(self, time: float, start: float) -> Pose | None:
         """Interpolate the pose at `time`; None in a gap, and outside the trail from `start` on."""
         index = bisect.bisect_left(self._samples, (time,))
-        around = [one for one in self._samples[max(index - 1, 0) : index + 1] if one.time >= start]
+        around = [
+            sample
+            for sample in self._samples[max(index - 1, 0) : index + 1]
+            if sample.time >= start
+        ]
         return _interpolate(around[0], around[-1], time) if around and time > start - 1e-6 else None
 
     def _thin(self, index: int) -> None:
@@ -165,9 +169,11 @@ class Odometry:
             del self._courses[:index]
             oldest = self._courses[0]
             index = bisect.bisect_left(self._samples, (oldest.time,))
-            spared = {tick for one in oldest.instants for tick in (one.time - 1, one.time)}
+            spared = {
+                tick for instant in oldest.instants for tick in (instant.time - 1, instant.time)
+            }
             old, recent = self._samples[: max(index - 2, 0)], self._samples[max(index - 2, 0) :]
-            self._samples = [one for one in old if math.floor(one.time) in spared] + recent
+            self._samples = [sample for sample in old if math.floor(sample.time) in spared] + recent
             self._floor = oldest.time
         self._limit = len(self._samples) + self._history * SAMPLES_PER_STEP // 4
 

@@ -85,8 +85,10 @@ def parse_trail(data: object) -> Trail | TrailReport:
 def describe_trail_map(fused: TrailMap) -> dict[str, Any]:
     """Convert a map of trails to a JSON object: that of any map, with three further keys."""
     return describe_map(fused) | {
-        "corrections": {str(i): describe_place(one) for i, one in fused.corrections.items()},
-        "covariances": {str(i): one.tolist() for i, one in fused.covariances.items()},
+        "corrections": {
+            str(i): describe_place(correction) for i, correction in fused.corrections.items()
+        },
+        "covariances": {str(i): covariance.tolist() for i, covariance in fused.covariances.items()},
         "times": {str(i): time for i, time in fused.times.items()},
     }
 

@@ -19,7 +19,7 @@ class Phase:
 
 @dataclasses.dataclass(frozen=True)
 class Recipe:
-    """The method's constants. `tmesh measure trail ablations` shows what each rule is good for."""
+    """The method's constants. `tmesh measure trail ablations` shows what its rules are good for."""
 
     # Which links count
     confirmed_only: bool = True  #: whether a range counts only if both agents name each other

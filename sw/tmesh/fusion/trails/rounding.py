@@ -70,12 +70,12 @@ def round_trail(setup: Setup, columns: list[Column], peers: Mapping[Key, bool]) 
     targets = _choose_targets(ranged, measured, peers)
     ranges = b"".join(
         [
-            row if keys == targets else _pack_ranges(one, targets)
-            for one, keys, row in zip(measured, ranged_lists, packed, strict=True)
+            row if keys == targets else _pack_ranges(column, targets)
+            for column, keys, row in zip(measured, ranged_lists, packed, strict=True)
         ]
     )
     sightings = _round_sightings(setup, targets, measured)
-    heights = [(i, one.height) for i, one in enumerate(measured) if one.height is not None]
+    heights = [(i, column.height) for i, column in enumerate(measured) if column.height is not None]
     positions = _round_rows(_carry_positions(instants, measured), 4, report.MAX_POSITION)
     if setup.flat:
         sightings[:, 5], positions[:, 3], heights = 0, 0, []
