@@ -1,0 +1,60 @@
+"""Tells whether a map would hold together without any f of its authors.
+
+Colluders that form a cut of the links can move one side, and no cycle shows it. The *backbone* is a
+set of authors without such a cut. It starts from f + 1 authors that are all linked with each other,
+and gains each author that has over f links into it. Without any f authors, each other one still has
+a link to an earlier one. Sets of authors are bitmasks.
+"""
+
+from collections.abc import Iterator, Sequence
+
+
+def is_backed(neighbours: Sequence[int], members: int, faults: int) -> bool:
+    """Tell whether a backbone has 2f + 1 of the `members`, and leaves out at most f of them.
+
+    `neighbours[i]` is the set of authors that are linked with author i. The search is greedy: it
+    can miss a backbone, but never finds a false one.
+    """
+    needed = max(2 * faults + 1, members.bit_count() - faults)
+    degrees = {author: (neighbours[author] & members).bit_count() for author in _list(members)}
+    starts = [author for author in degrees if degrees[author] >= faults]
+    if len(starts) < needed:
+        return False
+    reached = 0
+    for start in sorted(starts, key=lambda author: -degrees[author])[: faults + 1]:
+        if not reached >> start & 1:
+            clique = _find_clique(neighbours, members, start, faults + 1)
+            backbone = _grow_backbone(neighbours, members, clique, faults)
+            if backbone.bit_count() >= needed:
+                return True
+            reached |= backbone
+    return False
+
+
+def _find_clique(neighbours: Sequence[int], members: int, start: int, size: int) -> int:
+    """Pick `size` authors that are all linked with each other, from `start` on; 0 if that fails."""
+    clique, candidates = 1 << start, neighbours[start] & members
+    while clique.bit_count() < size:
+        if not (candidates := candidates & ~clique):
+            return 0
+        _, best = max(((neighbours[i] & candidates).bit_count(), i) for i in _list(candidates))
+        clique, candidates = clique | 1 << best, candidates & neighbours[best]
+    return clique
+
+
+def _grow_backbone(neighbours: Sequence[int], members: int, clique: int, faults: int) -> int:
+    backbone = added = clique
+    while added:
+        frontier = 0
+        for author in _list(added):
+            frontier |= neighbours[author]
+        near = _list(frontier & members & ~backbone)
+        added = sum(1 << i for i in near if (neighbours[i] & backbone).bit_count() > faults)
+        backbone |= added
+    return backbone
+
+
+def _list(authors: int) -> Iterator[int]:
+    while authors:
+        yield (authors & -authors).bit_length() - 1
+        authors &= authors - 1
