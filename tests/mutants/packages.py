@@ -121,13 +121,21 @@ PACKAGES = {
     "sheaf": Package("tmesh/legacy/sheaf/*", ("tests/sw/legacy/test_sheaf.py",)),
 }
 
-#: Everything that a command may name: the packages, and each folder of `consensus` with its tests.
+#: Everything that a command may name: the packages, and some of their folders with their tests.
 NAMED = PACKAGES | {
     name: Package(
         f"tmesh/consensus/{name}/*", (f"tests/sw/consensus/{name}",), skipped=("test_schedules",)
     )
-    for name in ("wire", "genesis", "finality", "sections")
+    for name in ("wire", "genesis", "finality", "sections", "streams")
 }
+NAMED["node-streams"] = Package(
+    "tmesh/node/streams/*",
+    tuple(
+        path.relative_to(ROOT).as_posix()
+        for pattern in ("test_streams.py", "streams")
+        for path in (ROOT / "tests/sw/node").glob(pattern)
+    ),
+)
 
 
 @dataclasses.dataclass(frozen=True)
