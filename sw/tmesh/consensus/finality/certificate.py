@@ -4,13 +4,13 @@ import abc
 import dataclasses
 import hashlib
 import inspect
-from collections.abc import Iterable, Mapping
-from functools import cached_property
+from collections.abc import Callable, Iterable, Mapping
+from functools import cached_property, partial
 from typing import TYPE_CHECKING, Any, Self
 
 import cbor2
 
-from tmesh.consensus.finality.labels import check_labels, place_winner
+from tmesh.consensus.finality.labels import LABELS, check_labels, place_winner
 from tmesh.consensus.finality.rules import Act, Vote
 from tmesh.consensus.finality.slot import Deciders, Slot
 from tmesh.consensus.wire import KeySet
@@ -28,6 +28,11 @@ if TYPE_CHECKING:
 #: The first item of an encoded certificate: of *sections*, of *rounds*, and of the first release.
 VALUE_CERTIFICATE = "tmesh value certificate 1"
 CERTIFICATE, FIRST_CERTIFICATE = "tmesh certificate 2", "tmesh certificate 1"
+
+#: The most bytes of a value that is parsed before its signatures are checked.
+_SCREENED_BYTES = 4096
+
+_Screen = Callable[["Certificate"], object]
 
 
 class Certificate(abc.ABC):
@@ -47,18 +52,19 @@ class Certificate(abc.ABC):
     signatures: bytes
 
     @staticmethod
-    def decode(data: bytes) -> "Certificate":
+    def decode(data: bytes, screen: _Screen | None = None) -> "Certificate":
         """Parse a certificate of any release, without checking its signatures; `verify` does that.
 
-        Raises `InvalidCertificate` for malformed or non-canonical bytes.
+        Raises `InvalidCertificate` for malformed or non-canonical bytes. The callback `screen` can
+        refuse a forged certificate before its long value is parsed; see `read_value`.
         """
         try:
-            parts = array("certificate", loaded(data, BYTES))
+            parts = array("certificate", loaded(data, BYTES, fields=2 * LABELS))
             check_version(parts, CERTIFICATE, VALUE_CERTIFICATE, FIRST_CERTIFICATE)
             if parts[:1] in ([CERTIFICATE], [FIRST_CERTIFICATE]):
                 certificate: Certificate = _load_rounds_certificate().read(parts)
             else:
-                certificate = _read_value_certificate(parts)
+                certificate = _read_value_certificate(parts, screen)
             if certificate.encoded != data:
                 raise InvalidInput("the encoding is not canonical")
         except ValueError as error:
@@ -346,21 +352,35 @@ def split(signers: int, signatures: bytes, size: int = SIGNATURE_BYTES) -> dict[
     return dict(zip(bits(signers), each, strict=True))
 
 
-def _read_value_certificate(parts: list[Any]) -> ValueCertificate:
+def read_value(encoded: object, screen: Callable[[Value], object]) -> Value:
+    """Parse a certificate's value. Raises `InvalidInput` if it is malformed.
+
+    A megabyte takes about a second, so `screen` first gets a long value with its digest alone. It
+    should check the signatures, and raise if they are false.
+    """
+    if len(value := octets("value", encoded)) > _SCREENED_BYTES:
+        screen(Value(value, kind="", backed=False, contested=False, answer=None))
+    return Value.decode(value)
+
+
+def _read_value_certificate(parts: list[Any], screen: _Screen | None) -> ValueCertificate:
     if parts and parts[0] != VALUE_CERTIFICATE:
         raise InvalidInput(f"it is of {shown(parts[0])}, not of {VALUE_CERTIFICATE!r}")
     _, subject, *vote, signers, signatures, value = array("certificate", parts, 8)
     resource, slot_number, labels, members, faults = array("decision", subject, 5)
     slot = Slot(octets("resource", resource), slot_number)
-    verdict = Value.decode(octets("value", value))
-    return ValueCertificate(
+    build = partial(
+        ValueCertificate,
         slot=slot,
         deciders=Deciders(unpacked("agents", members), faults),
         vote=Vote(*vote),
-        verdict=verdict,
-        labels=check_labels(labels),
         signers=unpacked("signers", signers),
         signatures=signatures,
+    )
+    verdict = read_value(value, lambda unread: screen and screen(build(verdict=unread)))
+    return build(
+        verdict=verdict,
+        labels=check_labels(labels),
         spelling=verdict.result if verdict.kind == "choice" and not slot.is_reserved else None,
     )
 

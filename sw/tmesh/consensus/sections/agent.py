@@ -346,7 +346,7 @@ class SectionAgent:
     def _absorb(self, instance: Instance, source: int, gossip: Gossip) -> None:
         instance.gather(gossip.items)
         if gossip.certificate:
-            certificate = SlotCertificate.decode(gossip.certificate)
+            certificate = SlotCertificate.decode(gossip.certificate, self.genesis)
             if certificate.slot != gossip.slot:
                 raise InvalidInput("certificate: it is of another slot")
             certificate.verify_quorum(self.genesis)
@@ -442,7 +442,7 @@ class SectionAgent:
 
     def _rotate_offers(self) -> None:
         self._is_rotating = False
-        self._quotas.evictions.clear()
+        self._quotas.start_turn()
         for slot in self._queue.rotate():
             self._drop_if_unwanted(slot)
         for slot, rotations in list(self._queue.offered.items()):
@@ -501,7 +501,7 @@ class SectionAgent:
         while (slot := self._queue.offer_next()) is not None:
             openings = len(scope.journal) - len(self._beliefs)
             self._offer_slot(slot, signed=may_fill_quota(openings))
-        if not self._is_rotating and (self._queue.offered or self._quotas.evictions):
+        if not self._is_rotating and (self._queue.offered or self._quotas.has_evicted):
             self._is_rotating = True
             turn = scope.rules.window + TURN_DELTAS * scope.rules.delta
             scope.effects.append(SetTimer(turn, _ROTATION))

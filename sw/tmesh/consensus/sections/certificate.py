@@ -2,13 +2,13 @@
 
 import dataclasses
 from collections.abc import Mapping
-from functools import cached_property
+from functools import cached_property, partial
 from typing import Any, Self
 
 import cbor2
 
 from tmesh.consensus.finality import Act, ValueCertificate
-from tmesh.consensus.finality.certificate import split
+from tmesh.consensus.finality.certificate import read_value, split
 from tmesh.consensus.finality.slot import Slot
 from tmesh.consensus.genesis import Genesis
 from tmesh.consensus.sections.items import Form, Item, Topic, build_vote_bytes, verify_item
@@ -114,14 +114,14 @@ class SlotCertificate:
         return cbor2.dumps([DOMAIN, *subject, *proof])
 
     @classmethod
-    def decode(cls, data: bytes) -> Self:
+    def decode(cls, data: bytes, genesis: Genesis | None = None) -> Self:
         """Parse a certificate's bytes, without checking its signatures; `verify` does that.
 
         Raises `InvalidCertificate` if `data` is not the canonical encoding of a certificate or
-        lock.
+        lock. With `genesis`, a long value is parsed only if a quorum signed it.
         """
         try:
-            check_version(fields := loaded(data, BYTES), DOMAIN)
+            check_version(fields := loaded(data, BYTES, fields=64), DOMAIN)
             fields = array("certificate", fields, 8)
             domain, resource, number, form, epoch, value, authors, signatures = fields
             if domain != DOMAIN:
@@ -131,8 +131,11 @@ class SlotCertificate:
                 raise InvalidInput("it holds neither attestations nor commits")
             if len(octets("signatures", signatures)) != BLS_SIGNATURE_BYTES:
                 octets("signatures", signatures, SIGNATURE_BYTES * signers.bit_count())
-            verdict = Value.decode(octets("value", value))
-            certificate = cls(Slot(resource, number), topic, verdict, signers, signatures)
+            build = partial(
+                cls, Slot(resource, number), topic, signers=signers, signatures=signatures
+            )
+            verdict = read_value(value, lambda v: genesis and build(v).verify_quorum(genesis))
+            certificate = build(verdict)
             if certificate.encoded != data:
                 raise InvalidInput("the encoding is not canonical")
         except InvalidInput as error:

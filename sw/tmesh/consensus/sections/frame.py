@@ -16,7 +16,9 @@ from tmesh.consensus.sections.message import (
     FINGERPRINT_BYTES,
     MAX_MESSAGE_BYTES,
     Gossip,
+    count_fields,
     intern_slot,
+    measure_ranges,
 )
 from tmesh.consensus.sections.pool import count_topics
 from tmesh.consensus.wire.bitmasks import bitmap, bits, packed
@@ -222,6 +224,8 @@ class _FrameReader(Reader):
         data, everyone = self.read_bytes("a set of authors", size), (1 << width) - 1
         if coding == _Coding.BITMASK:
             return int.from_bytes(data, "little") & everyone
+        if size > 3 * width:  # a gap has three bytes at most
+            raise InvalidInput(f"frame: a set is too long for its span of {width}")
         places = list(itertools.accumulate(data if data.isascii() else _read_numbers(data)))
         if places and places[-1] >= width:
             raise InvalidInput(f"frame: a set has an author beyond its span of {width}")
@@ -244,7 +248,10 @@ def _decode(frame: bytes, agents: int) -> Gossip:
     items, notes = list[Item](), list[bytes]()
     topic, signature_bytes, body = None, 0, b""
     make_item, first_item = _share_item if len(frame) <= _SHARED_BYTES else Item, int(_Part.ITEM)
+    parts_left = count_fields(agents)
     while reader.has_more:
+        if (parts_left := parts_left - 1) < 0:
+            raise InvalidInput("frame: it has too many parts")
         part = reader.read_number("part", first_item + agents)
         if part >= first_item:
             if topic is None:
@@ -281,7 +288,9 @@ def _read_hint(reader: _FrameReader, part: _Part, agents: int, fields: dict[str,
             bool(flags & 1),
             (1 << agents) - 1 if flags & 2 else 0,
         )
-        fields["ranges"] = reader.read_field("the ranges")
+        fields["ranges"] = octets(
+            "ranges", reader.read_field("the ranges"), most=measure_ranges(agents)
+        )
     elif part == _Part.CERTIFICATE:
         fields["certificate"] = reader.read_field("a certificate")
     else:

@@ -97,7 +97,8 @@ class Instance:
         items = self.scope.pool.drop_known(gossip.items) if gossip.items else []
         best, lock = self.ballot.best, gossip.certificate
         if lock and best is not None:
-            other = best if lock == best.encoded else SlotCertificate.decode(lock)
+            genesis = self.scope.agent.genesis
+            other = best if lock == best.encoded else SlotCertificate.decode(lock, genesis)
             lock = lock if other.final or other.epoch > best.epoch else b""
         if lock or gossip.notes or (items and not self.section.is_unmoved_by(items)):
             is_same = len(items) == len(gossip.items) and lock == gossip.certificate
@@ -285,7 +286,7 @@ class Instance:
         if item.author != find_proposer(scope.slot, scope.deciders.members, epoch):
             raise InvalidInput(f"proposal: agent {item.author} is not the proposer of its epoch")
         scope.check_item(item)
-        proposal = decode_proposal(item.body)
+        proposal = decode_proposal(item.body, scope.agent.genesis)
         if isinstance(proposal, SlotCertificate):
             if proposal.slot != scope.slot or proposal.epoch > epoch:
                 raise InvalidInput("proposal: its lock is of another slot or a later epoch")

@@ -20,7 +20,7 @@ from tmesh.support.errors import InvalidInput
 TAG = "s1"
 
 #: The most bytes of a message that an agent reads. A host may allow fewer.
-MAX_MESSAGE_BYTES = 1 << 26
+MAX_MESSAGE_BYTES = 1 << 22
 
 FINGERPRINT_BYTES = 16
 
@@ -83,7 +83,7 @@ class Gossip(NamedTuple):
     @classmethod
     def decode(cls, data: bytes, agents: int) -> "Gossip":
         """Decode a unicast message in a swarm of `agents`. Raises `InvalidInput` if malformed."""
-        fields = array("message", loaded(data, MAX_MESSAGE_BYTES))
+        fields = array("message", loaded(data, MAX_MESSAGE_BYTES, count_fields(agents)))
         if len(fields) < 12:
             raise InvalidInput("message: no array of 12")
         tag, resource, slot_number, topics, rank, subscribed, unrouted, asks = fields[:8]
@@ -105,9 +105,22 @@ class Gossip(NamedTuple):
             unpack_items(items),
             octets("certificate", certificate),
             octets("fingerprint", fingerprint, most=FINGERPRINT_BYTES),
-            octets("ranges", ranges),
+            octets("ranges", ranges, most=measure_ranges(agents)),
             tuple(octets("note", note) for note in notes) if notes else (),
         )
+
+
+def count_fields(agents: int) -> int:
+    """Return the most fields of a message, which bounds the work of reading it.
+
+    A pool has at most 12 items and 2 topics for each author. They take 6 and 4 fields each.
+    """
+    return 256 + 80 * agents
+
+
+def measure_ranges(agents: int) -> int:
+    """Return the most bytes of a reconciliation of openings, of which each author has one."""
+    return 1024 + 256 * agents
 
 
 def merge_inventory(inventory: Inventory, more: Mapping[Topic, int]) -> None:

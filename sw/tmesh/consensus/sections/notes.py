@@ -22,6 +22,7 @@ MAX_AGGREGATES = 2
 MAX_LISTED = 256
 
 _MAX_NOTE_BYTES = MAX_AGGREGATES * AGENTS // 8 + 1024
+_MAX_NOTE_FIELDS = 2 * MAX_AGGREGATES * MAX_LISTED
 
 
 class Aggregate(NamedTuple):
@@ -83,7 +84,7 @@ def decode_note(data: bytes) -> Tally | Quorum:
 
     Raises `InvalidInput` if the bytes are malformed or too long, or a field is out of range.
     """
-    fields = array("note", loaded(data, _MAX_NOTE_BYTES))
+    fields = array("note", loaded(data, _MAX_NOTE_BYTES, _MAX_NOTE_FIELDS))
     if len(fields) == 2:
         return Quorum(_read_form(fields[0]), _unpack_aggregate(fields[1]))
     tree, depth, parent, asks, form, aggregates = array("note", fields, 6)

@@ -10,10 +10,11 @@ a debt of the member that asked for it, until the slot ends.
 """
 
 import itertools
-from collections import Counter, defaultdict
+from collections import defaultdict
 from collections.abc import Collection, Iterable
 
 from tmesh.consensus.finality.slot import Slot
+from tmesh.consensus.shares import Shares
 
 #: Slots that a member offers at a time.
 OFFERED_SLOTS = 32
@@ -34,8 +35,9 @@ class Quotas:
         self._numbers = defaultdict[int, dict[Slot, int]](dict)
         self._members: dict[Slot, set[int]] = {}
         self._pinned: set[Slot] = set()
-        #: The signed offers that each member has evicted in this turn.
-        self.evictions = Counter[int]()
+        self._evictions, self._turn = Shares(rate=QUOTA, burst=QUOTA), 0
+        #: Whether a member has evicted a signed offer in this turn.
+        self.has_evicted = False
 
     def __contains__(self, slot: Slot) -> bool:
         return bool(self._members.get(slot))
@@ -61,11 +63,15 @@ class Quotas:
         movable = (s for s in reversed(numbers) if s not in self._pinned or not numbers[s])
         displaced = min(movable, key=numbers.__getitem__, default=slot)
         if displaced != slot and numbers[displaced]:
-            self.evictions[member] += 1
-            displaced = displaced if self.evictions[member] <= QUOTA else slot
+            self.has_evicted = True
+            displaced = displaced if self._evictions.take(member, 1, self._turn) else slot
         del numbers[displaced]
         self._members[displaced].remove(member)
         return displaced
+
+    def start_turn(self) -> None:
+        """Let each member evict `QUOTA` further offers."""
+        self._turn, self.has_evicted = self._turn + 1, False
 
     def pin_slot(self, slot: Slot) -> None:
         """Keep the signed offers of a running slot in their quotas until the slot is final.
@@ -90,7 +96,7 @@ class Debts:
 
     def __init__(self) -> None:
         self._accounts: dict[Slot, tuple[bytes, int, bool]] = {}
-        self._counts = Counter[tuple[bytes, int, bool]]()
+        self._shares = Shares(rate=0, burst=QUOTA)
 
     def charge(self, slot: Slot, askers: Iterable[tuple[int, bool]]) -> bool:
         """Charge a slot to the first of `askers` with room, and return whether one had room.
@@ -98,17 +104,14 @@ class Debts:
         Each asker is a member, and whether it signed an offer.
         """
         accounts = ((slot.resource, *asker) for asker in askers)
-        if account := next((a for a in accounts if self._counts[a] < QUOTA), None):
+        if account := next((a for a in accounts if self._shares.take(a, 1, now=0)), None):
             self._accounts[slot] = account
-            self._counts[account] += 1
         return account is not None
 
     def release(self, slot: Slot) -> None:
         """Cancel the debt of a slot that has ended, or that left nothing in the journal."""
         if account := self._accounts.pop(slot, None):
-            self._counts[account] -= 1
-            if not self._counts[account]:
-                del self._counts[account]
+            self._shares.charge(account, -1, now=0)
 
 
 class OfferQueue:

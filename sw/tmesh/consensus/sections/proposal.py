@@ -16,6 +16,7 @@ from typing import NamedTuple, Self
 import cbor2
 
 from tmesh.consensus.finality.slot import Slot
+from tmesh.consensus.genesis import Genesis
 from tmesh.consensus.sections.certificate import SlotCertificate
 from tmesh.consensus.sections.items import (
     BODY_BYTES,
@@ -29,9 +30,10 @@ from tmesh.consensus.sections.items import (
     pack_items,
     unpack_items,
 )
-from tmesh.consensus.sections.message import MAX_MESSAGE_BYTES
+from tmesh.consensus.sections.message import MAX_MESSAGE_BYTES, count_fields
 from tmesh.consensus.wire.bitmasks import bitmap, bits, packed, unpacked
 from tmesh.consensus.wire.encoding import array, loaded, octets
+from tmesh.fusion.encoding import MAX_AGENTS
 from tmesh.support.errors import InvalidInput
 
 #: The most bytes of a section that a proposal holds whole. It then fits a message between nodes.
@@ -102,15 +104,17 @@ def encode_proposal(proposal: Proposal) -> bytes:
     return cbor2.dumps(pack_items(proposal))
 
 
-def decode_proposal(body: bytes) -> Proposal:
+def decode_proposal(body: bytes, genesis: Genesis | None = None) -> Proposal:
     """Decode an epoch's proposal, without checking signatures.
 
-    Raises `InvalidInput` if `body` is malformed or not in the canonical encoding.
+    Raises `InvalidInput` if `body` is malformed or not in the canonical encoding. Pass the
+    `genesis` for an untrusted body, to bound the work.
     """
-    fields = loaded(body, MAX_MESSAGE_BYTES)
+    agents = MAX_AGENTS if genesis is None else len(genesis.keys)
+    fields = loaded(body, MAX_MESSAGE_BYTES, count_fields(agents))
     proposal: Proposal
     if isinstance(fields, bytes):
-        proposal = SlotCertificate.decode(fields)
+        proposal = SlotCertificate.decode(fields, genesis)
     elif isinstance(fields, list) and fields and isinstance(fields[0], bytes):
         mask, hashes = array("proposal", fields, 2)
         listed = unpacked("authors", mask)

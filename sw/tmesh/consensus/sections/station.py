@@ -2,13 +2,13 @@
 
 import hashlib
 import itertools
-from collections import Counter
 from collections.abc import Iterable, Sequence
 
 from tmesh.consensus.seam import Broadcast, Send
 from tmesh.consensus.sections.fragments import FRAGMENT_TAG, Reassembly, split_frame
 from tmesh.consensus.sections.frame import decode_frame, encode_frames
 from tmesh.consensus.sections.message import MAX_MESSAGE_BYTES, Gossip
+from tmesh.consensus.shares import Shares
 from tmesh.consensus.wire import Signer
 from tmesh.consensus.wire.encoding import number, octets
 from tmesh.fusion.encoding import MAX_AGENTS
@@ -41,23 +41,27 @@ class Station:
         self._seed = hashlib.sha256(b"tmesh turns 1" + signer.secret).digest()
         self._draws = itertools.count()
         self._reassembly = Reassembly()
-        self._drawn = Counter[int]()
-        #: Whether a neighbour has drawn half of its share, so that `refill` is due after a beat.
-        self.needs_refill = False
+        # The agent has no clock, so it counts the beats for as long as a share is half empty.
+        self._shares, self._beat, self._counts_until = Shares(REPLY_BYTES, REPLY_BYTES), 0, 0.0
+
+    @property
+    def needs_refill(self) -> bool:
+        """Whether a neighbour has drawn half of its share, so that `refill` is due after a beat."""
+        return self._beat < self._counts_until
 
     def has_credit(self, neighbour: int) -> bool:
         """Return whether a neighbour's requests are answered now."""
-        return self._drawn[neighbour] < REPLY_BYTES
+        return self._shares.allows(neighbour, self._beat)
 
     def charge(self, neighbour: int, size: int) -> None:
         """Count a reply of `size` bytes against the share of the neighbour that asked for it."""
-        self._drawn[neighbour] += size
-        self.needs_refill |= 2 * self._drawn[neighbour] > REPLY_BYTES
+        self._shares.charge(neighbour, size, self._beat)
+        left = self._shares.find_balance(neighbour, self._beat) / REPLY_BYTES
+        self._counts_until = max(self._counts_until, self._beat + 0.5 - left)
 
     def refill(self) -> None:
         """Give each neighbour the share of another beat."""
-        self._drawn -= Counter(dict.fromkeys(self._drawn, REPLY_BYTES))
-        self.needs_refill = 2 * max(self._drawn.values(), default=0) > REPLY_BYTES
+        self._beat += 1
 
     def draw_share(self) -> float:
         """Draw a pseudo-random number in [0, 1) to jitter a timer. No neighbour can predict it."""

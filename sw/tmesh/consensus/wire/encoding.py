@@ -16,6 +16,9 @@ from tmesh.support.errors import InvalidInput, UnknownVersion
 #: Numbers in messages are below this.
 NUMBERS = 1 << 32
 
+#: CBOR's major types of byte strings and texts.
+_STRINGS = (2, 3)
+
 
 def number(name: str, value: Any, least: int = 0, below: int = NUMBERS) -> int:
     """Return `value` as an int with `least` ≤ value < `below`, or raise `InvalidInput`.
@@ -58,14 +61,38 @@ def array(name: str, value: Any, count: int | None = None) -> list[Any]:
     return list(value)
 
 
-def loaded(data: Any, most: int) -> Any:
-    """Decode untrusted CBOR of at most `most` bytes. Raises `InvalidInput` for bad data."""
+def loaded(data: Any, most: int, fields: int | None = None) -> Any:
+    """Decode untrusted CBOR of at most `most` bytes. Raises `InvalidInput` for bad data.
+
+    `fields` bounds the number of its values at all depths, arrays included. Long strings decode
+    quickly, but a megabyte of empty arrays takes a thousand times as long.
+    """
     data = octets("message", data, most=most)
+    if fields is not None and len(data) > fields:
+        _check_fields(data, fields)
     try:
         return cbor2.loads(data, semantic_decoders=_REFUSED)
     except (cbor2.CBORDecodeError, ValueError, TypeError, RecursionError) as error:
         reason = (str(error) or type(error).__name__).splitlines()[0].partition(" (")[0][:80]
         raise InvalidInput(f"no CBOR: {reason}") from None
+
+
+def _check_fields(data: bytes, most: int) -> None:
+    """Raise `InvalidInput` if CBOR has more than `most` values, by reading only their heads."""
+    position, end = 0, len(data)
+    for _ in range(most):
+        major, length = divmod(data[position], 32)
+        position += 1
+        if 24 <= length < 28:  # the number follows in 1, 2, 4 or 8 bytes
+            start, position = position, position + (1 << length - 24)
+            length = int.from_bytes(data[start:position])
+        elif length >= 28:
+            raise InvalidInput("no CBOR: a value has no definite length")
+        if major in _STRINGS:
+            position += length
+        if position >= end:
+            return
+    raise InvalidInput(f"message: it has more than {most} fields")
 
 
 def check_version(fields: Any, *known: str) -> None:

@@ -29,6 +29,7 @@ RANGES, IDS, BYTES = 1 << 12, 1 << 14, 1 << 20
 
 _LAST = b"\xff" * (ID_BYTES + 1)  # above all ids
 _FINGERPRINT_BYTES = 16
+_FIELDS = 1 + 6 * RANGES + IDS
 
 
 class _Range(NamedTuple):
@@ -129,9 +130,10 @@ def _dump_ranges(ranges: list[_Range]) -> bytes:
 
 def _decode_ranges(message: bytes) -> list[_Range]:
     try:
-        ranges = [_check_range(id_range) for id_range in array("message", loaded(message, BYTES))]
-        if not 0 < len(ranges) <= RANGES:
-            raise InvalidInput(f"message: {len(ranges)} ranges, not 1 to {RANGES}")
+        entries = array("message", loaded(message, BYTES, _FIELDS))
+        if not 0 < len(entries) <= RANGES:
+            raise InvalidInput(f"message: {len(entries)} ranges, not 1 to {RANGES}")
+        ranges = list(map(_check_range, entries))
         if any(a.high > b.low for a, b in itertools.pairwise(ranges)):
             raise InvalidInput("message: ranges are not in order, or overlap")
         if sum(len(id_range.ids or ()) for id_range in ranges) > IDS:

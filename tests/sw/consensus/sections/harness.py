@@ -18,7 +18,8 @@ from tmesh.consensus.wire import KeySet
 from tmesh.consensus.wire.bitmasks import bits
 from tmesh.consensus.wire.bls import Scheme
 from tmesh.consensus.wire.vote_keys import VoteKeys
-from tmesh.fusion import Value, collapse, encode_evidence
+from tmesh.fusion import KINDS, Value, collapse, encode_evidence
+from tmesh.fusion.alignment import Alignment
 from tmesh.simulation.swarm.stand_in import StandIn
 
 PAD = Slot("pad")
@@ -40,6 +41,12 @@ def make_vote_keys(size: int, scheme: Scheme) -> VoteKeys:
 @functools.lru_cache(maxsize=256)
 def compute_value(reports: tuple[tuple[int, bytes], ...], agents: int, faults: int) -> Value:
     return collapse(dict(reports), agents, faults, open_device("model")).verdict
+
+
+def make_long_value(agents: int = 100) -> Value:
+    """Return frames in which all links of `agents` are pruned, with two bytes for each."""
+    links = tuple(itertools.combinations(range(agents), 2))
+    return Value.from_answer(KINDS["frames"], Alignment({}, links, False), backed=False)
 
 
 @dataclasses.dataclass

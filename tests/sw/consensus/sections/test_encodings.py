@@ -6,6 +6,7 @@ from hashlib import sha256
 import pytest
 from cbor2 import dumps
 
+from tmesh.consensus.finality import Certificate
 from tmesh.consensus.sections import Slot, SlotCertificate
 from tmesh.consensus.sections.items import (
     OPENINGS,
@@ -20,6 +21,7 @@ from tmesh.consensus.sections.message import FINAL, Gossip
 from tmesh.consensus.sections.notes import Aggregate, Quorum, Tally, decode_note
 from tmesh.consensus.sections.proposal import decode_proposal, find_proposer
 from tmesh.consensus.sections.records import Content, JournalEntry
+from tmesh.consensus.wire.reconciliation import Reconciler
 from tmesh.support.errors import InvalidCertificate, InvalidInput, UnknownVersion
 
 from .bench import ATTESTS, EAST, mask
@@ -77,12 +79,52 @@ def test_each_field_of_a_message_has_its_limit(place, good, bad):
         Gossip.decode(dumps(change(MESSAGE, place, bad)), 4)
 
 
-def test_a_message_has_twelve_fields_and_at_most_64_mib():
+def test_a_message_has_twelve_fields_and_at_most_4_mib():
     with pytest.raises(InvalidInput, match="no array of 12"):
         Gossip.decode(dumps(MESSAGE[:11]), 4)
     for decode in (lambda data: Gossip.decode(data, 4), decode_proposal):
-        with pytest.raises(InvalidInput, match="more than 67108864"):
-            decode(bytes((1 << 26) + 1))
+        with pytest.raises(InvalidInput, match="more than 4194304"):
+            decode(bytes((1 << 22) + 1))
+
+
+@pytest.mark.parametrize("agents", [1, 4, 1000])
+def test_a_message_has_room_for_the_fullest_pool(agents):
+    epochs, items = (6, 7, 8), [Item(Topic(Form.PROPOSAL, e), 0, b"p", S) for e in (6, 7, 8)]
+    for author in range(agents):
+        topics = [OPENINGS, Topic(Form.ENTER, author + 1), Topic(Form.OFFER, author + 1)]
+        topics += [Topic(f, e) for f in (Form.ATTEST, Form.COMMIT, Form.EXHIBIT) for e in epochs]
+        for topic in topics:
+            body = b"" if topic.form in (Form.ENTER, Form.OFFER) else author.to_bytes(32)
+            items.append(Item(topic, author, body, S))
+    gossip = Gossip(SLOT, {item.topic: 1 for item in items}, items=tuple(items), notes=(S,) * 8)
+    assert Gossip.decode(gossip.encode(), agents) == gossip
+
+
+@pytest.mark.parametrize(
+    "decode",
+    [
+        lambda data: Gossip.decode(data, 100),
+        lambda data: decode_proposal(data, Swarm(4).genesis),
+        decode_note,
+        SlotCertificate.decode,
+        Certificate.decode,
+        Reconciler([]).answer,
+    ],
+    ids=["message", "proposal", "note", "lock", "certificate", "ranges"],
+)
+def test_a_flood_of_tiny_fields_is_refused_before_it_is_decoded(decode, monkeypatch):
+    flood = dumps([[]] * 60_000)
+    monkeypatch.delattr("cbor2.loads")
+    with pytest.raises(InvalidInput, match=r"more than \d+ fields"):
+        decode(flood)
+
+
+def test_a_message_has_neither_more_offers_nor_longer_ranges_than_its_swarm_can_cause():
+    offers = tuple(Item(Topic(Form.OFFER, number), 3, b"", S) for number in range(1, 100))
+    for gossip in (Gossip(SLOT, items=offers), Gossip(SLOT, ranges=bytes(2049))):
+        assert Gossip.decode(gossip.encode(), 10) == gossip
+        with pytest.raises(InvalidInput, match="more than"):
+            Gossip.decode(gossip.encode(), 4)
 
 
 @pytest.mark.parametrize("form", range(8))

@@ -179,11 +179,28 @@ def test_a_frame_has_four_sets_of_authors_for_each_agent_and_some_more(monkeypat
         decode_frame(HEAD + list_offers(12) + list_offers(12), 5)
 
 
-def test_a_frame_needs_its_tag_and_has_at_most_64_mib():
+def test_a_frame_needs_its_tag_and_has_at_most_4_mib():
     with pytest.raises(InvalidInput, match="not of a swarm that broadcasts"):
         decode_frame(b"\xb0" + HEAD[1:], 4)
-    with pytest.raises(InvalidInput, match="more than 67108864"):
-        decode_frame(bytes((1 << 26) + 1), 4)
+    with pytest.raises(InvalidInput, match="more than 4194304"):
+        decode_frame(bytes((1 << 22) + 1), 4)
+
+
+def test_a_frame_has_no_more_parts_or_ranges_than_its_swarm_can_cause():
+    for gossip in (Gossip(PAD, notes=(b"",) * 600), Gossip(PAD, to=1, ranges=bytes(2049))):
+        [frame] = encode_frames(gossip._replace(span=0), 10, 4000)
+        assert decode_frame(frame, 10) == gossip._replace(span=0)
+        with pytest.raises(InvalidInput, match=r"too many parts|more than 2048"):
+            decode_frame(frame, 4)
+
+
+def test_a_list_of_authors_is_no_longer_than_its_span_allows():
+    def order(gaps):
+        return HEAD + bytes([1, 0, 1, 3, 0, 3 * gaps + 1]) + bytes(gaps)
+
+    assert decode_frame(order(12), 4).orders == {0: {OPENINGS: 1}}
+    with pytest.raises(InvalidInput, match="too long for its span"):
+        decode_frame(order(13), 4)
 
 
 @pytest.mark.parametrize(("size", "is_shared"), [(1500, True), (1501, False)])

@@ -1,5 +1,6 @@
 """Members that lie with legal messages: each decision still ends in time, with the right value."""
 
+import dataclasses
 import itertools
 from collections.abc import Callable
 from typing import Any
@@ -23,9 +24,9 @@ from tmesh.consensus.sections.proposal import (
     wrap_exhibit,
 )
 from tmesh.consensus.sections.tree import Tree
-from tmesh.fusion import Point
+from tmesh.fusion import Point, Value
 
-from .harness import PAD, RadioSwarm, Swarm
+from .harness import PAD, RadioSwarm, Swarm, make_long_value
 from .oracle import Violation
 from .schedules import swap_signatures
 from .sieges import run_sieges
@@ -268,6 +269,28 @@ def test_no_message_makes_an_agent_decode_a_proposal_again(form):
             swarm.inject_gossip(proposer, me, exhibit)
     assert swarm.hosts[me].agent.instances[PAD.id].ballot.state.epoch == 2
     assert decode.call_count <= 1
+
+
+@pytest.mark.parametrize("kind", [Swarm, RadioSwarm])
+@pytest.mark.parametrize("is_proposed", [False, True])
+def test_a_long_value_is_parsed_only_under_the_signatures_of_a_quorum(kind, is_proposed):
+    liar, me, *others = draw_order(PAD.id, 0b1111)
+    swarm = kind(scripted=[liar, *others])
+    long = make_long_value()
+    lock = swarm.sign_certificate([liar, *others], Topic(Form.ATTEST, 1), long)
+    swarm.inject_gossip(liar, me, swarm.sign_opening(liar, Point([1])))
+
+    def show(certificate):
+        item = swarm.sign_item(liar, Topic(Form.PROPOSAL, 2), encode_proposal(certificate))
+        with mock.patch.object(Value, "decode", wraps=Value.decode) as decode:
+            if is_proposed:
+                swarm.inject_gossip(liar, me, item)
+            else:
+                swarm.inject_gossip(liar, me, certificate=certificate.encoded)
+        return decode.called, swarm.hosts[me].agent.refused
+
+    assert show(dataclasses.replace(lock, signatures=bytes(192))) == (False, 1)
+    assert show(lock) == (True, 1)
 
 
 def test_no_depth_that_a_parent_claims_makes_a_tally_invalid():

@@ -118,7 +118,7 @@ def test_a_member_displaces_64_of_its_offers_in_a_turn():
     quotas, later = fill_quota(lambda slot: slot.number + 1), [Slot("dock", n) for n in range(66)]
     displaced = [quotas.charge(1, slot, 99 + slot.number) for slot in later[:65]]
     assert displaced == [*SLOTS[:64], later[64]]
-    quotas.evictions.clear()
+    quotas.start_turn()
     assert quotas.charge(1, later[65], 999) == later[0]
 
 

@@ -56,6 +56,22 @@ def test_cbor_has_a_largest_size_and_no_tags_but_big_integers():
 
 
 @pytest.mark.parametrize(
+    "value",
+    [0, 23, 24, 256, 1 << 16, 1 << 32, -300, 1.5, True, None, "x" * 24, bytes(70_000), []],
+    ids=lambda value: repr(value)[:12],
+)
+def test_each_value_of_cbor_counts_as_one_field_whatever_its_length(value):
+    nested = [[value, value], {"key": value}]
+    assert loaded(dumps(nested), 1 << 20, fields=7) == nested
+    assert complain(loaded, dumps(nested), 1 << 20, fields=6).endswith("more than 6 fields")
+
+
+@pytest.mark.parametrize("data", [b"\x9f\0\0\0\xff", b"\x5f\x41a\x41b\xff", b"\x82\0\x5a\xff\xff"])
+def test_endless_and_cut_values_cannot_hide_fields(data):
+    assert complain(loaded, data, 99, fields=4).startswith("no CBOR")
+
+
+@pytest.mark.parametrize(
     ("error", "reason"),
     [
         (ValueError("cut short (at byte 3) (of 4)"), "cut short"),
