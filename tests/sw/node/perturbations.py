@@ -40,6 +40,7 @@ from tmesh.node.home import CARD, SETTINGS, SWARM, Home
 from tmesh.node.members import Member, Swarm
 from tmesh.node.node import Node
 from tmesh.node.storage.journal import Journal
+from tmesh.node.warm_up import compile_fusion
 from tmesh.simulation.network import GilbertElliott, Medium
 from tmesh.support.errors import InvalidInput, LinkError
 
@@ -458,6 +459,7 @@ def damage_journal(machine: Machine) -> None:
 
 def play_run(seed: int) -> dict[str, Any]:
     """Play one run in simulated time. No power fails, so it syncs no journal."""
+    asyncio.run(compile_fusion(SECTION_RULES))  # simulated time would pass while a node compiles
     with contextlib.ExitStack() as stack:
         stack.callback(random.setstate, random.getstate())
         random.seed(seed)
