@@ -57,7 +57,7 @@ class AttitudeKind(PureStateKind[Attitude]):
     code = 4
     evidence_type = Attitude
     opcodes = (Opcode.EIGENVECTORS_4,)
-    components = 4
+    components, angle_factor = 4, 2
 
     def encode_report(self, evidence: Attitude, author: int) -> bytes:
         ray = rays.quantise_rotation(evidence.rotation)

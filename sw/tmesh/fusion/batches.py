@@ -112,6 +112,7 @@ def _collapse(
             Value.from_answer(kind, answer, kind.is_backed(answer, testimony)),
             len(testimony.readings),
             {block: per_pass[block] * int(passes[index]) for block in BLOCKS},
+            spread=kind.measure_spread(answer, testimony),
             pruned=tuple(author for author, is_kept in authors if not is_kept),
             entropy=int(entropies[index]) / 2**core.f,
         )

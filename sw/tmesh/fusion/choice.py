@@ -133,6 +133,14 @@ class ChoiceKind(Kind[Choice, Preference, str]):
     def is_backed(self, answer: str, testimony: Testimony[Preference]) -> bool:
         return count_favourites(testimony.readings.values())[answer] > testimony.faults
 
+    def measure_spread(self, answer: str, testimony: Testimony[Preference]) -> tuple[float, ...]:
+        tables = (preference.shares for preference in testimony.readings.values())
+        leads = (max(shares.values()) - shares.get(answer, 0) for shares in tables)
+        return (testimony.trim_distances(leads) / TOTAL_WEIGHT,)
+
+    def get_options(self, answer: str) -> bytes:
+        return b""
+
     def encode_answer(self, answer: str) -> bytes:
         return encode_label(answer)
 

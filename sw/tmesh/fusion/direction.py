@@ -67,7 +67,7 @@ class DirectionKind(PureStateKind[Direction]):
     code = 3
     evidence_type = Direction
     opcodes = (Opcode.EIGENVECTORS_2,)
-    components = 3
+    components, angle_factor = 3, 1
 
     def encode_report(self, evidence: Direction, author: int) -> bytes:
         ray = rays.quantise_vector(evidence.vector)

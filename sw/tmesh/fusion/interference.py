@@ -11,6 +11,7 @@ tightest cluster of reports, not from all of them.
 
 import abc
 import dataclasses
+import math
 from typing import ClassVar, Protocol, runtime_checkable
 
 import numpy as np
@@ -75,6 +76,8 @@ class PureStateKind(Kind[EvidenceT, Ray, Mean]):
     """
 
     components: ClassVar[int]  #: k
+    #: The angle between two reports, as a multiple of that between their unit vectors.
+    angle_factor: ClassVar[int]
 
     @abc.abstractmethod
     def to_states(self, units: IntArray) -> IntArray:
@@ -130,6 +133,17 @@ class PureStateKind(Kind[EvidenceT, Ray, Mean]):
             entropy=entropy / 2**core.f,
             trace=tuple(trace) if testimony.traced else (),
         )
+
+    def measure_spread(self, answer: Mean, testimony: Testimony[Ray]) -> tuple[float, ...]:
+        if answer.ray is None:
+            return ()
+        units = rays.to_units([answer.ray, *testimony.readings.values()])
+        cosines = self.measure_closeness(units[1:], units[0]) / quaternions.ONE**2
+        radians = testimony.trim_distances(np.arccos(cosines.clip(-1, 1)).tolist())
+        return (round(self.angle_factor * math.degrees(radians), 2),)
+
+    def get_options(self, answer: Mean) -> bytes:
+        return answer.frames_digest
 
     def _select_cluster(self, units: IntArray, majority: int, tolerance: int) -> BoolArray:
         """Find the tightest cluster among m unit vectors, and return its members as a mask (m,).

@@ -13,7 +13,7 @@ and its JSON form in `tmesh.fusion.plain`. docs/extending.md has an example.
 
 import abc
 import dataclasses
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from typing import Any, ClassVar, Generic, TypeVar
 
 from tmesh.core.isa.opcodes import Opcode
@@ -57,6 +57,15 @@ class Testimony(Generic[ReadingT]):
     tolerance: int  #: the lower median of the witnesses' tolerances
     faults: int
     traced: bool  #: whether the caller asked for the course of the entropy
+
+    def trim_distances(self, distances: Iterable[float]) -> float:
+        """Return the greatest of the witnesses' `distances`, after dropping the f greatest.
+
+        Liars can thus neither raise it above all honest distances, nor lower it below the
+        (f + 1)-th greatest of those. A majority always remains, even among few witnesses.
+        """
+        ranked = sorted(distances, reverse=True)
+        return ranked[min(self.faults, (len(ranked) - 1) // 2)]
 
 
 @dataclasses.dataclass(frozen=True, kw_only=True)
@@ -133,6 +142,17 @@ class Kind(abc.ABC, Generic[EvidenceT, ReadingT, AnswerT]):
         By default, that takes more than twice as many witnesses as tolerated Byzantine agents.
         """
         return len(testimony.readings) > 2 * testimony.faults
+
+    def measure_spread(self, answer: AnswerT, testimony: Testimony[ReadingT]) -> tuple[float, ...]:
+        """Return how far the witnesses lie from `answer`; see `Fused.spread`. By default, nothing.
+
+        Agents do not vote on the spread, so floating point is safe.
+        """
+        return ()
+
+    def get_options(self, answer: AnswerT) -> bytes | None:
+        """Return the `options` of the reports behind `answer`; None if the kind has no spread."""
+        return None
 
     def is_contested(self, answer: AnswerT) -> bool:
         """Return whether fusion had to discard mesh links whose measurements contradict the others.

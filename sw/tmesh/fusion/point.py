@@ -7,6 +7,7 @@ integer that sorts in the same order. The result thus keeps every bit of a latit
 import dataclasses
 import statistics
 import struct
+import sys
 
 import numpy as np
 import numpy.typing as npt
@@ -76,6 +77,17 @@ class PointKind(Kind[Point, Ranks, Ranks]):
     ) -> tuple[Ranks, Diagnostics]:
         columns = zip(*testimony.readings.values(), strict=True)
         return tuple(statistics.median_low(column) for column in columns), Diagnostics()
+
+    def measure_spread(self, answer: Ranks, testimony: Testimony[Ranks]) -> tuple[float, ...]:
+        columns = zip(*testimony.readings.values(), strict=True)
+        gaps = (
+            testimony.trim_distances(abs(_to_number(rank) - median) for rank in column)
+            for median, column in zip(map(_to_number, answer), columns, strict=True)
+        )
+        return tuple(min(gap, sys.float_info.max) for gap in gaps)  # JSON has no infinity
+
+    def get_options(self, answer: Ranks) -> bytes:
+        return bytes([len(answer)])
 
     def encode_answer(self, answer: Ranks) -> bytes:
         return struct.pack(f">B{len(answer)}Q", len(answer), *answer)

@@ -44,6 +44,10 @@ class Fused(Diagnostics):
     host_operations: dict[str, int] = dataclasses.field(
         default_factory=lambda: dict.fromkeys(BLOCKS, 0)
     )
+    #: The distance from the value within which all but f witnesses lie. A point has one for each
+    #: coordinate, and a direction or attitude one in degrees. For a choice, it is the weight from 0
+    #: to 1 by which a witness prefers another label. Other kinds, and no value, have none.
+    spread: tuple[float, ...] = ()
 
     @property
     def value(self) -> Any:
@@ -67,7 +71,7 @@ class Fused(Diagnostics):
 
     @property
     def backed(self) -> bool:
-        """Whether enough witnesses took part for the kind's accuracy guarantee to hold."""
+        """Whether the evidence suffices for the kind's promise. See `spread` for its agreement."""
         return self.verdict.backed
 
     @property
@@ -148,7 +152,27 @@ def collapse_decoded(reports: Decoded, faults: int, device: "TensorCore", trace:
     answer, diagnostics = kind.collapse(testimony, core)
     verdict = Value.from_answer(kind, answer, kind.is_backed(answer, testimony))
     on_host = dict(core.operations) if is_replaced else core.host_operations
-    return Fused(verdict, len(witnesses), core.operations, on_host, **vars(diagnostics))
+    spread = kind.measure_spread(answer, testimony)
+    return Fused(verdict, len(witnesses), core.operations, on_host, spread, **vars(diagnostics))
+
+
+def measure_spread(
+    verdict: Value, reports: Mapping[int, bytes], agents: int, faults: int
+) -> tuple[float, ...]:
+    """Return `Fused.spread` for a finished value, from the `reports` that an agent holds.
+
+    It is empty unless over 2f of them answer the value's question, since liars could then set it.
+    """
+    kind = KINDS.get(verdict.kind)
+    if kind is None or (options := kind.get_options(verdict.answer)) is None:
+        return ()
+    code = bytes([kind.code])  # reports of other kinds can be slow to decode
+    own = {author: report for author, report in reports.items() if report.startswith(code)}
+    witnesses = _group_by_question(_decode_reports(own, agents)).get((kind.name, options), {})
+    if len(witnesses) <= 2 * faults:
+        return ()
+    readings = {author: report.reading for author, report in witnesses.items()}
+    return kind.measure_spread(verdict.answer, Testimony(readings, options, 0, faults, False))
 
 
 def warm_up(device: "TensorCore") -> None:

@@ -32,7 +32,7 @@ class Value:
 
     encoded: bytes = dataclasses.field(repr=False)  #: the canonical bytes
     kind: str  #: the name of the kind; empty without witnesses
-    backed: bool  #: whether the result has enough witnesses for the promise of its kind
+    backed: bool  #: whether the evidence suffices for the promise of its kind
     contested: bool  #: whether a link was pruned, or a map has a suspect
     answer: Any = dataclasses.field(compare=False)  #: the exact form of `result`, by kind
 
