@@ -21,7 +21,7 @@ swarm.verify(certificate)  # raises unless a quorum of this swarm made the value
 if (certificate.slot.resource, certificate.slot.number) != (b"where", 0):
     sys.exit("the certificate is valid, but answers another question")
 if not certificate.backed:
-    sys.exit("the certificate is valid, but too few robots witnessed the map")
+    sys.exit("the certificate is valid, but liars could have set the map")
 
 landmarks = certificate.value.landmarks
 print(f"valid: {len(data)} bytes, signed by {certificate.signers.bit_count()} robots")

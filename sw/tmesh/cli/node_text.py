@@ -14,6 +14,7 @@ from tmesh.consensus.finality.certificate import VALUE_CERTIFICATE
 from tmesh.consensus.sections import Provisional
 from tmesh.consensus.wire.bitmasks import BYTES
 from tmesh.fusion import Evidence, Sightings
+from tmesh.fusion.explanation import explain_unbacked
 from tmesh.fusion.plain import parse_evidence
 from tmesh.fusion.trails.plain import parse_trail
 from tmesh.fusion.trails.trail import take_snapshot
@@ -233,18 +234,18 @@ def print_notes(certificate: Certificate, *, own_frame: bool = False) -> None:
     verdict = certificate.verdict
     is_map = verdict.kind in ("map", "trail")
     suspects = ", ".join(map(str, verdict.answer.suspects)) if is_map else ""
+    cause = explain_unbacked(verdict.kind, verdict.ambiguous)
+    state = "ambiguous, and so not backed" if verdict.ambiguous else "not backed"
+    unit = "°" if verdict.kind in ("direction", "attitude") else ""
+    spread = " ".join(f"{distance:.3g}{unit}" for distance in certificate.spread)
     notes = {
         "this evidence came too late, and did not count": certificate.late,
-        "the value is not backed: it has too few witnesses to outweigh liars": (
-            not verdict.backed and not verdict.ambiguous
-        ),
-        "the value is ambiguous, and so not backed: a very different one fits nearly as well": (
-            verdict.ambiguous
-        ),
+        f"the value is {state}: {cause}": not verdict.backed,
         f"the {'map is' if is_map else 'frames are'} contested: some links were pruned": (
             verdict.contested and not suspects
         ),
         f"the map is contested; its suspects are the agents {suspects}": bool(suspects),
+        f"the witnesses' spread is {spread}": any(certificate.spread),
         "the provisional value did not stand": certificate.stood is False,
         "the value is in the common frame; `decide --frames` prints it in a robot's own": (
             _is_in_frames(certificate) and not own_frame

@@ -35,7 +35,7 @@ def ros(
         bool,
         typer.Option(
             "--allow-unbacked",
-            help="Also publish results for which too few robots gave evidence to outweigh liars.",
+            help="Also publish results that liars could have set, such as a sparse swarm's map.",
         ),
     ] = False,
     domain: Annotated[

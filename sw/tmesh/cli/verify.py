@@ -26,7 +26,7 @@ def verify(
     backed: Annotated[
         bool,
         typer.Option(
-            "--backed", help="Fail unless the value has enough witnesses to outweigh liars."
+            "--backed", help="Fail unless the value's evidence suffices to withstand liars."
         ),
     ] = False,
 ) -> None:

@@ -12,6 +12,7 @@ from tmesh.cli.report.map_outcome import list_map_rows
 from tmesh.cli.report.plurals import format_count, inflect_noun
 from tmesh.cli.report.run_trail_summary import list_trail_rows
 from tmesh.fusion import Value
+from tmesh.fusion.explanation import explain_unbacked
 from tmesh.simulation.swarm.result import Answer, SectionResult
 from tmesh.support.text import escape_controls
 
@@ -23,8 +24,6 @@ _COLUMNS = 80
 #: The terminal shows the rows of this many questions, and this many provisional values of each.
 _MAX_QUESTIONS, _MAX_ESTIMATES = 2, 4
 
-#: The kinds whose value is a map.
-_MAPS = ("trail", "map")
 
 _BLOCK_NAMES = {
     "kronecker": "Kronecker product",
@@ -203,13 +202,8 @@ def _explain_answer(answer: Answer, result: SectionResult) -> Iterator[str]:
     elif answer.certificate.verdict.ambiguous:
         yield f"The result for the {kind} is ambiguous: a very different one fits nearly as well."
     elif not answer.certificate.verdict.backed:
-        faults = result.genesis.faults
-        witnesses = "placed agents that are no suspects" if kind in _MAPS else "witnesses"
-        needs = f"{faults + 1} supporters" if kind == "choice" else f"{2 * faults + 1} {witnesses}"
-        yield (
-            f"The result for the {kind} is not backed: with fewer than {needs}, "
-            "Byzantine agents could have set it."
-        )
+        cause = explain_unbacked(kind, False, result.genesis.faults)
+        yield f"The result for the {kind} is not backed: {cause}."
     if kind == "frames" and answer.value and (unplaced := set(result.honest) - set(answer.value)):
         yield f"Honest agents without a frame: {len(unplaced):,}."
 

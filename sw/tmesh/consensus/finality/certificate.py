@@ -204,6 +204,8 @@ class ValueCertificate(Certificate):
     own_value: Any = dataclasses.field(default=None, compare=False)
     #: Messages for the user about the result.
     warnings: tuple[str, ...] = dataclasses.field(default=(), compare=False)
+    #: `Fused.spread` among the reports that the node held; empty unless those were over 2f.
+    spread: tuple[float, ...] = dataclasses.field(default=(), compare=False)
     #: The signed winner, if `labels` came from others and may spell it differently; else None.
     spelling: str | None = dataclasses.field(default=None, compare=False, repr=False)
 
@@ -225,6 +227,7 @@ class ValueCertificate(Certificate):
         epoch: int = 1,
         labels: Iterable[str] = (),
         spelling: str | None = None,
+        spread: tuple[float, ...] = (),
     ) -> None:
         if decision is not None:
             from tmesh.legacy.rounds.decision import split_decision
@@ -249,6 +252,7 @@ class ValueCertificate(Certificate):
             stood=stood,
             own_value=own_value,
             warnings=warnings,
+            spread=spread,
             spelling=spelling if spelling == verdict.answer else None,
             vote=cast,
         )
@@ -282,7 +286,7 @@ class ValueCertificate(Certificate):
 
     @property
     def backed(self) -> bool:
-        """Whether enough witnesses took part for the kind's promise to hold."""
+        """Whether the evidence suffices for the kind's promise."""
         return self.verdict.backed
 
     @property

@@ -11,6 +11,7 @@ from typing import Any
 from scipy.spatial.transform import Rotation
 
 from tmesh.fusion import Attitude, Choice, Direction, Evidence, Frames, Point, Value
+from tmesh.fusion.explanation import explain_unbacked
 from tmesh.node.ros import messages
 from tmesh.node.ros.settings import BridgeSettings
 from tmesh.node.ros.transforms import read_quaternion
@@ -154,7 +155,8 @@ def check_verdict(verdict: Value, kind: str, settings: BridgeSettings) -> None:
     if verdict.kind != kind:
         raise InvalidInput(f"the value is of the kind {verdict.kind}, not {kind}")
     if not (verdict.backed or settings.allow_unbacked):
-        raise InvalidInput("too few witnesses back the value; --allow-unbacked accepts it")
+        cause = explain_unbacked(kind, verdict.ambiguous)
+        raise InvalidInput(f"the value is not backed: {cause}; --allow-unbacked accepts it")
 
 
 def _read_choice(text: str) -> Choice:

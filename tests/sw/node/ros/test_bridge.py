@@ -170,7 +170,7 @@ def test_bad_evidence_is_logged_and_an_unbacked_value_is_withheld(rig: Rig) -> N
     log = rig.log.read_text()
     assert "faulty: evidence dropped: frame_id must be 'map', not 'camera'" in log
     assert "faulty #0: no fresh evidence" in log
-    assert "faulty #0: no result: too few witnesses" in log
+    assert "faulty #0: no result: the value is not backed: too few witnesses" in log
 
 
 def test_the_evidence_of_a_silent_sensor_expires(rig: Rig) -> None:
