@@ -13,6 +13,7 @@ from tmesh.consensus.seam import Send
 from tmesh.consensus.sections import Collapse
 from tmesh.consensus.streams import (
     Estimate,
+    OtherRate,
     Settled,
     StoreBound,
     StreamAgent,
@@ -125,7 +126,7 @@ class StreamSimulation:
                 self.call_at(self.now + computer.collapse_seconds, finish)
             elif isinstance(effect, StoreBound):
                 computer.bounds[effect.stream.id] = effect.bound
-            else:
+            elif not isinstance(effect, OtherRate):
                 self._report(agent.me, effect)
         if (deadline := agent.deadline) < computer.alarm:
             computer.alarm = deadline

@@ -1,16 +1,18 @@
 """One agent's part in streams, as a state machine: docs/streams.md specifies it.
 
 `StreamAgent` has a `Relay` for each stream that it hears of, and a `Tracker` for each that its user
-started. The relay keeps each recent tick's items in a `TickPool`.
+started. The relay keeps each recent tick's items in a `TickPool`. `Claims` bounds the relays, and
+`Receipts` tells a current tick from a replayed one.
 """
 
 from tmesh.consensus.streams.agent import StreamAgent
 from tmesh.consensus.streams.certificate import TickCertificate
-from tmesh.consensus.streams.effects import Estimate, Settled, StoreBound, StreamEffect
+from tmesh.consensus.streams.effects import Estimate, OtherRate, Settled, StoreBound, StreamEffect
 from tmesh.consensus.streams.items import StreamName
 
 __all__ = [
     "Estimate",
+    "OtherRate",
     "Settled",
     "StoreBound",
     "StreamAgent",

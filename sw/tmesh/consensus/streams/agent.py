@@ -5,13 +5,14 @@ from collections.abc import Mapping
 from functools import partial
 
 from tmesh.consensus.genesis import Genesis
-from tmesh.consensus.sections.items import DIGEST_BYTES
+from tmesh.consensus.sections.items import DIGEST_BYTES, Form
+from tmesh.consensus.shares import Shares
+from tmesh.consensus.streams.claims import MAX_STREAMS, Claims
 from tmesh.consensus.streams.effects import StoreBound, StreamEffect
 from tmesh.consensus.streams.items import MAX_DECIDERS, REPORT_BYTES, StreamName, encode_time
-from tmesh.consensus.streams.message import TickMessage
+from tmesh.consensus.streams.message import TickMessage, find_max_bytes
 from tmesh.consensus.streams.relay import Relay
 from tmesh.consensus.streams.scope import StreamScope
-from tmesh.consensus.streams.shares import MAX_STREAMS, Claims
 from tmesh.consensus.streams.tracker import Tracker
 from tmesh.consensus.wire import Signer
 from tmesh.fusion import Evidence, Value, check_report, encode_evidence
@@ -19,6 +20,12 @@ from tmesh.support.errors import InvalidInput
 
 #: The seconds of ticks that one stored bound covers.
 BOUND_SECONDS = 1.0
+
+#: The invalid messages that a neighbour may send in a second. Beyond them, it is not read.
+REFUSALS = 100
+
+#: The bound of this name counts the agent's starts. It is no text, so no user's stream has it.
+_STARTS = StreamName(b"\xff starts", 1_000_000)
 
 
 class StreamAgent:
@@ -60,7 +67,10 @@ class StreamAgent:
         self._bounds = dict(bounds or {})
         #: The highest tick that the agent may have signed in each stream that is not running.
         self._last_ticks = dict(self._bounds)
-        self._claims = Claims()
+        self._claims, self._max_bytes = Claims(), find_max_bytes(len(genesis.keys))
+        self._refusals = Shares(REFUSALS, REFUSALS)
+        #: By neighbour and author: the new streams. Each draws messages between all members.
+        self._new_streams = Shares(MAX_STREAMS, MAX_STREAMS)
         self._deadlines: dict[bytes, float] = {}
 
     @property
@@ -84,13 +94,14 @@ class StreamAgent:
             raise InvalidInput(f"stream: a node runs at most {MAX_STREAMS}")
         self._scope.now, relay = now, self._find_relay(stream)
         last, relay.is_started = self._last_ticks.get(stream.id, 0), True
-        self.trackers[stream.id] = Tracker(self._scope, relay, last, partial(self._reserve, stream))
+        reserve = partial(self._reserve, stream)
+        self.trackers[stream.id] = Tracker(self._scope, relay, last, reserve, self._count_start)
         self._deadlines[stream.id] = now  # the caller can `update` before the first opening
 
     def stop(self, stream: StreamName) -> None:
         """Stop signing in a stream. Its unsettled estimates get no further notice."""
         if tracker := self.trackers.pop(stream.id, None):
-            self._last_ticks[stream.id] = tracker.tick
+            self._last_ticks[stream.id] = tracker.reached
             self.relays[stream.id].is_started = False
             self._drop_if_unclaimed(stream)
 
@@ -123,22 +134,13 @@ class StreamAgent:
     def receive(self, message: bytes, source: int, now: float) -> list[StreamEffect]:
         """Handle a message that the member `source` sent. An invalid one counts in `refused`."""
         self._scope.now = now
+        if not self._refusals.allows(source, now):
+            return []
         try:
-            decoded = TickMessage.decode(message)
-            members = self.genesis.find_deciders(decoded.stream.resource).members
-            if source == self.me or not members >> source & members >> self.me & 1:
-                raise InvalidInput("message: it is not between two deciders of its stream")
+            self._hear(TickMessage.decode(message, self._max_bytes), source)
         except InvalidInput:
             self.refused += 1
-            return []
-        relay = self._find_relay(decoded.stream)
-        try:
-            relay.hear(decoded, source)
-        except InvalidInput:  # the items before a bad one count
-            self.refused += 1
-        self._drop_if_unclaimed(decoded.stream)
-        if relay.has_news:
-            self._advance(decoded.stream.id)
+            self._refusals.charge(source, 1, now)
         return self._take_effects()
 
     def expire(self, now: float) -> list[StreamEffect]:
@@ -156,16 +158,41 @@ class StreamAgent:
             self._advance(stream_id)
         return self._take_effects()
 
+    def _hear(self, message: TickMessage, source: int) -> None:
+        stream = message.stream
+        members = self.genesis.find_deciders(stream.resource).members
+        if source == self.me or not all(members >> agent & 1 for agent in (source, self.me)):
+            raise InvalidInput("message: it is not between two deciders of its stream")
+        if stream.id not in self.relays and not self._charge_stream(message, source, members):
+            return
+        relay = self._find_relay(stream)
+        try:
+            relay.hear(message, source)
+        finally:  # the items before a bad one count
+            self._drop_if_unclaimed(stream)
+            if relay.has_news:
+                self._advance(stream.id)
+
+    def _charge_stream(self, message: TickMessage, source: int, members: int) -> bool:
+        """Charge a new stream to the authors of its openings. Tell whether each share allows it."""
+        authors = {item.author for item in message.items if item.form == Form.OPENING}
+        return bool(authors) and all(
+            members >> author & 1 and self._new_streams.take((source, author), 1, self._scope.now)
+            for author in authors
+        )
+
     def _find_relay(self, stream: StreamName) -> Relay:
         if stream.id not in self.relays:
             self.relays[stream.id] = Relay(self._scope, stream, partial(self._claim, stream))
         return self.relays[stream.id]
 
-    def _claim(self, stream: StreamName, author: int, time: int) -> bool:
-        loser = self._claims.renew(author, stream, time, self._scope.now)
-        if loser is not None and loser != stream:
+    def _claim(self, stream: StreamName, author: int, time: int) -> None:
+        if loser := self._claims.renew(author, stream, time, self._scope.now):
             self._drop_if_unclaimed(loser)
-        return loser != stream or stream.id in self.trackers
+        if stream.id not in self.trackers:
+            for stream_id, tracker in self.trackers.items():
+                if self.relays[stream_id].stream.resource == stream.resource:
+                    tracker.note_other_rate(author, stream)
 
     def _drop_if_unclaimed(self, stream: StreamName) -> None:
         if stream.id not in self.trackers and stream not in self._claims:
@@ -174,8 +201,17 @@ class StreamAgent:
 
     def _reserve(self, stream: StreamName, tick: int) -> None:
         if tick > self._bounds.get(stream.id, 0):
-            bound = self._bounds[stream.id] = tick + math.ceil(BOUND_SECONDS / stream.period) - 1
-            self._scope.effects.append(StoreBound(stream, bound))
+            # Only the progress of n − f moves the bound ahead, so a few cannot run away.
+            passed = min(tick - 1, self.relays[stream.id].rear)
+            self._store(stream, max(tick, passed + math.ceil(BOUND_SECONDS / stream.period)))
+
+    def _count_start(self) -> int:
+        self._store(_STARTS, self._bounds.get(_STARTS.id, 0) + 1)
+        return self._bounds[_STARTS.id]
+
+    def _store(self, stream: StreamName, bound: int) -> None:
+        self._bounds[stream.id] = bound
+        self._scope.effects.append(StoreBound(stream, bound))
 
     def _advance(self, stream_id: bytes) -> None:
         relay = self.relays.get(stream_id)

@@ -25,7 +25,7 @@ class StoreBound:
 class Estimate:
     """The collapse of the openings that the agent holds for a tick. It is not signed.
 
-    Each estimate of a stream has a higher (`number`, `count`) than the one before.
+    Each estimate of a running stream has a higher (`number`, `count`) than the one before.
     """
 
     stream: StreamName
@@ -39,6 +39,8 @@ class Estimate:
     witnesses: int
     #: The median time of the evidence, in seconds on the witnesses' clocks; 0 without any.
     time: float
+    #: Whether a quorum has proved that the tick is current. If not, the openings may be replays.
+    fresh: bool = False
 
     @property
     def value(self) -> Any:
@@ -59,4 +61,16 @@ class Settled:
     certificate: TickCertificate | None
 
 
-StreamEffect = Send | Collapse | StoreBound | Estimate | Settled
+@dataclasses.dataclass(frozen=True)
+class OtherRate:
+    """Notice that `member` runs the resource of a started stream only at the rate of `theirs`.
+
+    It comes at most once for each member while the stream runs.
+    """
+
+    stream: StreamName
+    member: int
+    theirs: StreamName
+
+
+StreamEffect = Send | Collapse | StoreBound | Estimate | Settled | OtherRate

@@ -22,6 +22,9 @@ MICROSECONDS = 1_000_000
 
 MIN_HERTZ, MAX_HERTZ = 0.1, 200
 
+#: The periods after which a tick's items are stale.
+LIFE = 8
+
 #: Numbers of ticks, counts and times are below this.
 LIMIT = 1 << 63
 

@@ -5,6 +5,7 @@ from typing import Any, NamedTuple
 
 import cbor2
 
+from tmesh.consensus.finality.slot import RESOURCE_BYTES
 from tmesh.consensus.sections.items import DIGEST_BYTES, Form
 from tmesh.consensus.streams.items import (
     LIMIT,
@@ -22,8 +23,11 @@ from tmesh.support.errors import InvalidInput
 
 VERSION = 1
 
-#: The most bytes and the most items of a message.
+#: The most bytes of a message in any swarm, and the most items.
 MAX_BYTES, MAX_ITEMS = 1 << 18, 16
+
+#: The most bytes of a message's numbers and CBOR heads, with those of one item and its signature.
+_HEAD_BYTES = 256
 
 _REFERENCES_BYTES = range(0, MAX_DECIDERS * REFERENCE.size + 1, REFERENCE.size)
 
@@ -37,6 +41,9 @@ _FORMS = {int(form): form for form in _BODY_BYTES}
 
 _MESSAGE_TYPES: list[type] = [int, bytes, int, int, bytes, list, list, bytes]
 _ITEM_TYPES: list[type] = [int, int, bytes, bytes]
+
+#: The CBOR values of the fullest message: its array, its fields, three bitmasks and the items.
+_MAX_VALUES = 1 + len(_MESSAGE_TYPES) + 3 + MAX_ITEMS * (1 + len(_ITEM_TYPES))
 
 _read_held = functools.partial(unpacked, "held")
 
@@ -65,9 +72,9 @@ class TickMessage(NamedTuple):
         return cbor2.dumps([*head, packed(self.distant), items, *requests])
 
     @staticmethod
-    def decode(data: bytes) -> "TickMessage":
+    def decode(data: bytes, max_bytes: int = MAX_BYTES) -> "TickMessage":
         """Decode a message, without verifying its items. Raises `InvalidInput` if malformed."""
-        fields = _check_types("message", loaded(data, MAX_BYTES), _MESSAGE_TYPES)
+        fields = _check_types("message", loaded(data, max_bytes, _MAX_VALUES), _MESSAGE_TYPES)
         version, resource, period, tick, distant, items, held, wanted = fields
         if version != VERSION or not 1 <= tick < LIMIT:
             raise InvalidInput("message: another version, or no such tick")
@@ -83,6 +90,15 @@ class TickMessage(NamedTuple):
             tuple(map(_read_held, held)),
             wanted,
         )
+
+
+def find_max_bytes(agents: int) -> int:
+    """Return the length that no honest message exceeds in a swarm of `agents` members.
+
+    The longest has one item, or asks for the openings of one proposal, and has four bitmasks.
+    """
+    body = max(OPENING_HEAD.size + REPORT_BYTES, min(agents, MAX_DECIDERS) * REFERENCE.size)
+    return _HEAD_BYTES + RESOURCE_BYTES + body + agents // 2
 
 
 def _read_item(fields: object) -> TickItem:

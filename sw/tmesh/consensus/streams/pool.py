@@ -2,19 +2,30 @@
 
 from collections.abc import Iterator, Sequence
 
+from tmesh.consensus.finality.slot import Deciders
 from tmesh.consensus.sections.items import Form
 from tmesh.consensus.streams.items import TickItem, refer_to, split_references
-from tmesh.consensus.wire.bitmasks import bitmap
+from tmesh.consensus.wire.bitmasks import bitmap, bits
+
+
+def find_first_proposer(tick: int, size: int) -> int:
+    """Return the place among `size` deciders at which a tick's order of proposers starts.
+
+    The place rotates with the tick, and skips one after each eight rounds. So all get their share
+    even if slow devices take only the ticks that are divisible by 2, 4 or 8.
+    """
+    return (tick + tick // (8 * size)) % size
 
 
 class TickPool:
     """Holds the first item of each form and author, and the openings that proposals name.
 
-    `quorum` attestations of one value make a certificate. The pool is stale from `expiry` on.
+    The pool is stale from `expiry` on.
     """
 
-    def __init__(self, tick: int, quorum: int, expiry: float) -> None:
-        self.tick, self.expiry, self._quorum = tick, expiry, quorum
+    def __init__(self, tick: int, deciders: Deciders, expiry: float) -> None:
+        self.tick, self.expiry, self._deciders = tick, expiry, deciders
+        self._quorum = deciders.quorum
         self.openings: dict[int, TickItem] = {}
         #: Only those proposals whose openings are all here.
         self.proposals: dict[int, TickItem] = {}
@@ -29,8 +40,19 @@ class TickPool:
 
     @property
     def is_complete(self) -> bool:
-        """Whether the pool has a quorum of attestations, and a proposal to compute their value."""
-        return bool(self.certified and self.proposals)
+        """Whether the pool has a quorum of attestations, and the proposal for their value."""
+        return bool(self.certified) and not self.proposals.keys().isdisjoint(self.list_proposers())
+
+    def list_proposers(self) -> list[int]:
+        """List the deciders in this tick's order, up to the first whose opening is here."""
+        members = list(bits(self._deciders.members))
+        first = find_first_proposer(self.tick, len(members))
+        proposers = []
+        for member in members[first:] + members[:first]:
+            proposers.append(member)
+            if member in self.openings:
+                break
+        return proposers
 
     def lacks(self, item: TickItem) -> bool:
         """Tell whether `add` would keep an item."""

@@ -17,7 +17,9 @@ from typing import NamedTuple
 
 from tmesh.consensus.seam import Send
 from tmesh.consensus.sections.items import Form
+from tmesh.consensus.shares import Shares
 from tmesh.consensus.streams.items import (
+    LIFE,
     LIMIT,
     OPENING_HEAD,
     REFERENCE,
@@ -26,17 +28,14 @@ from tmesh.consensus.streams.items import (
 )
 from tmesh.consensus.streams.message import TickMessage
 from tmesh.consensus.streams.pool import TickPool
+from tmesh.consensus.streams.receipts import Receipts
 from tmesh.consensus.streams.scope import StreamScope
-from tmesh.consensus.streams.shares import RateLimit
 from tmesh.consensus.wire.bitmasks import bits
 from tmesh.fusion import check_report
 from tmesh.support.errors import InvalidInput
 
-#: The periods after which a tick's items are stale.
-LIFE = 8
-
 #: The periods for which an author's newest opening can stand in for it in an estimate.
-FRESH = 2
+PRESENCE = 2
 
 #: The requests for missing items in one period, and the most after each step of the agent.
 REPAIRS = 5
@@ -44,11 +43,11 @@ REPAIRS = 5
 #: The neighbours that get each request, in turn. Asking all would swamp a swarm that is just slow.
 ASKED = 3
 
-#: Bytes a second: of the replies to a neighbour, and of an author's openings that the agent
-#: forwards beyond its pools, in the streams that its user has not started.
-REPLY_RATE, FORWARD_RATE = 1e6, 2.5e5
+#: Of one author's openings that fit no pool, a neighbour may bring this many in each period, and
+#: twice as many at once. In a stream that the user has not started, also so many bytes a second.
+LOOSE_OPENINGS, LOOSE_RATE = 2, 3e4
 
-#: The bytes that a rate limit charges for an item or a request, beyond its length.
+#: The bytes that a share is charged for an item or a request, beyond its length.
 HANDLING_BYTES = 500
 
 #: A message's items fit one datagram together, unless one alone is longer.
@@ -68,16 +67,16 @@ class _Newest(NamedTuple):
 class Relay:
     """Holds a stream's recent ticks and each author's newest opening, and serves the neighbours.
 
-    `admits(author, time)` tells whether an author's opening with that signed time is within its
-    share of the streams.
+    The callback `claim(author, time)` gets the signed time of each newest opening of a member.
     """
 
     def __init__(
-        self, scope: StreamScope, stream: StreamName, admits: Callable[[int, int], bool]
+        self, scope: StreamScope, stream: StreamName, claim: Callable[[int, int], None]
     ) -> None:
-        self.stream, self._scope, self._admits = stream, scope, admits
+        self.stream, self._scope, self._claim = stream, scope, claim
         self.deciders = scope.genesis.find_deciders(stream.resource)
-        self._quorum, self._me = self.deciders.quorum, scope.signer.author
+        self._me = scope.signer.author
+        self.receipts = Receipts(self._me, self.deciders.quorum, stream.period)
         #: The highest tick that f + 1 authors have reached, and the highest that n − f have.
         self.front = self.rear = 0
         #: Whether the user has started this stream.
@@ -86,14 +85,19 @@ class Relay:
         self.has_news = False
         self.pools: dict[int, TickPool] = {}
         self._newest: dict[int, _Newest] = {}
+        self._reached = dict.fromkeys(bits(self.deciders.members), 0)
         #: By tick: the time of the next request for missing items, and the requests left.
         self._repairs: dict[int, tuple[float, int]] = {}
-        #: By neighbour: the authors to forward to it; all, until it has sent a message.
+        #: By neighbour: the authors to forward to it; all, unless it has sent a message lately.
         self._distant = defaultdict[int, int](lambda: -1)
         #: The neighbours that `_in_demand` is for, and the authors that any of them wants.
         self._surveyed: int | None = None
         self._in_demand = 0
-        self._forwarding, self._hinted = RateLimit(), -math.inf
+        #: The neighbours that have sent a message since `_swept`.
+        self._speakers, self._swept = set[int](), scope.now
+        self._hinted = -math.inf
+        #: By neighbour and author, so that no replay or forgery uses up an honest path's share.
+        self._loose = Shares(LOOSE_OPENINGS / stream.period, 2 * LOOSE_OPENINGS)
         self._last_asked = self._me
         self._outbox = defaultdict[tuple[int, int], list[TickItem]](list)
 
@@ -104,15 +108,13 @@ class Relay:
 
     def hear(self, message: TickMessage, source: int) -> None:
         """Take a neighbour's items and answer it. Raises `InvalidInput` for a bad item."""
-        distant = message.distant & self.deciders.members
-        if (self._distant[source], self._surveyed) != (distant, self._scope.neighbours):
-            self._distant[source], self._surveyed = distant, self._scope.neighbours
-            wishes = (self._distant[neighbour] for neighbour in self._list_neighbours())
-            self._in_demand = functools.reduce(operator.or_, wishes, 0)
+        self._note_distant(source, message.distant & self.deciders.members)
         for item in message.items:
             self._take(message.tick, item, source)
         if message.held or message.wanted:
             self._answer(message, source)
+        if message.items and not self.is_started:
+            self._hint(message.tick)
 
     def publish(self, tick: int, item: TickItem) -> None:
         """Keep an item that this agent has signed, and send it to all neighbours."""
@@ -125,17 +127,16 @@ class Relay:
         if pool is not None and not is_repeat and pool.lacks(item):
             pool.add(item)
             pool.signed[item] = True
-        self._hinted = self._scope.now
         for neighbour in self._list_neighbours():
             self._outbox[tick, neighbour].append(item)
 
     def open_pool(self, tick: int) -> TickPool:
-        """Return the pool of a tick. A new one starts with the fresh openings of that tick."""
+        """Return the pool of a tick. A new one starts with the openings that came early."""
         if tick not in self.pools:
             expiry = self._scope.now + LIFE * self.stream.period
-            self.pools = {t: pool for t, pool in self.pools.items() if self._is_recent(t)}
-            self.pools[tick] = TickPool(tick, self._quorum, expiry)
-            for newest in self._list_fresh():
+            self.pools = {t: pool for t, pool in self.pools.items() if t > self.front - LIFE}
+            self.pools[tick] = TickPool(tick, self.deciders, expiry)
+            for newest in self._list_present():
                 if (newest.tick, newest.repeats) == (tick, 0):
                     self.pools[tick].add(newest.opening)
         return self.pools[tick]
@@ -150,9 +151,25 @@ class Relay:
                 signed.append(item)
         return signed
 
-    def list_fresh_openings(self) -> list[TickItem]:
+    def list_present_openings(self) -> list[TickItem]:
         """List each author's newest opening, of any tick, if it arrived lately."""
-        return [newest.opening for newest in self._list_fresh()]
+        return [newest.opening for newest in self._list_present()]
+
+    def is_present(self, author: int) -> bool:
+        """Tell whether an opening of this author arrived lately."""
+        return any(opening.author == author for opening in self.list_present_openings())
+
+    def note_reached(self, author: int, tick: int) -> None:
+        """Note that an author has reached a tick, and move `front` and `rear`."""
+        self._reached[author] = tick
+        reached, faults = sorted(self._reached.values()), self.deciders.faults
+        front, rear = reached[-1 - faults], reached[faults]
+        has_moved = front > self.front
+        self.has_news |= has_moved or rear > self.rear
+        self.front, self.rear = front, rear
+        if has_moved and not self.is_started:  # otherwise the agent's own steps time the repairs
+            self.open_pool(front)
+            self.start_repairs(front)
 
     def start_repairs(self, tick: int, left: int = REPAIRS) -> None:
         """Ask for a tick's missing items, unless it is complete within a fifth of a period."""
@@ -169,7 +186,8 @@ class Relay:
             self._flush()
         for tick, (due, left) in list(self._repairs.items()):
             pool = self._find_live_pool(tick)
-            if pool is None or pool.is_complete or not left:
+            # A tracker may need receipts too, so it stops its repairs itself.
+            if pool is None or not left or (not self.is_started and pool.is_complete):
                 del self._repairs[tick]
             elif due <= self._scope.now:
                 self.start_repairs(tick, left - 1)
@@ -201,18 +219,25 @@ class Relay:
         pool = None if count else self._find_live_pool(tick, may_open=True)
         if pool is not None and not pool.lacks(item):
             pool = None
-        is_newest = self._is_newest(tick, count, item.author)
-        if pool is None and not is_newest:
+        # An own opening from a neighbour is an echo, or a replay from an earlier life.
+        is_newest = item.author != self._me and self._is_newest(tick, count, item.author)
+        if pool is None and not (is_newest and self._charge_loose(item, source)):
             return
         is_trusted = pool is not None and self._may_trust(item, source)
         self._check(tick, item, is_trusted=is_trusted)
-        if is_newest and not self._admits(item.author, time):
-            return
-        if pool is not None:
-            self._add(pool, item, source, is_trusted=is_trusted)
-        elif self._may_forward(item):
+        if pool is None:
             self._forward(tick, item, source)
-        self._note_newest(tick, count, item)
+        else:
+            self._add(pool, item, source, is_trusted=is_trusted)
+        if is_newest:
+            self._note_newest(tick, count, item)
+            self._claim(item.author, time)
+
+    def _charge_loose(self, opening: TickItem, source: int) -> bool:
+        """Charge the check and forwarding of an opening outside the pools, if the share allows."""
+        seconds = 0 if self.is_started else (HANDLING_BYTES + len(opening.body)) / LOOSE_RATE
+        cost = max(1, seconds * LOOSE_OPENINGS / self.stream.period)
+        return self._loose.take((source, opening.author), cost, self._scope.now)
 
     def _may_trust(self, item: TickItem, source: int) -> bool:
         """Tell whether the check of a signature can wait until the item is passed on.
@@ -256,22 +281,11 @@ class Relay:
         return newest is None or (tick, count) > (newest.tick, newest.repeats)
 
     def _note_newest(self, tick: int, count: int, opening: TickItem) -> None:
-        if not self._is_newest(tick, count, opening.author):
-            return
         self._newest[opening.author] = _Newest(tick, count, self._scope.now, opening)
-        size, faults = self.deciders.size, self.deciders.faults
-        reached = sorted([newest.tick for newest in self._newest.values()], reverse=True)
-        reached += [0] * (size - len(reached))
-        has_moved = reached[faults] > self.front
-        rear = reached[size - faults - 1]
-        self.has_news |= has_moved or rear > self.rear
-        self.front, self.rear = reached[faults], rear
-        if has_moved and not self.is_started:  # otherwise the agent's own steps time the repairs
-            self.open_pool(self.front)
-            self.start_repairs(self.front)
+        self.note_reached(opening.author, tick)
 
-    def _list_fresh(self) -> list[_Newest]:
-        oldest = self._scope.now - FRESH * self.stream.period
+    def _list_present(self) -> list[_Newest]:
+        oldest = self._scope.now - PRESENCE * self.stream.period
         return [newest for newest in self._newest.values() if newest.heard >= oldest]
 
     def _is_recent(self, tick: int) -> bool:
@@ -286,23 +300,27 @@ class Relay:
 
     # Sending
 
-    def _may_forward(self, opening: TickItem) -> bool:
-        """Charge an opening outside the pools to its author; tell whether its share allows it."""
-        if self.is_started:
-            limit, cost = self._forwarding, self.stream.period / 2
-        else:
-            limit = self._scope.forwarding
-            cost = (HANDLING_BYTES + len(opening.body)) / FORWARD_RATE
-        if is_allowed := limit.allows(opening.author, self._scope.now):
-            limit.charge(opening.author, cost, self._scope.now)
-        return is_allowed
+    def _note_distant(self, source: int, distant: int) -> None:
+        now = self._scope.now
+        if now > self._swept + 2 * (_HINT_SECONDS + self.stream.period):
+            # A neighbour that has moved out of all signers' range hears nothing, and says nothing.
+            for silent in self._distant.keys() - self._speakers:
+                del self._distant[silent]
+            self._speakers, self._swept, self._surveyed = set(), now, None
+        self._speakers.add(source)
+        if (self._distant[source], self._surveyed) != (distant, self._scope.neighbours):
+            self._distant[source], self._surveyed = distant, self._scope.neighbours
+            wishes = (self._distant[neighbour] for neighbour in self._list_neighbours())
+            self._in_demand = functools.reduce(operator.or_, wishes, 0)
 
     def _forward(self, tick: int, item: TickItem, source: int) -> None:
         for neighbour in self._list_audience(item):
             if neighbour != source:
                 self._outbox[tick, neighbour].append(item)
                 self.has_news = True
-        if not self.is_started and self._scope.now >= self._hinted + _HINT_SECONDS:
+
+    def _hint(self, tick: int) -> None:
+        if self._scope.now >= self._hinted + _HINT_SECONDS:
             self._hinted, hint = self._scope.now, self._encode(tick)
             self._scope.effects += [Send(to, hint) for to in self._list_neighbours()]
 
@@ -332,9 +350,7 @@ class Relay:
 
     def _reply(self, neighbour: int, messages: Sequence[bytes]) -> None:
         scope = self._scope
-        if scope.replies.allows(neighbour, scope.now):
-            size = HANDLING_BYTES + sum(map(len, messages))
-            scope.replies.charge(neighbour, size / REPLY_RATE, scope.now)
+        if scope.replies.take(neighbour, HANDLING_BYTES + sum(map(len, messages)), scope.now):
             scope.effects += [Send(neighbour, message) for message in messages]
 
     def _list_neighbours(self) -> Iterator[int]:

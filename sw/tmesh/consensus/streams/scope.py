@@ -3,14 +3,17 @@
 import dataclasses
 
 from tmesh.consensus.genesis import Genesis
+from tmesh.consensus.shares import Shares
 from tmesh.consensus.streams.effects import StreamEffect
-from tmesh.consensus.streams.shares import RateLimit
 from tmesh.consensus.wire import Signer
+
+#: The bytes a second of the replies to one neighbour.
+REPLY_RATE = 1e6
 
 
 @dataclasses.dataclass
 class StreamScope:
-    """An agent's identity, neighbours and rate limits, and the time and effects of its call."""
+    """An agent's identity, neighbours and their shares, and the time and effects of its call."""
 
     genesis: Genesis
     generation: int
@@ -20,6 +23,4 @@ class StreamScope:
     now: float = 0.0
     effects: list[StreamEffect] = dataclasses.field(default_factory=list)
     #: By neighbour: the replies to its requests.
-    replies: RateLimit = dataclasses.field(default_factory=RateLimit)
-    #: By author: the forwarding of its openings in all streams that the user has not started.
-    forwarding: RateLimit = dataclasses.field(default_factory=RateLimit)
+    replies: Shares = dataclasses.field(default_factory=lambda: Shares(REPLY_RATE, REPLY_RATE))

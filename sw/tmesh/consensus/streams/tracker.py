@@ -10,16 +10,18 @@ from typing import NamedTuple
 from tmesh.consensus.sections.effects import Collapse
 from tmesh.consensus.sections.items import Form
 from tmesh.consensus.streams.certificate import TickCertificate
-from tmesh.consensus.streams.effects import Estimate, Settled
+from tmesh.consensus.streams.effects import Estimate, OtherRate, Settled
 from tmesh.consensus.streams.items import (
+    LIFE,
     MICROSECONDS,
     OPENING_HEAD,
+    StreamName,
     TickItem,
     build_attested,
     join_references,
 )
 from tmesh.consensus.streams.pool import TickPool
-from tmesh.consensus.streams.relay import Relay
+from tmesh.consensus.streams.relay import PRESENCE, Relay
 from tmesh.consensus.streams.scope import StreamScope
 from tmesh.consensus.wire.bitmasks import bitmap, bits
 from tmesh.fusion import Value
@@ -32,14 +34,11 @@ WINDOW = 1 / 3
 #: share `PULL` of the lead, or by all beyond `MAX_LEAD` periods, the delay of a timely network.
 PULL, MAX_LEAD = 1 / 32, WINDOW / 2
 
+#: The slowest device takes one in so many ticks. Without a limit, two long hangs would idle it.
+MAX_STRIDE = 8
 
-def find_first_proposer(tick: int, size: int) -> int:
-    """Return the place among `size` deciders at which a tick's order of proposers starts.
-
-    The place rotates with the tick, and skips one after each eight rounds. So all get their share
-    even if slow devices take only the ticks that are divisible by 2, 4 or 8.
-    """
-    return (tick + tick // (8 * size)) % size
+#: The repeats of a stored bound are counted in these bits, and the agent's starts above them.
+_COUNT_BITS = 32
 
 
 @dataclasses.dataclass(eq=False)
@@ -53,11 +52,14 @@ class _Turn:
     pool: TickPool | None
     #: The authors of the tick before.
     awaited: set[int]
+    #: Names the turn's collapses. No turn of an earlier tracker had the same.
+    token: bytes
     #: The openings to estimate from, once the section has closed.
     section: Sequence[TickItem] | None = None
+    #: Whether the section has n − f openings of this very tick.
+    is_whole: bool = False
     #: The authors whose proposal the agent accepts, the best first. The last is its proposer.
     proposers: Sequence[int] = ()
-    has_proposed: bool = False
     estimate: Estimate | None = None
     #: The references of the proposal to attest, and then the body of the agent's attestation.
     chosen: bytes = b""
@@ -67,7 +69,6 @@ class _Turn:
 
 
 class _Job(NamedTuple):
-    token: bytes
     turn: _Turn
     references: bytes
     times: list[int]
@@ -77,23 +78,37 @@ class _Job(NamedTuple):
 class Tracker:
     """Signs in the ticks after `last` of a relay's stream, and reports their values.
 
-    The callback `reserve(tick)` runs before the first signature in each tick.
+    The callback `reserve(tick)` runs before the first signature in each tick. `count_start()`
+    returns a number that is higher than in any earlier call, also of an earlier life.
     """
 
     def __init__(
-        self, scope: StreamScope, relay: Relay, last: int, reserve: Callable[[int], None]
+        self,
+        scope: StreamScope,
+        relay: Relay,
+        last: int,
+        reserve: Callable[[int], None],
+        count_start: Callable[[], int],
     ) -> None:
-        self._scope, self._relay, self._reserve = scope, relay, reserve
-        self._period, self._members = relay.stream.period, list(bits(relay.deciders.members))
+        self._scope, self._relay, self._period = scope, relay, relay.stream.period
+        self._reserve, self._count_start = reserve, count_start
         self._enough = relay.deciders.size - relay.deciders.faults
         #: The highest tick that the agent has opened, or may have in an earlier life.
+        self.reached = last
+        #: The number of the newest estimate. It is `reached` + 1 while the agent repeats `last`.
         self.tick = last
+        self._first, self._count_offset = last + 1, 0
         self._count = 0
+        relay.note_reached(scope.signer.author, last)
         # The first opening waits a period, for the user's evidence and the neighbours' openings.
-        self._due, self._may_advance = scope.now + self._period, True
+        self._due, self._may_advance = scope.now + self._period, relay.rear >= last
         self._report, self._time, self._stale_at = b"", 0, -math.inf
         self._turns: list[_Turn] = []
+        #: The recent ticks in which the agent has not proposed, even if their turns have ended.
+        self._unproposed: list[tuple[_Turn, TickPool]] = []
         self._job: _Job | None = None
+        #: By member: when it first opened the resource at another rate; infinity once reported.
+        self._astray_since: dict[int, float] = {}
         #: The device's seconds in the last two ticks.
         self._loads = deque([0.0, 0.0], maxlen=2)
 
@@ -115,23 +130,34 @@ class Tracker:
     def advance(self) -> None:
         """Take each step that is possible now."""
         self._keep_pace()
-        for turn in list(self._turns):
+        now = self._scope.now
+        for turn in self._turns:
+            if turn.pool is not None and now >= turn.pool.expiry:
+                turn.pool = None
             if turn.section is None:
                 self._try_closing(turn)
-            if turn.pool is None or self._scope.now >= turn.pool.expiry:
-                turn.pool = None
-                if turn.estimate is not None:
-                    self._end(turn)
-            elif turn.section is not None:
+        self._unproposed = [entry for entry in self._unproposed if not self._try_proposing(*entry)]
+        for turn in list(self._turns):
+            if turn.pool is not None:
                 self._vote(turn, turn.pool)
+            elif turn.estimate is not None or self._is_overdue(turn):
+                self._end(turn)
         if self._job is None:
             self._start_job()
 
+    def note_other_rate(self, member: int, theirs: StreamName) -> None:
+        """Report a member that runs the resource as `theirs`, and keeps away from this stream."""
+        now, relay = self._scope.now, self._relay
+        since = self._astray_since.setdefault(member, now)
+        if now > since + PRESENCE * self._period and not relay.is_present(member):
+            self._astray_since[member] = math.inf
+            self._scope.effects.append(OtherRate(relay.stream, member, theirs))
+
     def take_value(self, token: bytes, verdict: Value) -> None:
         """Take the result of this tracker's `Collapse`; ignore that of an earlier tracker."""
-        if self._job is None or self._job.token != token:
+        if self._job is None or self._job.turn.token != token:
             return
-        (_, turn, references, times, started), self._job = self._job, None
+        (turn, references, times, started), self._job = self._job, None
         time, seconds = statistics.median_low(times or [0]), self._scope.now - started
         turn.results[references] = time, verdict
         if turn.pool is not None:
@@ -141,43 +167,61 @@ class Tracker:
             return
         self._loads.append(seconds)
         tick = self._relay.stream, turn.tick, turn.count, turn.opened
-        turn.estimate = Estimate(*tick, verdict, len(times), time / MICROSECONDS)
+        is_fresh = turn.is_whole and self._is_current(turn)
+        turn.estimate = Estimate(*tick, verdict, len(times), time / MICROSECONDS, is_fresh)
         self._scope.effects.append(turn.estimate)
 
     # Ticks
 
     def _keep_pace(self) -> None:
         if self._relay.front > self.tick:
-            self._open(self._relay.front, 0)
+            self._open(self._relay.front)
         self._note_rear()
         if self._scope.now >= self._due:
-            self._open(*(self.tick + 1, 0) if self._may_advance else (self.tick, self._count + 1))
+            if self._may_advance:
+                self._open(self.tick + 1)
+            else:
+                self._repeat()
             self._note_rear()
 
     def _note_rear(self) -> None:
-        if not self._may_advance and self._relay.rear >= self.tick:
+        if not self._may_advance and self._relay.rear >= self.reached:
             self._may_advance = True
             lead = self._scope.now - (self._due - self._period)
             self._due += max(PULL * lead, lead - MAX_LEAD * self._period)
 
-    def _open(self, tick: int, count: int) -> None:
-        relay, now = self._relay, self._scope.now
+    def _open(self, tick: int) -> None:
+        self._reserve(tick)
+        self.tick = self.reached = tick
+        self._count = self._count_offset = 0
+        pool = self._relay.open_pool(tick)
+        self._relay.start_repairs(tick)
+        self._relay.receipts.note_opening(pool, self._begin_turn(pool), self._scope.now)
+        self._unproposed.append((self._turns[-1], pool))
+
+    def _repeat(self) -> None:
+        """Repeat the reached tick. That needs no new bound, so starts alone do not add up."""
+        if self.tick < self._first:
+            # Neighbours take only newer repeats, and may remember those of an earlier life.
+            self.tick, self._count_offset = self._first, self._count_start() << _COUNT_BITS
+        self._count += 1
+        self._begin_turn(None)
+
+    def _begin_turn(self, pool: TickPool | None) -> TickItem:
+        """Start the next period, and return the opening that the agent signs in it."""
+        now = self._scope.now
         for turn in self._turns:
             if turn.section is None:
                 self._close(turn)
-        before = relay.pools.get(tick - 1)
-        awaited = set(self._members if before is None else before.openings)
-        pool = None
-        if not count:
-            self._reserve(tick)
-            pool = relay.open_pool(tick)
-            relay.start_repairs(tick)
-        self.tick, self._count = tick, count
+        before = self._relay.pools.get(self.tick - 1)
+        awaited = set(bits(self._relay.deciders.members) if before is None else before.openings)
         is_on_time = 0 <= now - self._due < MAX_LEAD * self._period  # late timers must not add up
         self._due, self._may_advance = (self._due if is_on_time else now) + self._period, False
-        self._turns.append(_Turn(tick, count, now, pool, awaited))
+        count = self._count_offset + self._count
+        token = self._relay.stream.id + OPENING_HEAD.pack(self.reached, count)
+        self._turns.append(_Turn(self.tick, self._count, now, pool, awaited, token))
         report = self._report if now <= self._stale_at else b""
-        self._sign(tick, Form.OPENING, OPENING_HEAD.pack(count, self._time) + report)
+        return self._sign(self.reached, Form.OPENING, OPENING_HEAD.pack(count, self._time) + report)
 
     def _try_closing(self, turn: _Turn) -> None:
         held = {} if turn.pool is None else turn.pool.openings
@@ -190,22 +234,40 @@ class Tracker:
         if pool is not None and self._scope.now >= pool.expiry:
             pool = turn.pool = None
         if pool is not None and len(pool.openings) >= self._enough:
-            turn.section = list(pool.openings.values())
+            turn.section, turn.is_whole = list(pool.openings.values()), True
         else:  # the authors in reach may be in other ticks
-            turn.section = self._relay.list_fresh_openings()
+            turn.section = self._relay.list_present_openings()
         if pool is not None:
-            first = find_first_proposer(turn.tick, len(self._members))
-            order = self._members[first:] + self._members[:first]
-            place = next(place for place, author in enumerate(order) if author in pool.openings)
-            turn.proposers = order[: place + 1]
+            turn.proposers = pool.list_proposers()
+
+    def _try_proposing(self, turn: _Turn, pool: TickPool) -> bool:
+        """Propose as the tick's proposer, or as a receipt. Tell whether the chance is over."""
+        receipts = self._relay.receipts
+        if self._scope.now > turn.opened + PRESENCE * self._period:  # too late for a receipt
+            return True
+        if not turn.proposers:
+            return False
+        is_proposer = turn.proposers[-1] == self._scope.signer.author
+        if not (is_proposer or receipts.owes(pool.openings.keys(), turn.opened)):
+            return False
+        section = self._relay.select_signed(pool, pool.openings.values())
+        if len(section) < self._enough:
+            return False
+        receipts.note_proposal({opening.author for opening in section}, turn.opened)
+        self._sign(turn.tick, Form.PROPOSAL, join_references(section))
+        return True
+
+    def _is_current(self, turn: _Turn) -> bool:
+        """Tell whether a turn's tick is alive, and proved to be no replay."""
+        is_alive = turn.pool is not None and self._scope.now < turn.pool.expiry
+        return is_alive and self._relay.receipts.proves(turn.tick, turn.opened)
+
+    def _is_overdue(self, turn: _Turn) -> bool:
+        """Tell whether a turn has waited too long for the device."""
+        is_computing = self._job is not None and self._job.turn is turn
+        return not is_computing and self._scope.now > turn.opened + LIFE * self._period
 
     def _vote(self, turn: _Turn, pool: TickPool) -> None:
-        is_proposer = turn.proposers[-1] == self._scope.signer.author
-        if is_proposer and not turn.has_proposed:
-            section = self._relay.select_signed(pool, pool.openings.values())
-            if len(section) >= self._enough:
-                turn.has_proposed = True
-                self._sign(turn.tick, Form.PROPOSAL, join_references(section))
         if not turn.chosen and pool.proposals:
             offered = (pool.proposals[a].body for a in turn.proposers if a in pool.proposals)
             turn.chosen = next(offered, b"")
@@ -213,7 +275,7 @@ class Tracker:
             turn.attested = build_attested(*turn.results[turn.chosen])
             self._sign(turn.tick, Form.ATTEST, turn.attested)
             self._relay.start_repairs(turn.tick)
-        if turn.attested and pool.certified:
+        if turn.attested and pool.certified and self._is_current(turn):
             self._settle(turn, pool)
 
     def _settle(self, turn: _Turn, pool: TickPool) -> None:
@@ -236,10 +298,10 @@ class Tracker:
         if turn.estimate is not None:
             self._scope.effects.append(Settled(turn.estimate, certificate))
 
-    def _sign(self, tick: int, form: Form, body: bytes) -> None:
-        self._relay.publish(
-            tick, self._relay.stream.sign_item(self._scope.signer, tick, form, body)
-        )
+    def _sign(self, tick: int, form: Form, body: bytes) -> TickItem:
+        item = self._relay.stream.sign_item(self._scope.signer, tick, form, body)
+        self._relay.publish(tick, item)
+        return item
 
     # The device
 
@@ -253,7 +315,7 @@ class Tracker:
         if not waiting:
             return
         # One slow tick, as after a hiccup of the host, changes no stride.
-        stride = 1 << int(min(self._loads) / self._period).bit_length()
+        stride = min(1 << int(min(self._loads) / self._period).bit_length(), MAX_STRIDE)
         taken = next((t for t in reversed(waiting) if (t.tick + t.count) % stride == 0), None)
         for turn in waiting:
             if turn is not taken:
@@ -266,9 +328,8 @@ class Tracker:
         witnesses = [opening for opening in openings if len(opening.body) > head.size]
         reports = {opening.author: opening.body[head.size :] for opening in witnesses}
         times = [head.unpack_from(opening.body)[1] for opening in witnesses]
-        token = relay.stream.id + head.pack(turn.tick, turn.count)
-        self._job = _Job(token, turn, join_references(openings), times, self._scope.now)
+        self._job = _Job(turn, join_references(openings), times, self._scope.now)
         if turn.pool is not None:  # the neighbours are computing too
             relay.stop_repairs(turn.tick)
         agents = len(self._scope.genesis.keys)
-        self._scope.effects.append(Collapse(token, reports, agents, relay.deciders.faults))
+        self._scope.effects.append(Collapse(turn.token, reports, agents, relay.deciders.faults))

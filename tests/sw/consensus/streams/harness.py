@@ -6,7 +6,10 @@ import random
 from collections import defaultdict
 
 from tmesh.consensus.genesis import Genesis, SectionRules
-from tmesh.consensus.streams import Estimate, StreamName
+from tmesh.consensus.sections.items import Form
+from tmesh.consensus.streams import Estimate, OtherRate, StreamName
+from tmesh.consensus.streams.items import OPENING_HEAD, join_references
+from tmesh.consensus.streams.message import TickMessage
 from tmesh.consensus.wire import KeySet, Signer
 from tmesh.consensus.wire.bitmasks import bitmap
 from tmesh.core.devices import open_device
@@ -26,7 +29,10 @@ def compute_tag(key, message):
 class CheapKeys(KeySet):
     """Checks keyed hashes in place of signatures. The liars of these tests forge none."""
 
+    checks = 0
+
     def verify_uncached(self, author, message, signature):
+        CheapKeys.checks += 1
         return signature == compute_tag(self[author], self.swarm + message)
 
 
@@ -72,7 +78,11 @@ class Swarm(StreamSimulation):
         self.honest = [agent for agent in range(len(computers)) if agent not in dict(liars)]
         #: By agent: (time, estimate), and (time, estimate, certificate or None).
         self.estimates, self.settled = defaultdict(list), defaultdict(list)
-        self._sensing = set()
+        #: (agent, notice) of each `OtherRate`.
+        self.notices = []
+        #: A list, if a test wants (source, target, decoded message) of each delivery.
+        self.tape = None
+        self._sensing, self._frozen_until = set(), defaultdict(float)
 
     @staticmethod
     def make_signer(genesis, agent):
@@ -103,6 +113,58 @@ class Swarm(StreamSimulation):
     def _sense(self, agent, stream):
         self.update(agent, stream, self.measure(agent), max_age=10 * stream.period)
         self.call_at(self.now + stream.period, functools.partial(self._sense, agent, stream))
+
+    def flash(self, agent, stream):
+        """Run a stream for one opening, with evidence that claims to be newer than any other."""
+        running = self.computers[agent].agent
+        if running is not None and len(running.trackers) < 8:
+            self.start(agent, stream)
+            running.update(stream, Point([0, 0]), 1e9 + self.now, 1, self.now)
+            self.call_at(self.now + 1.5 * stream.period, lambda: running.stop(stream))
+
+    def freeze(self, agent, seconds):
+        """Pause a process. Its clock runs on, and its messages wait in the socket."""
+        self._frozen_until[agent] = self.now + seconds
+
+    def deliver(self, source, target, message):
+        if self.tape is not None:
+            self.tape.append((source, target, TickMessage.decode(message)))
+        self._call_awake(target, super().deliver, source, target, message)
+
+    def _wake(self, computer, deadline):
+        self._call_awake(computer.signer.author, super()._wake, computer, deadline)
+
+    def _finish_collapse(self, computer, agent, job):
+        self._call_awake(agent.me, super()._finish_collapse, computer, agent, job)
+
+    def _call_awake(self, agent, function, *arguments):
+        if self.now < self._frozen_until[agent]:
+            self.call_at(self._frozen_until[agent], lambda: function(*arguments))
+        else:
+            function(*arguments)
+
+    def _act(self, computer, effects):
+        self.notices += [(computer.signer.author, e) for e in effects if isinstance(e, OtherRate)]
+        super()._act(computer, effects)
+
+    def list_taped(self, tick, form=None):
+        """List the different items of a tick on the tape, the openings first."""
+        items = {item for _, _, m in self.tape if m.tick == tick for item in m.items}
+        items = sorted(items, key=lambda item: (item.form != Form.OPENING, item))
+        return [item for item in items if form in (None, item.form)]
+
+    def sign_opening(self, author, tick, count=0, *, stream=WHERE, time=0, report=b""):
+        body = OPENING_HEAD.pack(count, time) + report
+        return stream.sign_item(self.computers[author].signer, tick, Form.OPENING, body)
+
+    def sign_proposal(self, author, tick, openings, stream=WHERE):
+        signer = self.computers[author].signer
+        return stream.sign_item(signer, tick, Form.PROPOSAL, join_references(openings))
+
+    def send_items(self, source, target, tick, items, stream=WHERE):
+        """Deliver items at once, each in a message of its own."""
+        for item in items:
+            self.deliver(source, target, TickMessage(stream, tick, 0, (item,)).encode())
 
     def bury(self, *agents):
         """Kill agents for good, and tell their neighbours, as a node's transport would."""

@@ -12,8 +12,9 @@ from scipy.spatial.transform import Rotation
 
 import tmesh
 from tmesh.consensus.sections import Collapse
+from tmesh.consensus.sections.items import Form
 from tmesh.consensus.streams import StreamName, TickCertificate
-from tmesh.consensus.streams.tracker import find_first_proposer
+from tmesh.consensus.streams.pool import find_first_proposer
 from tmesh.simulation.adversaries.stream_liars import STREAM_LIARS
 from tmesh.support.errors import InvalidCertificate, InvalidInput
 
@@ -64,9 +65,13 @@ def test_early_agents_fall_back_to_the_others():
 
 def test_a_lossless_full_mesh_carries_each_item_once_over_each_link():
     swarm = Swarm().launch().run(0.35)
-    swarm.links.messages = 0
-    swarm.run(1)
-    assert swarm.links.messages == 10 * 6 * (7 + 1 + 7)  # openings, a proposal, attestations
+    swarm.tape = []
+    swarm.run(2.8)
+    items = Counter((to, m.tick, item) for _, to, m in swarm.tape for item in m.items or [None])
+    forms = Counter(item.form for *_, item in items)
+    assert set(items.values()) == {1}
+    assert forms[Form.OPENING] == forms[Form.ATTEST] == 28 * 7 * 6
+    assert forms[Form.PROPOSAL] == pytest.approx(2 * 28 * 6, abs=18)  # a receipt for each proposal
 
 
 def test_two_dead_members_cost_one_slow_tick():
