@@ -1,12 +1,19 @@
 """A judge of streams that reads docs/streams.md's bytes itself, and shares no code with agents."""
 
 import hashlib
+import math
 import struct
 from collections import defaultdict
 
 import cbor2
 
 ATTESTATION, OPENING, PROPOSAL = 1, 3, 5
+
+#: A fresh result's tick is at most so many periods older than the caller's opening of it.
+MAX_AGE = 10
+
+#: No message of so small a swarm is longer.
+MAX_BYTES = 10_000
 
 
 def digest(data):
@@ -40,9 +47,11 @@ class TickOracle:
         self._name, self._verify = [resource, microseconds], verify
         self._id = digest(cbor2.dumps(["tmesh stream 1", *self._name]))
         self._said, self._openings = {}, {}
+        #: By honest author: (tick, time) of its openings.
+        self._opened = defaultdict(list)
         self._proposals, self._attesters = defaultdict(set), defaultdict(lambda: defaultdict(set))
 
-    def note_message(self, sender, message):
+    def note_message(self, sender, message, now):
         """Record the items that `sender` signed in a well-formed message."""
         _, *name, tick, _, items, _, _ = cbor2.loads(message)
         for form, author, body, _ in items if name == self._name else ():
@@ -54,6 +63,22 @@ class TickOracle:
                 self._proposals[tick].add(body)
             if author not in self.liars:
                 self._note_honest(tick, form, author, body)
+                if form == OPENING and body[:8] == bytes(8):
+                    self._opened[author].append((tick, now))
+
+    def note_fresh(self, agent, tick, opened):
+        """Check a result that passes as fresh: no quorum was in its tick long before `opened`."""
+        limit = opened - 1.03 * MAX_AGE * self._name[1] / 1e6  # clocks drift
+        early = [
+            min((time for number, time in rows if number >= tick), default=math.inf) < limit
+            for rows in self._opened.values()
+        ]
+        if sum(early) >= self.quorum - len(self.liars):
+            self.breaches.append(f"agent {agent} takes the old tick {tick} for fresh")
+
+    def note_decoding(self, agent, data):
+        if len(data) > MAX_BYTES:
+            self.breaches.append(f"agent {agent} decodes a message of {len(data)} bytes")
 
     def _note_honest(self, tick, form, author, body):
         count = body[:8] if form == OPENING else b""

@@ -10,23 +10,29 @@ import sys
 import time
 from collections import Counter, defaultdict
 from functools import partial
+from unittest import mock
 
+import cbor2
 import networkx as nx
 
 from tmesh.consensus.sections.items import Form
 from tmesh.consensus.streams import StreamName
-from tmesh.consensus.streams.items import OPENING_HEAD, REFERENCE
+from tmesh.consensus.streams.items import OPENING_HEAD, REFERENCE, TickItem
 from tmesh.fusion import Point, encode_evidence
 from tmesh.simulation.adversaries.stream_liars import STREAM_LIARS, StreamLiar
 
 from .harness import Swarm, make_genesis
-from .oracle import TickOracle, find_first_proposer
+from .oracle import MAX_AGE, MAX_BYTES, TickOracle, find_first_proposer
 
 #: Periods of trouble, and those after it within which all honest agents must share a certificate.
-#: Each restart may add a second, as its agent skips the ticks up to its stored bound.
+#: All restarts together may add a second, as their agents skip the ticks up to a stored bound.
 TROUBLE, RECOVERY = 7, 10
 
 LIES = [encode_evidence(Point([lie, lie]), 0) for lie in (0, 1e6)]
+
+#: A replayer follows the protocol, but records it for `WatchedSwarm.replay`.
+LIARS = STREAM_LIARS | {"replayer": StreamLiar}
+ROLES = ["none", "dead", "relay", "relay", "replayer", *LIARS, *5 * ["trickster"]]
 
 
 class Trickster(StreamLiar):
@@ -39,7 +45,7 @@ class Trickster(StreamLiar):
         self.tricks = Counter()  # by tick: without a limit, two tricksters incite each other
 
     def receive(self, message, source, now):
-        self.heard.append(message)
+        self.heard += [message] * (len(message) < 1000)
         return super().receive(message, source, now)
 
     def forge(self, to, item):
@@ -65,16 +71,21 @@ class Trickster(StreamLiar):
         if rng.random() > self.vigour or self.tricks[tick] > 10:
             return
         self.tricks[tick] += 1
-        trick = rng.choice(["hurry", "hurry", "junk", "replay", "replay", "ask"])
+        trick = rng.choice(["hurry", "hurry", "junk", "replay", "replay", "ask", "long"])
         if trick == "replay" and self.heard:
             yield rng.choice(self.heard)
         elif trick == "ask":
             yield message._replace(items=(), held=(0, 0, 0)).encode()
+        elif trick == "long":
+            item = TickItem(Form.OPENING, to, bytes(8000), bytes(64))
+            yield message._replace(items=(item,) * rng.choice([1, 2, 16])).encode()
         else:
             if trick == "junk":
                 message = message._replace(stream=StreamName(rng.randbytes(2), 5000))
             message = message._replace(tick=message.tick + rng.choice([1, 1, 2, 9, 1 << 40]))
-            body = OPENING_HEAD.pack(rng.choice([0, 0, 5]), 0) + rng.choice(LIES)
+            body = OPENING_HEAD.pack(rng.choice([0, 0, 5]), rng.choice([0, 1 << 60])) + rng.choice(
+                LIES
+            )
             yield message._replace(items=(self.sign_item(message, Form.OPENING, body),)).encode()
 
 
@@ -84,14 +95,16 @@ class WatchedSwarm(Swarm):
     def __init__(self, rng, stream, heard, happened, previous):
         size = rng.choice([4, 4, 4, 4, 4, 4, 4, 5, 5, 7])
         odd = rng.sample(range(size), (size - 1) // 3)
-        role = rng.choice(["none", "dead", "relay", *STREAM_LIARS, *5 * ["trickster"]])
-        kind = partial(Trickster, rng, heard) if role == "trickster" else STREAM_LIARS.get(role)
+        role = rng.choice(ROLES)
+        kind = partial(Trickster, rng, heard) if role == "trickster" else LIARS.get(role)
         mesh = draw_mesh(rng, size, odd if kind or role == "dead" else [])
+        if role == "relay" and rng.random() < 0.5:  # each message passes an idle agent
+            mesh = nx.star_graph([odd[0], *(a for a in range(size) if a != odd[0])])
         genesis = make_genesis(size, sorted(map(sorted, mesh.edges)), previous)
         liars = dict.fromkeys(odd if kind else (), kind)
         options = {"seed": rng.random(), "genesis": genesis, "generation": int(bool(previous))}
         super().__init__(liars=liars, **options)
-        self.stream, self.happened, self.restarts = stream, happened, 0
+        self.stream, self.happened, self.role = stream, happened, role
         self.signers = [a for a in self.honest if role == "none" or a not in odd]
         self.present = [a for a in range(size) if role != "dead" or a not in odd]
         self.idle = odd if role == "relay" else []
@@ -105,15 +118,34 @@ class WatchedSwarm(Swarm):
 
     def _act(self, computer, effects):
         for message in {getattr(effect, "message", None) for effect in effects} - {None}:
-            self.oracle.note_message(computer.signer.author, message)
+            self.oracle.note_message(computer.signer.author, message, self.now)
         super()._act(computer, effects)
 
+    def deliver(self, source, target, message):
+        if len(message) <= MAX_BYTES or target not in self.honest:
+            super().deliver(source, target, message)
+            return
+        self.happened["long message"] += 1
+        with mock.patch.object(cbor2, "loads", wraps=cbor2.loads) as loads:
+            super().deliver(source, target, message)
+        if any(call.args[0] == message for call in loads.call_args_list):
+            self.oracle.note_decoding(target, message)
+
+    def start(self, number, stream):
+        if stream == self.stream and stream.id not in self.computers[number].agent.trackers:
+            self._last[number] = 0, 0
+        super().start(number, stream)
+
     def note(self, agent, event):
-        if agent not in self.honest:
+        estimate = getattr(event, "estimate", event)
+        if agent not in self.honest or estimate.stream != self.stream:
             return
         super().note(agent, event)
+        if getattr(event, "fresh", None) or getattr(event, "certificate", None):
+            opened = estimate.opened / self.computers[agent].clock_rate
+            self.oracle.note_fresh(agent, estimate.number, opened)
         if not hasattr(event, "certificate"):
-            if (event.number, event.count) <= self._last.get(agent, (0, 0)):
+            if (event.number, event.count) <= self._last[agent]:
                 self.oracle.breaches.append(f"agent {agent}: its ticks do not rise")
             self._last[agent] = event.number, event.count
             self.happened["repeat"] += event.count > 0
@@ -136,13 +168,12 @@ class WatchedSwarm(Swarm):
 
     def revive(self, agent):
         if self.computers[agent].agent is None:
-            self.restarts += 1
             self.switch_on(agent)
 
     def perturb(self):
         rng, links, period = self.rng, self.links, self.stream.period
         event = rng.choice(["restart", "restart", "restarts", "partition", "loss", "delay", "slow"])
-        event = rng.choice([event, event, event, "heal", "stop and start"])
+        event = rng.choice([event, event, event, "heal", "stop and start", "pause"])
         self.happened[event] += 1
         agent = rng.choice(self.present)
         if event.startswith("restart"):
@@ -156,6 +187,8 @@ class WatchedSwarm(Swarm):
             links.jitter = rng.choice([0.3, 1, 3]) * period
         elif event == "slow":
             self.computers[agent].collapse_seconds = rng.uniform(0, 2) * period
+        elif event == "pause":
+            self.freeze(agent, rng.random() * period)
         elif event == "heal":
             self.calm()
         elif self.computers[agent].agent and agent not in self.idle:
@@ -169,16 +202,80 @@ class WatchedSwarm(Swarm):
         for computer in self.computers:
             computer.collapse_seconds = 0
 
+    def start_alone(self):
+        """Start one robot many times while all others are off."""
+        agent = self.rng.choice(self.signers)
+        self.happened["starts alone"] += 1
+        for _ in range(20):
+            self.switch_on(agent)
+            self.run(1.1 * self.stream.period)
+            self.kill(agent)
+
+    def replay(self):
+        """Keep up to f robots away for long. The liars then show them the first missed ticks."""
+        rng, period = self.rng, self.stream.period
+        victims = rng.sample(self.honest, rng.randint(1, len(self.oracle.liars)))
+        absence = rng.choice(["off", "killed", "cut off", "paused"])
+        self.happened[f"replay to {absence}"] += 1
+        for agent in set(self.present) - set(victims if absence == "off" else ()):
+            self.switch_on(agent)
+        self.run(1.5 * period)
+        first = 2 + round(1 / period) if absence == "killed" else 3
+        away = (first + MAX_AGE + 2) * period
+        self.tape, self.links.apart = [], set() if absence == "paused" else set(victims)
+        for victim in victims:
+            if absence == "killed":
+                self.kill(victim)
+            elif absence == "paused":
+                self.freeze(victim, away)
+        self.run(away)
+        self.links.apart = rng.choice([set(), set(victims)])
+        for victim in victims:
+            self.switch_on(victim)
+        for tick in (first, first + 1):
+            self.replay_tick(tick, victims)
+        self.tape = None
+
+    def replay_tick(self, tick, victims):
+        """Repeat a tick's items. The liars sign receipts for the victims' new openings."""
+        liars, items = sorted(self.oracle.liars), self.list_taped(tick)
+        items = [i for i in items if i.form != Form.PROPOSAL or i.author not in liars]
+        for victim in victims:
+            self.send_items(liars[0], victim, tick, items, self.stream)
+        self.run(self.stream.period / 2)
+        openings = {item.author: item for item in self.list_taped(tick, Form.OPENING)}
+        openings = [item for item in openings.values() if not any(item.body[:8])]
+        for victim in victims if openings else ():
+            receipts = [self.sign_proposal(liar, tick, openings, self.stream) for liar in liars]
+            self.send_items(liars[0], victim, tick, [*items, *openings, *receipts], self.stream)
+        self.run(self.stream.period / 2)
+
+    def flash_streams(self):
+        """Let one member or all run many short streams, one after the other."""
+        members = [agent for agent in self.present if agent not in self.idle]
+        members = self.rng.choice([members, self.rng.sample(members, 1)])
+        self.happened["many streams"] += 1
+        count = self.rng.choice([9, 18])
+        for number, agent in itertools.product(range(count), members):
+            flash = partial(self.flash, agent, StreamName.of(f"short {number}", 200))
+            self.call_at(self.now + 5 * self.stream.period * number / count, flash)
+
     def suffer(self):
         rng, period = self.rng, self.stream.period
         self.calm()
+        if self.role == "replayer":
+            self.replay()
+        elif rng.random() < 0.1:
+            self.start_alone()
         for agent in self.present:
             is_late = rng.random() < 0.15
             self.happened["late start"] += is_late
             start = rng.random() * period * (TROUBLE if is_late else 1)
-            self.call_at(start, partial(self.switch_on, agent))
+            self.call_at(self.now + start, partial(self.switch_on, agent))
         for _ in range(rng.randint(1, 5)):
-            self.call_at(rng.uniform(1, TROUBLE - 1) * period, self.perturb)
+            self.call_at(self.now + rng.uniform(1, TROUBLE - 1) * period, self.perturb)
+        if rng.random() < (0.5 if self.idle else 0.05):
+            self.call_at(self.now + 1.5 * period, self.flash_streams)
         self.run(TROUBLE * period)
 
     def recover(self):
@@ -187,7 +284,7 @@ class WatchedSwarm(Swarm):
         self.calm()
         self.run(period)
         self.certified.clear()
-        deadline = self.now + RECOVERY * period + self.restarts
+        deadline = self.now + RECOVERY * period + 1
         while not any(agents >= signers for agents in self.certified.values()):
             if self.now > deadline:
                 return ["no certificates on a timely network"]
@@ -219,10 +316,12 @@ class WatchedSwarm(Swarm):
         return is_fresh and min(self.signers) <= agent <= max(self.signers)
 
     def check_memory(self):
-        agents = [self.computers[agent].agent for agent in self.signers]
-        relays = [relay for agent in agents if agent for relay in agent.relays.values()]
-        is_small = len(relays) <= len(agents) * (1 + 8 * len(self.oracle.liars))
-        return [] if is_small and all(len(r.pools) <= 10 for r in relays) else ["memory grows"]
+        authors = len(self.present if self.happened["many streams"] else self.oracle.liars)
+        for agent in filter(None, (self.computers[agent].agent for agent in self.honest)):
+            relays = agent.relays.values()
+            if len(relays) > 1 + 16 * authors or any(len(relay.pools) > 10 for relay in relays):
+                return ["memory grows"]
+        return []
 
 
 def draw_mesh(rng, size, faulty):

@@ -4,8 +4,11 @@ from collections import Counter
 
 import pytest
 
-from tmesh.consensus.streams import StreamAgent, tracker
+from tmesh.consensus.streams import StreamAgent, agent, tracker
+from tmesh.consensus.streams.claims import Claims
+from tmesh.consensus.streams.message import MAX_BYTES
 from tmesh.consensus.streams.pool import TickPool
+from tmesh.consensus.streams.receipts import Receipts
 
 from .schedules import play
 
@@ -18,16 +21,59 @@ def test_schedules_keep_all_promises(seeds):
         assert not breaches, f"seed {seed}"
         happened += events
     assert {"restart", "late start", "trickster", "relayed", "repeat"} <= happened.keys()
+    assert {"replayer", "long message", "many streams", "starts alone"} <= happened.keys()
 
 
-@pytest.mark.parametrize(
-    ("owner", "name", "fault", "breach"),
-    [
-        (StreamAgent, "_reserve", lambda *_: None, "signed two items"),
-        (tracker.statistics, "median_low", max, "median of no proposal"),
-        (TickPool, "list_wanted", lambda *_: b"", "of an honest proposer is not certified"),
-    ],
-)
-def test_a_planted_fault_breaks_a_promise(owner, name, fault, breach, monkeypatch):
-    monkeypatch.setattr(owner, name, fault)
+def trust_one_receipt(self, tick, opened):
+    return any(
+        reference in item.body and author != self._me
+        for pool, _, reference in self._opened
+        for author, item in pool.proposals.items()
+        if pool.tick == tick
+    )
+
+
+def keep_the_latest_eight(self, author, stream, signed, now):
+    claims = self._claims[author]
+    claims[stream] = signed
+    if len(claims) <= 8:
+        return None
+    del claims[loser := min(claims, key=claims.get)]
+    return loser
+
+
+def open_after_the_bound(self, repeat=tracker.Tracker._repeat):
+    self._open(self._first) if self.tick < self._first else repeat(self)
+
+
+def reserve_a_second(self, stream, tick):
+    if tick > self._bounds.get(stream.id, 0):
+        self._store(stream, tick + round(1 / stream.period) - 1)
+
+
+#: By name: the patches, and the breach that they cause.
+FAULTS = {
+    "no bound": ([(StreamAgent, "_reserve", lambda *_: None)], "signed two items"),
+    "no median": ([(tracker.statistics, "median_low", max)], "median of no proposal"),
+    "no fetch": ([(TickPool, "list_wanted", lambda *_: b"")], "is not certified"),
+    "no receipts": ([(Receipts, "proves", lambda *_: True)], "takes the old tick"),
+    "one receipt": ([(Receipts, "proves", trust_one_receipt)], "takes the old tick"),
+    "any length": ([(agent, "find_max_bytes", lambda _: MAX_BYTES)], "decodes a message"),
+    "claims by time": ([(Claims, "renew", keep_the_latest_eight)], "no certificates"),
+    "endless claims": ([(StreamAgent, "_drop_if_unclaimed", lambda *_: None)], "memory grows"),
+    "starts add up": (
+        [
+            (tracker.Tracker, "_repeat", open_after_the_bound),
+            (StreamAgent, "_reserve", reserve_a_second),
+        ],
+        "no certificates",
+    ),
+}
+
+
+@pytest.mark.parametrize("name", FAULTS)
+def test_a_planted_fault_breaks_a_promise(name, monkeypatch):
+    patches, breach = FAULTS[name]
+    for patch in patches:
+        monkeypatch.setattr(*patch)
     assert any(breach in text for seed in range(100) for text in play(seed)[0])
