@@ -24,7 +24,7 @@ from tmesh.formats.sighting_columns import (
     find_sighting_columns,
     has_sighting_columns,
 )
-from tmesh.formats.sightings import read_sightings
+from tmesh.formats.sightings import find_robots, note_roles, read_sightings
 from tmesh.formats.table import Column, Table, list_titles
 from tmesh.formats.text import read_text
 from tmesh.fusion import Evidence, Sensor
@@ -264,11 +264,13 @@ def holds_map(file: ParsedFile, options: ReadOptions) -> bool:
 def read_maps(files: Sequence[ParsedFile], options: ReadOptions) -> list[EvidenceTable]:
     """Read the sightings of all `files` together. Raises `InvalidInput`."""
     groups: dict[tuple[str, ...], list[tuple[Table, SightingColumns]]] = {}
+    whole = []
     for file in files:
         chosen = _match_all(file.table, options.columns)
         columns = find_sighting_columns(file.table, chosen, options.angles)
         table = remove_digit_groups(file.table, columns.numbers)
         check_decimal_marks(table, columns.numbers)
+        whole.append((table, columns))
         ends = [column.position for column in (columns.observer, columns.target) if column]
         ids = {row.cells[end] for row in table.rows for end in ends}
         note_similar_names(table, "ids", ids - {""})
@@ -276,12 +278,13 @@ def read_maps(files: Sequence[ParsedFile], options: ReadOptions) -> list[Evidenc
             _check_size(group, [columns.observer])
             groups.setdefault(cells, []).append((group, columns))
     sensor = next((file.sensor for file in files if file.sensor), Sensor())
-    notes: list[str] = []
-    questions = []
+    robots, notes = find_robots(whole), list[str]()
+    questions, reports = [], []
     for cells, tables in groups.items():
         is_flat = all(columns.is_flat for _, columns in tables)
         up = (0, 0, 1) if options.up is None and is_flat else options.up
-        evidence = read_sightings(tables, sensor, up)
+        evidence = read_sightings(tables, robots, sensor, up)
+        reports.append(evidence)
         question = EvidenceTable(
             kind="map",
             names=list(evidence),
@@ -294,6 +297,7 @@ def read_maps(files: Sequence[ParsedFile], options: ReadOptions) -> list[Evidenc
         questions.append(question)
     for table, *_ in files:
         notes += [f"{table.path}: {note}" if len(files) > 1 else note for note in table.notes]
+    notes += note_roles(reports)
     return questions
 
 

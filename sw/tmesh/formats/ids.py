@@ -33,6 +33,11 @@ def read_name(table: Table, row: Row, column: Column) -> str:
     if cell in MISSING or SPREADSHEET_ERROR.fullmatch(cell):
         cause = f"{quote_cell(cell)} in column {quote_cell(column.title)} marks a missing value"
         raise table.blame_row(row, cause, "fill it in, or remove the row")
+    return normalise_id(cell)
+
+
+def normalise_id(cell: str) -> str:
+    """Return the id in a cell, where a whole number may be written as a float."""
     if _WRITTEN_AS_FLOAT.fullmatch(cell):
         number = parse_number(cell)
         if number is not None and number.is_integer():

@@ -1,15 +1,16 @@
 """Reads the evidence for a map from tables that have one sighting in each row."""
 
 import math
-from collections.abc import Iterable, Sequence
+import re
+from collections.abc import Iterable, Iterator, Mapping, Sequence, Set
 from dataclasses import dataclass, field
 from typing import Any, NamedTuple
 
 from scipy.spatial.transform import RigidTransform
 
-from tmesh.formats.ids import SPLIT_THE_ROWS, read_name, sort_ids
+from tmesh.formats.ids import SPLIT_THE_ROWS, normalise_id, read_name, sort_ids
 from tmesh.formats.layouts import Form, Layout
-from tmesh.formats.messages import quote_cell
+from tmesh.formats.messages import list_names, quote_cell
 from tmesh.formats.numbers import MISSING, read_numbers
 from tmesh.formats.rotations import read_rotation
 from tmesh.formats.sighting_columns import SightingColumns
@@ -33,13 +34,61 @@ class _Observer:
     vectors: dict[str, list[float]] = field(default_factory=dict)
 
 
+def find_robots(tables: Iterable[tuple[Table, SightingColumns]]) -> set[str]:
+    """Return the ids that observe in any row, and the targets that are named like one of them.
+
+    Ids are alike if only their numbers or single letters differ, as in ``uav2`` and ``uav10``. Tags
+    often have bare numbers or letters too, so those count only if such an observer is a target.
+    """
+    observers, targets = set[str](), set[str]()
+    for table, columns in tables:
+        for ids, column in ((observers, columns.observer), (targets, columns.target)):
+            if column:
+                ids.update(map(normalise_id, {row.cells[column.position] for row in table.rows}))
+    forms = {_mask_id(name) for name in observers if name in targets or len(_mask_id(name)) > 1}
+    return observers | {name for name in targets if _mask_id(name) in forms}
+
+
+def _mask_id(name: str) -> str:
+    """Replace each number by 0, and a single letter at the end by a."""
+    return re.sub(r"(?<![^\W_])[A-Za-z]$", "a", re.sub(r"\d+", "0", name))
+
+
+def note_roles(questions: Iterable[Mapping[str, Sightings | None]]) -> Iterator[str]:
+    """Name the targets with an orientation that observe nothing, and the role that they get."""
+    observers, agents, landmarks = set[str](), set[str](), set[str]()
+    for evidence in questions:
+        agents.update(evidence)
+        for name, view in evidence.items():
+            if view is not None:
+                observers.add(name)
+                posed = (
+                    key for key, place in view.seen.items() if isinstance(place, RigidTransform)
+                )
+                landmarks.update(key for key in posed if isinstance(key, str))
+    if silent := sort_ids(agents - observers):
+        yield (
+            f"targets with an orientation and a robot's id are agents: {list_names(silent)}; "
+            "a landmark needs an id unlike the observers'"
+        )
+    if landmarks:
+        yield (
+            f"targets that observe nothing are landmarks: {list_names(sort_ids(landmarks))}; "
+            "a robot among them needs a row as an observer, in which the rest may be empty"
+        )
+
+
 def read_sightings(
-    tables: Iterable[tuple[Table, SightingColumns]], sensor: Sensor, up: Sequence[float] | None
+    tables: Iterable[tuple[Table, SightingColumns]],
+    robots: Set[str],
+    sensor: Sensor,
+    up: Sequence[float] | None,
 ) -> dict[str, Sightings | None]:
     """Read each agent's evidence for one map, by its id. `up` serves observers that state none.
 
-    The observers are agents, and so are the targets with an orientation, which abstain if they
-    observe nothing. The other targets are landmarks. Agents are numbered in the order of their ids.
+    The observers are agents, and so are the `robots` that are seen with an orientation. Those
+    abstain if they observe nothing. The other targets are landmarks. Agents are numbered in the
+    order of their ids.
     """
     observers: dict[str, _Observer] = {}
     for table, columns in tables:
@@ -49,8 +98,8 @@ def read_sightings(
             _add_vectors(table, row, columns, observer)
             _add_sighting(table, row, columns, name, observer)
     sightings = [item for observer in observers.values() for item in observer.seen.items()]
-    posed = [name for name, seen in sightings if isinstance(seen.place, RigidTransform)]
-    numbers = {name: number for number, name in enumerate(sort_ids([*observers, *posed]))}
+    posed = {name for name, seen in sightings if isinstance(seen.place, RigidTransform)}
+    numbers = {name: number for number, name in enumerate(sort_ids([*observers, *posed & robots]))}
     evidence: dict[str, Sightings | None] = dict.fromkeys(numbers)
     for name, observer in observers.items():
         seen = {numbers.get(target, target): each for target, each in observer.seen.items()}

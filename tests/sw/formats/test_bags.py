@@ -256,6 +256,21 @@ def test_transforms_give_frames_and_a_map_in_which_a_silent_robot_stays_one(form
     assert (frames[2] * frames[0].inv()).approx_equal(turn, atol=1e-3)
 
 
+def test_a_tag_links_two_cameras_and_a_frame_that_is_never_turned_is_a_point() -> None:
+    right = RigidTransform.from_components([2, 1, 0], Rotation.from_rotvec([0.1, 0.2, 0.9]))
+    tag, cone = RigidTransform.from_translation([1, 1, 3]), np.array([0, 4, 1])
+    views = {
+        name: {"tag": into * tag, "cone": RigidTransform.from_translation(into.apply(cone))}
+        for name, into in (("left", RigidTransform.identity()), ("right", right.inv()))
+    }
+    messages = [make_transforms("/tf", 0, name, seen) for name, seen in views.items()]
+    [question] = read(write_bag(Path("tags"), messages))
+    assert "landmarks that no transform turns are points: 'cone'" in question.notes
+    value = fuse(question.evidence).value
+    np.testing.assert_allclose(value.poses[1].as_matrix(), right.as_matrix(), atol=0.01)
+    assert value.landmarks["cone"] == pytest.approx(cone, abs=0.01)
+
+
 @pytest.mark.parametrize(
     ("topics", "options", "message"),
     [

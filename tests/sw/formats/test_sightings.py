@@ -55,14 +55,45 @@ def test_each_notation_of_a_point_gives_metres(titles: str, cells: str) -> None:
     ("titles", "cells"),
     [("yaw_deg", "90"), ("theta", "1.570796"), ("qw,qx,qy,qz", "0.7071,0,0,0.7071")],
 )
-def test_observers_and_targets_with_an_orientation_are_agents(titles: str, cells: str) -> None:
+def test_a_target_keeps_its_orientation_as_agent_or_landmark(titles: str, cells: str) -> None:
     blank = "," * cells.count(",")
-    rows = f"r10,r2,1,0,0,{blank}\nr2,tag,2,0,0,{cells}\nr2,7,3,0,0,{blank}\n"
+    rows = f"r10,r2,1,0,0,{blank}\nr2,tag,2,0,0,{cells}\nr2,7,3,0,0,{blank}\nr2,r11,2,0,0,{cells}\n"
     question = read(f"{XYZ},{titles}\n{rows}")
-    assert question.names == ["r2", "r10", "tag"]
-    second, tenth, tag = question.evidence
-    assert (list(tenth.seen), list(second.seen), tag) == ([0], [2, "7"], None)
-    assert second.seen[2].apply([1, 0, 0]) == pytest.approx([2, 1, 0], abs=1e-5)
+    assert question.names == ["r2", "r10", "r11"]
+    second, tenth, silent = question.evidence
+    assert (list(tenth.seen), list(second.seen), silent) == ([0], ["tag", "7", 2], None)
+    for key in ("tag", 2):
+        assert second.seen[key].apply([1, 0, 0]) == pytest.approx([2, 1, 0], abs=1e-5)
+    *_, agents, landmarks = question.notes
+    assert ("are agents: 'r11';" in agents, "are landmarks: 'tag';" in landmarks) == (True, True)
+
+
+@pytest.mark.parametrize(
+    ("sightings", "agents"),
+    [
+        ("left>tag1 right>tag1 right>door", "left right"),
+        ("0>10 1>10 1>11", "0 1"),
+        ("L>A R>A", "L R"),
+        ("r0>r1 r1>tag36h11:0 r1>7", "r0 r1"),
+        ("0>1 1>2 1>tag3", "0 1 2"),
+        ("0>1.0 1>2.0", "0 1 2"),
+        ("a>b b>c b>pad", "a b c"),
+        ("uav1>uav12 uav1>pad1", "uav1 uav12"),
+        ("robot_a>robot_b robot_a>tag_b", "robot_a robot_b"),
+    ],
+)
+def test_a_silent_target_is_an_agent_only_if_named_like_a_robot(
+    sightings: str, agents: str
+) -> None:
+    rows = "".join(f"{pair.replace('>', ',')},1,2,3,0.5\n" for pair in sightings.split())
+    assert read(f"{XYZ},yaw\n{rows}").names == agents.split()
+
+
+def test_a_robot_that_observes_in_any_row_is_an_agent_wherever_its_pose_is_seen() -> None:
+    text = f"day,{XYZ},yaw\n1,alpha,golf,1,2,3,0.5\n2,golf,,,,,\n"
+    assert read_all(text, by=["day"])[0].names == ["alpha", "golf"]
+    assert read(text, where={"day": "1"}).names == ["alpha", "golf"]
+    assert read(text, ignore=["day"]).names == ["alpha", "golf"]
 
 
 def test_a_flat_swarm_knows_up_and_a_row_without_a_point_keeps_its_observer() -> None:

@@ -18,6 +18,7 @@ from tmesh.formats.ids import sort_ids
 from tmesh.formats.instants import TIME, check_size, find_instant, format_instant
 from tmesh.formats.longitudes import unwrap_longitudes
 from tmesh.formats.messages import blame_file, list_names, quote_cell
+from tmesh.formats.numbers import is_unit_length
 from tmesh.fusion import Evidence, Frames, Point, Sightings
 from tmesh.support.errors import InvalidInput
 from tmesh.support.text import escape_controls
@@ -145,11 +146,12 @@ class _Replay:
         if self._titles[0] == "latitude":
             fixes = (fix for samples in instants.values() for fix in samples.values() if fix)
             self._titles = self._titles[: 2 + any(math.isfinite(fix[2]) for fix in fixes)]
+        oriented = self._find_oriented(instants, observers) if self._kind == "map" else set()
         questions = []
         for instant, samples in instants.items():
             time = format_instant(instant)
             if self._kind in ("map", "frames"):
-                reports = self._convert_transforms(samples, observers, time)
+                reports = self._convert_transforms(samples, observers, oriented, time)
             else:
                 reports = self._convert_fields(samples, time)
             names, evidence = list(reports), list(reports.values())
@@ -178,10 +180,31 @@ class _Replay:
                 reports[name] = Point([fix[0], longitude, *fix[2:]])
         return reports
 
+    def _find_oriented(self, instants: Mapping[int, _Samples], observers: set[str]) -> set[str]:
+        """Return the landmarks that some transform turns.
+
+        A transform must state a rotation, so a detector of points fills in the identity.
+        """
+        landmarks, oriented = set[str](), set[str]()
+        for samples in instants.values():
+            for (_, target), (_, quaternion) in samples.items():
+                if target not in observers:
+                    landmarks.add(target)
+                    if any(quaternion[:3]):
+                        oriented.add(target)
+        if points := sort_ids(landmarks - oriented):
+            self._notes.append(
+                f"landmarks that no transform turns are points: {list_names(points)}"
+            )
+        return oriented
+
     def _convert_transforms(
-        self, samples: _Samples, observers: set[str], time: str
+        self, samples: _Samples, observers: set[str], oriented: set[str], time: str
     ) -> dict[str, Evidence | None]:
-        """Read parent frames as agents. In a map, all other frames are landmarks."""
+        """Read parent frames as agents. In a map, all other frames are landmarks.
+
+        Of those, only the `oriented` ones keep their rotations.
+        """
         options, is_map = self._options, self._kind == "map"
         names = sort_ids(end for ends in samples for end in ends if end in observers or not is_map)
         numbers = {name: number for number, name in enumerate(names)}
@@ -191,7 +214,7 @@ class _Replay:
                 if agent == target:
                     raise InvalidInput("the frame is its own child")
                 place: Any = Point(point).coordinates
-                if target in numbers:
+                if target in numbers or (target in oriented and is_unit_length(quaternion)):
                     rotation = messages.convert_quaternion(quaternion)
                     place = RigidTransform.from_components(place, rotation) if is_map else rotation
                 seen[agent][numbers.get(target, target)] = place

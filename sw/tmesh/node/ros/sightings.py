@@ -17,7 +17,7 @@ from tmesh.fusion.encoding import normalise_label
 from tmesh.fusion.maps.sightings import MAX_METRES, MAX_SIGHTINGS, Key
 from tmesh.node.ros import messages
 from tmesh.node.ros.settings import BridgeSettings
-from tmesh.node.ros.transforms import TransformBuffer, read_motion, read_time
+from tmesh.node.ros.transforms import NORM_TOLERANCE, TransformBuffer, read_motion, read_time
 from tmesh.support.errors import InvalidInput
 
 #: The noise that a sighting gains with its age, as targets move and odometry drifts.
@@ -73,7 +73,10 @@ class SightingBuffer:
         time = read_time(stamped.header.stamp) or now
         self._settings.check_stamp(time, now)
         key, transform = self._parse_name(name.removeprefix("/")), stamped.transform
-        has_pose = isinstance(key, int) and transform.rotation != _NO_TURN
+        # A transform must state a rotation, so a detector of points fills in the identity.
+        has_pose = transform.rotation != _NO_TURN
+        if isinstance(key, str):  # some leave a landmark's quaternion at zero
+            has_pose &= abs(math.hypot(*vars(transform.rotation).values()) - 1) <= NORM_TOLERANCE
         if not has_pose:
             transform = messages.Transform(transform.translation, _NO_TURN)
         frame = stamped.header.frame_id
@@ -151,7 +154,8 @@ def find_snapshot(snapshots: Sequence[Snapshot], atlas: Map, agent: int) -> Snap
     mapped = {name: into_body @ [*point, 1] for name, point in atlas.landmarks.items()}
 
     def measure_misfit(snapshot: Snapshot) -> float:
-        seen = snapshot.sightings.seen
+        places = snapshot.sightings.seen.items()
+        seen = {key: p.translation if isinstance(p, RigidTransform) else p for key, p in places}
         gaps = [math.dist(seen[name], point) for name, point in mapped.items() if name in seen]
         return statistics.median(gaps or [math.inf])
 

@@ -73,6 +73,21 @@ def test_a_robot_has_a_pose_unless_its_rotation_is_the_identity() -> None:
     assert seen[3] == pytest.approx([1, 2, 3])
 
 
+@pytest.mark.parametrize("placeholder", [(0, 0, 0, 1), (0, 0, 0, 0), (math.nan, 0, 0, 1)])
+def test_a_landmark_has_a_pose_unless_its_rotation_is_a_placeholder(placeholder: tuple) -> None:
+    robot, pose = Robot(), build_pose([4, 1, 2], [0.3, -0.2, 1])
+    robot.drive(5)
+    robot.buffer.add("tag", stamp_pose("camera", "", 5, CAMERA.inv() * pose), 5)
+    cone = stamp_point(BODY, 5, [1, 2, 3])
+    cone.transform.rotation = msg.Quaternion(*placeholder)
+    robot.buffer.add("cone", cone, 5)
+    snapshot = robot.buffer.take_snapshot(5)
+    assert measure_gap(snapshot.sightings.seen["tag"], pose) < 1e-9
+    assert snapshot.sightings.seen["cone"] == pytest.approx([1, 2, 3])
+    atlas = tmesh.fuse([None, snapshot.sightings]).value
+    assert find_snapshot([snapshot], atlas, ME) is snapshot
+
+
 def test_a_sighting_waits_for_odometry_until_it_is_too_old() -> None:
     robot = Robot()
     robot.drive(5)
