@@ -9,7 +9,8 @@ from tmesh.formats import read_evidence
 file = Path(__file__).with_name("sightings.csv")
 table = read_evidence(file)
 fused = tmesh.fuse(table.evidence)
-for name, place in fused.value.landmarks.items():
+# Without GPS, one robot defines the map's frame and can move it. Each reads the map from itself.
+for name, place in fused.value.seen_from(0).landmarks.items():
     print(f"the {name} is at {place.round(1)} in the frame of {table.names[0]}")
 for robot, target in fused.pruned:
     print(f"pruned: {table.names[robot]}'s sighting of {target}")
@@ -23,7 +24,7 @@ scenario = tmesh.Scenario(
     device="model",
 )
 [answer] = tmesh.run(scenario).answers
-print("the swarm certifies the pad at", answer.value.landmarks["pad"].round(1))
+print("the swarm certifies the pad at", answer.value.seen_from(0).landmarks["pad"].round(1))
 
 # Other kinds of evidence. Each list has one entry for each of four agents, and the last one lies.
 beliefs = [{"east": 0.9, "west": 0.1}, {"east": 0.7, "west": 0.3}, "east", "west"]

@@ -23,9 +23,6 @@ if TYPE_CHECKING:
 #: The values of an option that may be given several times.
 Repeated = list[str] | None
 
-#: The frames of more agents get a note on the drift of versions 1 and 2 of the arithmetic.
-_MAX_EXACT_CHAIN = 100
-
 
 def fuse(
     files: Annotated[
@@ -138,8 +135,9 @@ def fuse(
         str | None,
         typer.Option(
             metavar="ROBOT",
-            help="For trails: state results in this robot's odometry frame. Default: the shared "
-            "frame, or that of the robot which has a pose most often.",
+            help="State a map in this robot's frame, or trails in its odometry frame. Default: the "
+            "shared frame; else a map's first placed robot, or for trails the one placed most "
+            "often.",
         ),
     ] = None,
     device: Annotated[
@@ -177,6 +175,8 @@ def fuse(
     ] = None,
 ) -> None:
     """Fuse the trails, sightings, links, attitudes, directions, points or labels in files."""
+    from tmesh.cli.fuse_advice import Adviser
+    from tmesh.cli.report.fused_notes import note_frames, note_map_frames
     from tmesh.cli.report.fused_records import build_record, format_csv, name_components
     from tmesh.cli.report.fused_summary import format_summary, state_result
     from tmesh.cli.report.trajectories import format_trajectories, locate_axes, plan_trajectories
@@ -218,8 +218,10 @@ def fuse(
     kind, components = questions[0].kind, name_components(questions[0])
     trajectories = plan_trajectories(tum, questions, is_log) if tum else {}
     outputs |= {f"--tum {name}".strip(): path for name, path in trajectories.items()}
-    check_files(outputs, [file for path in files for file in list_files(path)])
+    inputs = [file for path in files for file in list_files(path)]
+    check_files(outputs, inputs)
     _check_picture(picture, questions)
+    _check_frame(frame, questions)
     parts = [questions]
     if tum and kind != "map":  # a swarm decides a pose as two questions
         if pipes := [file for file in files if file.is_fifo()]:
@@ -234,12 +236,26 @@ def fuse(
         # A board tells its own configuration, whose arithmetic is then checked.
         wanted = arithmetic if core is None else None
         results = [_fuse_questions(files[0], part, faults, opened, wanted) for part in parts]
-        _remark(remarks, _note_results(results[0], device, opened.config.arithmetic))
-    records = list(map(build_record, questions, results[0]))
-    texts, gaps = format_trajectories(parts, results) if tum else ({}, [])
+        used = opened.config
+    records = [
+        build_record(*pair, faults, frame) for pair in zip(questions, results[0], strict=True)
+    ]
+    newer = (
+        choose_config(kind, config, 3, device) if kind == "frames" and used.arithmetic < 3 else None
+    )
+    adviser = Adviser(
+        questions, results[0], options, faults, used, newer, inputs, partial(read, files)
+    )
+    _remark(remarks, _note_host(results[0], device))
+    if kind == "frames":
+        _remark(remarks, note_frames(records, used.arithmetic, adviser.prunes_other_links))
+    elif kind == "map":
+        _remark(remarks, note_map_frames(records, frame))
+    texts, gaps = format_trajectories(parts, results, frame) if tum else ({}, [])
     _remark(remarks, gaps)
-    document = {"kind": kind, "components": components, "notes": remarks, "results": records}
-    write_json(json_path, document)
+    advice = adviser.advise()
+    document = {"kind": kind, "components": components, "notes": remarks, "advice": advice}
+    write_json(json_path, document | {"results": records})
     if output is not None:
         write_text(output, format_csv(kind, components, records))
     for name, path in trajectories.items():
@@ -248,8 +264,8 @@ def fuse(
         from tmesh.cli.report.map_picture import save_map
 
         title = state_result(kind, components, records[0]["value"])
-        save_map(results[0][0], questions[0].names, title, picture)
-    console.out(format_summary(kind, components, records))
+        save_map(results[0][0], questions[0].names, frame, title, picture)
+    console.out(format_summary(kind, components, records, advice))
 
 
 def _read_files(
@@ -307,6 +323,16 @@ def _check_picture(path: Path | None, questions: Sequence["EvidenceTable"]) -> N
     check_suffix(path)
 
 
+def _check_frame(robot: str | None, questions: Sequence["EvidenceTable"]) -> None:
+    from tmesh.formats.messages import list_names
+
+    first = questions[0]
+    if robot is not None and first.kind == "map" and not any(robot in q.names for q in questions):
+        raise InvalidInput(
+            f"--frame takes one of the agents {list_names(first.names)}, not {robot!r}"
+        )
+
+
 def _fuse_questions(
     file: Path,
     questions: Sequence["EvidenceTable"],
@@ -332,21 +358,10 @@ def _fuse_questions(
     return results
 
 
-def _note_results(results: Sequence["Fused"], device_name: str, arithmetic: int) -> Iterator[str]:
+def _note_host(results: Sequence["Fused"], device_name: str) -> Iterator[str]:
     if on_host := sum(sum(fused.host_operations.values()) for fused in results):
         total = sum(sum(fused.operations.values()) for fused in results)
         yield f"model computed {on_host:,} of {total:,} operations in place of {device_name}"
-    frames = [fused for fused in results if fused.kind == "frames" and arithmetic < 3]
-    if any(fused.contested for fused in frames):
-        yield (
-            f"version {arithmetic} of the arithmetic can keep a false link and prune true ones; "
-            "--arithmetic 3 searches better"
-        )
-    elif any(fused.witnesses > _MAX_EXACT_CHAIN for fused in frames):
-        yield (
-            f"version {arithmetic} of the arithmetic can drift by degrees along hundreds of links; "
-            "--arithmetic 3 drifts far less"
-        )
 
 
 def _split_commas(values: Repeated) -> list[str]:
@@ -368,12 +383,13 @@ def _parse_pairs(option: str, values: Sequence[str]) -> dict[str, str]:
 def _note_idle_options(
     kind: str, tolerance: float | None, frame: str | None, options: "ReadOptions"
 ) -> list[str]:
-    of_trails = options.drift, options.flat, options.antenna, options.step, frame
-    names = "--drift", "--flat", "--antenna", "--step", "--frame"
+    of_trails = options.drift, options.flat, options.antenna, options.step
+    names = "--drift", "--flat", "--antenna", "--step"
     is_idle = {
         "--tolerance": tolerance is not None and kind in ("choice", "point", "map", "trail"),
         "--one-sided": options.one_sided and kind != "frames",
         "--sensor": options.sensor is not None and kind not in ("map", "trail"),
+        "--frame": frame is not None and kind not in ("map", "trail"),
         "--up": options.up is not None and kind != "map",
         **{
             name: v is not None and kind != "trail"

@@ -60,6 +60,43 @@ def test_each_group_gets_a_row_even_if_inconclusive(capsys: Capture) -> None:
     assert [(row["day"], bool(row["dx"])) for row in read_output()] == [("1", True), ("2", False)]
 
 
+def test_scattered_points_show_their_spread_in_each_output(capsys: Capture) -> None:
+    places = [(0, 0), (6, 0), (0, 16), (6, 16), (3, 1), (1, 3), (5, 14)]
+    rows = [f"{t},r{i},{t * x},{y}\n" for t in (1, 2) for i, (x, y) in enumerate(places)]
+    text = "time,agent,x,y\n" + "".join(rows)
+    assert fuse_text(text, "--where time=1") == 0
+    assert "x ±3, y ±11: at least 5 of the witnesses lie that close" in capsys.readouterr().out
+    assert fuse_text(text, "--every 1 --output out.csv --json out.json") == 0
+    first, *_, early, late = capsys.readouterr().out.splitlines()
+    assert first.endswith("2 backed. Greatest spread: x ±6, y ±11.")
+    assert (early.endswith("x ±3, y ±11"), late.endswith("x ±6, y ±11")) == (True, True)
+    results = json.loads(Path("out.json").read_bytes())["results"]
+    assert [result["spread"] for result in results] == [[3, 11], [6, 11]]
+    assert [(row["spread_x"], row["spread_y"]) for row in read_output()][1] == ("6.0", "11.0")
+
+
+@pytest.mark.parametrize(
+    ("text", "line", "column", "spread"),
+    [
+        ("label\n" + "\n".join("aaabbcd"), "1: at least 3 of the witnesses disagree", "spread", 1),
+        ("yaw_deg\n0\n0\n0\n0\n50\n90\n170", "50.00°: at least 5", "spread_degrees", 50),
+    ],
+)
+def test_wide_dissent_shows_beside_backed(capsys: Capture, text, line, column, spread) -> None:
+    assert fuse_text(text, "--output out.csv") == 0
+    assert line in capsys.readouterr().out
+    [row] = read_output()
+    assert (row["backed"], float(row[column])) == ("True", pytest.approx(spread, abs=0.02))
+
+
+@pytest.mark.parametrize(("reach", "is_noted"), [(1, True), (3, False)])
+def test_backed_frames_that_one_liar_could_turn_get_a_note(capsys, reach: int, is_noted) -> None:
+    rows = [f"{i},{j},0\n" for i in range(4) for j in range(4) if 0 < abs(i - j) <= reach]
+    assert fuse_text("source,target,yaw_deg\n" + "".join(rows), "--output out.csv") == 0
+    assert read_output()[0]["backed"] == "True"
+    assert ("1 liar might turn some unnoticed" in capsys.readouterr().err) == is_noted
+
+
 def test_an_attitude_may_point_straight_up(capsys: Capture) -> None:
     assert fuse_text("roll,pitch,yaw\n0,90,0\n") == 0
     assert "pitch 90.00°" in capsys.readouterr().out

@@ -26,7 +26,7 @@ def make_edge(i: int, j: int, yaw: float, x: float = 1, along=100, about=100) ->
 def fuse(records: list[str], *options: str) -> tuple[dict, str]:
     """Return the result and the notes."""
     Path("graph.g2o").write_text("\n".join(records))
-    assert main(["fuse", "graph.g2o", *options, "--json", "out.json"]) == 0
+    assert main(["fuse", "graph.g2o", "--faults", "0", *options, "--json", "out.json"]) == 0
     document = json.loads(Path("out.json").read_bytes())
     return document["results"][0], "\n".join(document["notes"])
 
@@ -144,7 +144,8 @@ def test_a_false_loop_closure_is_pruned_or_the_note_names_the_version_that_does(
     for version in "12":
         result, notes = fuse(edges, "--arithmetic", version)
         assert result["contested"]
-        assert "can keep a false link and prune true ones; --arithmetic 3" in notes
+        is_right = result["pruned"] == [[str(i), str(j)]]
+        assert ("can keep a false link and prune true ones; --arithmetic 3" in notes) != is_right
     result, notes = fuse(edges, "--arithmetic", "3")
     assert (result["pruned"], notes) == ([[str(i), str(j)]], "")
     assert measure_error(result, headings) < 0.1

@@ -63,6 +63,42 @@ def test_a_second_table_anchors_the_map_and_exposes_a_spoofed_receiver() -> None
     assert result["value"]["landmarks"]["pad"] == pytest.approx([988, 12, 0], abs=0.4)
 
 
+def test_two_cameras_are_placed_by_the_pose_of_one_tag() -> None:
+    rows = "left,tag1,1,1,2,0\nright,tag1,1,1,2,-90\n"
+    Path("tags.csv").write_text(f"observer,target,x,y,z,yaw_deg\n{rows}")
+    value = fuse("tags.csv")["value"]
+    assert value["agents"]["right"] == pytest.approx([2, 0, 0, 0.707, 0, 0, 0.707], abs=0.01)
+    assert value["landmarks"] == {"tag1": pytest.approx([1, 1, 2], abs=0.01)}
+
+
+def test_a_map_names_the_agent_that_can_move_it_unless_read_from_a_robot(capsys) -> None:
+    assert fuse(SIGHTINGS)["frame"] == "alpha"
+    assert "here 'alpha', which can move all its coordinates; --frame" in capsys.readouterr().err
+    result = fuse(SIGHTINGS, "--frame bravo --output out.csv --picture out.png")
+    assert (result["frame"], capsys.readouterr().err) == ("bravo", "")
+    assert Path("out.csv").read_text().splitlines()[1].endswith(",bravo")
+    # The pad lies at (-2, 9) from bravo, whose heading is 60°.
+    assert result["value"]["landmarks"]["pad"] == pytest.approx([6.79, 6.23, 0], abs=0.3)
+
+
+def test_trajectories_from_a_robot_stand_still_while_the_first_agent_claims_to_move(capsys) -> None:
+    marks, places = {"pad": (5, 5), "mast": (0, 9), "gate": (9, 1)}, {"b": (1, 2), "c": (7, 3)}
+    rows = [
+        f"{t},{name},{mark},{mx - x},{my - y}\n"
+        for t, robots in enumerate(["abc", "abc", "ac"])
+        for name, (x, y) in (places | {"a": (20 * t, 0)}).items()
+        for mark, (mx, my) in marks.items()
+        if name in robots
+    ]
+    Path("log.csv").write_text("time,observer,target,x,y\n" + "".join(rows))
+    fuse("log.csv", "--every 1 --frame b --tum ways")
+    lines = [
+        [*map(float, line.split()[:3])] for line in Path("ways/c.txt").read_text().splitlines()
+    ]
+    assert lines == [pytest.approx([t, 6, 1], abs=0.01) for t in (0, 1)]
+    assert "'b' has no pose in 1 map" in capsys.readouterr().err
+
+
 def test_a_pose_graph_closes_its_square() -> None:
     edges = (f"EDGE_SE2 {i} {(i + 1) % 4} 2 0 {math.pi / 2} 100 0 0 100 0 900\n" for i in range(4))
     Path("square.g2o").write_text("".join(edges))
@@ -95,6 +131,7 @@ def test_the_option_arithmetic_stands_for_a_configuration() -> None:
         ("sightings", "--sensor metres=1 --sensor metres=2", "at most once"),
         ("sightings", "--sensor metres=-1", "metres must be from 0"),
         ("sightings", "--sensor metres", "NAME=NUMBER"),
+        ("sightings", "--frame pad", "--frame takes one of the agents 'alpha', "),
         ("sightings", "--up 0,1", "--up takes X,Y,Z"),
         ("sightings", "--up 0,0,0", "up must have a length"),
         ("sightings", "--picture out.doc", "a picture ends in"),

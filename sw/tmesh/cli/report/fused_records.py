@@ -19,24 +19,43 @@ _CSV_KEYS = ("backed", "contested", "witnesses", "pruned", "entropy", "digest", 
 _QUATERNION = ("qw", "qx", "qy", "qz")
 
 
-def build_record(question: EvidenceTable, fused: Fused) -> Record:
-    """Convert a fused result to a JSON record, naming agents by their ids in the user's file."""
-    names = question.names
+def view_map(value: Map, names: Sequence[str], robot: str | None) -> tuple[Map, str | None]:
+    """Return a map in the frame of `robot`, or as it is if that has no pose.
+
+    Also return the id of the agent whose frame the map then has, or None for the shared frame.
+    """
+    if robot in names and (agent := names.index(robot)) in value.poses:
+        return value.seen_from(agent), robot
+    return value, None if value.anchored else names[min(value.poses)]
+
+
+def build_record(
+    question: EvidenceTable, fused: Fused, faults: int | None, robot: str | None
+) -> Record:
+    """Convert a fused result to a JSON record, naming agents by their ids in the user's file.
+
+    A map is given in the frame of `robot`.
+    """
+    names, value, frame = question.names, fused.value, None
+    if isinstance(value, Map):
+        value, frame = view_map(value, names, robot)
     record = {
         "group": dict(question.group),
-        "value": convert_value(question, fused.value),
+        "value": convert_value(question, value),
         "backed": fused.backed,
         "contested": fused.contested,
         "ambiguous": fused.ambiguous,
         "agents": len(names),
         "witnesses": fused.witnesses,
+        "faults": (len(names) - 1) // 3 if faults is None else faults,
+        "spread": list(fused.spread) or None,
         "entropy": fused.entropy,
         "digest": fused.verdict.digest.hex(),
     }
     if question.kind == "map":
         for key, ends in (("links", fused.links), ("pruned", fused.pruned)):
             record[key] = [[names[i], j if isinstance(j, str) else names[j]] for i, j in ends]
-        return record | {"spoofed": [names[agent] for agent in fused.spoofed]}
+        return record | {"spoofed": [names[agent] for agent in fused.spoofed], "frame": frame}
     if question.kind != "frames":
         return record | {"pruned": [names[agent] for agent in fused.pruned]}
     links = {"links": fused.links, "pruned": fused.pruned, "unmatched": fused.unmatched}
@@ -97,10 +116,13 @@ def format_csv(kind: str, components: Sequence[str], records: Sequence[Record]) 
     value_titles = ["agent", *components] if kind == "frames" else components
     if kind == "map":
         value_titles = ["name", "role", *components, "support", "suspect", "anchored"]
-    rows: list[Sequence[object]] = [_make_unique([*records[0]["group"], *value_titles, *_CSV_KEYS])]
+    last = ["frame"] if kind == "map" else _name_spreads(kind, components)
+    titles = [*records[0]["group"], *value_titles, *_CSV_KEYS, *last]
+    rows: list[Sequence[object]] = [_make_unique(titles)]
     for record in records:
         counted = record | {"pruned": len(record["pruned"])}
         facts = [counted[key] for key in _CSV_KEYS]
+        facts += [record["frame"] or ""] if kind == "map" else record["spread"] or [""] * len(last)
         for cells in _flatten_value(kind, record["value"]):
             padding = [""] * (len(value_titles) - len(cells))
             rows.append([*record["group"].values(), *cells, *padding, *facts])
@@ -112,6 +134,12 @@ def format_rows(rows: Iterable[Sequence[object]]) -> str:
     text = io.StringIO()
     csv.writer(text, lineterminator="\n").writerows(map(protect_cell, row) for row in rows)
     return text.getvalue()
+
+
+def _name_spreads(kind: str, components: Sequence[str]) -> list[str]:
+    if kind == "point":
+        return [f"spread_{title}" for title in components]
+    return {"choice": ["spread"], "frames": []}.get(kind, ["spread_degrees"])
 
 
 def _flatten_value(kind: str, value: Any) -> Iterator[list[object]]:

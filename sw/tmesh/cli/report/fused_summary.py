@@ -12,15 +12,25 @@ from scipy.spatial.transform import Rotation
 
 from tmesh.cli.report.fused_records import Record
 from tmesh.cli.report.plurals import format_count
+from tmesh.fusion.explanation import explain_unbacked
 from tmesh.support.text import escape_controls
 
 #: The rows of a table, and the pruned agents or links, that the terminal shows.
 MAX_ROWS, _MAX_LISTED = 10, 6
 
-_NO_MAP = "No two observers agree on enough common targets. --sensor states a greater noise."
+#: Why a result is inconclusive, by its kind.
+_CAUSES = {
+    "map": "No two observers are linked: their common targets are too few, too vague, or disagree.",
+    "frames": "Too few links agree within the tolerance.",
+    **dict.fromkeys(
+        ("direction", "attitude"), "No majority of the reports agrees within the tolerance."
+    ),
+}
 
 
-def format_summary(kind: str, components: Sequence[str], records: Sequence[Record]) -> str:
+def format_summary(
+    kind: str, components: Sequence[str], records: Sequence[Record], advice: Sequence[str]
+) -> str:
     """Return the text that `tmesh fuse` prints for the fused results in `records`.
 
     If the option ``--by`` split the input rows into groups, the text has a table of the groups'
@@ -30,7 +40,7 @@ def format_summary(kind: str, components: Sequence[str], records: Sequence[Recor
         lines = _summarise_groups(kind, components, records)
     else:
         lines = _summarise_question(kind, components, records[0])
-    return "\n".join(map(escape_controls, lines))
+    return "\n".join(map(escape_controls, [*lines, *[""] * bool(advice), *advice]))
 
 
 def state_result(kind: str, components: Sequence[str], value: Any) -> str:
@@ -41,13 +51,13 @@ def state_result(kind: str, components: Sequence[str], value: Any) -> str:
 
 def _summarise_question(kind: str, components: Sequence[str], record: Record) -> list[str]:
     value = record["value"]
-    lines = [state_result(kind, components, value), "", *align_rows(_list_facts(kind, record))]
-    if kind == "map":
-        lines += _list_places(value) if value else ["", _NO_MAP]
-    elif value is None and record["witnesses"]:
-        cause = "Too few links agree" if kind == "frames" else "No majority of the reports agrees"
-        lines += ["", f"{cause} within the tolerance. --tolerance widens it."]
-    if kind == "frames" and value is not None:
+    facts = _list_facts(kind, components, record)
+    lines = [state_result(kind, components, value), "", *align_rows(facts)]
+    if value is None:
+        lines += ["", _CAUSES[kind]] if record["witnesses"] else []
+    elif kind == "map":
+        lines += _list_places(value)
+    elif kind == "frames":
         rows = [
             [name, _describe_rotation(quaternion) if quaternion else "no frame"]
             for name, quaternion in list(value.items())[:MAX_ROWS]
@@ -84,29 +94,60 @@ def _summarise_groups(kind: str, components: Sequence[str], records: Sequence[Re
             describe_value(kind, components, record["value"]),
             f"{record['witnesses']:,}",
             f"{len(record['pruned']):,}",
-            "yes" if record["backed"] else "no",
+            "yes" if record["backed"] and record["value"] is not None else "no",
         ]
         for record in records[:MAX_ROWS]
     ]
+    if spreads := [record["spread"] for record in records if record["spread"]]:
+        greatest = [max(column) for column in zip(*spreads, strict=True)]
+        sentence += f" Greatest spread: {_describe_spread(kind, components, greatest)}."
+        header.append("spread")
+        for row, record in zip(rows, records, strict=False):
+            row.append(_describe_spread(kind, components, record["spread"]))
+    if kind == "map":
+        header.append("frame")
+        for row, record in zip(rows, records, strict=False):
+            row.append(record["frame"] or ("shared" if record["value"] else "–"))
     return [sentence, *format_excerpt(header, rows, len(records))]
 
 
-def _list_facts(kind: str, record: Record) -> list[tuple[str, str]]:
+def _describe_spread(kind: str, components: Sequence[str], spread: Sequence[float] | None) -> str:
+    if not spread:
+        return "–"
+    if kind == "point":
+        return ", ".join(f"{name} ±{gap:.3g}" for name, gap in zip(components, spread, strict=True))
+    return f"{spread[0]:.3g}" if kind == "choice" else f"{spread[0]:.2f}°"
+
+
+def _describe_backing(kind: str, record: Record) -> str:
+    if record["value"] is None:
+        return "no result"
+    if record["backed"]:
+        return "yes"
+    return f"no: {explain_unbacked(kind, record['ambiguous'], record['faults'])}"
+
+
+def _list_facts(kind: str, components: Sequence[str], record: Record) -> list[tuple[str, str]]:
     facts = [
         ("witnesses", f"{record['witnesses']:,} of {format_count(record['agents'], 'agent')}"),
-        ("backed", "yes" if record["backed"] else "no"),
+        ("backed", _describe_backing(kind, record)),
     ]
+    if spread := record["spread"]:
+        meaning = _explain_spread(kind, record)
+        facts.append(("spread", f"{_describe_spread(kind, components, spread)}: {meaning}"))
     if kind in ("frames", "map"):
         facts.append(("contested", "yes" if record["contested"] else "no"))
         if record["ambiguous"]:
-            facts.append(("ambiguous", "yes: a very different result fits nearly as well"))
+            facts.append(("ambiguous", "yes"))
         facts.append(("kept links", f"{len(record['links']):,}"))
     if kind == "map":
         facts.append(("pruned sightings", list_briefly([*map("→".join, record["pruned"])])))
         if value := record["value"]:
             facts.append(("suspects", list_briefly(value["suspects"])))
             facts.append(("anchored", "yes" if value["anchored"] else "no"))
-            if value["anchored"]:
+            if record["frame"]:
+                facts.append(("frame", f"that of {record['frame']}"))
+            if value["anchored"] or record["spoofed"]:
                 facts.append(("spoofed positions", list_briefly(record["spoofed"])))
     if kind == "frames":
         facts += [
@@ -118,6 +159,15 @@ def _list_facts(kind: str, record: Record) -> list[tuple[str, str]]:
     if kind not in ("choice", "point"):
         facts.append(("entropy", f"{record['entropy']:.4f} nat"))
     return [*facts, ("digest", record["digest"])]
+
+
+def _explain_spread(kind: str, record: Record) -> str:
+    witnesses = record["witnesses"]
+    spared = min(record["faults"], (witnesses - 1) // 2)
+    if kind == "choice" and record["spread"][0]:
+        return f"at least {spared + 1:,} of the witnesses disagree, by that weight or more"
+    claim = "rank no label higher" if kind == "choice" else "lie that close to the result"
+    return f"at least {witnesses - spared:,} of the witnesses {claim}"
 
 
 def describe_value(kind: str, components: Sequence[str], value: Any) -> str:

@@ -8,6 +8,7 @@ import numpy as np
 from matplotlib.axes import Axes
 from matplotlib.figure import Figure
 
+from tmesh.cli.report.fused_records import view_map
 from tmesh.cli.report.run_picture import apply_style, save_figure
 from tmesh.cli.report.symbols import BLUE, draw_links, draw_symbols
 from tmesh.fusion import Fused, Map
@@ -17,13 +18,14 @@ from tmesh.support.text import escape_controls
 _MAX_NAMES, _MAX_ARROWS = 100, 400
 
 
-def save_map(fused: Fused, names: Sequence[str], title: str, path: Path) -> None:
-    """Write the picture of a fused map, whose agents have the `names`."""
+def save_map(fused: Fused, names: Sequence[str], robot: str | None, title: str, path: Path) -> None:
+    """Write the picture of a fused map, whose agents have the `names`, in the frame of `robot`."""
     with apply_style():
         figure = Figure((8, 7), layout="constrained")
         axes = figure.subplots()
         if fused.value is not None:
-            draw_map(axes, fused.value, fused, names, ("pruned sighting", "agent, only seen"))
+            value, _ = view_map(fused.value, names, robot)
+            draw_map(axes, value, fused, names, ("pruned sighting", "agent, only seen"))
             figure.legend(loc="outside lower center", ncols=6)
         axes.set(title=title, xlabel="x, m", ylabel="y, m")
         axes.set_aspect("equal", adjustable="datalim")

@@ -8,12 +8,13 @@ from urllib.parse import quote
 
 from scipy.spatial.transform import Rotation
 
+from tmesh.cli.report.fused_records import view_map
 from tmesh.core.numeric import FloatArray
 from tmesh.formats import EvidenceTable
 from tmesh.formats.instants import TIME
 from tmesh.formats.messages import list_names
 from tmesh.formats.quantities import find_position
-from tmesh.fusion import Fused, Map
+from tmesh.fusion import Fused
 from tmesh.support.errors import InvalidInput
 
 #: The text of each trajectory by its agent, or by "" if there is only one; and notes on gaps.
@@ -59,17 +60,20 @@ def locate_axes(parts: Sequence[Sequence[EvidenceTable]]) -> dict[int, float]:
 
 
 def format_trajectories(
-    parts: Sequence[Sequence[EvidenceTable]], results: Sequence[Sequence[Fused]]
+    parts: Sequence[Sequence[EvidenceTable]], results: Sequence[Sequence[Fused]], robot: str | None
 ) -> Trajectories:
-    """Format the `results` of each of `parts`: of maps, or of points and attitudes in any order."""
+    """Format the `results` of each of `parts`: of maps, or of points and attitudes in any order.
+
+    Maps are given in the frame of `robot`.
+    """
     questions = parts[0]
     if questions[0].kind != "map":
         return _format_poses(parts, results)
     if questions[0].group:
-        return _format_maps(questions, results[0])
+        return _format_maps(questions, results[0], robot)
     # In a pose graph, the id of a vertex serves as its time.
-    poses = sorted(results[0][0].value.poses.items()) if results[0][0].value else []
-    names = questions[0].names
+    names, value = questions[0].names, results[0][0].value
+    poses = sorted(view_map(value, names, robot)[0].poses.items()) if value else []
     return {"": "".join(_format_line(names[n], *pose.as_components()) for n, pose in poses)}, []
 
 
@@ -90,24 +94,23 @@ def _format_poses(
     return {"": "".join(lines)}, _note_gaps(len(lines), len(parts[0]), "no conclusive pose")
 
 
-def _format_maps(questions: Sequence[EvidenceTable], results: Sequence[Fused]) -> Trajectories:
-    """Follow each agent through the maps that have the commonest frame."""
+def _format_maps(
+    questions: Sequence[EvidenceTable], results: Sequence[Fused], robot: str | None
+) -> Trajectories:
+    """Follow each agent through the maps in the frame of `robot`, or else in the commonest one."""
     names = questions[0].names
-    maps = {q.group[TIME]: r.value for q, r in zip(questions, results, strict=True) if r.value}
-    frames = {time: _name_frame(value, names) for time, value in maps.items()}
+    pairs = zip(questions, results, strict=True)
+    maps = {q.group[TIME]: view_map(r.value, names, robot) for q, r in pairs if r.value}
     lines: dict[str, list[str]] = {name: [] for name in names}
-    frame = statistics.mode(frames.values()) if frames else None
-    times = [time for time in maps if frames[time] == frame]
+    frame = robot or statistics.mode([owner for _, owner in maps.values()] or [None])
+    times = [time for time, (_, owner) in maps.items() if owner == frame]
     for time in times:
-        for agent, pose in maps[time].poses.items():
+        for agent, pose in maps[time][0].poses.items():
             lines[names[agent]].append(_format_line(time, *pose.as_components()))
-    notes = [f"the trajectories are in the frame of {frame}"] if frame else []
+    owner = f"agent '{frame}'" if frame else "the stated positions"
+    notes = [f"the trajectories are in the frame of {owner}"] if times else []
     notes += _note_gaps(len(times), len(questions), "no map, or one in another frame")
     return {name: "".join(lines[name]) for name in names}, notes
-
-
-def _name_frame(value: Map, names: Sequence[str]) -> str:
-    return "the stated positions" if value.anchored else f"agent '{names[min(value.poses)]}'"
 
 
 def _note_gaps(kept: int, total: int, cause: str) -> list[str]:

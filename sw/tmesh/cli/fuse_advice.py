@@ -1,0 +1,207 @@
+"""Advice of `tmesh fuse` for a result that is missing, incomplete or not backed.
+
+Whether more or less noise helps depends on the data. The adviser therefore fuses again with each
+changed option, and names only a change that helped.
+"""
+
+import dataclasses
+import sys
+from collections.abc import Callable, Iterator, Sequence
+from dataclasses import replace
+from pathlib import Path
+from typing import NamedTuple
+
+from scipy.spatial.transform import RigidTransform
+
+from tmesh.cli.report.plurals import format_count
+from tmesh.core.config import CoreConfig
+from tmesh.core.devices import open_device
+from tmesh.formats import EvidenceTable, ReadOptions
+from tmesh.fusion import Frames, Fused, Sensor, Sightings
+from tmesh.fusion.batches import fuse_each
+from tmesh.fusion.maps.sightings import SENSOR_LIMITS
+from tmesh.support.errors import TMeshError
+
+#: The work that the trials for one piece of advice may take: about ten seconds. Its unit is the
+#: time to fuse one sighting.
+MAX_WORK = 100_000
+
+#: The work for each map or set of frames, and the core's operations or bytes read in one unit.
+_WORK_PER_MESH, _OPERATIONS_PER_WORK, _BYTES_PER_WORK = 200, 1500, 20
+
+_ANGLE = ("orientation_degrees",)
+_NOISE = ("metres", "range_share", "across_metres", "bearing_degrees", "up_degrees", *_ANGLE)
+
+#: The factors to try on the fields of a sensor, the likeliest first.
+_SCALINGS = [
+    *((3, _NOISE), (0.1, _ANGLE), (10, _NOISE), (0.1, _NOISE)),
+    *((0.3, _ANGLE), (0.3, _NOISE), (5, _ANGLE), (100, _ANGLE), (100, _NOISE)),
+]
+
+
+class _Change(NamedTuple):
+    """An option with its condition, as printed, and what it changes of a run."""
+
+    words: str
+    options: ReadOptions | None = None
+    faults: int | None = None
+    config: CoreConfig | str | None = None
+
+
+@dataclasses.dataclass
+class Adviser:
+    """Tries other options on the `questions` that gave the `results`. It computes on `model`."""
+
+    questions: Sequence[EvidenceTable]
+    results: Sequence[Fused]
+    options: ReadOptions
+    faults: int | None
+    config: CoreConfig
+    #: The configuration that ``--arithmetic 3`` would give; None if that is no option.
+    newer_config: CoreConfig | str | None
+    files: Sequence[Path]
+    read: Callable[[ReadOptions], Sequence[EvidenceTable]]
+    _work_left: int = MAX_WORK
+
+    def advise(self) -> list[str]:
+        """Return a sentence on how to place more, and one on how to back more, where found."""
+        return [*filter(None, [self._advise_placing(), self._advise_backing()])]
+
+    def prunes_other_links(self) -> bool:
+        """Tell whether arithmetic 3 prunes other links of frames, and loses no frame by that."""
+        if self.newer_config is None:
+            return False
+        self._work_left = sys.maxsize  # this trial is far faster than the first run
+        results = self._try(_Change("", config=self.newer_config))
+        is_other = [f.pruned for f in results] != [f.pruned for f in self.results]
+        return is_other and _count_placed(results) >= _count_placed(self.results)
+
+    def _advise_placing(self) -> str | None:
+        kind, before = self.questions[0].kind, _count_placed(self.results)
+        noun = {"map": "pose", "frames": "frame"}.get(kind, "result")
+        wanted = sum(min(f.witnesses, 1) if noun == "result" else f.witnesses for f in self.results)
+        if before >= wanted:
+            return None
+        self._work_left, best, most = MAX_WORK, None, before
+        for change in self._list_changes():
+            if (placed := _count_placed(self._try(change))) > most:
+                best, most = change, placed
+            if most >= wanted:
+                break
+        if best is None:
+            return None
+        if best.faults is not None:
+            best = self._raise_faults(lambda results: _count_placed(results) >= most)
+        return f"Give {best.words}, to get {format_count(most, noun)} in place of {before:,}."
+
+    def _advise_backing(self) -> str | None:
+        before = _count_backed(self.results)
+        if before == sum(fused.value is not None for fused in self.results):
+            return None
+        self._work_left = MAX_WORK
+        if (most := _count_backed(self._try(_lower_faults(0)))) <= before:
+            return None
+        best = self._raise_faults(lambda results: _count_backed(results) >= most)
+        gain = f"{format_count(most, 'backed result')} in place of {before:,}"
+        return f"Give {best.words}, to get {gain}."
+
+    def _raise_faults(self, suffices: Callable[[Sequence[Fused]], bool]) -> _Change:
+        """Search for a high ``--faults`` that still `suffices`, given that 0 does."""
+        agents = max(len(question.names) for question in self.questions)
+        good, bad = 0, (agents - 1) // 3 if self.faults is None else self.faults
+        while bad - good > 1:
+            faults = min(2 * good + 1, (good + bad) // 2)  # large meshes withstand few liars
+            if suffices(self._try(_lower_faults(faults))):
+                good = faults
+            else:
+                bad = faults
+        return _lower_faults(good)
+
+    def _list_changes(self) -> Iterator[_Change]:
+        """List the options that might place more, those which assume least first."""
+        kind, options = self.questions[0].kind, self.options
+        if kind == "frames" and self.newer_config:
+            yield _Change("--arithmetic 3", config=self.newer_config)
+        if kind == "frames" and not options.one_sided:
+            words = "--one-sided if one end of a link can be trusted"
+            yield _Change(words, replace(options, one_sided=True))
+        if kind in ("map", "frames") and any(fused.value for fused in self.results):
+            yield _lower_faults(0)
+        if kind == "map":
+            yield from self._change_sightings()
+            return
+        for factor in (2, 4, 8, 0.5):
+            if 0.01 <= (degrees := float(f"{factor * options.tolerance_degrees:.3g}")) <= 90:
+                words = f"--tolerance {degrees:g} if honest errors reach a quarter of that"
+                yield _Change(words, replace(options, tolerance_degrees=degrees))
+
+    def _change_sightings(self) -> Iterator[_Change]:
+        options = self.options
+        views = [e for q in self.questions for e in q.evidence if isinstance(e, Sightings)]
+        has_poses = any(isinstance(p, RigidTransform) for v in views for p in v.seen.values())
+        if options.up is None and any(view.up is None for view in views):
+            yield _Change("--up 0,0,1 if all observers are level", replace(options, up=(0, 0, 1)))
+        instead = " instead of yours" if options.sensor else ""
+        for factor, names in _SCALINGS:
+            if has_poses or names != _ANGLE:
+                sensor = _scale_noise(views[0].sensor, names, factor)
+                words = f"--sensor {_format_sensor(sensor)}{instead} if that is the true noise"
+                yield _Change(words, replace(options, sensor=sensor))
+
+    def _try(self, change: _Change) -> Sequence[Fused]:
+        """Fuse with a changed option. Return no results if that fails, or takes too much work."""
+        work = self._estimate_work(self.results)
+        if change.options:
+            if not all(file.is_file() for file in self.files):  # a pipe is empty now
+                return []
+            work += sum(file.stat().st_size for file in self.files) // _BYTES_PER_WORK
+        if work > self._work_left:
+            return []
+        self._work_left -= work
+        faults = self.faults if change.faults is None else change.faults
+        try:
+            questions = self.read(change.options) if change.options else self.questions
+            with open_device("model", change.config or self.config) as model:
+                results = list(fuse_each([q.evidence for q in questions], faults, model))
+        except TMeshError:
+            return []
+        # An inconclusive run ends early, and so understates the work.
+        self._work_left -= max(self._estimate_work(results) - self._estimate_work(self.results), 0)
+        return results
+
+    def _estimate_work(self, results: Sequence[Fused]) -> int:
+        work = sum(sum(fused.operations.values()) for fused in results) // _OPERATIONS_PER_WORK
+        for question in self.questions:
+            work += len(question.evidence) + _WORK_PER_MESH * (question.kind in ("map", "frames"))
+            work += sum(len(e.seen) for e in question.evidence if isinstance(e, Sightings))
+            work += sum(len(e.links) for e in question.evidence if isinstance(e, Frames))
+        return work
+
+
+def _lower_faults(faults: int) -> _Change:
+    liars = "no agent lies" if faults == 0 else f"at most {faults:,} can lie"
+    return _Change(f"--faults {faults} if {liars}", faults=faults)
+
+
+def _count_placed(results: Sequence[Fused]) -> int:
+    """Count the poses of maps, the frames, or else the conclusive results."""
+    values = [(fused.kind, fused.value) for fused in results if fused.value is not None]
+    return sum(len(v.poses) if k == "map" else len(v) if k == "frames" else 1 for k, v in values)
+
+
+def _count_backed(results: Sequence[Fused]) -> int:
+    return sum(fused.backed and fused.value is not None for fused in results)
+
+
+def _scale_noise(sensor: Sensor, names: Sequence[str], factor: float) -> Sensor:
+    """Multiply fields of a sensor, and round all noise to the digits that the advice prints."""
+    fields = {name: getattr(sensor, name) * (factor if name in names else 1) for name in _NOISE}
+    rounded = {name: min(float(f"{x:.3g}"), SENSOR_LIMITS[name][1]) for name, x in fields.items()}
+    return replace(sensor, **rounded)
+
+
+def _format_sensor(sensor: Sensor) -> str:
+    """Write the value of ``--sensor`` that gives exactly `sensor`."""
+    defaults = vars(Sensor(across_metres=sensor.metres)) | {"metres": None}
+    fields = {name: value for name, value in vars(sensor).items() if value != defaults[name]}
+    return ",".join(f"{name}={value!r}".removesuffix(".0") for name, value in fields.items())

@@ -1,0 +1,62 @@
+"""The notes of `tmesh fuse` on what the flags of frames and maps leave unsaid."""
+
+from collections.abc import Callable, Iterator, Sequence
+
+from tmesh.cli.report.fused_records import Record
+from tmesh.cli.report.plurals import format_count
+from tmesh.fusion.sheaf.backbone import is_backed
+
+#: The frames of more agents get a note on the drift of versions 1 and 2 of the arithmetic.
+_MAX_EXACT_CHAIN = 100
+
+
+def note_frames(
+    records: Sequence[Record], arithmetic: int, newer_differs: Callable[[], bool]
+) -> Iterator[str]:
+    """Warn of backed frames that liars could turn, and of the limits of the `arithmetic`.
+
+    `newer_differs` tells whether arithmetic 3 prunes other links.
+    """
+    if weak := [r for r in records if r["value"] and r["backed"] and not _has_backbone(r)]:
+        where = f" in {format_count(len(weak), 'group')}" if len(records) > 1 else ""
+        liars = format_count(min(record["faults"] for record in weak), "liar")
+        yield (
+            f"the frames are backed only by the number of witnesses{where}; "
+            f"the links are so sparse that {liars} might turn some unnoticed"
+        )
+    if arithmetic >= 3:
+        return
+    if any(record["contested"] for record in records) and newer_differs():
+        yield (
+            f"version {arithmetic} of the arithmetic can keep a false link and prune true ones; "
+            "--arithmetic 3 searches better, and prunes other links"
+        )
+    elif any(record["witnesses"] > _MAX_EXACT_CHAIN for record in records):
+        yield (
+            f"version {arithmetic} of the arithmetic can drift by degrees along hundreds of links; "
+            "--arithmetic 3 drifts far less"
+        )
+
+
+def _has_backbone(record: Record) -> bool:
+    """Tell whether the kept links of frames would pass the test that backs a map."""
+    framed = [name for name, frame in record["value"].items() if frame]
+    numbers, neighbours = {name: n for n, name in enumerate(framed)}, [0] * len(framed)
+    for first, second in record["links"]:
+        if first in numbers and second in numbers:
+            neighbours[numbers[first]] |= 1 << numbers[second]
+            neighbours[numbers[second]] |= 1 << numbers[first]
+    return record["faults"] == 0 or is_backed(neighbours, (1 << len(framed)) - 1, record["faults"])
+
+
+def note_map_frames(records: Sequence[Record], robot: str | None) -> Iterator[str]:
+    """Warn of maps whose frame one agent sets, unless that is the user's own `robot`."""
+    maps = [record for record in records if record["value"]]
+    if robot is not None:
+        if others := sum(record["frame"] != robot for record in maps):
+            yield f"'{robot}' has no pose in {format_count(others, 'map')}, so the frame is another"
+    elif owner := next((record["frame"] for record in maps if record["frame"]), None):
+        yield (
+            f"a map without an anchor has the frame of one agent, here '{owner}', which can move "
+            "all its coordinates; --frame reads it from your own robot"
+        )
