@@ -185,6 +185,7 @@ def test_a_timer_waits_for_earlier_messages_but_not_for_those_of_f_neighbours(
     events = list[object]()
     messenger = Messenger(make_exchange(FIRST), link.radios[0], lambda *read: events.append(read))
     messenger.answering, messenger._reading = frozenset({1, 2, 3}), True
+    messenger._loop = mock.Mock(time=lambda: 0.0)
     messages = [(1, b"flood")] * 5000 + [(2, b"vote"), (3, b"vote")] * 3
     messenger.deliver([*messages, *((sender, b"last") for sender in (1, 2, 3))])
     messenger.call_in_turn(faults, lambda: events.append("timer"))

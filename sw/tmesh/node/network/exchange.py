@@ -12,6 +12,7 @@ from typing import NamedTuple
 
 from cryptography.hazmat.primitives.asymmetric.x25519 import X25519PrivateKey, X25519PublicKey
 
+from tmesh.consensus.shares import Shares
 from tmesh.node.network.addresses import Address, format_address
 from tmesh.node.network.parts import PART_BYTES, WANT, WINDOW, Receiver, Sender
 from tmesh.node.network.session import (
@@ -40,6 +41,9 @@ SEARCH = 0.25
 #: Rate limit of a link in each direction: bytes per second, and in a burst. The excess is dropped.
 RATE, BURST = 4e6, 4e6
 
+#: The least bytes that a received datagram or message counts as, for the work of handling it.
+LEAST_BYTES = 256
+
 #: A message is sent only if the limit has room for it this many times, so short ones pass first.
 HEADROOM = 3
 
@@ -53,21 +57,6 @@ class Datagram(NamedTuple):
     agent: int
     to: Address
     data: bytes
-
-
-class Bucket:
-    """A token bucket that limits one direction of a link to `RATE`."""
-
-    def __init__(self) -> None:
-        self._bytes, self._refilled = BURST, -math.inf
-
-    def take(self, size: int, now: float, headroom: int = 1) -> bool:
-        """Take `size` bytes if the bucket holds them `headroom` times; return whether it did."""
-        self._bytes = min(BURST, self._bytes + (now - self._refilled) * RATE)
-        self._refilled = now
-        has_room = self._bytes >= headroom * size
-        self._bytes -= size * has_room
-        return has_room
 
 
 @dataclasses.dataclass
@@ -97,8 +86,6 @@ class Peer:
     delay: float | None = None
     #: Set when the peer is new, back or restarted. The node clears it when it starts catching up.
     returned: bool = False
-    incoming: Bucket = dataclasses.field(default_factory=Bucket)
-    outgoing: Bucket = dataclasses.field(default_factory=Bucket)
     unsent: deque[bytes] = dataclasses.field(default_factory=lambda: deque(maxlen=UNSENT))
     sender: Sender = dataclasses.field(default_factory=Sender)
     receiver: Receiver = dataclasses.field(default_factory=Receiver)
@@ -169,6 +156,7 @@ class Exchange:
     ) -> None:
         self.me, run = me, secrets.token_bytes(RUN_BYTES)
         self._next_search = -math.inf
+        self._incoming, self._outgoing = Shares(RATE, BURST), Shares(RATE, BURST)
         self.peers = {
             peer: Peer(peer, Session(me, peer, _derive_shared_secret(secret, key), swarm, run))
             for peer, key in keys.items()
@@ -186,7 +174,7 @@ class Exchange:
         peer = self.peers[to]
         if peer.session.ready and peer.address is not None:
             # The parts beyond the first window count when the peer asks for them.
-            is_allowed = peer.outgoing.take(min(len(message), WINDOW * PART_BYTES), now, HEADROOM)
+            is_allowed = self._may_send(peer, min(len(message), WINDOW * PART_BYTES), now)
             return _seal_contents(peer, peer.sender.contents(message)) if is_allowed else []
         peer.unsent.append(message)
         return []
@@ -201,6 +189,8 @@ class Exchange:
         version, kind, sender = HEAD.unpack_from(data)
         peer = self.peers.get(sender)
         if version != VERSION or peer is None:
+            return []
+        if not self._incoming.allows(sender, now):
             return []
         if kind == HELLO:
             return self._handle_hello(peer, data, source, now)
@@ -235,6 +225,11 @@ class Exchange:
         """
         peers = (self.peers[number] for number in self.answering)
         return any(peer.receiver.is_waiting or peer.unanswered for peer in peers)
+
+    def _may_send(self, peer: Peer, size: int, now: float) -> bool:
+        """Charge `size` bytes to a peer if its share has `HEADROOM`, and tell whether it has."""
+        has_room = self._outgoing.find_balance(peer.number, now) >= HEADROOM * size
+        return has_room and self._outgoing.take(peer.number, size, now)
 
     def _mark_heard(self, peer: Peer, now: float) -> None:
         peer.returned |= not peer.is_answering(now)
@@ -295,12 +290,11 @@ class Exchange:
         self, peer: Peer, content: bytes, source: Address, now: float
     ) -> list[Datagram]:
         self._mark_heard(peer, now)
-        if not peer.incoming.take(len(content), now):
-            return []
+        self._incoming.charge(peer.number, max(len(content), LEAST_BYTES), now)
         hellos = self._challenge_source(peer, source, now)
         if content[:1] == WANT:
             answer = peer.sender.answer(content)
-            is_allowed = peer.outgoing.take(sum(map(len, answer)), now, HEADROOM)
+            is_allowed = self._may_send(peer, sum(map(len, answer)), now)
             return hellos + _seal_contents(peer, answer if is_allowed else ())
         message = peer.receiver.take(content, now)
         if message is not None:

@@ -12,9 +12,10 @@ from cryptography.exceptions import InvalidSignature, InvalidTag
 from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey, Ed25519PublicKey
 from cryptography.hazmat.primitives.ciphers.aead import ChaCha20Poly1305
 
+from tmesh.consensus.shares import Shares
 from tmesh.consensus.wire.encoding import octets
 from tmesh.consensus.wire.keys import SIGNATURE_BYTES
-from tmesh.node.network.exchange import SILENCE
+from tmesh.node.network.exchange import BURST, RATE, SILENCE
 from tmesh.node.network.replay_window import ReplayWindow
 from tmesh.node.network.session import DATAGRAM_BYTES, NONCE_BYTES, TAG_BYTES, VERSION
 
@@ -45,6 +46,7 @@ class SenderKeys:
         self._me, self._counter = me, 0
         self._key, self._signer = ChaCha20Poly1305.generate_key(), Ed25519PrivateKey.generate()
         self._neighbours: dict[int, _Neighbour] = {}
+        self._incoming = Shares(RATE, BURST)
 
     @property
     def audience(self) -> set[int]:
@@ -80,7 +82,8 @@ class SenderKeys:
     def open_datagram(self, data: bytes, now: float) -> tuple[int, bytes] | None:
         """Decrypt and verify a multicast datagram; return its sender's station and its payload.
 
-        Returns None if the datagram is malformed, forged, replayed or from an unknown sender.
+        Returns None if the datagram is malformed, forged, replayed, from an unknown sender, or
+        beyond its sender's share.
         """
         if not _HEAD.size < len(data) <= DATAGRAM_BYTES:
             return None
@@ -89,12 +92,16 @@ class SenderKeys:
         neighbour, counter = self._neighbours.get(station), int.from_bytes(counter_bytes)
         if version != VERSION or neighbour is None or not neighbour.window.is_fresh(counter):
             return None
+        if not self._incoming.allows(station, now):
+            return None
         try:
             content = ChaCha20Poly1305(neighbour.key).decrypt(_make_nonce(head), sealed, None)
             signature, frame = content[:SIGNATURE_BYTES], content[SIGNATURE_BYTES:]
             neighbour.verifier.verify(signature, head + frame)
         except (InvalidTag, InvalidSignature):
             return None
+        # Only the signature names the sender, since each neighbour has the key.
+        self._incoming.charge(station, DATAGRAM_BYTES, now)
         neighbour.window.mark_used(counter)
         neighbour.heard = now
         return station, frame

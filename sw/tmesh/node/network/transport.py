@@ -7,13 +7,15 @@ import time
 from collections import deque
 from collections.abc import Callable, Iterable
 from concurrent.futures import Future
-from typing import Protocol, Self, TypeVar
+from functools import partial
+from typing import NamedTuple, Protocol, Self, TypeVar
 
 import numpy as np
 
+from tmesh.consensus.shares import Shares, Turns
 from tmesh.node.network.addresses import Address
 from tmesh.node.network.channel import ChannelModel, DelayLine
-from tmesh.node.network.exchange import SILENCE, Datagram, Exchange
+from tmesh.node.network.exchange import LEAST_BYTES, SILENCE, Datagram, Exchange
 
 log = logging.getLogger("tmesh.node")
 
@@ -25,6 +27,13 @@ IDLE_TICK = 0.1
 
 #: Seconds of reading messages in one turn. Their answers share one write to the journal.
 READING = 0.005
+
+#: The part of the node's time that one of several neighbours can take, and the seconds that it can
+#: save up. Less would slow down catch-up, in which two nodes work by turns.
+SHARE, SAVED = 1 / 2, 0.25
+
+#: The seconds that a message and each of its bytes cost at least. They are charged before reading.
+MESSAGE_COST, BYTE_COST = 2e-5, 1e-8
 
 #: Bytes of one neighbour's messages that wait to be read. Beyond it the oldest are dropped, and the
 #: agent asks for their content again.
@@ -86,51 +95,80 @@ async def run_detached(call: Callable[[], _Result]) -> _Result:
     return await asyncio.wrap_future(outcome)
 
 
+class _Message(NamedTuple):
+    #: The number of messages that arrived before it.
+    arrival: int
+    #: Its bytes, or 0 for the rest of a message that has been read in part.
+    size: int
+    read: Callable[[], None]
+
+
 class Unread:
-    """A fair queue of received messages, which gives each neighbour the same processing time."""
+    """The received messages of each neighbour, which pays for the time that reading them takes.
+
+    Waiting neighbours get equal time. One that has used up its share is left unread, even if no
+    other waits, so that the node has time for its own work.
+    """
 
     def __init__(self) -> None:
         #: The number of messages that have ever arrived.
         self.arrivals = 0
-        # Each message waits with the number of those that arrived before it.
-        self._messages: dict[int, deque[tuple[int, bytes]]] = {}
-        self._bytes: dict[int, int] = {}
-        self._spent: dict[int, float] = {}
+        self._messages: dict[int, deque[_Message]] = {}
+        self._held = Shares(rate=0, burst=UNREAD)
+        self._turns, self._time = Turns(), Shares(SHARE, SAVED)
 
     def __bool__(self) -> bool:
         return bool(self._messages)
 
-    def add(self, sender: int, message: bytes) -> None:
+    def add(self, sender: int, read: Callable[[], None], size: int) -> None:
         """Queue a message. If its sender's queue exceeds `UNREAD` bytes, drop the oldest ones."""
-        if sender not in self._messages:
-            # An agent that was quiet has no claim to the time that it did not use.
-            least_spent = min(map(self._spent.__getitem__, self._messages), default=0.0)
-            self._spent[sender] = max(self._spent.get(sender, 0.0), least_spent)
-            self._messages[sender], self._bytes[sender] = deque(), 0
-        waiting = self._messages[sender]
-        waiting.append((self.arrivals, message))
+        message = _Message(self.arrivals, max(size, LEAST_BYTES), read)
+        self._messages.setdefault(sender, deque()).append(message)
         self.arrivals += 1
-        self._bytes[sender] += len(message)
-        while self._bytes[sender] > UNREAD:
-            self._bytes[sender] -= len(waiting.popleft()[1])
+        self._held.charge(sender, message.size, now=0)
+        while self._held.find_balance(sender, now=0) < 0:
+            self._pop(sender)
+
+    def add_rest(self, sender: int, read: Callable[[], None]) -> None:
+        """Queue the rest of a message behind its sender's others. A second rest is dropped."""
+        waiting = self._messages.setdefault(sender, deque())
+        if all(message.size for message in waiting):
+            waiting.append(_Message(self.arrivals, 0, read))
 
     def count_senders(self, arrivals: int) -> int:
         """Count the neighbours with an unread message among the first `arrivals` messages."""
-        return sum(waiting[0][0] < arrivals for waiting in self._messages.values())
+        return sum(waiting[0].arrival < arrivals for waiting in self._messages.values())
 
-    def read(self, read: Reader) -> None:
-        """Remove one queued message, and pass it with its sender to the callback `read`.
+    def find_wait(self, now: float) -> float:
+        """Return the seconds until a queued message is within its sender's share."""
+        return min(self._time.find_wait(sender, now) for sender in self._messages)
 
-        For fairness, it comes from the neighbour whose messages took the least time to process.
+    def read(self, clock: Callable[[], float], *, is_limited: bool) -> bool:
+        """Read the next message that is within its sender's share. Return whether there was one.
+
+        Unless `is_limited`, the message takes nothing from that share.
         """
-        sender = min(self._messages, key=self._spent.__getitem__)
-        _, message = self._messages[sender].popleft()
-        self._bytes[sender] -= len(message)
+        start = clock()
+        senders = [sender for sender in self._messages if self._time.allows(sender, start)]
+        if not senders:
+            return False
+        message = self._pop(sender := self._turns.choose(senders))
+
+        def charge(seconds: float) -> None:
+            self._turns.charge(sender, seconds)
+            self._time.charge(sender, seconds if is_limited else 0, start)
+
+        charge(estimate := MESSAGE_COST + BYTE_COST * message.size)
+        message.read()
+        charge(max(0.0, clock() - start - estimate))
+        return True
+
+    def _pop(self, sender: int) -> _Message:
+        message = self._messages[sender].popleft()
+        self._held.charge(sender, -message.size, now=0)
         if not self._messages[sender]:
             del self._messages[sender]
-        start = time.perf_counter()
-        read(sender, message)
-        self._spent[sender] += time.perf_counter() - start
+        return message
 
 
 class Messenger:
@@ -148,6 +186,7 @@ class Messenger:
         self._medium = None if channel is None else channel.open(np.random.default_rng())
         self._wire, self._read = wire, read
         self._unread, self._reading = Unread(), False
+        self._alarm: asyncio.TimerHandle | None = None
         # The callbacks of `call_in_turn`, each with the arrivals before it and the senders to skip.
         self._in_turn = deque[tuple[int, int, Callable[[], None]]]()
         #: The peers that were heard in the last `SILENCE` seconds.
@@ -208,34 +247,40 @@ class Messenger:
         if self.exchange.answering != self.answering:
             self._announce_change()
         arrived, self.exchange.arrived = self.exchange.arrived, []
-        if len(arrived) == 1 and not self._unread:  # no other neighbour needs a fair turn
-            self._read(*arrived[0])
-        else:
-            self.deliver(arrived)
+        self.deliver(arrived)
 
     def deliver(self, messages: Iterable[tuple[int, bytes]]) -> None:
         """Queue authenticated (sender, message) pairs, and start passing them to the node."""
         for sender, message in messages:
-            self._unread.add(sender, message)
+            self._unread.add(sender, partial(self._read, sender, message), len(message))
         if self._unread and not self._reading:
             self._hand_over()
+
+    def resume_later(self, sender: int, read: Callable[[], None]) -> None:
+        """Queue the rest of the message that is being read. Like any message, it may get lost."""
+        self._unread.add_rest(sender, read)
 
     def _hand_over(self) -> None:
         """Pass received messages from the queue to the node, for about `READING` seconds at most.
 
         Any remaining messages wait for a later turn of the event loop, so that other tasks can run.
         """
-        end = time.perf_counter() + READING
+        clock, self._reading = self._loop.time, True
+        end, is_paid = time.perf_counter() + READING, True
         try:
-            while self._unread:
-                self._unread.read(self._read)
+            while is_paid := self._unread.read(clock, is_limited=len(self.answering) > 1):
                 self._run_callbacks()
                 if time.perf_counter() > end:
                     break
         finally:  # an exception in the reader must not leave the node deaf
-            self._reading = bool(self._unread)
+            self._reading = is_paid and bool(self._unread)
+            if self._alarm is not None:
+                self._alarm.cancel()
             if self._reading:
                 self._loop.call_soon(self._hand_over)
+            elif self._unread:  # a message of another neighbour is still read at once
+                wait = self._unread.find_wait(clock()) + READING
+                self._alarm = self._loop.call_later(wait, self.deliver, ())
 
     def _tick(self) -> None:
         now = self._loop.time()

@@ -9,10 +9,12 @@ import asyncio
 import json
 import logging
 import re
+import threading
 from collections.abc import Iterator, Mapping
 from typing import Any
 
 from tmesh.node.network.exchange import Datagram, Exchange
+from tmesh.node.network.session import DATAGRAM_BYTES
 from tmesh.node.network.transport import Receiver, run_detached
 from tmesh.support.errors import LinkError, ToolError
 from tmesh.support.extras import suggest_install
@@ -29,6 +31,9 @@ STARTUP = 2.0
 
 #: Seconds between two tries to connect, and between two checks of the session's links.
 RECHECK = 1.0
+
+#: The most datagrams that wait for the event loop. Further ones are lost, as in a full socket.
+BACKLOG = 2048
 
 _SHARED_MEMORY = "transport/shared_memory/enabled"
 
@@ -62,6 +67,7 @@ class ZenohWire:
         """
         self._loop = asyncio.get_running_loop()
         self._exchange, self._receive = exchange, receive
+        self._room = threading.Semaphore(BACKLOG)
         self._report_problem(self._describe_isolation())
         attempt = asyncio.create_task(self._try_connecting())
         self._supervisor = asyncio.create_task(self._supervise_session(attempt))
@@ -123,10 +129,12 @@ class ZenohWire:
     def _take_sample(self, sample: zenoh.Sample) -> None:
         """Pass a datagram from Zenoh's thread to the event loop."""
         sender = str(sample.key_expr).rpartition("/")[2]
-        if sender.isdecimal():
+        is_datagram = sender.isdecimal() and len(sample.payload) <= DATAGRAM_BYTES
+        if is_datagram and self._room.acquire(blocking=False):
             self._loop.call_soon_threadsafe(self._deliver_data, bytes(sample.payload), int(sender))
 
     def _deliver_data(self, data: bytes, sender: int) -> None:
+        self._room.release()
         if self._session is not None:
             self._receive([(data, ("zenoh", sender))])
 

@@ -30,6 +30,17 @@ def test_only_an_introduced_neighbour_reads_a_frame(pair):
     assert receiver.open_datagram(data, 0) == (0, frame)
 
 
+def test_a_flood_of_multicasts_is_cut_at_its_senders_rate(monkeypatch):
+    monkeypatch.setattr("tmesh.node.network.sender_keys.BURST", 12_000)
+    flooder, other, receiver = SenderKeys(0), SenderKeys(2), SenderKeys(1)
+    introduce(flooder, 0, receiver)
+    introduce(other, 2, receiver)
+    opened = [receiver.open_datagram(flooder.seal_frame(b"x"), 0) for _ in range(12)]
+    assert opened == 10 * [(0, b"x")] + 2 * [None]
+    assert receiver.open_datagram(other.seal_frame(b"y"), 0) == (2, b"y")
+    assert receiver.open_datagram(flooder.seal_frame(b"z"), 0.001) == (0, b"z")
+
+
 def test_each_frame_counts_once_in_any_order(pair):
     sender, receiver = pair
     introduction = sender.build_introduction(1, 0)

@@ -5,6 +5,7 @@ import json
 import socket
 from collections.abc import Callable
 from typing import Any
+from unittest import mock
 
 import pytest
 
@@ -71,6 +72,25 @@ def test_a_peer_at_a_router_is_told_about_client_mode(endpoint: str) -> None:
 
     with open_router(endpoint):
         asyncio.run(story())
+
+
+def test_a_busy_node_keeps_only_a_backlog_of_samples_and_no_long_one(monkeypatch) -> None:
+    from tmesh.node.network.zenoh import ZenohWire
+
+    monkeypatch.setattr("tmesh.node.network.zenoh.BACKLOG", 3)
+    wire, received = ZenohWire(SWARM, ISOLATED), list[bytes]()
+
+    async def story() -> None:
+        await wire.open(make_exchange(FIRST), lambda batch: received.extend(d for d, _ in batch))
+        for _ in range(2):
+            for size in (1201, 1200, 1, 2, 3):
+                wire._take_sample(mock.Mock(key_expr=f"tmesh/x/3/{SECOND}", payload=bytes(size)))
+            await asyncio.sleep(0)
+        wire.close()
+
+    monkeypatch.setattr("tmesh.node.network.zenoh.STARTUP", 60)
+    asyncio.run(story())
+    assert list(map(len, received)) == 2 * [1200, 1, 2]
 
 
 def test_a_port_in_use_ends_the_start(endpoint: str) -> None:
